@@ -124,6 +124,13 @@ void Sessions::cancel_compare(std::uint64_t number) {
   perform(std::move(effects));
 }
 
+template <typename... Result>
+void Sessions::answer(const reconcile::Done<Result...>& done, Result... result) {
+  reconcile::Effects effects;
+  reconcile_.on_done(done, replica_.present().instant, effects, std::move(result)...);
+  perform(std::move(effects));
+}
+
 void Sessions::perform(reconcile::Effects effects) {
   for (auto& effect : effects) {
     std::visit([this](auto&& one) { perform(std::move(one)); }, std::move(effect));
@@ -135,36 +142,30 @@ void Sessions::perform(reconcile::Send&& send) {
 }
 
 void Sessions::perform(reconcile::List&& list) {
-  replica_.list(list.range, list.options, [this, ticket = list.ticket](ports::Listing listing) {
-    reconcile::Effects effects;
-    reconcile_.on_listed(ticket, std::move(listing), replica_.present().instant, effects);
-    perform(std::move(effects));
+  replica_.list(list.range, list.options, [this, done = std::move(list.done)](ports::Listing listing) {
+    answer(done, std::move(listing));
   });
 }
 
 void Sessions::perform(reconcile::Fetch&& fetch) {
-  replica_.read(std::move(fetch.keys), [this, ticket = fetch.ticket](auto results) {
-    std::vector<std::optional<core::Record>> found;
+  replica_.read(std::move(fetch.keys), [this, done = std::move(fetch.done)](auto results) {
+    reconcile::Fetch::Records found;
     found.reserve(results.size());
     for (auto& [key, stored] : results) {
       const bool may_leave = stored.presence == ports::Presence::found &&
                              stored.bytes_left_out == 0 && replica_.may_leave(stored.record);
       found.push_back(may_leave ? std::optional{std::move(stored.record)} : std::nullopt);
     }
-    reconcile::Effects effects;
-    reconcile_.on_fetched(ticket, std::move(found), replica_.present().instant, effects);
-    perform(std::move(effects));
+    answer(done, std::move(found));
   });
 }
 
 void Sessions::perform(reconcile::Merge&& merge) {
   replica_.merge(std::move(merge.records), merge.terms,
-                 [this, ticket = merge.ticket](replica::Replica::Merged merged) {
+                 [this, done = std::move(merge.done)](replica::Replica::Merged merged) {
                    const auto taken = merged.taken;
                    counters_.exchanged_in += taken;
-                   reconcile::Effects effects;
-                   reconcile_.on_merged(ticket, taken, replica_.present().instant, effects);
-                   perform(std::move(effects));
+                   answer(done, taken);
                  });
 }
 
@@ -173,10 +174,8 @@ void Sessions::perform(reconcile::Leave&& gone) { give_up(std::move(gone)); }
 // Handles a few records at a time, because their values must be in memory in case they are rescued.
 void Sessions::give_up(reconcile::Leave leave) {
   if (leave.heads.empty()) {
-    out_.after_written([this, ticket = leave.ticket] {
-      reconcile::Effects effects;
-      reconcile_.on_left(ticket, replica_.present().instant, effects);
-      perform(std::move(effects));
+    out_.after_written([this, done = std::move(leave.done)] {
+      answer(done);
     });
     return;
   }

@@ -64,6 +64,8 @@ class Sessions {
   // Repairs are allowed only between members of the roster in force.
   bool may_meet(core::NodeId peer) const;
   void refuse(core::NodeId peer, const reconcile::Probe& probe);
+  template <typename... Result>
+  void answer(const reconcile::Done<Result...>& done, Result... result);
   void perform(reconcile::Effects effects);
   void perform(reconcile::Send&& send);
   void perform(reconcile::List&& list);

@@ -121,16 +121,12 @@ Answerer::Asker* Answerer::find_asker(core::NodeId peer, SessionId session) {
 void Answerer::remove(core::NodeId peer, SessionId session) {
   const auto is_of_it = [&](const auto& one) { return one.peer == peer && one.session == session; };
   std::erase_if(askers_, is_of_it);
-  std::erase_if(jobs_, [&](const auto& job) { return is_of_it(*job); });
-  std::erase_if(merging_, [&](const auto& one) { return is_of_it(one.second); });
+  std::erase_if(jobs_, is_of_it);
 }
 
 std::size_t Answerer::jobs_of(core::NodeId peer, SessionId session) const {
   const auto is_of_it = [&](const auto& one) { return one.peer == peer && one.session == session; };
-  const auto jobs = std::ranges::count_if(jobs_, [&](const auto& job) { return is_of_it(*job); });
-  const auto merges =
-      std::ranges::count_if(merging_, [&](const auto& one) { return is_of_it(one.second); });
-  return static_cast<std::size_t>(jobs + merges);
+  return static_cast<std::size_t>(std::ranges::count_if(jobs_, is_of_it));
 }
 
 void Answerer::on_link_down(core::NodeId peer) {
@@ -242,9 +238,7 @@ core::Result<void> Answerer::on(const Asker& asker, const Descend& descend, core
              DescendReply{.session = descend.session, .request = descend.request, .gone = true}});
     return {};
   }
-  jobs_.push_back(
-      std::make_unique<Job>(asker.peer, asker.session, ListJob{index_, tickets_, descend, now}));
-  go_on(jobs_.size() - 1, effects);
+  begin<ListJob>(asker, effects, index_, descend, now);
   return {};
 }
 
@@ -259,9 +253,7 @@ core::Result<void> Answerer::on(const Asker& asker, Pull pull, core::Instant now
         asker.peer, PullReply{.session = pull.session, .request = pull.request, .gone = true}});
     return {};
   }
-  jobs_.push_back(std::make_unique<Job>(
-      asker.peer, asker.session, PullJob{index_, tickets_, std::move(pull), asker.terms, now}));
-  go_on(jobs_.size() - 1, effects);
+  begin<PullJob>(asker, effects, index_, std::move(pull), asker.terms, now);
   return {};
 }
 
@@ -273,9 +265,7 @@ core::Result<void> Answerer::on(Asker& asker, Push push, Effects& effects) {
     }
   }
   asker.records += push.records.size();
-  const auto ticket = tickets_.draw();
-  merging_.emplace(ticket, Merging{asker.peer, asker.session, push.request});
-  effects.push_back(Merge{ticket, asker.peer, std::move(push.records), asker.terms});
+  begin<PushJob>(asker, effects, asker.peer, std::move(push), asker.terms);
   return {};
 }
 
@@ -285,58 +275,40 @@ core::Result<void> Answerer::on(const Asker& asker, Offer offer, Effects& effect
       asker.terms.is_peer_current) {
     return fail(Errc::unexpected, "an offer must go from a node that is behind to a current one");
   }
-  jobs_.push_back(std::make_unique<Job>(asker.peer, asker.session,
-                                        OfferJob{index_, tickets_, std::move(offer), asker.terms}));
-  go_on(jobs_.size() - 1, effects);
+  begin<OfferJob>(asker, effects, index_, std::move(offer), asker.terms);
   return {};
 }
 
 // ---- jobs -------------------------------------------------------------------------------------
 
+template <typename Work, typename... Arguments>
+void Answerer::begin(const Asker& asker, Effects& effects, Arguments&&... arguments) {
+  go_on(jobs_.emplace(jobs_.end(), asker, std::in_place_type<Work>, std::forward<Arguments>(arguments)...), effects);
+}
+
 // Requests from the store what the job needs next, or sends its answer and removes it.
-void Answerer::go_on(std::size_t place, Effects& effects) {
-  auto& job = *jobs_[place];
+void Answerer::go_on(std::list<Job>::iterator job, Effects& effects) {
   std::visit(
       [&](auto& work) {
-        if (!work.is_done()) {
-          work.ask(effects);
+        if (work.is_done()) {
+          effects.push_back(Send{job->peer, work.take_reply()});
+          jobs_.erase(job);
           return;
         }
-        effects.push_back(Send{job.peer, work.take_reply()});
-        jobs_.erase(jobs_.begin() + static_cast<std::ptrdiff_t>(place));
+        work.ask(effects, [this, job, &work](core::Instant now, Effects& next) {
+          work.take_answers(now);
+          go_on(job, next);
+        });
       },
-      job.work);
+      job->work);
 }
 
-bool Answerer::on_listed(std::uint64_t ticket, ports::Listing& listing, core::Instant now,
-                         Effects& effects) {
-  for (std::size_t place = 0; place < jobs_.size(); ++place) {
-    const bool is_its = std::visit([&](auto& work) { return work.on_listed(ticket, listing, now); },
-                                   jobs_[place]->work);
-    if (!is_its) continue;
-    go_on(place, effects);
-    return true;
-  }
-  return false;
-}
-
-bool Answerer::on_fetched(std::uint64_t ticket, std::vector<std::optional<core::Record>>& records,
-                          Effects& effects) {
-  for (std::size_t place = 0; place < jobs_.size(); ++place) {
-    auto* pull = std::get_if<PullJob>(&jobs_[place]->work);
-    if (pull == nullptr || !pull->on_fetched(ticket, records)) continue;
-    go_on(place, effects);
-    return true;
-  }
-  return false;
-}
-
-bool Answerer::on_merged(std::uint64_t ticket, std::uint64_t taken, Effects& effects) {
-  const auto merged = merging_.extract(ticket);
-  if (merged.empty()) return false;
-  const auto& [peer, session, request] = merged.mapped();
-  effects.push_back(Send{peer, PushReply{.session = session, .request = request, .taken = taken}});
-  return true;
+void Answerer::PushJob::ask(Effects& effects, const Done<>& go_on) {
+  const auto take = [this, go_on](core::Instant now, Effects& next, std::uint64_t count) {
+    taken = count;
+    go_on(now, next);
+  };
+  effects.push_back(Merge{peer, std::move(push.records), terms, lifetime.guard(take)});
 }
 
 }

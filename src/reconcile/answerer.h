@@ -5,8 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
-#include <memory>
+#include <list>
 #include <optional>
 #include <variant>
 #include <vector>
@@ -26,8 +25,8 @@ namespace starling::reconcile {
 class Answerer {
  public:
   // All references must outlive the answerer.
-  Answerer(const merkle::Index& index, const LocalState& local_state, Tickets& tickets)
-      : index_{index}, local_state_{local_state}, tickets_{tickets} {}
+  Answerer(const merkle::Index& index, const LocalState& local_state)
+      : index_{index}, local_state_{local_state} {}
 
   // A reason not to admit a peer's session even if the roots differ.
   enum class Objection {
@@ -48,13 +47,6 @@ class Answerer {
   void on_link_paused(core::NodeId peer);
   void on_link_up(core::NodeId peer, core::Instant now);
   void on_link_moved(core::NodeId peer, core::Instant now);
-
-  // Returns false when the ticket does not belong to the answerer.
-  bool on_listed(std::uint64_t ticket, ports::Listing& listing, core::Instant now,
-                 Effects& effects);
-  bool on_fetched(std::uint64_t ticket, std::vector<std::optional<core::Record>>& records,
-                  Effects& effects);
-  bool on_merged(std::uint64_t ticket, std::uint64_t taken, Effects& effects);
 
   // Drops sessions whose peer has been silent for too long.
   void on_time(core::Instant now);
@@ -78,15 +70,30 @@ class Answerer {
     std::size_t records = 0;  // Pushed by the peer, or expected to be.
     bool is_paused = false;   // The link is down and may return.
   };
-  struct Job {
+  // Answers one Push when its records are in the store.
+  struct PushJob {
     core::NodeId peer;
-    SessionId session;
-    std::variant<ListJob, PullJob, OfferJob> work;
+    Push push;
+    stability::RepairTerms terms;
+    std::optional<std::uint64_t> taken{};
+    Lifetime lifetime{};
+
+    void ask(Effects& effects, const Done<>& go_on);
+    void take_answers(core::Instant) {}
+    bool is_done() const { return taken.has_value(); }
+    PushReply take_reply() const {
+      return {.session = push.session, .request = push.request, .taken = *taken};
+    }
   };
-  struct Merging {
+  // Each kind of work asks the store and takes its answers until it is done.
+  struct Job {
+    template <typename... Arguments>
+    explicit Job(const Asker& asker, Arguments&&... of_work)
+        : peer{asker.peer}, session{asker.session}, work{std::forward<Arguments>(of_work)...} {}
+
     core::NodeId peer;
     SessionId session;
-    std::uint32_t request;
+    std::variant<PushJob, ListJob, PullJob, OfferJob> work;
   };
 
   Verdict judge(const Probe& probe) const;
@@ -102,14 +109,14 @@ class Answerer {
   core::Result<void> on(const Asker& asker, Pull pull, core::Instant now, Effects& effects);
   core::Result<void> on(Asker& asker, Push push, Effects& effects);
   core::Result<void> on(const Asker& asker, Offer offer, Effects& effects);
-  void go_on(std::size_t place, Effects& effects);
+  template <typename Work, typename... Arguments>
+  void begin(const Asker& asker, Effects& effects, Arguments&&... arguments);
+  void go_on(std::list<Job>::iterator job, Effects& effects);
 
   const merkle::Index& index_;
   const LocalState& local_state_;
-  Tickets& tickets_;
   std::vector<Asker> askers_;
-  std::vector<std::unique_ptr<Job>> jobs_;
-  std::map<std::uint64_t, Merging> merging_;
+  std::list<Job> jobs_;
 };
 
 }

@@ -1,10 +1,14 @@
 #pragma once
-// What sessions ask the node to do, and what they report. Reconcile assigns a ticket to each
-// request, and the answer returns it. Answers for sessions that have ended are ignored.
+// What sessions ask the node to do, and what they report. A request has the function that takes its
+// answer, which the node hands to Reconcile::on_done. Answers for sessions that have ended are
+// ignored.
 
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -18,43 +22,71 @@
 
 namespace starling::reconcile {
 
+using Effect = std::variant<struct Send, struct List, struct Fetch, struct Merge, struct Leave,
+                            struct Found, struct Ended, core::Notice>;
+using Effects = std::vector<Effect>;
+
+// Takes the answer to a request, once.
+template <typename... Result>
+using Done = std::function<void(core::Instant now, Effects& effects, Result...)>;
+
+// A member of each object that may end before its requests are answered.
+class Lifetime {
+ public:
+  Lifetime() = default;
+  Lifetime(const Lifetime&) = delete;
+
+  // A function that calls `take` as long as this object exists, and does nothing afterwards.
+  template <typename Take>
+  auto guard(Take take) const {
+    return [alive = std::weak_ptr{alive_}, take = std::move(take)](auto&&... arguments) mutable {
+      if (!alive.expired()) take(std::forward<decltype(arguments)>(arguments)...);
+    };
+  }
+
+ private:
+  std::shared_ptr<char> alive_ = std::make_shared<char>();  // Guarded functions only watch it.
+};
+
 struct Send {
   core::NodeId peer;
   Message message;
 };
 
-// Answered by on_listed, from a snapshot taken after the request.
+// Answered from a snapshot taken after the request.
 struct List {
-  std::uint64_t ticket;
   core::Range range;
   ports::ListOptions options;
+  Done<ports::Listing> done;
 };
 
-// Asks for the newest stored records. Answered by on_fetched, in the order of `keys`, with none for
+// Asks for the newest stored records. Answered in the order of `keys`, with none for
 // a key that is absent or may not be sent (corrupt, or stamped above the persisted lease).
 struct Fetch {
-  std::uint64_t ticket;
-  std::vector<core::Bytes> keys{};
+  using Records = std::vector<std::optional<core::Record>>;
+
+  std::vector<core::Bytes> keys;
+  Done<Records> done;
 };
 
 // Asks to merge records from a peer. Their keys are well-formed and `terms` allow the records;
 // nothing else was checked. If the horizon has changed since, records at or below the new one are
-// skipped. Answered by on_merged when the winning records are in the store.
+// skipped. Answered with the number of winning records when these are in the store.
 struct Merge {
-  std::uint64_t ticket;
   core::NodeId peer;
   std::vector<ports::KeyedRecord> records;
-  stability::RepairTerms terms{};
+  stability::RepairTerms terms;
+  Done<std::uint64_t> done;
 };
 
 // Asks to remove records from the tree: this node is behind, and a current peer lacks them or holds
 // an older version. Only records that are unchanged in the store are removed, and only under the
-// horizon of `terms` (stability::fate_of). Answered by on_left when they are out of the store.
+// horizon of `terms` (stability::fate_of). Answered when they are out of the store.
 struct Leave {
-  std::uint64_t ticket;
   core::NodeId peer;
   std::vector<merkle::KeyHead> heads;
-  stability::RepairTerms terms{};
+  stability::RepairTerms terms;
+  Done<> done;
 };
 
 // One key that differs, reported as soon as it is found. Keys come in no particular order.
@@ -102,7 +134,5 @@ struct Ended {
   Figures figures{};
 };
 
-using Effect = std::variant<Send, List, Fetch, Merge, Leave, Found, Ended, core::Notice>;
-using Effects = std::vector<Effect>;
 
 }

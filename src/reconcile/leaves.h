@@ -18,17 +18,14 @@ namespace starling::reconcile {
 
 class Leaves {
  public:
-  Leaves(const merkle::Index& index, Tickets& tickets, Purpose purpose)
-      : index_{index}, purpose_{purpose}, listings_{tickets} {}
+  Leaves(const merkle::Index& index, Purpose purpose)
+      : index_{index}, purpose_{purpose} {}
 
   // The terms of a repair, known once the peer has answered. A comparison has none.
   void set_terms(const stability::RepairTerms& terms) { terms_ = terms; }
 
   void add(Leaf leaf);
-  void ask(Effects& effects) { listings_.ask(effects); }
-  bool on_listed(std::uint64_t ticket, ports::Listing& listing) {
-    return listings_.on_listed(ticket, listing);
-  }
+  void ask(Effects& effects, const Done<>& go_on) { listings_.ask(effects, go_on); }
 
   // The result of comparing one chunk of our records.
   struct Step {

@@ -45,14 +45,13 @@ core::Result<void> ListJob::check(const Descend& descend) {
   return {};
 }
 
-ListJob::ListJob(const merkle::Index& index, Tickets& tickets, const Descend& descend,
+ListJob::ListJob(const merkle::Index& index, const Descend& descend,
                  core::Instant now)
     : index_{index},
       basis_{descend.basis},
       reply_{.session = descend.session, .request = descend.request},
       chunks_left_{descend.to_list.size() + limits::answer_spare_chunks},
-      late_at_{now + limits::answer_time},
-      listings_{tickets} {
+      late_at_{now + limits::answer_time} {
   auto still_to_come = descend.divisions.size() + descend.to_list.size();
   for (const auto& division : descend.divisions) compare(division, --still_to_come);
   for (const auto& range : descend.to_list) list(range, true);
@@ -89,15 +88,13 @@ void ListJob::list(core::Range range, bool was_asked) {
   were_asked_.push_back(was_asked);
 }
 
-bool ListJob::on_listed(std::uint64_t ticket, ports::Listing& listing, core::Instant now) {
-  if (!listings_.on_listed(ticket, listing)) return false;
+void ListJob::take_answers(core::Instant now) {
   if (!index_.is_kept(basis_.cut)) {
     reply_ = {.session = reply_.session, .request = reply_.request, .gone = true};
     while (!listings_.is_empty()) listings_.drop_front();
-    return true;
+    return;
   }
   while (auto chunk = listings_.take()) take_chunk(std::move(*chunk), now);
-  return true;
 }
 
 void ListJob::take_chunk(Listings::Chunk chunk, core::Instant now) {

@@ -17,11 +17,11 @@ namespace starling::reconcile {
 class ListJob {
  public:
   // `descend` has passed check(), and the index keeps its cut.
-  ListJob(const merkle::Index& index, Tickets& tickets, const Descend& descend, core::Instant now);
+  ListJob(const merkle::Index& index, const Descend& descend, core::Instant now);
   static core::Result<void> check(const Descend& descend);
 
-  void ask(Effects& effects) { listings_.ask(effects); }
-  bool on_listed(std::uint64_t ticket, ports::Listing& listing, core::Instant now);
+  void ask(Effects& effects, const Done<>& go_on) { listings_.ask(effects, go_on); }
+  void take_answers(core::Instant now);
   bool is_done() const { return listings_.is_empty(); }
   DescendReply take_reply() { return std::move(reply_); }
 

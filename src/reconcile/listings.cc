@@ -14,29 +14,22 @@ constexpr std::size_t ahead_max = 8;
 
 }
 
-void Listings::ask(Effects& effects) {
+void Listings::ask(Effects& effects, const Done<>& go_on) {
   const auto window = std::min(slots_.size(), ahead_max);
   for (std::size_t i = 0; i < window; ++i) {
     auto& slot = slots_[i];
-    if (slot.ticket != 0) continue;
-    slot.ticket = tickets_.draw();
-    effects.push_back(List{slot.ticket,
-                           slot.range,
+    if (std::exchange(slot.is_asked, true)) continue;
+    const auto keep = [&slot, go_on](core::Instant now, Effects& next, ports::Listing listing) {
+      slot.listing = std::move(listing);
+      go_on(now, next);
+    };
+    effects.push_back(List{slot.range,
                            {.want = ports::Want::heads,
                             .records_max = core::limits::batch_records_max,
-                            .bytes_max = core::limits::listing_bytes_max}});
+                            .bytes_max = core::limits::listing_bytes_max}, slot.lifetime.guard(keep)});
   }
 }
 
-bool Listings::on_listed(std::uint64_t ticket, ports::Listing& listing) {
-  const auto window = std::min(slots_.size(), ahead_max);
-  for (std::size_t i = 0; i < window; ++i) {
-    if (slots_[i].ticket != ticket) continue;
-    slots_[i].listing = std::move(listing);
-    return true;
-  }
-  return false;
-}
 
 std::optional<Listings::Chunk> Listings::take() {
   if (slots_.empty() || !slots_.front().listing) return std::nullopt;
@@ -49,7 +42,7 @@ std::optional<Listings::Chunk> Listings::take() {
   }
   STARLING_ASSERT(slot.range.begin < chunk.listing.covered.end);  // Else we would ask for ever.
   slot.range.begin = chunk.listing.covered.end;
-  slot.ticket = 0;
+  slot.is_asked = false;
   slot.listing.reset();
   return chunk;
 }

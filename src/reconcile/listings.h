@@ -2,7 +2,6 @@
 // Reads ranges of our own store in order, a few chunks ahead. Shared by the jobs and by Leaves.
 
 #include <cstddef>
-#include <cstdint>
 #include <deque>
 #include <optional>
 
@@ -12,25 +11,12 @@
 
 namespace starling::reconcile {
 
-// Numbers the requests to the node. Reconcile has a single one, so a ticket identifies the
-// requester.
-class Tickets {
- public:
-  std::uint64_t draw() { return ++last_; }
-
- private:
-  std::uint64_t last_ = 0;
-};
-
 class Listings {
  public:
-  explicit Listings(Tickets& tickets) : tickets_{tickets} {}
-
-  void add(core::Range range) { slots_.push_back({.range = std::move(range)}); }
-  // Requests the next ranges, as many as may be open at a time.
-  void ask(Effects& effects);
-  // Returns false when the ticket does not belong to this object.
-  bool on_listed(std::uint64_t ticket, ports::Listing& listing);
+  void add(core::Range range) { slots_.emplace_back(std::move(range)); }
+  // Requests the next ranges, as many as may be open at a time. `go_on` runs after each answer,
+  // unless its range was dropped.
+  void ask(Effects& effects, const Done<>& go_on);
 
   // The unread part of the first range.
   const core::Range& front() const { return slots_.front().range; }
@@ -50,11 +36,11 @@ class Listings {
  private:
   struct Slot {
     core::Range range;
-    std::uint64_t ticket = 0;  // Zero: not requested yet.
+    bool is_asked = false;
     std::optional<ports::Listing> listing{};
+    Lifetime lifetime{};
   };
 
-  Tickets& tickets_;
   std::deque<Slot> slots_;
 };
 

@@ -29,9 +29,9 @@ core::Result<void> OfferJob::check(const Offer& offer) {
 }
 
 // Keys of the same leaf share one listing.
-OfferJob::OfferJob(const merkle::Index& index, Tickets& tickets, Offer offer,
+OfferJob::OfferJob(const merkle::Index& index, Offer offer,
                    const stability::RepairTerms& terms)
-    : index_{index}, offer_{std::move(offer)}, listings_{tickets} {
+    : index_{index}, offer_{std::move(offer)} {
   core::Range range;
   for (const auto& [key, head] : offer_.heads) {
     keeps_.push_back(!terms.may_decide_on(head));
@@ -46,10 +46,8 @@ OfferJob::OfferJob(const merkle::Index& index, Tickets& tickets, Offer offer,
   if (!range.is_empty()) listings_.add(std::move(range));
 }
 
-bool OfferJob::on_listed(std::uint64_t ticket, ports::Listing& listing, core::Instant) {
-  if (!listings_.on_listed(ticket, listing)) return false;
+void OfferJob::take_answers(core::Instant) {
   while (auto chunk = listings_.take()) take_chunk(chunk->listing);
-  return true;
 }
 
 void OfferJob::take_chunk(const ports::Listing& listing) {

@@ -18,12 +18,12 @@ namespace starling::reconcile {
 class OfferJob {
  public:
   // `offer` has passed check().
-  OfferJob(const merkle::Index& index, Tickets& tickets, Offer offer,
+  OfferJob(const merkle::Index& index, Offer offer,
            const stability::RepairTerms& terms);
   static core::Result<void> check(const Offer& offer);
 
-  void ask(Effects& effects) { listings_.ask(effects); }
-  bool on_listed(std::uint64_t ticket, ports::Listing& listing, core::Instant now);
+  void ask(Effects& effects, const Done<>& go_on) { listings_.ask(effects, go_on); }
+  void take_answers(core::Instant now);
   bool is_done() const { return listings_.is_empty(); }
   OfferReply take_reply();
 

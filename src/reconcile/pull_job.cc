@@ -23,10 +23,9 @@ core::Result<void> PullJob::check(const Pull& pull) {
   return {};
 }
 
-PullJob::PullJob(const merkle::Index& index, Tickets& tickets, Pull pull,
+PullJob::PullJob(const merkle::Index& index, Pull pull,
                  const stability::RepairTerms& terms, core::Instant now)
     : index_{index},
-      tickets_{tickets},
       terms_{terms},
       pull_{std::move(pull)},
       // A wanted range is one that was listed before, so it takes one chunk or slightly more.
@@ -35,7 +34,6 @@ PullJob::PullJob(const merkle::Index& index, Tickets& tickets, Pull pull,
       bytes_max_{pull_.bytes_max == 0
                      ? limits::batch_bytes_max
                      : std::min<std::size_t>(pull_.bytes_max, limits::batch_bytes_max)},
-      listings_{tickets},
       is_listed_{pull_.wanted.empty()},
       is_done_{pull_.wanted.empty()},
       reply_{.session = pull_.session, .request = pull_.request} {
@@ -45,21 +43,22 @@ PullJob::PullJob(const merkle::Index& index, Tickets& tickets, Pull pull,
   }
 }
 
-void PullJob::ask(Effects& effects) {
-  if (!is_listed_) {
-    listings_.ask(effects);
-  } else if (!is_done_ && fetch_ticket_ == 0) {
-    fetch_ticket_ = tickets_.draw();
-    effects.push_back(Fetch{fetch_ticket_, to_fetch_});
-  }
+void PullJob::ask(Effects& effects, const Done<>& go_on) {
+  if (!is_listed_) return listings_.ask(effects, go_on);
+  if (is_done_ || std::exchange(is_fetching_, true)) return;
+  const auto take = [this, go_on](core::Instant now, Effects& next, Fetch::Records records) {
+    on_fetched(std::move(records));
+    go_on(now, next);
+  };
+  effects.push_back(Fetch{to_fetch_, lifetime_.guard(take)});
 }
 
-bool PullJob::on_listed(std::uint64_t ticket, ports::Listing& listing, core::Instant now) {
-  if (is_listed_ || !listings_.on_listed(ticket, listing)) return false;
+void PullJob::take_answers(core::Instant now) {
+  if (is_listed_) return;
   if (pull_.want == ports::Want::heads && !index_.is_kept(pull_.basis.cut)) {
     reply_ = {.session = pull_.session, .request = pull_.request, .gone = true};
     is_listed_ = is_done_ = true;
-    return true;
+    return;
   }
   while (!is_listed_) {
     auto chunk = listings_.take();
@@ -68,7 +67,6 @@ bool PullJob::on_listed(std::uint64_t ticket, ports::Listing& listing, core::Ins
     const bool has_some = !to_fetch_.empty() || !reply_.records.empty();
     if (!is_listed_ && has_some && now >= late_at_) stop(false);
   }
-  return true;
 }
 
 bool PullJob::is_wanted(core::BytesView key) const {
@@ -137,8 +135,7 @@ void PullJob::stop(bool is_complete) {
   is_done_ = to_fetch_.empty();
 }
 
-bool PullJob::on_fetched(std::uint64_t ticket, std::vector<std::optional<core::Record>>& records) {
-  if (fetch_ticket_ == 0 || ticket != fetch_ticket_) return false;
+void PullJob::on_fetched(Fetch::Records records) {
   is_done_ = true;
   std::size_t bytes = 0;
   for (std::size_t i = 0; i < std::min(records.size(), to_fetch_.size()); ++i) {
@@ -157,7 +154,6 @@ bool PullJob::on_fetched(std::uint64_t ticket, std::vector<std::optional<core::R
   // An incomplete answer must contain a record, so an empty one counts as complete. The next
   // session asks for the rest; by then the corrupt records will have left the tree.
   if (reply_.records.empty()) reply_.is_complete = true;
-  return true;
 }
 
 }

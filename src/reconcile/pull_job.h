@@ -20,13 +20,12 @@ class PullJob {
  public:
   // `pull` has passed check(). If it asks for heads, its cut is kept. Records that `terms` do not
   // let us give are left out.
-  PullJob(const merkle::Index& index, Tickets& tickets, Pull pull,
+  PullJob(const merkle::Index& index, Pull pull,
           const stability::RepairTerms& terms, core::Instant now);
   static core::Result<void> check(const Pull& pull);
 
-  void ask(Effects& effects);
-  bool on_listed(std::uint64_t ticket, ports::Listing& listing, core::Instant now);
-  bool on_fetched(std::uint64_t ticket, std::vector<std::optional<core::Record>>& records);
+  void ask(Effects& effects, const Done<>& go_on);
+  void take_answers(core::Instant now);
   bool is_done() const { return is_done_; }
   PullReply take_reply() { return std::move(reply_); }
 
@@ -36,9 +35,9 @@ class PullJob {
   bool may_give(core::BytesView key, const core::RecordHead& head) const;
   void pick(core::Bytes key, const core::RecordHead& head, std::uint64_t value_bytes);
   void stop(bool is_complete);
+  void on_fetched(Fetch::Records records);
 
   const merkle::Index& index_;
-  Tickets& tickets_;
   stability::RepairTerms terms_;
   Pull pull_;  // Keys are sorted; ranges before `next_` are done.
   std::size_t next_ = 0;
@@ -49,10 +48,11 @@ class PullJob {
   std::size_t bytes_max_;
   Listings listings_;
   std::vector<core::Bytes> to_fetch_;
-  std::uint64_t fetch_ticket_ = 0;
+  bool is_fetching_ = false;
   bool is_listed_ = false;
   bool is_done_ = false;
   PullReply reply_;
+  Lifetime lifetime_;
 };
 
 }

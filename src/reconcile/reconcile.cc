@@ -41,7 +41,7 @@ Reconcile::Reconcile(ReconcileOptions options, const merkle::Index& index, core:
       index_{index},
       prng_{prng.fork("sessions")},
       opening_{prng.fork("opening")},
-      answerer_{index, local_state_, tickets_} {
+      answerer_{index, local_state_} {
   if (options.repair_bytes_per_second == 0) return;
   const auto burst = limits::session_credit * limits::batch_bytes_max;
   pace_.emplace(pacing::BucketOptions{options.repair_bytes_per_second, burst}, core::Instant{});
@@ -105,7 +105,7 @@ void Reconcile::open_due(core::Instant now, Effects& effects) {
 
 Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& effects) {
   const auto id = options.id;
-  const SessionSeams seams{index_, local_state_, tickets_, pace_ ? &*pace_ : nullptr};
+  const SessionSeams seams{index_, local_state_, pace_ ? &*pace_ : nullptr};
   auto& session = sessions_[id];
   session = std::make_unique<Session>(std::move(options), seams, prng_.fork("session"));
   session->start(now, effects);
@@ -221,42 +221,6 @@ void Reconcile::on_link_moved(core::NodeId peer, core::Instant now) {
   for (auto& [id, session] : sessions_) {
     if (session->options().peer == peer) session->on_link_moved(now);
   }
-}
-
-// ---- answers of the node ----------------------------------------------------------------------
-
-void Reconcile::on_listed(std::uint64_t ticket, ports::Listing listing, core::Instant now,
-                          Effects& effects) {
-  const bool is_answerers = answerer_.on_listed(ticket, listing, now, effects);
-  for (auto& [id, session] : sessions_) {
-    if (is_answerers || session->on_listed(ticket, listing, now, effects)) break;
-  }
-  reap(now);
-}
-
-void Reconcile::on_fetched(std::uint64_t ticket, std::vector<std::optional<core::Record>> records,
-                           core::Instant now, Effects& effects) {
-  const bool is_answerers = answerer_.on_fetched(ticket, records, effects);
-  for (auto& [id, session] : sessions_) {
-    if (is_answerers || session->on_fetched(ticket, records, now, effects)) break;
-  }
-  reap(now);
-}
-
-void Reconcile::on_merged(std::uint64_t ticket, std::uint64_t taken, core::Instant now,
-                          Effects& effects) {
-  const bool is_answerers = answerer_.on_merged(ticket, taken, effects);
-  for (auto& [id, session] : sessions_) {
-    if (is_answerers || session->on_merged(ticket, now, effects)) break;
-  }
-  reap(now);
-}
-
-void Reconcile::on_left(std::uint64_t ticket, core::Instant now, Effects& effects) {
-  for (auto& [id, session] : sessions_) {
-    if (session->on_left(ticket, now, effects)) break;
-  }
-  reap(now);
 }
 
 // ---- time -------------------------------------------------------------------------------------

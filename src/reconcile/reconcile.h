@@ -6,9 +6,9 @@
 //   root received ──▶ Opening ──jitter──▶ Session ◀──messages──▶ Answerer (at the peer)
 //   compare() ─────────cut applied──────▶ Session
 //
-// It never reads or writes the store: effects ask the node to, and tickets connect each answer with
-// its request. When on_message fails, the peer has violated the protocol and nothing has changed.
-// The caller then drops the link, which ends all sessions with that peer.
+// It never reads or writes the store: effects ask the node to. When on_message fails, the peer has
+// violated the protocol and nothing has changed. The caller then drops the link, which ends all
+// sessions with that peer.
 
 #include <cstddef>
 #include <cstdint>
@@ -69,11 +69,12 @@ class Reconcile {
   // The link carries data, so the peer is not silent.
   void on_link_moved(core::NodeId peer, core::Instant now);
 
-  void on_listed(std::uint64_t ticket, ports::Listing listing, core::Instant now, Effects& effects);
-  void on_fetched(std::uint64_t ticket, std::vector<std::optional<core::Record>> records,
-                  core::Instant now, Effects& effects);
-  void on_merged(std::uint64_t ticket, std::uint64_t taken, core::Instant now, Effects& effects);
-  void on_left(std::uint64_t ticket, core::Instant now, Effects& effects);
+  // The node has carried out the request that had this function.
+  template <typename... Result>
+  void on_done(const Done<Result...>& done, core::Instant now, Effects& effects, Result... result) {
+    done(now, effects, std::move(result)...);
+    reap(now);
+  }
 
   void on_time(core::Instant now, Effects& effects);
   std::optional<core::Instant> next_deadline() const;
@@ -103,7 +104,6 @@ class Reconcile {
   const merkle::Index& index_;
   core::Prng prng_;
   LocalState local_state_;
-  Tickets tickets_;
   std::optional<pacing::TokenBucket> pace_;  // None: no limit.
   Opening opening_;
   Answerer answerer_;

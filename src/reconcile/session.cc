@@ -55,7 +55,7 @@ Session::Session(SessionOptions options, SessionSeams seams, core::Prng prng)
       seams_{seams},
       prng_{prng},
       descent_{seams.index, options_.range},
-      leaves_{seams.index, seams.tickets, options_.purpose},
+      leaves_{seams.index, options_.purpose},
       pulls_{seams.index.digest_key()} {}
 
 void Session::start(core::Instant now, Effects& effects) {

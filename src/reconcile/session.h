@@ -48,7 +48,6 @@ struct SessionOptions {
 struct SessionSeams {
   const merkle::Index& index;
   const LocalState& local_state;
-  Tickets& tickets;
   pacing::TokenBucket* pace;  // Null: no limit.
 };
 
@@ -61,13 +60,6 @@ class Session {
   void start(core::Instant now, Effects& effects);
   // An error leaves the session unchanged.
   core::Result<void> on_message(Message message, core::Instant now, Effects& effects);
-  // Returns false when the ticket does not belong to this session.
-  bool on_listed(std::uint64_t ticket, ports::Listing& listing, core::Instant now,
-                 Effects& effects);
-  bool on_fetched(std::uint64_t ticket, std::vector<std::optional<core::Record>>& records,
-                  core::Instant now, Effects& effects);
-  bool on_merged(std::uint64_t ticket, core::Instant now, Effects& effects);
-  bool on_left(std::uint64_t ticket, core::Instant now, Effects& effects);
   void on_link_down(core::Instant now, Effects& effects);
   // While the link is down and may return, the peer cannot answer. Nothing that was said is lost.
   void pause() { is_paused_ = true; }
@@ -120,13 +112,14 @@ class Session {
 
   // ---- the walk -------------------------------------------------------------------------------
   core::Result<void> on(DescendReply reply, core::Instant now, Effects& effects);
-  void take_leaf_steps(core::Instant now, Effects& effects);
+  void on_listed(core::Instant now, Effects& effects);
   void take(Leaves::Step step, core::Instant now, Effects& effects);
   void take(Differing differing, std::uint64_t round);
   void find(Found found, Effects& effects);
 
   // ---- the exchange ---------------------------------------------------------------------------
   core::Result<void> on(PullReply reply, core::Instant now, Effects& effects);
+  void push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now, Effects& effects);
   core::Result<void> on(PushReply reply, core::Instant now, Effects& effects);
   core::Result<void> on(OfferReply reply, core::Instant now, Effects& effects);
   core::Result<void> on(Abort abort, core::Instant now, Effects& effects);
@@ -179,14 +172,15 @@ class Session {
   Pulls pulls_;
   Pushes pushes_;
   Offers offers_;
-  std::map<std::uint64_t, std::vector<Pushes::Offer>> fetching_;  // By ticket.
   struct Pushing {
     std::uint64_t round;
     std::size_t bytes;
   };
   std::map<std::uint32_t, Pushing> pushing_;  // By request.
-  std::set<std::uint64_t> merging_;           // Tickets.
-  std::set<std::uint64_t> leaving_;           // Tickets.
+  // Requests to the node that are not answered yet.
+  std::size_t fetching_ = 0;
+  std::size_t merging_ = 0;
+  std::size_t leaving_ = 0;
   std::set<core::Bytes> want_last_;  // Keys whose records left our tree; the peer's are wanted.
   std::uint32_t requests_ = 0;
   std::size_t awaited_ = 0;  // Questions that the peer has not answered yet.
@@ -204,6 +198,7 @@ class Session {
   Figures figures_;
   Outcome outcome_ = Outcome::failed;
   bool was_unreachable_ = false;
+  Lifetime lifetime_;
 };
 
 }

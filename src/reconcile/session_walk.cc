@@ -44,18 +44,11 @@ core::Result<void> Session::on(DescendReply reply, core::Instant now, Effects& e
   return {};
 }
 
-bool Session::on_listed(std::uint64_t ticket, ports::Listing& listing, core::Instant now,
-                        Effects& effects) {
-  if (!leaves_.on_listed(ticket, listing)) return false;
-  take_leaf_steps(now, effects);
-  if (state_ != State::finished) pump(now, effects);
-  return true;
-}
 
-void Session::take_leaf_steps(core::Instant now, Effects& effects) {
+void Session::on_listed(core::Instant now, Effects& effects) {
   while (state_ != State::finished) {
     auto step = leaves_.take_step();
-    if (!step) return;
+    if (!step) return pump(now, effects);
     take(std::move(*step), now, effects);
   }
 }
@@ -140,26 +133,19 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
       return !terms_.may_take(one.record.head, one.record.head.is_amended());
     });
     if (!reply.records.empty()) {
-      const auto ticket = seams_.tickets.draw();
-      merging_.insert(ticket);
-      effects.push_back(Merge{ticket, options_.peer, std::move(reply.records), terms_});
+      ++merging_;
+      const auto done = [this](core::Instant then, Effects& next, std::uint64_t) {
+        --merging_;
+        pump(then, next);
+      };
+      effects.push_back(Merge{options_.peer, std::move(reply.records), terms_, lifetime_.guard(done)});
     }
   }
   pump(now, effects);
   return {};
 }
 
-bool Session::on_merged(std::uint64_t ticket, core::Instant now, Effects& effects) {
-  if (merging_.erase(ticket) == 0) return false;
-  pump(now, effects);
-  return true;
-}
-
-bool Session::on_fetched(std::uint64_t ticket, std::vector<std::optional<core::Record>>& records,
-                         core::Instant now, Effects& effects) {
-  auto fetched = fetching_.extract(ticket);
-  if (fetched.empty()) return false;
-  auto& offers = fetched.mapped();
+void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now, Effects& effects) {
   std::vector<ports::KeyedRecord> batch;
   std::uint64_t round = 0;
   for (std::size_t i = 0; i < std::min(offers.size(), records.size()); ++i) {
@@ -178,7 +164,6 @@ bool Session::on_fetched(std::uint64_t ticket, std::vector<std::optional<core::R
     say(std::move(push), now, effects);
   }
   pump(now, effects);
-  return true;
 }
 
 core::Result<void> Session::on(PushReply reply, core::Instant now, Effects& effects) {
@@ -206,19 +191,17 @@ core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& eff
   }
   if (!answer->leave.empty()) {
     figures_.records_left += answer->leave.size();
-    const auto ticket = seams_.tickets.draw();
-    leaving_.insert(ticket);
-    effects.push_back(Leave{ticket, options_.peer, std::move(answer->leave), terms_});
+    ++leaving_;
+    const auto done = [this](core::Instant then, Effects& next) {
+      --leaving_;
+      pump(then, next);
+    };
+    effects.push_back(Leave{options_.peer, std::move(answer->leave), terms_, lifetime_.guard(done)});
   }
   pump(now, effects);
   return {};
 }
 
-bool Session::on_left(std::uint64_t ticket, core::Instant now, Effects& effects) {
-  if (leaving_.erase(ticket) == 0) return false;
-  pump(now, effects);
-  return true;
-}
 
 core::Result<void> Session::on(Abort, core::Instant now, Effects& effects) {
   end(Outcome::failed, "the peer ended the session", TellPeer::no, now, effects);
@@ -230,7 +213,7 @@ core::Result<void> Session::on(Abort, core::Instant now, Effects& effects) {
 void Session::pump(core::Instant now, Effects& effects) {
   if (!has_opening_division_ || state_ == State::finished || state_ == State::verifying) return;
   // A leaf of a peer that is nearly empty may cover all our records.
-  if (!has_enough_waiting()) leaves_.ask(effects);
+  if (!has_enough_waiting()) leaves_.ask(effects, std::bind_front(&Session::on_listed, this));
   paced_until_.reset();
   const bool needs_cut =
       descent_.has_pieces() || (options_.purpose == Purpose::compare && pulls_.keys_waiting() > 0);
@@ -292,7 +275,7 @@ void Session::ask_records(core::Instant now, Effects& effects) {
   const bool is_repair = options_.purpose == Purpose::repair;
   // Small batches would use up the credit while leaves that are still being read bring more keys.
   while (pulls_.keys_waiting() > 0 && (leaves_.is_empty() || pulls_.has_full_batch()) &&
-         pulls_.in_flight() + merging_.size() < limits::session_credit) {
+         pulls_.in_flight() + merging_ < limits::session_credit) {
     const bool deletes_only = is_repair && !has_room_for_what_waits();
     if (is_repair && !may_spend(pulls_.expected_bytes(), now)) return;
     auto question = pulls_.take_question(basis_, ++requests_,
@@ -308,19 +291,23 @@ void Session::ask_records(core::Instant now, Effects& effects) {
 
 void Session::fetch_offers(core::Instant now, Effects& effects) {
   while (pushes_.waiting() > 0 && (leaves_.is_empty() || pushes_.has_full_batch()) &&
-         fetching_.size() + pushing_.size() < limits::session_credit) {
+         fetching_ + pushing_.size() < limits::session_credit) {
     if (!may_spend(pushes_.batch_bytes(), now)) return;
     auto offers = pushes_.take_batch();
-    Fetch fetch{.ticket = seams_.tickets.draw()};
-    for (const auto& offer : offers) fetch.keys.push_back(offer.key);
-    fetching_.emplace(fetch.ticket, std::move(offers));
-    effects.push_back(std::move(fetch));
+    std::vector<core::Bytes> keys;
+    for (const auto& offer : offers) keys.push_back(offer.key);
+    ++fetching_;
+    auto done = [this, offers = std::move(offers)](core::Instant then, Effects& next, Fetch::Records records) mutable {
+      --fetching_;
+      push(std::move(offers), std::move(records), then, next);
+    };
+    effects.push_back(Fetch{std::move(keys), lifetime_.guard(std::move(done))});
   }
 }
 
 void Session::ask_what_leaves(core::Instant now, Effects& effects) {
   while (offers_.waiting() > 0 && (leaves_.is_empty() || offers_.has_full_batch()) &&
-         offers_.in_flight() + leaving_.size() < limits::session_credit) {
+         offers_.in_flight() + leaving_ < limits::session_credit) {
     auto question = offers_.take_question(++requests_);
     question->session = options_.id;
     say(std::move(*question), now, effects);
@@ -338,8 +325,8 @@ void Session::want_what_is_left() {
 
 bool Session::has_all_moved() const {
   return descent_.is_done() && leaves_.is_empty() && pulls_.is_done() && pushes_.waiting() == 0 &&
-         fetching_.empty() && pushing_.empty() && merging_.empty() && offers_.is_done() &&
-         leaving_.empty();
+         fetching_ == 0 && pushing_.empty() && merging_ == 0 && offers_.is_done() &&
+         leaving_ == 0;
 }
 
 }

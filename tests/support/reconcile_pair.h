@@ -298,14 +298,14 @@ class Pair {
   void act(Side& side, reconcile::List&& list) {
     later(store_delay(), [this, &side, list = std::move(list)] {
       reconcile::Effects effects;
-      side.reconcile.on_listed(list.ticket, side.list(list.range, list.options), now_, effects);
+      side.reconcile.on_done(list.done, now_, effects, side.list(list.range, list.options));
       perform(side, std::move(effects));
     });
   }
   void act(Side& side, reconcile::Fetch&& fetch) {
     later(store_delay(), [this, &side, fetch = std::move(fetch)] {
       reconcile::Effects effects;
-      side.reconcile.on_fetched(fetch.ticket, side.fetch(fetch.keys), now_, effects);
+      side.reconcile.on_done(fetch.done, now_, effects, side.fetch(fetch.keys));
       perform(side, std::move(effects));
     });
   }
@@ -316,7 +316,7 @@ class Pair {
         const bool is_below = record.head.stamp.hlc <= merge.terms.horizon;
         if (is_below && merge.terms.are_we_current) ++side.gains;
       }
-      side.reconcile.on_merged(merge.ticket, side.merge(merge.records), now_, effects);
+      side.reconcile.on_done(merge.done, now_, effects, side.merge(merge.records));
       perform(side, std::move(effects));
     });
   }
@@ -324,7 +324,7 @@ class Pair {
     later(store_delay(), [this, &side, leave = std::move(leave)] {
       side.leave(leave);
       reconcile::Effects effects;
-      side.reconcile.on_left(leave.ticket, now_, effects);
+      side.reconcile.on_done(leave.done, now_, effects);
       perform(side, std::move(effects));
     });
   }

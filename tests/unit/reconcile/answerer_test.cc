@@ -40,8 +40,7 @@ struct Host {
 
   Filled filled{3000};
   LocalState local_state{.is_ready = true};
-  Tickets tickets;
-  Answerer answerer{filled.index(), local_state, tickets};
+  Answerer answerer{filled.index(), local_state};
   Effects effects;
 };
 
@@ -164,8 +163,7 @@ TEST_CASE("a question is answered once the store has been read") {
   const auto list = only<List>(host.effects).at(0);
   auto listing = host.filled.side.list(list.range, list.options);
   host.effects.clear();
-  CHECK_FALSE(host.answerer.on_listed(list.ticket + 1, listing, noon, host.effects));
-  CHECK(host.answerer.on_listed(list.ticket, listing, noon, host.effects));
+  list.done(noon, host.effects, listing);
   const auto reply = sent<DescendReply>(host.effects).at(0);
   CHECK(reply.request == 5);
   CHECK(reply.lists.at(0).items.size() == 10);
@@ -183,11 +181,11 @@ TEST_CASE("values are fetched once their keys have been listed") {
   const auto list = only<List>(host.effects).at(0);
   auto listing = host.filled.side.list(list.range, list.options);
   host.effects.clear();
-  CHECK(host.answerer.on_listed(list.ticket, listing, noon, host.effects));
+  list.done(noon, host.effects, listing);
   const auto fetch = only<Fetch>(host.effects).at(0);
   auto records = host.filled.side.fetch(fetch.keys);
   host.effects.clear();
-  CHECK(host.answerer.on_fetched(fetch.ticket, records, host.effects));
+  fetch.done(noon, host.effects, records);
   CHECK(sent<PullReply>(host.effects).at(0).records.at(0).key == key);
 }
 
@@ -202,10 +200,19 @@ TEST_CASE("a push is answered once its records are in the store") {
   CHECK(merge.peer == peer);
   CHECK(merge.records.size() == 1);
   host.effects.clear();
-  CHECK(host.answerer.on_merged(merge.ticket, 1, host.effects));
+  merge.done(noon, host.effects, 1);
   CHECK(sent<PushReply>(host.effects).at(0) ==
         PushReply{.session = session, .request = 7, .taken = 1});
-  CHECK_FALSE(host.answerer.on_merged(merge.ticket, 1, host.effects));
+}
+
+TEST_CASE("an answer of the store for a session that has ended is ignored") {
+  Host host;
+  host.ask(host.probe());
+  REQUIRE(host.say(Push{.session = session, .records = {{numbered_key(1), testing::value_record(1, 1, "v")}}}));
+  const auto merge = only<Merge>(host.effects).at(0);
+  REQUIRE(host.say(Abort{session}));
+  merge.done(noon, host.effects, 1);
+  CHECK(host.effects.empty());
 }
 
 TEST_CASE("when only one side is behind, that side has to open the session") {
@@ -285,7 +292,7 @@ TEST_CASE(
     const auto list = only<List>(host.effects).at(0);
     auto listing = host.filled.side.list(list.range, list.options);
     host.effects.clear();
-    CHECK(host.answerer.on_listed(list.ticket, listing, noon, host.effects));
+    list.done(noon, host.effects, listing);
     CHECK(sent<OfferReply>(host.effects).at(0) ==
           OfferReply{.session = session, .request = 3, .leave = {0}});
   }

@@ -62,17 +62,27 @@ std::vector<One> sent(const reconcile::Effects& effects) {
   return found;
 }
 
+inline void no_next_step(core::Instant, reconcile::Effects&) {}
+
+// Answers a request that leads to no further one.
+template <typename Request, typename Result>
+void answer(const Request& request, Result result) {
+  reconcile::Effects none;
+  request.done({}, none, std::move(result));
+}
+
 // Answers listings until the job asks for none, and returns the other effects of its last step.
 template <typename Job>
 reconcile::Effects serve(Job& job, const Side& side, core::Instant now) {
   for (;;) {
     reconcile::Effects effects;
-    if (!job.is_done()) job.ask(effects);
+    if (!job.is_done()) job.ask(effects, no_next_step);
     const auto asked = only<reconcile::List>(effects);
     if (asked.empty()) return effects;
     for (const auto& list : asked) {
       auto listing = side.list(list.range, list.options);
-      job.on_listed(list.ticket, listing, now);
+      answer(list, listing);
+job.take_answers(now);
     }
   }
 }

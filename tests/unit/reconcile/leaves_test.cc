@@ -17,18 +17,17 @@ constexpr auto whole = [] { return core::all_keys(); };
 std::optional<Leaves::Step> first_step(Leaves& leaves, const Filled& ours,
                                        std::size_t records_max = 10'000) {
   Effects effects;
-  leaves.ask(effects);
+  leaves.ask(effects, testing::no_next_step);
   for (const auto& list : only<List>(effects)) {
     auto listing = ours.side.list(list.range, {.records_max = records_max, .bytes_max = 1 << 20});
-    leaves.on_listed(list.ticket, listing);
+    testing::answer(list, listing);
   }
   return leaves.take_step();
 }
 
 TEST_CASE("a leaf yields the records that the peer lacks and those that we want from it") {
   const Filled ours{3};
-  Tickets tickets;
-  Leaves leaves{ours.index(), tickets, Purpose::repair};
+  Leaves leaves{ours.index(), Purpose::repair};
   auto newer = ours.item(numbered_key(1));
   newer.hlc.value += 1;
   const Item unknown{12345, {1}, 0};
@@ -50,8 +49,7 @@ TEST_CASE("a leaf yields the records that the peer lacks and those that we want 
 
 TEST_CASE("a comparison keeps our differing records, and wants all differing records of the peer") {
   const Filled ours{3};
-  Tickets tickets;
-  Leaves leaves{ours.index(), tickets, Purpose::compare};
+  Leaves leaves{ours.index(), Purpose::compare};
   auto older = ours.item(numbered_key(1));
   older.hlc.value -= 1;
   leaves.add({{whole(), {ours.item(numbered_key(0)), older}}, ours.basis().cut, 2});
@@ -63,8 +61,7 @@ TEST_CASE("a comparison keeps our differing records, and wants all differing rec
 
 TEST_CASE("a long leaf is compared chunk by chunk, and asks for records only at its end") {
   const Filled ours{3};
-  Tickets tickets;
-  Leaves leaves{ours.index(), tickets, Purpose::repair};
+  Leaves leaves{ours.index(), Purpose::repair};
   leaves.add({{whole(), {}}, ours.basis().cut, 2});
   const auto first = first_step(leaves, ours, 2);
   CHECK(first->differing.size() == 2);
@@ -78,8 +75,7 @@ TEST_CASE("a long leaf is compared chunk by chunk, and asks for records only at 
 
 TEST_CASE("a leaf whose cut was dropped must be listed again as a whole") {
   Filled ours{3};
-  Tickets tickets;
-  Leaves leaves{ours.index(), tickets, Purpose::repair};
+  Leaves leaves{ours.index(), Purpose::repair};
   leaves.add({{whole(), {}}, ours.basis().cut, 2});
   ours.age();
   const auto step = first_step(leaves, ours, 2);
@@ -90,8 +86,7 @@ TEST_CASE("a leaf whose cut was dropped must be listed again as a whole") {
 
 TEST_CASE("if the cut is dropped in the middle of a leaf, only the rest is listed again") {
   Filled ours{3};
-  Tickets tickets;
-  Leaves leaves{ours.index(), tickets, Purpose::repair};
+  Leaves leaves{ours.index(), Purpose::repair};
   leaves.add({{whole(), {{12345, {1}, 0}}}, ours.basis().cut, 2});
   CHECK(first_step(leaves, ours, 2)->differing.size() == 2);
   ours.age();
@@ -110,8 +105,7 @@ TEST_CASE("records newer than the cut are ignored") {
   Filled ours{3};
   ours.side.put(numbered_key(9), testing::value_record(
                                      core::Hlc::from_ms(testing::loaded_until_ms).value, 1, "new"));
-  Tickets tickets;
-  Leaves leaves{ours.index(), tickets, Purpose::repair};
+  Leaves leaves{ours.index(), Purpose::repair};
   leaves.add({{whole(), {}}, ours.basis().cut, 2});
   CHECK(first_step(leaves, ours)->differing.size() == 3);
 }

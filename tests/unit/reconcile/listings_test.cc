@@ -7,6 +7,7 @@
 namespace starling::reconcile::listings_test {
 namespace {
 
+using testing::answer;
 using testing::only;
 
 ports::Listing covering(core::Range range) {
@@ -16,41 +17,40 @@ ports::Listing covering(core::Range range) {
 }
 
 TEST_CASE("a few ranges are read ahead, and their listings are returned in order") {
-  Tickets tickets;
-  Listings listings{tickets};
+  Listings listings;
   for (char c = 'a'; c < 'a' + 20; ++c) {
     listings.add({core::Bytes{'u', c}, core::Bytes{'u', static_cast<char>(c + 1)}});
   }
   Effects effects;
-  listings.ask(effects);
-  listings.ask(effects);
+  listings.ask(effects, testing::no_next_step);
+  listings.ask(effects, testing::no_next_step);
   auto asked = only<List>(effects);
   REQUIRE(asked.size() == 8);
 
   auto second = covering(asked[1].range);
-  CHECK(listings.on_listed(asked[1].ticket, second));
+  answer(asked[1], second);
   CHECK_FALSE(listings.take().has_value());
   auto first = covering(asked[0].range);
-  CHECK(listings.on_listed(asked[0].ticket, first));
+  answer(asked[0], first);
   CHECK(listings.take()->listing.covered == asked[0].range);
   CHECK(listings.take()->is_whole);
   CHECK(listings.size() == 18);
-  auto stranger = covering(asked[2].range);
-  CHECK_FALSE(listings.on_listed(4711, stranger));
+  listings.drop_front();
+  answer(asked[2], covering(asked[2].range));
+  CHECK_FALSE(listings.take().has_value());
 }
 
 TEST_CASE("a range whose listing ends early stays until the rest has been read") {
-  Tickets tickets;
-  Listings listings{tickets};
+  Listings listings;
   listings.add({"ua", "uz"});
   Effects effects;
-  listings.ask(effects);
+  listings.ask(effects, testing::no_next_step);
   auto part = covering({"ua", "um"});
-  listings.on_listed(only<List>(effects)[0].ticket, part);
+  answer(only<List>(effects)[0], part);
   CHECK_FALSE(listings.take()->is_whole);
   CHECK(listings.front() == core::Range{"um", "uz"});
   effects.clear();
-  listings.ask(effects);
+  listings.ask(effects, testing::no_next_step);
   REQUIRE(only<List>(effects).size() == 1);
   CHECK(only<List>(effects)[0].range == core::Range{"um", "uz"});
   listings.drop_front();

@@ -31,10 +31,8 @@ std::vector<std::uint32_t> leaving(OfferJob& job, const Filled& side) {
 
 TEST_CASE("records that we lack or hold in an older version leave the peer's tree, others stay") {
   const Filled ours{3000};
-  Tickets tickets;
   const merkle::KeyHead unknown{numbered_key(5000), testing::tombstone(5, 1).head};
   OfferJob job{ours.index(),
-               tickets,
                {.session = {4},
                 .request = 9,
                 .heads = {stored(ours, 1), shifted(stored(ours, 2), 1),
@@ -45,23 +43,20 @@ TEST_CASE("records that we lack or hold in an older version leave the peer's tre
 
 TEST_CASE("records above the horizon always stay") {
   const Filled ours{3};
-  Tickets tickets;
   const merkle::KeyHead at{numbered_key(50), testing::tombstone(1000, 1).head};
   const merkle::KeyHead above{numbered_key(51), testing::tombstone(1001, 1).head};
   OfferJob job{
-      ours.index(), tickets, {.heads = {at, above}}, {.horizon = {1000}, .are_we_current = true}};
+      ours.index(), {.heads = {at, above}}, {.horizon = {1000}, .are_we_current = true}};
   CHECK(leaving(job, ours) == std::vector<std::uint32_t>{0});
 }
 
 TEST_CASE("old records that a joiner brought along leave its tree, records of members stay") {
   const Filled ours{3};
-  Tickets tickets;
   stability::MembershipHistory membership_history;
   membership_history.add({.id = {1}});
   const merkle::KeyHead of_member{numbered_key(50), testing::tombstone(1500, 1).head};
   const merkle::KeyHead brought{numbered_key(51), testing::tombstone(1500, 9).head};
   OfferJob job{ours.index(),
-               tickets,
                {.heads = {of_member, brought}},
                {.horizon = {1000},
                 .are_we_current = true,
@@ -72,16 +67,16 @@ TEST_CASE("old records that a joiner brought along leave its tree, records of me
 
 TEST_CASE("the peer keeps its copy of a record that we hold but cannot read") {
   const Filled ours{3};
-  Tickets tickets;
   OfferJob job{
-      ours.index(), tickets, {.heads = {stored(ours, 0), shifted(stored(ours, 1), 1)}}, above_all};
+      ours.index(), {.heads = {stored(ours, 0), shifted(stored(ours, 1), 1)}}, above_all};
   Effects effects;
-  job.ask(effects);
+  job.ask(effects, testing::no_next_step);
   for (const auto& list : only<List>(effects)) {
     auto listing = ours.side.list(list.range, list.options);
     for (const auto& one : listing.records) listing.corrupt.push_back(one.key);
     listing.records.clear();
-    CHECK(job.on_listed(list.ticket, listing, noon));
+    testing::answer(list, listing);
+job.take_answers(noon);
   }
   REQUIRE(job.is_done());
   CHECK(job.take_reply().leave.empty());
@@ -89,18 +84,18 @@ TEST_CASE("the peer keeps its copy of a record that we hold but cannot read") {
 
 TEST_CASE("the keys of one leaf are read with one listing") {
   const Filled ours{3000};
-  Tickets tickets;
   Offer offer;
   for (std::uint64_t i = 0; i < 512; ++i) offer.heads.push_back(stored(ours, i));
-  OfferJob job{ours.index(), tickets, offer, above_all};
+  OfferJob job{ours.index(), offer, above_all};
   std::size_t listings = 0;
   while (!job.is_done()) {
     Effects effects;
-    job.ask(effects);
+    job.ask(effects, testing::no_next_step);
     for (const auto& list : only<List>(effects)) {
       ++listings;
       auto listing = ours.side.list(list.range, list.options);
-      job.on_listed(list.ticket, listing, noon);
+      testing::answer(list, listing);
+job.take_answers(noon);
     }
   }
   CHECK(listings < 40);

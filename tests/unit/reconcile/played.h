@@ -23,7 +23,7 @@ struct Played {
                  .range = core::all_keys(),
                  .cut = ours.basis().cut,
                  .compare = 11},
-                {ours.index(), local_state, tickets, nullptr},
+                {ours.index(), local_state, nullptr},
                 core::Prng{3}} {}
 
   void start() { session.start(noon, effects); }
@@ -47,7 +47,7 @@ struct Played {
     effects.clear();
     for (const auto& list : lists) {
       auto listing = ours.side.list(list.range, list.options);
-      CHECK(session.on_listed(list.ticket, listing, noon, effects));
+      list.done(noon, effects, listing);
     }
   }
   reconcile::Ended ended() const {
@@ -58,7 +58,6 @@ struct Played {
 
   Filled ours;
   reconcile::LocalState local_state{.is_ready = true};
-  reconcile::Tickets tickets;
   reconcile::Effects effects;
   reconcile::Session session;
 };

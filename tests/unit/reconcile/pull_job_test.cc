@@ -28,7 +28,7 @@ void serve_all(PullJob& job, const testing::Side& side) {
   const auto effects = serve(job, side, noon);
   for (const auto& fetch : only<Fetch>(effects)) {
     auto records = side.fetch(fetch.keys);
-    CHECK(job.on_fetched(fetch.ticket, records));
+    testing::answer(fetch, records);
   }
 }
 
@@ -42,10 +42,9 @@ TEST_CASE("a question outside the tree is refused") {
 
 TEST_CASE("records that the terms forbid are never sent, whether found by listing or by fetching") {
   Filled ours{10};
-  Tickets tickets;
   const auto horizon = ours.side.store.at(numbered_key(5)).head.stamp.hlc;
   PullJob job{
-      ours.index(), tickets, pull_of(ours, ports::Want::values, {4, 5, 6, 7}),
+      ours.index(), pull_of(ours, ports::Want::values, {4, 5, 6, 7}),
       stability::RepairTerms{.horizon = horizon, .are_we_current = false, .is_peer_current = true},
       noon};
   const auto effects = serve(job, ours.side, noon);
@@ -53,7 +52,7 @@ TEST_CASE("records that the terms forbid are never sent, whether found by listin
   CHECK(fetch.keys == std::vector{numbered_key(6), numbered_key(7)});
   auto records = ours.side.fetch(fetch.keys);
   records[0]->head.stamp.hlc = horizon;
-  CHECK(job.on_fetched(fetch.ticket, records));
+  testing::answer(fetch, records);
   const auto reply = job.take_reply();
   REQUIRE(reply.records.size() == 1);
   CHECK(reply.records[0].key == numbered_key(7));
@@ -63,8 +62,7 @@ TEST_CASE("values are the newest versions, whatever the cut") {
   Filled ours{5000};
   ours.side.put(numbered_key(7), testing::value_record(
                                      core::Hlc::from_ms(testing::loaded_until_ms).value, 1, "new"));
-  Tickets tickets;
-  PullJob job{ours.index(), tickets, pull_of(ours, ports::Want::values, {3, 7, 4000}), free_terms,
+  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {3, 7, 4000}), free_terms,
               noon};
   serve_all(job, ours.side);
   REQUIRE(job.is_done());
@@ -81,8 +79,7 @@ TEST_CASE("heads are those as of the cut, without values") {
   Filled ours{100};
   ours.side.put(numbered_key(7), testing::value_record(
                                      core::Hlc::from_ms(testing::loaded_until_ms).value, 1, "new"));
-  Tickets tickets;
-  PullJob job{ours.index(), tickets, pull_of(ours, ports::Want::heads, {7, 8}), free_terms, noon};
+  PullJob job{ours.index(), pull_of(ours, ports::Want::heads, {7, 8}), free_terms, noon};
   serve(job, ours.side, noon);
   REQUIRE(job.is_done());
   const auto reply = job.take_reply();
@@ -98,8 +95,7 @@ TEST_CASE("an answer ends at the batch limit, but holds at least one record") {
   }
   records[numbered_key(0)] = testing::value_record(1, 1, core::Bytes(1'000'000, 'v'));
   const Filled ours{records};
-  Tickets tickets;
-  PullJob job{ours.index(), tickets, pull_of(ours, ports::Want::values, {0, 1, 2}), free_terms,
+  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {0, 1, 2}), free_terms,
               noon};
   serve_all(job, ours.side);
   const auto reply = job.take_reply();
@@ -113,12 +109,11 @@ TEST_CASE("corrupt records are left out, and an answer that becomes empty counts
     records[numbered_key(i)] = testing::value_record(i + 1, 1, core::Bytes(100'000, 'v'));
   }
   const Filled ours{records};
-  Tickets tickets;
-  PullJob job{ours.index(), tickets, pull_of(ours, ports::Want::values, {0, 1, 2}), free_terms,
+  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {0, 1, 2}), free_terms,
               noon};
   const auto effects = serve(job, ours.side, noon);
   std::vector<std::optional<core::Record>> none(2);
-  REQUIRE(job.on_fetched(only<Fetch>(effects).at(0).ticket, none));
+  testing::answer(only<Fetch>(effects).at(0), none);
   const auto reply = job.take_reply();
   CHECK(reply.is_complete);
   CHECK(reply.records.empty());
@@ -126,21 +121,20 @@ TEST_CASE("corrupt records are left out, and an answer that becomes empty counts
 
 TEST_CASE("reading stops when every wanted key has been found") {
   const Filled ours{5000};
-  Tickets tickets;
-  PullJob job{ours.index(), tickets, pull_of(ours, ports::Want::heads, {0}), free_terms, noon};
+  PullJob job{ours.index(), pull_of(ours, ports::Want::heads, {0}), free_terms, noon};
   Effects effects;
-  job.ask(effects);
+  job.ask(effects, testing::no_next_step);
   const auto list = only<List>(effects).at(0);
   auto listing = ours.side.list(list.range, list.options);
   REQUIRE(listing.covered.end < list.range.end);
-  CHECK(job.on_listed(list.ticket, listing, noon));
+  testing::answer(list, listing);
+job.take_answers(noon);
   CHECK(job.is_done());
 }
 
 TEST_CASE("the answer is `gone` if the cut of the wanted heads is dropped meanwhile") {
   Filled ours{100};
-  Tickets tickets;
-  PullJob job{ours.index(), tickets, pull_of(ours, ports::Want::heads, {0}), free_terms, noon};
+  PullJob job{ours.index(), pull_of(ours, ports::Want::heads, {0}), free_terms, noon};
   ours.age();
   serve(job, ours.side, noon);
   REQUIRE(job.is_done());

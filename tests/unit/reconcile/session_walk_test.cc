@@ -34,7 +34,7 @@ TEST_CASE("a repair fetches newer records, pushes newer records, and compares th
 
   auto records = one.ours.side.fetch(fetch.keys);
   one.effects.clear();
-  CHECK(one.session.on_fetched(fetch.ticket, records, noon, one.effects));
+  fetch.done(noon, one.effects, records);
   const auto push = sent<Push>(one.effects).at(0);
   CHECK(push.records.at(0).key == numbered_key(2));
   REQUIRE(one.hear(PushReply{.request = push.request, .taken = 1}));
@@ -45,7 +45,7 @@ TEST_CASE("a repair fetches newer records, pushes newer records, and compares th
   const auto merge = only<Merge>(one.effects).at(0);
   CHECK(sent<Probe>(one.effects).empty());  // The record is not in the store yet.
   one.effects.clear();
-  CHECK(one.session.on_merged(merge.ticket, noon, one.effects));
+  merge.done(noon, one.effects);
   CHECK(sent<Probe>(one.effects).size() == 1);
   CHECK(one.session.state() == Session::State::verifying);
   one.answer_probe(Verdict::equal);
@@ -72,7 +72,7 @@ TEST_CASE("a node that is behind pushes records above the horizon and offers tho
   CHECK(offer.heads == std::vector{head});
   auto records = one.ours.side.fetch({numbered_key(2)});
   const auto fetch = only<Fetch>(one.effects).at(0);
-  CHECK(one.session.on_fetched(fetch.ticket, records, noon, one.effects));
+  fetch.done(noon, one.effects, records);
   REQUIRE(one.hear(PushReply{.request = sent<Push>(one.effects).at(0).request, .taken = 1}));
 
   REQUIRE(one.hear(OfferReply{.request = offer.request, .leave = {0}}));
@@ -81,7 +81,7 @@ TEST_CASE("a node that is behind pushes records above the horizon and offers tho
   CHECK(leave.terms == stability::RepairTerms{.horizon = horizon, .is_peer_current = true});
   CHECK(sent<Pull>(one.effects).empty());  // The peer's older record would lose the merge now.
   one.effects.clear();
-  CHECK(one.session.on_left(leave.ticket, noon, one.effects));
+  leave.done(noon, one.effects);
   const auto pull = sent<Pull>(one.effects).at(0);
   CHECK(pull.wanted.at(0).keys == std::vector{one.ours.hash(numbered_key(0))});
   REQUIRE(one.hear(PullReply{.request = pull.request,
@@ -90,7 +90,7 @@ TEST_CASE("a node that is behind pushes records above the horizon and offers tho
   const auto merge = only<Merge>(one.effects).at(0);
   CHECK(merge.terms.is_peer_current);
   one.effects.clear();
-  CHECK(one.session.on_merged(merge.ticket, noon, one.effects));
+  merge.done(noon, one.effects);
   CHECK(one.session.state() == Session::State::verifying);
   one.answer_probe(Verdict::equal);
   CHECK(one.ended().outcome == Outcome::repaired);
@@ -110,7 +110,7 @@ TEST_CASE("a node that is behind pushes an old record only if the peer cannot re
   const auto fetch = only<Fetch>(one.effects).at(0);
   CHECK(fetch.keys == std::vector{numbered_key(0)});
   auto records = one.ours.side.fetch(fetch.keys);
-  CHECK(one.session.on_fetched(fetch.ticket, records, noon, one.effects));
+  fetch.done(noon, one.effects, records);
   CHECK(sent<Push>(one.effects).at(0).records.at(0).key == numbered_key(0));
 }
 
@@ -199,7 +199,7 @@ TEST_CASE("of the records that an empty peer lacks, only some wait to be sent at
     for (const auto& list : lists) {
       auto listing = one.ours.side.list(list.range, list.options);
       listed += listing.records.size();
-      CHECK(one.session.on_listed(list.ticket, listing, noon, one.effects));
+      list.done(noon, one.effects, listing);
     }
   }
   CHECK(listed > records / 10);
