@@ -123,6 +123,7 @@ struct Command {
   std::string_view since;
   std::string_view summary;
   Handler handler{};
+  std::size_t index = 0;  // Its place in command_table(), which sets it.
 
   bool has(Flag flag) const { return (flags & flag) != 0; }
   // Refused while the disk is full.

@@ -10,7 +10,6 @@ namespace starling::resp {
 
 // The rows of a container's subcommands follow the container's own row.
 std::span<const Command> command_table();
-std::size_t index_of(const Command& command);
 
 // By name, ignoring case; null when there is no such row. Subcommands are named "container|sub".
 const Command* find_command(core::BytesView name);

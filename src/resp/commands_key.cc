@@ -173,4 +173,55 @@ void memory_usage(DataCall& call) {
   call.reply.integer(static_cast<std::int64_t>(bytes));
 }
 
+Rows key_rows() {
+  using namespace columns;
+  return {
+      {"del", -2, flag_write | flag_heads | flag_slices, only_keys, "generic", "1.0.0",
+     "Deletes keys.", del},
+      {"move", 3, decides | flag_fast | flag_moves, one_key, "generic", "1.0.0",
+     "Moves a key to another database, if it has no such key.", move},
+      {"unlink", -2, flag_write | flag_fast | flag_heads | flag_slices, only_keys, "generic", "4.0.0",
+     "Deletes keys.", del},
+      {"exists", -2, reads | flag_heads | flag_slices, only_keys, "generic", "1.0.0",
+     "Returns how many of the given keys exist.", exists},
+      {"touch", -2, reads | flag_heads | flag_slices, only_keys, "generic", "3.2.1",
+     "Returns how many of the given keys exist.", exists},
+      {"type", 2, reads | flag_heads, one_key, "generic", "1.0.0",
+     "Returns string, or none if the key does not exist.", type},
+      {"expire", -3, amends, one_key, "generic", "1.0.0",
+     "Lets a key expire after some seconds. Options: NX XX GT LT.", expire},
+      {"pexpire", -3, amends, one_key, "generic", "2.6.0",
+     "Lets a key expire after some milliseconds. Options: NX XX GT LT.", pexpire},
+      {"expireat", -3, amends, one_key, "generic", "1.2.0",
+     "Lets a key expire at a Unix time in seconds. Options: NX XX GT LT.", expireat},
+      {"pexpireat", -3, amends, one_key, "generic", "2.6.0",
+     "Lets a key expire at a Unix time in ms. Options: NX XX GT LT.", pexpireat},
+      {"ttl", 2, reads | flag_heads, one_key, "generic", "1.0.0",
+     "Returns the seconds until a key expires.", ttl},
+      {"pttl", 2, reads | flag_heads, one_key, "generic", "2.6.0",
+     "Returns the milliseconds until a key expires.", pttl},
+      {"expiretime", 2, reads | flag_heads, one_key, "generic", "7.0.0",
+     "Returns when a key expires, as a Unix time in seconds.", expiretime},
+      {"pexpiretime", 2, reads | flag_heads, one_key, "generic", "7.0.0",
+     "Returns when a key expires, as a Unix time in ms.", pexpiretime},
+      {"persist", 2, amends, one_key, "generic", "2.2.0", "Removes the expiry of a key.",
+     persist},
+      {"object", -2, flag_container, no_keys, "generic", "2.2.3",
+     "Commands about the encoding of a value."},
+      {"object|encoding", 3, flag_readonly, after_subcommand, "generic", "2.2.3",
+     "Returns int, embstr or raw.", object_encoding},
+      {"object|freq", 3, flag_readonly | flag_heads, after_subcommand, "generic", "4.0.0",
+     "Fails: access frequency is not tracked.", object_freq},
+      {"object|idletime", 3, flag_readonly | flag_heads, after_subcommand, "generic", "2.2.3",
+     "Returns 0: access times are not tracked.", object_idletime},
+      {"object|help", 2, anytime, no_keys, "generic", "6.2.0", "Lists the subcommands.",
+     container_help},
+      {"memory", -2, flag_container, no_keys, "server", "4.0.0", "Commands about memory."},
+      {"memory|usage", -3, flag_readonly, after_subcommand, "server", "4.0.0",
+     "Returns the bytes that a key takes on disk, before compression.", memory_usage},
+      {"memory|help", 2, anytime, no_keys, "server", "4.0.0", "Lists the subcommands.",
+     container_help},
+  };
+}
+
 }

@@ -238,4 +238,40 @@ std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Repl
                                           });
 }
 
+Rows membership_rows() {
+  using namespace columns;
+  return {
+      {"starling|specify", 4, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "TEST or APPLY a document with rules for the fleet, or REMOVE the one with an id.",
+     starling_specify},
+      {"starling|report", -2, flag_readonly | steps, no_keys, "starling", "0.1.0",
+     "Returns what this node has seen in the last MINUTES (default: a day), signed by it.",
+     starling_report},
+      {"starling|precedents", 2, tells, no_keys, "starling", "0.1.0",
+     "Returns the conflict rules of the fleet with their history, and what is advised, as JSON.",
+     starling_precedents},
+      {"starling|precedent", -4, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "DRAFT or ADD rule PREFIX p [PREFER member]... [AFTER key] [UNTIL ms], or REVOKE id.",
+     starling_precedent},
+      {"starling|forget", -3, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "NODE [EXPEL]: removes a member from the cluster for good, with EXPEL also if it is alive.",
+     starling_forget},
+      {"starling|invite", -2, flag_admin | flag_operator, no_keys, "starling", "0.1.0",
+     "[USES n] [SECONDS s]: returns an invitation with which hosts can join this cluster.",
+     starling_invite},
+      {"starling|join", -3, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "INVITATION [KEEPDATA]: joins the cluster of the member that made the invitation.",
+     starling_join},
+      {"starling|rotatekey", 2, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "Changes the key with which this node proves its id to others.", starling_rotatekey},
+      {"starling|reunite", 3, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "HOST:PORT: connects to the node at this address, and joins its roster if it has another.",
+     starling_reunite},
+      {"starling|backup", -2, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "[DIRECTORY]: copies the store into a new directory, or into one that the caller copies and "
+     "removes; returns its path.",
+     starling_backup},
+  };
+}
+
 }

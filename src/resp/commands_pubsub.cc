@@ -143,4 +143,41 @@ void pubsub_numpat(Caller caller, const Request&, Reply& reply) {
   reply.integer(std::ssize(caller.service.subscriptions.listeners(Kind::pattern)));
 }
 
+Rows pubsub_rows() {
+  using namespace columns;
+  return {
+      {"subscribe", -2, listens, no_keys, "pubsub", "2.0.0", "Listens to messages on channels.",
+     subscribe},
+      {"psubscribe", -2, listens, no_keys, "pubsub", "2.0.0",
+     "Listens to messages on all channels that match a pattern.", subscribe},
+      {"ssubscribe", -2, listens, no_keys, "pubsub", "7.0.0", "Listens to messages of SPUBLISH.",
+     subscribe},
+      {"unsubscribe", -1, listens, no_keys, "pubsub", "2.0.0",
+     "Listens no more to these channels, or to any.", unsubscribe},
+      {"punsubscribe", -1, listens, no_keys, "pubsub", "2.0.0",
+     "Listens no more to these patterns, or to any.", unsubscribe},
+      {"sunsubscribe", -1, listens, no_keys, "pubsub", "7.0.0",
+     "Listens no more to these channels of SPUBLISH, or to any.", unsubscribe},
+      {"publish", 3, publishes, no_keys, "pubsub", "2.0.0",
+     "Sends a message to the subscribers of all linked members; returns those of this node.",
+     publish},
+      {"spublish", 3, publishes, no_keys, "pubsub", "7.0.0",
+     "The same, for subscribers of SSUBSCRIBE.", publish},
+      {"pubsub", -2, flag_container, no_keys, "pubsub", "2.8.0",
+     "What the clients of this node listen to."},
+      {"pubsub|channels", -2, anytime, no_keys, "pubsub", "2.8.0",
+     "Returns the channels that have subscribers, and match a pattern.", pubsub_channels},
+      {"pubsub|numsub", -2, anytime, no_keys, "pubsub", "2.8.0",
+     "Returns the number of subscribers of each channel.", pubsub_numsub},
+      {"pubsub|numpat", 2, anytime, no_keys, "pubsub", "2.8.0", "Returns the number of patterns.",
+     pubsub_numpat},
+      {"pubsub|shardchannels", -2, anytime, no_keys, "pubsub", "7.0.0",
+     "As CHANNELS, for SSUBSCRIBE.", pubsub_channels},
+      {"pubsub|shardnumsub", -2, anytime, no_keys, "pubsub", "7.0.0", "As NUMSUB, for SSUBSCRIBE.",
+     pubsub_numsub},
+      {"pubsub|help", 2, anytime, no_keys, "pubsub", "6.2.0", "Lists the subcommands.",
+     container_help},
+  };
+}
+
 }

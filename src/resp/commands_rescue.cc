@@ -180,4 +180,13 @@ std::unique_ptr<Operation> starling_rescue(Caller caller, Request& request, Repl
   return std::make_unique<RescueOperation>(caller, std::move(options));
 }
 
+Rows rescue_rows() {
+  using namespace columns;
+  return {
+      {"starling|rescue", -3, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "Records set aside: LIST [AFTER next] [COUNT n], APPLY or DISCARD (ALL | keys).",
+     starling_rescue},
+  };
+}
+
 }

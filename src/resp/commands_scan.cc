@@ -255,4 +255,21 @@ std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply) 
       caller, is_one ? core::range_of_prefix({}, request.database) : core::all_databases());
 }
 
+Rows scan_rows() {
+  using namespace columns;
+  return {
+      {"scan", -2, flag_readonly | steps, no_keys, "generic", "2.8.0",
+     "Returns some keys and a cursor for the next call. Options: MATCH COUNT TYPE.",
+     scan},
+      {"keys", 2, flag_readonly | steps, no_keys, "generic", "1.0.0",
+     "Returns all keys that match a pattern; fails if there are too many keys.", keys},
+      {"flushall", -1, flag_write | steps, no_keys, "server", "1.0.0",
+     "Deletes every key of all databases on all nodes, if the setting allow_flush permits it.",
+     flush},
+      {"flushdb", -1, flag_write | steps, no_keys, "server", "1.0.0",
+     "Deletes every key of this database on all nodes, if the setting allow_flush permits it.",
+     flush},
+  };
+}
+
 }

@@ -241,4 +241,48 @@ std::unique_ptr<Operation> starling_adopt(Caller caller, Request& request, Reply
   return std::make_unique<AdminOperation>(caller, node::LocalAdmin::Act::adopt);
 }
 
+Rows starling_rows() {
+  using namespace columns;
+  return {
+      {"starling", -2, flag_container, no_keys, "starling", "0.1.0",
+     "Commands about this node and its peers."},
+      {"starling|help", -2, anytime, no_keys, "starling", "0.1.0",
+     "Lists the subcommands, or explains a topic: counters, types.", starling_help},
+      {"starling|status", 2, tells, no_keys, "starling", "0.1.0",
+     "Returns the state of this node, as JSON.", starling_status},
+      {"starling|figures", 2, tells, no_keys, "starling", "0.1.0",
+     "Returns every figure that this node measures, as JSON, with its unit and meaning.",
+     starling_figures},
+      {"starling|monitor", 2, tells, no_keys, "starling", "0.1.0",
+     "Returns what starling top shows: figures, members that need attention, differences, as JSON.",
+     starling_monitor},
+      {"starling|history", 2, tells, no_keys, "starling", "0.1.0",
+     "Returns some figures of each minute of the last 24 hours, as JSON.",
+     starling_history},
+      {"starling|spec", 3, tells, no_keys, "starling", "0.1.0",
+     "LIST: the rules of the fleet and which members keep them, as JSON. CHECKS: all checks.",
+     starling_spec},
+      {"starling|members", 2, tells, no_keys, "starling", "0.1.0", "Returns the members, as JSON.",
+     starling_members},
+      {"starling|check", 2, tells, no_keys, "starling", "0.1.0",
+     "Returns whether all members hold equal data, as JSON.", starling_check},
+      {"starling|ack", 3, anytime, no_keys, "starling", "0.1.0",
+     "Sets when writes of this connection are answered: FAST or DURABLE (after a sync).",
+     starling_ack},
+      {"starling|stream", 3, anytime | flag_no_multi, no_keys, "starling", "0.1.0",
+     "ON: DIFF and RESCUE send one reply per entry, the last of type summary. OFF: one array.",
+     starling_stream},
+      {"starling|diff", -3, flag_readonly | steps, no_keys, "starling", "0.1.0",
+     "Compares node A (default: this one) with B: [FROM A] [PREFIX p] [LIMIT n] B.",
+     starling_diff},
+      {"starling|adopt", 3, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "YES: declares the data of this node complete, when no complete member is left.",
+     starling_adopt},
+      {"starling|freeze", 2, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "Stops replication on this node (repair and rumours) until THAW.", starling_freeze},
+      {"starling|thaw", 2, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+     "Resumes replication after FREEZE.", starling_thaw},
+  };
+}
+
 }

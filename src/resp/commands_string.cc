@@ -227,4 +227,41 @@ void setrange(DataCall& call) {
   call.reply.integer(static_cast<std::int64_t>(size));
 }
 
+Rows string_rows() {
+  using namespace columns;
+  return {
+      {"get", 2, reads, one_key, "string", "1.0.0", "Returns the value of a key.", get},
+      {"set", -3, decides | flag_heads, one_key, "string", "1.0.0",
+     "Sets a key. Options: EX PX EXAT PXAT KEEPTTL, NX XX, GET.", set},
+      {"setex", 4, writes | flag_heads, one_key, "string", "2.0.0",
+     "Sets a key that expires after some seconds.", setex},
+      {"psetex", 4, writes | flag_heads, one_key, "string", "2.6.0",
+     "Sets a key that expires after some milliseconds.", psetex},
+      {"setnx", 3, decides | flag_fast | flag_heads, one_key, "string", "1.0.0",
+     "Sets a key if it does not exist.", setnx},
+      {"getset", 3, decides | flag_fast, one_key, "string", "1.0.0",
+     "Sets a key and returns the old value.", getset},
+      {"getdel", 2, flag_write | flag_fast | flag_per_node, one_key, "string", "6.2.0",
+     "Returns the value and deletes the key.", getdel},
+      {"getex", -2, amends, one_key, "string", "6.2.0",
+     "Returns the value and sets its expiry. Options: EX PX EXAT PXAT PERSIST.", getex},
+      {"mget", -2, reads | flag_slices, only_keys, "string", "1.0.0",
+     "Returns the values of the given keys.", mget},
+      {"mset", -3, writes | flag_heads, keys_and_values, "string", "1.0.1",
+     "Sets the given keys, atomically on this node.", mset},
+      {"msetnx", -3, decides | flag_heads, keys_and_values, "string", "1.0.1",
+     "Sets the given keys if none of them exists.", msetnx},
+      {"strlen", 2, reads, one_key, "string", "2.2.0", "Returns the length of a value.",
+     strlen},
+      {"append", 3, decides | flag_fast, one_key, "string", "2.0.0", "Appends to a value.",
+     append},
+      {"getrange", 4, flag_readonly, one_key, "string", "2.4.0", "Returns a part of a value.",
+     getrange},
+      {"substr", 4, flag_readonly, one_key, "string", "1.0.0", "Returns a part of a value.",
+     getrange},
+      {"setrange", 4, decides, one_key, "string", "2.2.0", "Overwrites a part of a value.",
+     setrange},
+  };
+}
+
 }

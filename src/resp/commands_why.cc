@@ -39,4 +39,13 @@ std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& 
   return std::make_unique<WhyOperation>(caller, request.key(2));
 }
 
+Rows why_rows() {
+  using namespace columns;
+  return {
+      {"starling|why", 3, flag_readonly | steps, after_subcommand, "starling", "0.1.0",
+     "Returns what every member holds for a key, which record wins and why, as JSON.",
+     starling_why},
+  };
+}
+
 }

@@ -57,7 +57,7 @@ ScriptEngine& Service::scripts() {
 }
 
 CommandStatistics& Service::statistics_of(const Command& command) {
-  return commands[index_of(command)];
+  return commands[command.index];
 }
 
 }
