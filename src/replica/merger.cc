@@ -11,13 +11,13 @@
 #include "core/limits.h"
 #include "core/siblings.h"
 #include "merkle/hash.h"
+#include "replica/merge_decision.h"
 #include "replica/replica.h"
 #include "stability/rules.h"
 
 namespace starling::replica {
 namespace {
 
-constexpr auto winner_bytes_max = core::limits::conflict_winner_bytes_max;
 
 // The record amends the very version that is stored here.
 bool amends(const core::RecordHead& head, const ports::ReadResult& stored) {
@@ -44,9 +44,6 @@ std::vector<const core::Record*> siblings_at(const RecordTable& records,
   return siblings;
 }
 
-bool holds(core::Writes siblings, const core::Stamp& stamp) {
-  return std::ranges::any_of(siblings, [&](const auto* one) { return one->head.stamp == stamp; });
-}
 
 // The memory of a lost context.
 std::size_t cost_of(const std::pair<const core::Bytes, core::Context>& lost) {
@@ -133,25 +130,18 @@ void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
   auto& records = replica_.records;
   const auto& stored = records.pinned(key);
   const bool is_found = stored.presence == ports::Presence::found;
-  const bool wins = core::wins_over(record, stored.record);
-  const auto& winner = wins ? record : stored.record;
-  const auto& loser = wins ? stored.record : record;
-  // The head of a corrupt record is often readable. If that record is newer than the incoming one,
-  // a peer will send it again, and the conflict is found then.
-  const bool has_head = stored.record.head.stamp.origin != core::NodeId{};
-  const bool is_new_conflict = (wins ? has_head : is_found) &&
-                               is_conflict(key, winner, loser, wins && is_by_copy(record, stored));
   const auto places = records.siblings().of(key);
   const auto siblings = siblings_at(records, places);
-  // What a current node does not hold below the horizon was replaced by a write that it has seen.
-  const bool is_new = wins || !replica_.stability.is_current() ||
-                      record.head.stamp.hlc > replica_.stability.horizon() ||
-                      holds(siblings, record.head.stamp);
-  const bool stays = is_found && is_new && !replica_.index.has_passed(key, loser.head) &&
-                     core::stays_as_sibling(winner, loser, siblings);
-  const bool needs_stored_value = wins
-                                      ? record.is_bare || is_new_conflict || stays
-                                      : is_new_conflict && stored.value_bytes() <= winner_bytes_max;
+  const auto [wins, is_new_conflict, stays, needs_stored_value] = decide_merge(
+      {.incoming = record,
+       .stored = stored,
+       .siblings = siblings,
+       .stability = replica_.stability,
+       .has_passed = [&](const auto& head) { return replica_.index.has_passed(key, head); },
+       .has_written_stored = replica_.has_written(stored.record.head.stamp),
+       .now_ms = replica_.life_time().ms()});
+  const auto& winner = wins ? record : stored.record;
+  const auto& loser = wins ? stored.record : record;
   if (needs_stored_value && stored.bytes_left_out > 0) {
     work.records.push_back(std::move(incoming));
     return;
@@ -162,7 +152,7 @@ void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
   if (is_new_conflict) {
     ports::Conflict conflict{key, loser, winner, replica_.life_time(), loser.value.size()};
     if (!is_found) conflict.loser.is_bare = true;
-    if ((wins ? record.value.size() : stored.value_bytes()) > winner_bytes_max) {
+    if ((wins ? record.value.size() : stored.value_bytes()) > core::limits::conflict_winner_bytes_max) {
       conflict.winner.value = {};
       conflict.winner.is_bare = true;
     }
@@ -298,34 +288,7 @@ bool Merger::was_lost(const Work& work, const core::RecordHead& head,
          replica_.stability.membership_history().covers(made.origin, made.hlc);
 }
 
-// There is no conflict if the winner's writer had seen the loser, or if both values are equal. Nor
-// if all members held the loser: then it met the winner on the node of the winner's writer.
-// `is_unseen`: the winner's context does not tell, but its writer had not seen the loser.
-bool Merger::is_conflict(core::BytesView key, const core::Record& winner, const core::Record& loser,
-                         bool is_unseen) const {
-  const auto& [stamp, value_hash, tombstone, expiry_ms, amended] = loser.head;
-  const auto& stability = replica_.stability;
-  const bool is_covered = stability.membership_history().covers(stamp.origin, stamp.hlc);
-  // The mark of a context covers only what nodes wrote while they were members.
-  const bool is_seen = !is_unseen && core::has_seen(winner, stamp);
-  if (is_seen && (is_covered || !core::is_ruled(winner))) return false;
-  if (value_hash == winner.head.value_hash && tombstone == winner.head.tombstone) return false;
-  const bool was_held_by_all =
-      !is_unseen && is_covered &&
-      stamp.hlc <= stability.held_by_all(winner.head.stamp.origin, stamp.origin);
-  // A node that joins passes at once what it has deleted before, although no other node knew that.
-  const bool has_passed = is_covered && replica_.index.has_passed(key, loser.head);
-  return !was_held_by_all && !has_passed && !loser.head.is_expired(replica_.life_time().ms());
-}
 
-// This node holds its newest write of a key, unless another one has replaced it. So if the incoming
-// record has seen a newer one under this node's id, that was made by a process with a copy of this
-// store, which had not seen ours.
-bool Merger::is_by_copy(const core::Record& incoming, const ports::ReadResult& stored) const {
-  const auto& ours = stored.record.head.stamp;
-  return replica_.has_written(ours) && !core::is_ruled(incoming) &&
-         core::has_seen(incoming, {core::Hlc{ours.hlc.value + 1}, ours.origin});
-}
 
 void Merger::keep_context(const core::Bytes& key, const core::Record& ours) {
   if (ours.context.empty()) return;

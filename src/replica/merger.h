@@ -77,9 +77,6 @@ class Merger {
   stability::RepairTerms terms_now(stability::RepairTerms terms) const;
   bool was_lost(const Work& work, const core::RecordHead& head,
                 const ports::ReadResult& stored) const;
-  bool is_conflict(core::BytesView key, const core::Record& winner, const core::Record& loser,
-                   bool is_unseen) const;
-  bool is_by_copy(const core::Record& incoming, const ports::ReadResult& stored) const;
   void finish(Work work);
   void keep_context(const core::Bytes& key, const core::Record& ours);
 

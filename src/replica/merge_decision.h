@@ -1,0 +1,36 @@
+#pragma once
+// What happens when a record of a peer meets the stored record of its key. The decision changes
+// nothing; Merger::take_record carries it out.
+
+#include <cstdint>
+#include <functional>
+
+#include "core/siblings.h"
+#include "ports/store.h"
+#include "stability/stability.h"
+
+namespace starling::replica {
+
+struct MergeFacts {
+  const core::Record& incoming;
+  const ports::ReadResult& stored;
+  core::Writes siblings;  // Of the stored record.
+  const stability::Stability& stability;
+  // Whether the horizon has taken such a record of this key out of the tree.
+  std::function<bool(const core::RecordHead&)> has_passed;
+  bool has_written_stored;  // This process has issued the stamp of the stored record.
+  std::uint64_t now_ms;     // For life times.
+};
+
+struct MergeDecision {
+  bool wins = false;                // The incoming record replaces the stored one.
+  bool journals_loser = false;      // The two are a conflict.
+  bool keeps_loser = false;         // As a sibling of the winner.
+  bool needs_stored_value = false;  // Its head is not enough to carry this out.
+
+  friend bool operator==(const MergeDecision&, const MergeDecision&) = default;
+};
+
+MergeDecision decide_merge(const MergeFacts& facts);
+
+}
