@@ -115,20 +115,19 @@ void Rules::on_time(const figures::Measurements& measured, core::Now now) {
   now_ = now;
   self_ = status.id;
   if (!status.is_ready) return;
-  const auto& counters = status.counters;
-  damage_.look(counters.corrupt_records + counters.leaves_mended, now.instant);
   if (status.document_changes != changes_read_ && !is_reading_) read(status.document_changes);
   if (next_end_ms_ && static_cast<std::uint64_t>(now.wall.ms) >= *next_end_ms_) {
     follow_precedents(now);
   }
-  if (!judged_at_ || now.instant - *judged_at_ >= policy::cycle) judge(measured, now);
-  answer_trials(facts_of(measured, now), now);
+  auto facts = facts_of(measured, now);
+  if (corrector_.on_time(facts, now.instant) && !book_.documents.empty()) publish(now);
+  answer_trials(facts, now);
   end_trials(status, now);
 }
 
 std::optional<double> Rules::score() const {
   std::optional<std::uint64_t> worst;
-  for (const auto& [id, standing] : keeper_.standings()) {
+  for (const auto& [id, standing] : keeper().standings()) {
     const auto& score = standing.compliance.score;
     if (score && (!worst || *score < *worst)) worst = score;
   }
@@ -146,37 +145,15 @@ void Rules::read(std::uint64_t changes) {
       [this, book, changes] {
         is_reading_ = false;
         changes_read_ = changes;
-        take(std::move(*book));
+        book_ = std::move(*book);
+        corrector_.set_book(book_, self_);
         follow_precedents(now_);
       });
 }
 
-void Rules::take(policy::Book book) {
-  book_ = std::move(book);
-  std::vector<policy::Specification> newest;
-  for (const auto& [id, versions] : book_.documents) {
-    newest.push_back(versions.rbegin()->second.specification);
-  }
-  // After a restart: this node has followed a version already, and need not try it again.
-  const auto own = book_.members.find(self_);
-  if (own != book_.members.end() && keeper_.standings().empty()) {
-    for (const auto& followed : own->second.followed) {
-      const auto versions = book_.documents.find(followed.id);
-      if (versions == book_.documents.end()) continue;
-      const auto version = versions->second.find(followed.version);
-      if (version != versions->second.end()) keeper_.remember(version->second.specification);
-    }
-  }
-  keeper_.set_documents(std::move(newest));
-  judged_at_.reset();  // Try a new document now.
-}
 
 policy::Facts Rules::facts_of(const figures::Measurements& measured, core::Now now) const {
-  policy::Facts facts{.node = measured.node,
-                      .now = now.wall,
-                      .damage_last_hour = damage_.last_hour(),
-                      .resident_bytes = measured.daemon.resident_bytes,
-                      .memory_bytes = measured.daemon.memory_bytes};
+  auto facts = measured.facts(now.wall);
   for (const auto& member : measured.node.members) {
     const auto state = book_.members.find(member.id);
     if (member.is_self || state == book_.members.end()) continue;
@@ -186,38 +163,8 @@ policy::Facts Rules::facts_of(const figures::Measurements& measured, core::Now n
   return facts;
 }
 
-void Rules::judge(const figures::Measurements& measured, core::Now now) {
-  judged_at_ = now.instant;
-  // Also without documents: what removed documents have set must end.
-  for (const auto& act : keeper_.on_cycle(facts_of(measured, now), now.instant)) perform(act);
-  const bool refuses = keeper_.must_refuse_writes();
-  const bool slows = keeper_.must_slow_repair();
-  if (refuses != refuses_writes_ || slows != slows_repair_) {
-    refuses_writes_ = refuses;
-    slows_repair_ = slows;
-    seams_.submit(node::Restrict{.refuses_writes = refuses, .slows_repair = slows});
-  }
-  if (!book_.documents.empty()) publish(now);
-}
 
-void Rules::perform(const policy::Act& act) {
-  if (act.is_dry_run) return;
-  if (act.correction == policy::Correction::exchange && act.peer) {
-    seams_.submit(node::RepairNow{act.peer});
-  } else if (act.correction == policy::Correction::verify && !is_verifying_) {
-    verify(core::all_keys());
-  }
-}
 
-void Rules::verify(core::Range range) {
-  is_verifying_ = true;
-  const auto go_on = [this](node::LocalReply reply) {
-    is_verifying_ = false;
-    auto* const verified = std::get_if<node::Verified>(&reply);
-    if (verified != nullptr && !verified->rest.is_empty()) verify(std::move(verified->rest));
-  };
-  seams_.submit(node::LocalVerify{{{}, go_on}, std::move(range), true});
-}
 
 void Rules::write(std::vector<std::string> keys,
                   std::move_only_function<void(node::RecordAccess&, const core::Bytes& key)> change,
@@ -252,7 +199,7 @@ void Rules::put(std::string key, core::Bytes value, std::uint64_t expiry_ms, Ans
 }
 
 void Rules::publish(core::Now now) {
-  auto state = policy::encode(policy::state_of(keeper_, program_));
+  auto state = policy::encode(policy::state_of(keeper(), program_));
   const auto passed = now.instant - published_at_;
   const bool is_due = state != published_ ? passed >= state_pause : passed >= state_renewed_after;
   if (!published_.empty() && !is_due) return;
@@ -391,7 +338,7 @@ void Rules::answer_trials(const policy::Facts& facts, core::Now now) {
     if (answers.contains(self_)) continue;
     const auto& specification = document.specification;
     const auto trial = policy::judge(specification, facts);
-    const auto answer = policy::answer_of(trial, keeper_.would_follow(specification, trial, facts));
+    const auto answer = policy::answer_of(trial, keeper().would_follow(specification, trial, facts));
     answers.emplace(self_, answer);
     put(policy::key_of_answer(hash, self_), policy::encode(answer), expiry(now.wall, trial_ms),
         [](const node::Said&) {});

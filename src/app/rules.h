@@ -1,6 +1,6 @@
 #pragma once
 // Keeps this node within the specifications of the fleet: reads the documents when they change,
-// lets policy::Keeper judge the node, and carries out its corrections. Publishes how the node
+// and lets policy::Corrector judge and correct the node. Publishes how the node
 // stands, and answers the trials of others.
 
 #include <cstdint>
@@ -14,10 +14,9 @@
 #include "figures/measurements.h"
 #include "identity/node_key.h"
 #include "net/worker_pool.h"
-#include "node/conflict_watch.h"
 #include "node/event.h"
 #include "policy/book.h"
-#include "policy/keeper.h"
+#include "policy/corrector.h"
 #include "ports/store.h"
 
 namespace starling::app {
@@ -44,7 +43,7 @@ class Rules {
   // score is known.
   std::optional<double> score() const;
   const policy::Book& book() const { return book_; }
-  const policy::Keeper& keeper() const { return keeper_; }
+  const policy::Keeper& keeper() const { return corrector_.keeper(); }
 
  private:
   struct Trial {
@@ -54,7 +53,6 @@ class Rules {
   };
 
   void read(std::uint64_t changes);
-  void take(policy::Book book);
   void put(std::string key, core::Bytes value, std::uint64_t expiry_ms, Answered done);
   void erase(const std::string& id, Answered done);
   void specify(policy::Order order, const std::string& text, core::Now now, Answered answered);
@@ -65,9 +63,6 @@ class Rules {
   void write(std::vector<std::string> keys,
              std::move_only_function<void(node::RecordAccess&, const core::Bytes& key)> change,
              bool needs_room, Answered done);
-  void judge(const figures::Measurements& measured, core::Now now);
-  void perform(const policy::Act& act);
-  void verify(core::Range range);
   void publish(core::Now now);
   void answer_trials(const policy::Facts& facts, core::Now now);
   void end_trials(const node::Status& status, core::Now now);
@@ -78,21 +73,16 @@ class Rules {
   const std::string program_;
   Seams seams_;
   policy::Book book_;
-  policy::Keeper keeper_;
-  node::ConflictWatch damage_{0};  // Counts damage instead of conflicts.
+  policy::Corrector corrector_{seams_.submit};
   core::Now now_{};                // As last told.
   core::NodeId self_;
   std::optional<std::uint64_t> changes_read_;  // Status::document_changes when the book was read.
   bool is_reading_ = false;
-  std::optional<core::Instant> judged_at_;
   std::optional<std::uint64_t> next_end_ms_;  // Of a precedent.
   core::Bytes published_;
   core::Instant published_at_{};
   std::vector<Trial> trials_;  // Asked for here, waiting for the members.
   std::uint64_t approvals_ = 0;
-  bool is_verifying_ = false;
-  bool refuses_writes_ = false;
-  bool slows_repair_ = false;
 };
 
 }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdlib>
 #include <functional>
 #include <map>
 
@@ -14,12 +13,12 @@ namespace {
 using membership::MemberState;
 using node::MemberStatus;
 using node::Status;
+using policy::Check;
+using policy::Facts;
 using Findings = std::vector<Finding>;
 
 // Of one topic. A large cluster must not fill the screen; `starling members` lists all.
 constexpr std::size_t rows_max = 8;
-// The node refuses writes at twice this offset.
-constexpr std::int64_t clock_offset_warned_ms = 250;
 // Longer than a weekend with the host switched off.
 constexpr std::chrono::hours long_gone{4 * 24};
 
@@ -38,9 +37,6 @@ std::string span_text(core::Duration duration) {
   return span_text(std::chrono::duration_cast<std::chrono::milliseconds>(duration).count());
 }
 
-std::string percent_of(std::uint64_t part, std::uint64_t whole) {
-  return std::to_string(part * 100 / std::max<std::uint64_t>(whole, 1)) + " %";
-}
 
 // A member as a word that can be pasted into a shell: its id if the name is not one, or not its
 // own.
@@ -176,8 +172,8 @@ void network(const Status& status, Findings& findings) {
   findings.push_back({"network", Level::ok, "no port seems to be blocked between members"});
 }
 
-void data(const Measurements& from, const Sights& sights, core::Now now, Findings& findings) {
-  const auto& status = from.node;
+void data(const Facts& facts, const Sights& sights, Findings& findings) {
+  const auto& status = facts.node;
   std::size_t shown = 0;
   std::size_t equal = 0;
   std::size_t others = 0;
@@ -192,9 +188,7 @@ void data(const Measurements& from, const Sights& sights, core::Now now, Finding
       text += " in " + plural(difference->second.keys, "key", "keys");
     }
     if (member.equal_at) {
-      const auto since =
-          status.in_stamps(now.wall).ms - static_cast<std::int64_t>(member.equal_at->second) * 1000;
-      text += ", last equal " + span_text(std::max<std::int64_t>(since, 0)) + " ago";
+      text += ", last equal " + span_text(judge(Check::staleness, facts, member).value) + " ago";
     }
     const auto diff = diff_command(member, status);
     findings.push_back({"data", Level::warning, text + (member.is_frozen ? "; it is frozen" : ""),
@@ -221,27 +215,25 @@ void refused(const Status& status, Findings& findings) {
   if (shown == 0) findings.push_back({"refused", Level::ok, "no peer is refused"});
 }
 
-Finding clock(const Status& status) {
-  const MemberStatus* farthest = nullptr;
-  for (const auto& member : status.members) {
-    if (!member.offset_ms) continue;
-    if (farthest == nullptr || std::abs(*member.offset_ms) > std::abs(*farthest->offset_ms)) {
-      farthest = &member;
-    }
-  }
-  if (farthest == nullptr) return {"clock", Level::ok, "no other clock to compare with"};
+Finding clock(const Facts& facts) {
+  const auto& status = facts.node;
+  const auto judged = judge(Check::clock, facts);
+  if (!judged.about) return {"clock", Level::ok, "no other clock to compare with"};
+  const auto farthest = std::ranges::find(status.members, judged.about, &MemberStatus::id);
   const auto offset = *farthest->offset_ms;
   const auto text =
       "largest offset " + std::to_string(offset) + " ms, to " + called(*farthest, status);
-  if (std::abs(offset) < clock_offset_warned_ms) return {"clock", Level::ok, text};
+  if (judged.result == policy::Result::pass) return {"clock", Level::ok, text};
   return {"clock", Level::warning, text,
           "synchronise both clocks: chronyc tracking, or timedatectl status"};
 }
 
-Finding disk(const Status& status) {
-  if (status.disk_total_bytes == 0) return {"disk", Level::ok, "the disk is not measured yet"};
-  const auto text =
-      percent_of(status.disk_free_bytes, status.disk_total_bytes) + " of the disk is free";
+// What the store needs decides the level, not the share that is free.
+Finding disk(const Facts& facts) {
+  const auto& status = facts.node;
+  const auto judged = judge(Check::disk, facts);
+  if (judged.result == policy::Result::unknown) return {"disk", Level::ok, "the disk is not measured yet"};
+  const auto text = std::to_string(judged.value) + " % of the disk is free";
   const std::string fix = "delete keys (starling del KEY), or other files on the disk of data_dir";
   if (status.is_disk_full) return {"disk", Level::failure, text + ": writes are refused", fix};
   if (status.is_disk_tight)
@@ -266,12 +258,10 @@ Finding certificate(const Measurements& from, core::Now now) {
           fix};
 }
 
-Finding memory(const Measurements& from) {
-  const auto budget = from.daemon.memory_bytes;
-  const auto used = from.daemon.resident_bytes;
-  const auto text = "the process has " + std::to_string(used >> 20) + " MiB, with a budget of " +
-                    std::to_string(budget >> 20) + " MiB";
-  if (budget == 0 || used <= budget + budget / 5) return {"memory", Level::ok, text};
+Finding memory(const Facts& facts) {
+  const auto text = "the process has " + std::to_string(facts.resident_bytes >> 20) + " MiB, with a budget of " +
+                    std::to_string(facts.memory_bytes >> 20) + " MiB";
+  if (judge(Check::memory, facts).result != policy::Result::fail) return {"memory", Level::ok, text};
   return {"memory", Level::warning, text,
           "raise the setting memory, or find the client that needs it: redis-cli client list"};
 }
@@ -404,13 +394,14 @@ std::string advice_about_holder(const Status& status) {
 
 std::vector<Finding> findings_of(const Measurements& from, const Sights& sights, core::Now now) {
   const auto& status = from.node;
+  const auto facts = from.facts(now.wall);
   Findings findings{writes(status)};
   look_for_others(status, findings);
   members(status, findings);
   network(status, findings);
-  data(from, sights, now, findings);
+  data(facts, sights, findings);
   refused(status, findings);
-  for (auto& finding : {clock(status), disk(status), memory(from), horizon(status),
+  for (auto& finding : {clock(facts), disk(facts), memory(facts), horizon(status),
                         standing(status), frozen(status), certificate(from, now), rescue(status),
                         conflicts(status), integrity(from), identity(status)}) {
     findings.push_back(finding);

@@ -12,6 +12,7 @@
 #include "core/ids.h"
 #include "core/time.h"
 #include "node/status.h"
+#include "policy/compliance.h"
 
 namespace starling::figures {
 
@@ -70,6 +71,11 @@ struct Daemon {
 struct Measurements {
   node::Status node;
   Daemon daemon;
+
+  // For checks. They refer to this object.
+  policy::Facts facts(core::WallTime now) const {
+    return {.node = node, .now = now, .resident_bytes = daemon.resident_bytes, .memory_bytes = daemon.memory_bytes};
+  }
 };
 
 }

@@ -119,7 +119,7 @@ Finding finding_of(const Rule& rule, const Measured& measured) {
   return {rule.check, is_good ? Result::pass : Result::fail,
           text_of(value, kind.unit) + (measured.about.empty() ? "" : " " + measured.about) +
               (kind.has_least ? "; at least " : "; at most ") + text_of(rule.bound, kind.unit),
-          measured.member};
+          measured.member, value};
 }
 
 template <typename Measure>
@@ -139,6 +139,14 @@ Compliance judge_by(const Specification& specification, Measure measure_check) {
   return compliance;
 }
 
+}
+
+Finding judge(Check check, const Facts& facts) {
+  return finding_of({check, kind_of(check).bound}, measure(check, facts));
+}
+
+Finding judge(Check check, const Facts& facts, const node::MemberStatus& member) {
+  return finding_of({check, kind_of(check).bound}, measure_member(check, facts, member));
 }
 
 Compliance judge(const Specification& specification, const Facts& facts) {

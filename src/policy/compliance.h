@@ -31,6 +31,7 @@ struct Finding {
   Result result = Result::unknown;
   std::string evidence;  // "14 ms to edge-d; at most 250 ms"
   core::NodeId about{};  // The member that the evidence names; zero: none.
+  std::int64_t value = 0;  // As measured, in the unit of the check.
 };
 
 struct Compliance {
@@ -41,6 +42,10 @@ struct Compliance {
 
   bool is_at_least(std::uint64_t threshold) const { return score && *score >= threshold; }
 };
+
+// By the bound that holds where no document gives one. `starling doctor` judges in this way.
+Finding judge(Check check, const Facts& facts);
+Finding judge(Check check, const Facts& facts, const node::MemberStatus& member);
 
 Compliance judge(const Specification& specification, const Facts& facts);
 // From here, only some checks of another member are known.

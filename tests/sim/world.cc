@@ -208,7 +208,7 @@ void World::take_down(std::size_t host, FaultKind how) {
   stamps_.on_down(host, hosts_[host]->id(), left, has_lost_power);
   links_[host].clear();
   dials_[host].clear();
-  keepers_.erase(host);
+  correctors_.erase(host);
   clients_.on_host_down(host, left, has_lost_power);
   network_.host_down(host, !has_lost_power);
   note_who_knows();
@@ -416,22 +416,18 @@ void World::keep_rules() {
   for (std::size_t host = 0; host < hosts_.size(); ++host) {
     const auto status = hosts_[host]->status();
     if (!status || !status->is_ready) continue;
-    auto& keeper = keepers_[host];
-    keeper.set_documents({rules});
-    const auto damage = status->counters.corrupt_records + status->counters.leaves_mended;
-    const policy::Facts facts{
-        .node = *status, .now = hosts_[host]->wall(), .damage_last_hour = damage};
-    for (const auto& act : keeper.on_cycle(facts, timeline_.time())) {
+    const auto submit = [this, host](node::Event event) { hosts_[host]->deliver(std::move(event)); };
+    auto& corrector = correctors_.try_emplace(host, submit).first->second;
+    policy::Book book;
+    book.documents[rules.id][rules.version].specification = rules;
+    corrector.set_book(book, status->id);
+    policy::Facts facts{.node = *status, .now = hosts_[host]->wall()};
+    const auto acts = corrector.on_time(facts, timeline_.time());
+    for (const auto& act : acts.value()) {
       ++outcome_.figures.corrections;
       tell(std::format("host {} corrects: {}, because of {}", host, policy::name_of(act.correction),
                        act.before));
       if (plan_.is_calm) add({{"no correction without a fault", act.before}});
-      if (act.correction == Correction::exchange && act.peer) {
-        hosts_[host]->deliver(node::RepairNow{act.peer});
-      } else if (act.correction == Correction::verify) {
-        hosts_[host]->deliver(
-            node::LocalVerify{hosts_[host]->asker(operator_id, ++orders_), core::all_keys(), true});
-      }
     }
   }
   timeline_.after(policy::cycle, [this] { keep_rules(); });

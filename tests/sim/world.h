@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "policy/keeper.h"
+#include "policy/corrector.h"
 #include "sim/agreement.h"
 #include "sim/checkers.h"
 #include "sim/clients.h"
@@ -239,7 +239,7 @@ class World final : private Receiver, private Surroundings {
   core::Prng attacks_;
   std::deque<core::Bytes> recorded_;               // The newest datagrams, as an attacker saw them.
   std::uint64_t orders_ = 1'000'000;               // Tickets.
-  std::map<std::size_t, policy::Keeper> keepers_;  // Of the hosts that run.
+  std::map<std::size_t, policy::Corrector> correctors_;  // Of the hosts that run.
   StampBook stamps_;
   ConflictBook conflicts_;
   SiblingBook siblings_;

@@ -1,0 +1,42 @@
+#pragma once
+// Lets a Keeper judge its node in every cycle, and turns the corrections into events for that node.
+// The daemon and the simulator both run this.
+
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "node/conflict_watch.h"
+#include "node/event.h"
+#include "policy/book.h"
+#include "policy/keeper.h"
+
+namespace starling::policy {
+
+class Corrector {
+ public:
+  // `submit` gives an event to the node, which must not answer after the end of this object.
+  explicit Corrector(std::function<void(node::Event)> submit) : submit_{std::move(submit)} {}
+  Corrector(const Corrector&) = delete;
+
+  // The node tries the newest version of each document at the next on_time(). After a restart it
+  // goes on with the versions that its own report in the book names.
+  void set_book(const Book& book, core::NodeId self);
+  // At least once in a cycle. Adds the damage of the last hour to `facts`. Returns the corrections
+  // that it has begun; none: it was too early to judge again.
+  std::optional<std::vector<Act>> on_time(Facts& facts, core::Instant now);
+
+  const Keeper& keeper() const { return keeper_; }
+
+ private:
+  void perform(const Act& act);
+  void verify(core::Range range);
+
+  std::function<void(node::Event)> submit_;
+  Keeper keeper_;
+  node::ConflictWatch damage_{0};  // Counts damage instead of conflicts.
+  std::optional<core::Instant> judged_at_;
+  bool is_verifying_ = false;
+};
+
+}
