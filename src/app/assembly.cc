@@ -19,7 +19,7 @@
 #include "app/memory_split.h"
 #include "app/monitor.h"
 #include "app/process.h"
-#include "app/rules.h"
+#include "app/fleet_policy.h"
 #include "app/secure_peers.h"
 #include "app/supervisor.h"
 #include "core/limits.h"
@@ -178,7 +178,7 @@ struct Assembly::Inside {
       {[this](node::Event event) { driver->deliver(std::move(event)); },
        [this](core::BytesView key, std::size_t parts) { return node->place_of(key, parts); },
        [this] { return loop.now(); }}};
-  std::unique_ptr<Rules> rules;
+  std::unique_ptr<FleetPolicy> rules;
   std::vector<PeerAddress> addresses = peer_addresses();  // As at the last look.
   PeerAddress told = best_address();
   core::Instant probed_at;
@@ -415,9 +415,9 @@ void Assembly::Inside::make_node() {
   identity.persisted = {};  // The node has copied it; free the memory.
   secure_peers->follow(*node);
   driver = std::make_unique<Driver>(loop, *workers, *store, *node, outlets());
-  rules = std::make_unique<Rules>(
+  rules = std::make_unique<FleetPolicy>(
       *workers, *store, version,
-      Rules::Seams{[this](node::Event event) { driver->deliver(std::move(event)); },
+      FleetPolicy::Seams{[this](node::Event event) { driver->deliver(std::move(event)); },
                    secure_peers->credentials().key});
   monitor.show_rules(rules->keeper());
 }

@@ -12,10 +12,10 @@
 
 namespace starling::config {
 
-enum class Act : std::uint8_t { run, print_config, check_config, help, version };
+enum class Task : std::uint8_t { run, print_config, check_config, help, version };
 
 struct Flags {
-  Act act = Act::run;
+  Task act = Task::run;
   std::optional<std::string> config_file;
   std::vector<Assignment> assignments;
   std::string help;  // The text to print when `act` is help.

@@ -171,8 +171,8 @@ Surroundings surroundings_of(int argc, const char* const* argv, const char* cons
 core::Result<Orders> load(const Surroundings& surroundings) {
   const auto flags = parse_flags(surroundings.arguments);
   if (!flags) return std::unexpected(flags.error());
-  if (flags->act == Act::help) return Orders{flags->help, {}, {}, {}};
-  if (flags->act == Act::version)
+  if (flags->act == Task::help) return Orders{flags->help, {}, {}, {}};
+  if (flags->act == Task::version)
     return Orders{"starlingd " + surroundings.version + "\n", {}, {}, {}};
 
   auto effective = gather(*flags, surroundings.environment);
@@ -183,8 +183,8 @@ core::Result<Orders> load(const Surroundings& surroundings) {
   if (!warnings) return std::unexpected(warnings.error());
 
   Orders orders{{}, *std::move(settings), *std::move(warnings), *std::move(effective)};
-  if (flags->act == Act::print_config) orders.to_print = printed(orders.assignments);
-  if (flags->act == Act::check_config) {
+  if (flags->act == Task::print_config) orders.to_print = printed(orders.assignments);
+  if (flags->act == Task::check_config) {
     orders.to_print = checked(orders.assignments, orders.warnings);
   }
   return orders;

@@ -15,7 +15,7 @@ using node::MemberStatus;
 using node::Status;
 using policy::Check;
 using policy::Facts;
-using Findings = std::vector<Finding>;
+using Findings = std::vector<HealthFinding>;
 
 // Of one topic. A large cluster must not fill the screen; `starling members` lists all.
 constexpr std::size_t rows_max = 8;
@@ -65,7 +65,7 @@ std::string diff_command(const MemberStatus& member, const Status& status) {
   return command + called(member, status);
 }
 
-Finding writes(const Status& status) {
+HealthFinding writes(const Status& status) {
   if (!status.is_ready) {
     return {"node", Level::failure,
             status.name + " does not serve clients yet: " + status.refuses_writes,
@@ -215,7 +215,7 @@ void refused(const Status& status, Findings& findings) {
   if (shown == 0) findings.push_back({"refused", Level::ok, "no peer is refused"});
 }
 
-Finding clock(const Facts& facts) {
+HealthFinding clock(const Facts& facts) {
   const auto& status = facts.node;
   const auto judged = judge(Check::clock, facts);
   if (!judged.about) return {"clock", Level::ok, "no other clock to compare with"};
@@ -229,7 +229,7 @@ Finding clock(const Facts& facts) {
 }
 
 // What the store needs decides the level, not the share that is free.
-Finding disk(const Facts& facts) {
+HealthFinding disk(const Facts& facts) {
   const auto& status = facts.node;
   const auto judged = judge(Check::disk, facts);
   if (judged.result == policy::Result::unknown) return {"disk", Level::ok, "the disk is not measured yet"};
@@ -242,7 +242,7 @@ Finding disk(const Facts& facts) {
 }
 
 // Of the clients' connections.
-Finding certificate(const Measurements& from, core::Now now) {
+HealthFinding certificate(const Measurements& from, core::Now now) {
   constexpr std::int64_t day_ms = 24 * 60 * 60 * 1000;
   const auto& ends = from.daemon.certificate_ends;
   if (!ends) return {"certificate", Level::ok, "clients need no certificate"};
@@ -258,7 +258,7 @@ Finding certificate(const Measurements& from, core::Now now) {
           fix};
 }
 
-Finding memory(const Facts& facts) {
+HealthFinding memory(const Facts& facts) {
   const auto text = "the process has " + std::to_string(facts.resident_bytes >> 20) + " MiB, with a budget of " +
                     std::to_string(facts.memory_bytes >> 20) + " MiB";
   if (judge(Check::memory, facts).result != policy::Result::fail) return {"memory", Level::ok, text};
@@ -266,7 +266,7 @@ Finding memory(const Facts& facts) {
           "raise the setting memory, or find the client that needs it: redis-cli client list"};
 }
 
-Finding horizon(const Status& status) {
+HealthFinding horizon(const Status& status) {
   const auto& held = status.held_by;
   // A step of the horizon takes a while, and hosts restart: both are no reason to act.
   if (held && held->held_for >= core::limits::horizon_held_first_told) {
@@ -285,27 +285,27 @@ Finding horizon(const Status& status) {
   return {"horizon", Level::ok, "deletes are purged when all members have them"};
 }
 
-Finding standing(const Status& status) {
+HealthFinding standing(const Status& status) {
   if (status.is_current) return {"standing", Level::ok, "this node holds all that others hold"};
   return {"standing", Level::warning,
           "this node is behind: it sends no old records until it has caught up",
           "wait for the other members; only if none is left that is current: starling adopt"};
 }
 
-Finding frozen(const Status& status) {
+HealthFinding frozen(const Status& status) {
   if (!status.is_frozen) return {"replication", Level::ok, "this node takes part in replication"};
   return {"replication", Level::warning, "replication of this node was stopped by freeze",
           "starling thaw"};
 }
 
-Finding rescue(const Status& status) {
+HealthFinding rescue(const Status& status) {
   if (status.rescued_records == 0) return {"rescue", Level::ok, "no record waits for a decision"};
   return {"rescue", Level::warning,
           plural(status.rescued_records, "record waits", "records wait") + " for your decision",
           "starling rescue list"};
 }
 
-Finding conflicts(const Status& status) {
+HealthFinding conflicts(const Status& status) {
   const auto text = plural(status.conflicts_last_hour, "write", "writes") +
                     " lost to a concurrent write in the last hour";
   const bool is_alarm =
@@ -314,7 +314,7 @@ Finding conflicts(const Status& status) {
   return {"conflicts", Level::warning, text, "starling conflicts list --since 1h"};
 }
 
-Finding integrity(const Measurements& from) {
+HealthFinding integrity(const Measurements& from) {
   const auto& counters = from.node.counters;
   if (counters.corrupt_records > 0) {
     return {"integrity", Level::warning,
@@ -338,7 +338,7 @@ Finding integrity(const Measurements& from) {
   return {"integrity", Level::ok, "no damage was found"};
 }
 
-Finding identity(const Status& status) {
+HealthFinding identity(const Status& status) {
   if (status.counters.same_stamp_conflicts > 0) {
     return {"identity", Level::failure, "another node has written under the id of this one",
             "if data_dir was copied: delete the copy, then type starling join there"};
@@ -392,7 +392,7 @@ std::string advice_about_holder(const Status& status) {
   return "on that host: starling doctor";
 }
 
-std::vector<Finding> findings_of(const Measurements& from, const Sights& sights, core::Now now) {
+std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights, core::Now now) {
   const auto& status = from.node;
   const auto facts = from.facts(now.wall);
   Findings findings{writes(status)};

@@ -14,13 +14,13 @@ namespace starling::figures {
 
 enum class Level : std::uint8_t { ok, warning, failure };
 
-struct Finding {
+struct HealthFinding {
   std::string_view topic;  // One stable word.
   Level level = Level::ok;
   std::string text;
   std::string fix{};  // Empty if all is well.
 
-  friend bool operator==(const Finding&, const Finding&) = default;
+  friend bool operator==(const HealthFinding&, const HealthFinding&) = default;
 };
 
 // Whether an operator may be told how to forget the member: for days, nobody has heard it. A host
@@ -31,6 +31,6 @@ std::string advice_about_holder(const node::Status& status);
 
 // One finding for each topic, always in the same order; for "refused", "member", "network" and
 // "data" one for each member or peer that is concerned, up to a limit.
-std::vector<Finding> findings_of(const Measurements& from, const Sights& sights, core::Now now);
+std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights, core::Now now);
 
 }

@@ -167,7 +167,7 @@ std::string checks_json() {
 }
 
 std::string trial_json(const policy::Document& document,
-                       const std::map<core::NodeId, policy::Answer>& answers,
+                       const std::map<core::NodeId, policy::TrialResult>& answers,
                        const node::Status& status) {
   auto members = Json::array();
   for (const auto& member : status.members) {

@@ -18,7 +18,7 @@ std::string rules_json(const policy::Book& book, const policy::Keeper& keeper,
 std::string checks_json();
 // What every member says about a document that it has tried on itself.
 std::string trial_json(const policy::Document& document,
-                       const std::map<core::NodeId, policy::Answer>& answers,
+                       const std::map<core::NodeId, policy::TrialResult>& answers,
                        const node::Status& status);
 
 }

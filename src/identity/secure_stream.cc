@@ -13,7 +13,7 @@ constexpr core::Duration alert_patience = std::chrono::seconds{1};
 
 }
 
-struct SecureStream::Step {
+struct SecureStream::HandshakeStep {
   std::shared_ptr<TlsSession> tls;
   core::Bytes bytes;  // Received before the step, to be sent after it.
   std::size_t size;   // Of what was received.
@@ -84,7 +84,7 @@ void SecureStream::shake_hands(core::Bytes received) {
   is_stepping_ = true;
   stream_->pause_reading();
   const auto size = received.size();
-  auto step = std::make_shared<Step>(tls_, std::move(received), size, core::Result<void>{});
+  auto step = std::make_shared<HandshakeStep>(tls_, std::move(received), size, core::Result<void>{});
   const bool is_taken = workers_->submit(
       [step] {
         step->tls->receive(step->bytes);
@@ -97,7 +97,7 @@ void SecureStream::shake_hands(core::Bytes received) {
   if (!is_taken) end("too many handshakes at the same time");
 }
 
-void SecureStream::on_step(Step& step) {
+void SecureStream::on_step(HandshakeStep& step) {
   is_stepping_ = false;
   if (!is_paused_) stream_->resume_reading();
   send(std::move(step.bytes));

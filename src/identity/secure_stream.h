@@ -63,11 +63,11 @@ class SecureStream {
   const net::ByteStream& stream() const { return *stream_; }
 
  private:
-  struct Step;
+  struct HandshakeStep;
 
   void on_received(core::BytesView bytes);
   void shake_hands(core::Bytes received);
-  void on_step(Step& step);
+  void on_step(HandshakeStep& step);
   void decrypt();
   void on_end();
   void send(core::Bytes bytes);

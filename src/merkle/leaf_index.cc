@@ -165,11 +165,11 @@ ChangeLog::Place LeafIndex::latest_beside(core::BytesView key) const {
 void LeafIndex::split(core::BytesView boundary, std::uint64_t key_hash, const Summary& right) {
   const int level = boundary_level(key_hash);
   STARLING_ASSERT(level != no_boundary);
-  struct Step {
+  struct PathEntry {
     Node* node;
     std::size_t index;
   };
-  std::array<Step, root_height + 1> path;  // By height.
+  std::array<PathEntry, root_height + 1> path;  // By height.
   auto* node = root_.get();
   for (auto step = path.rbegin(); step != path.rend(); ++step) {
     *step = {node, node->index_of(boundary)};

@@ -14,7 +14,7 @@ struct NameLookup::Inside {
   uv_getaddrinfo_t request;
   std::string host;
   std::uint16_t port;
-  std::move_only_function<void(Answer)> callback;  // Null: the look-up was cancelled.
+  std::move_only_function<void(Resolved)> callback;  // Null: the look-up was cancelled.
   bool answered = false;
 
   static void on_answer(uv_getaddrinfo_t* request, int status, addrinfo* list) noexcept {
@@ -32,7 +32,7 @@ struct NameLookup::Inside {
     callback(std::move(answer));
   }
 
-  Answer read(int status, const addrinfo* list) const {
+  Resolved read(int status, const addrinfo* list) const {
     std::vector<SocketAddress> found;
     for (const auto* entry = list; entry != nullptr; entry = entry->ai_next) {
       const auto address = from_native(*entry->ai_addr);
@@ -56,7 +56,7 @@ void NameLookup::Forget::operator()(Inside* inside) const {
 }
 
 NameLookup::NameLookup(EventLoop& loop, const HostPort& asked,
-                       std::move_only_function<void(Answer)> callback)
+                       std::move_only_function<void(Resolved)> callback)
     : inside_{std::make_unique<Inside>().release()} {
   inside_->host = asked.host;
   inside_->port = asked.port;

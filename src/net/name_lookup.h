@@ -15,10 +15,10 @@ namespace starling::net {
 class NameLookup {
  public:
   // In the system's order of preference, never empty, without duplicates.
-  using Answer = core::Result<std::vector<SocketAddress>>;
+  using Resolved = core::Result<std::vector<SocketAddress>>;
 
   NameLookup(EventLoop& loop, const HostPort& asked,
-             std::move_only_function<void(Answer)> callback);
+             std::move_only_function<void(Resolved)> callback);
 
  private:
   struct Inside;

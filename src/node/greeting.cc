@@ -21,7 +21,7 @@ constexpr std::array<std::pair<LinkRefusal, std::string_view>, 8> words{{
     {LinkRefusal::copied, "copied"},
 }};
 
-constexpr Verdict refuse(LinkRefusal reason) { return {Verdict::Act::refuse, reason}; }
+constexpr Verdict refuse(LinkRefusal reason) { return {Verdict::Reaction::refuse, reason}; }
 
 }
 
@@ -44,7 +44,7 @@ Verdict Greetings::judge(const Greeting& theirs, core::Instant now) {
       [[fallthrough]];
     case Standing::stranger:
       if (theirs.is_vouched_for) break;
-      if (theirs.may_be_asked) return {.act = Verdict::Act::ask_for_voucher};
+      if (theirs.may_be_asked) return {.act = Verdict::Reaction::ask_for_voucher};
       return refuse(theirs.standing == Standing::stranger && theirs.is_id_of_key
                         ? LinkRefusal::stranger
                         : LinkRefusal::other_key);
@@ -53,7 +53,7 @@ Verdict Greetings::judge(const Greeting& theirs, core::Instant now) {
   }
   // From here on the key is that of a member, or of this node.
   if (theirs.id == self_) {
-    if (theirs.run == run_) return {.act = Verdict::Act::hang_up};
+    if (theirs.run == run_) return {.act = Verdict::Reaction::hang_up};
     return refuse(LinkRefusal::copied);
   }
   const bool is_copy = has_overlap(theirs, now) && core::holds(core::Guard::overlap_is_copy);

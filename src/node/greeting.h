@@ -55,13 +55,13 @@ struct Greeting {
 };
 
 struct Verdict {
-  enum class Act : std::uint8_t {
+  enum class Reaction : std::uint8_t {
     link,             // The peer is a member.
     ask_for_voucher,  // Its key is unknown. A voucher may change that.
     refuse,           // For this reason.
     hang_up,          // This node has dialled itself.
   };
-  Act act = Act::link;
+  Reaction act = Reaction::link;
   LinkRefusal reason = LinkRefusal::none;
   friend bool operator==(const Verdict&, const Verdict&) = default;
 };

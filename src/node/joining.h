@@ -199,11 +199,11 @@ class Joining {
   bool has_told_namesakes_ = false;
   core::Instant next_loss_at_{};
   core::Instant started_at_;
-  struct Order {
+  struct Reunion {
     LocalReunite order;
     core::Instant until;
   };
-  std::optional<Order> reunion_;  // Waits for a link to its address.
+  std::optional<Reunion> reunion_;  // Waits for a link to its address.
 };
 
 }

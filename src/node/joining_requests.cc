@@ -237,7 +237,7 @@ void Joining::on_reunite(const LocalReunite& order) {
     return say(order.asker, false, "this node is joining already");
   }
   if (peer == links_.up().end()) {
-    reunion_ = Order{order, replica_.present().instant + reunion_patience};
+    reunion_ = Reunion{order, replica_.present().instant + reunion_patience};
     links_.look_at(order.address);
     return;
   }

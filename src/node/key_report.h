@@ -23,14 +23,14 @@ enum class Holding : std::uint8_t {
 
 // The durable record of one node, and the state of that node, which decides what it sends and
 // takes.
-struct Finding {
+struct KeyFinding {
   Holding holding = Holding::absent;
   std::optional<core::RecordHead> head{};  // If found; if corrupt and the head was readable.
   std::uint64_t value_bytes = 0;
   bool is_rescued = false;  // The node's rescue list has a version of the key.
   bool is_frozen = false;
   bool is_current = true;  // False: the node is behind and sends no records from below the horizon.
-  friend bool operator==(const Finding&, const Finding&) = default;
+  friend bool operator==(const KeyFinding&, const KeyFinding&) = default;
 };
 
 // One member of the roster.
@@ -45,7 +45,7 @@ struct WhyRow {
   std::string name;
   bool is_self = false;
   Contact contact = Contact::asked;
-  Finding finding{};
+  KeyFinding finding{};
   friend bool operator==(const WhyRow&, const WhyRow&) = default;
 };
 

@@ -58,7 +58,7 @@ std::vector<WhyRow> KeyReports::rows_of_members() const {
 
 void KeyReports::ask(std::uint64_t number, const core::Bytes& key, WhyRow& row) {
   if (row.is_self) {
-    return look_up(key, [this, number, id = row.id](Finding finding) {
+    return look_up(key, [this, number, id = row.id](KeyFinding finding) {
       const auto at = open_.find(number);
       if (at == open_.end()) return;
       auto* own = row_of(at->second.report, id);
@@ -165,14 +165,14 @@ core::Result<void> KeyReports::on_request(core::NodeId peer, WhyRequest request)
     return {};
   }
   asked_.emplace(serial, asker);
-  look_up(std::move(request.key), [this, serial](Finding finding) {
+  look_up(std::move(request.key), [this, serial](KeyFinding finding) {
     const auto asked = asked_.extract(serial);
     if (!asked.empty()) answer(asked.mapped(), std::move(finding));
   });
   return {};
 }
 
-void KeyReports::answer(const Asked& asked, Finding finding) {
+void KeyReports::answer(const Asked& asked, KeyFinding finding) {
   out_.at_once(SendFrame{asked.peer, {replica_.hlc(), WhyReply{asked.number, std::move(finding)}}});
 }
 
@@ -180,8 +180,8 @@ void KeyReports::answer(const Asked& asked, Finding finding) {
 
 // `done` runs when the record found is durable. Otherwise a stamp could be shown that this node
 // issues again after power loss.
-void KeyReports::look_up(core::Bytes key, std::move_only_function<void(Finding)> done) {
-  const auto tell = [this](Finding finding, auto to) {
+void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done) {
+  const auto tell = [this](KeyFinding finding, auto to) {
     out_.after_synced(
         [to = std::move(to), finding = std::move(finding)]() mutable { to(std::move(finding)); });
   };
@@ -202,8 +202,8 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(Finding)>
                          });
 }
 
-Finding KeyReports::finding_of(const ports::ReadResult& stored) const {
-  Finding finding{.is_frozen = shared_.is_frozen, .is_current = replica_.stability.is_current()};
+KeyFinding KeyReports::finding_of(const ports::ReadResult& stored) const {
+  KeyFinding finding{.is_frozen = shared_.is_frozen, .is_current = replica_.stability.is_current()};
   const auto& record = stored.record;
   switch (stored.presence) {
     case ports::Presence::found:

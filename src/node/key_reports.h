@@ -75,9 +75,9 @@ class KeyReports {
   core::NodeId way_to(core::NodeId member) const;
   // An answer for the peer that has asked this node for it.
   core::Result<void> pass_back(core::NodeId peer, const WhyReply& reply);
-  void look_up(core::Bytes key, std::move_only_function<void(Finding)> done);
-  Finding finding_of(const ports::ReadResult& stored) const;
-  void answer(const Asked& asked, Finding finding);
+  void look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done);
+  KeyFinding finding_of(const ports::ReadResult& stored) const;
+  void answer(const Asked& asked, KeyFinding finding);
   // If every row is complete, answers the application and removes the report. Returns the position
   // after `key_report`.
   OpenReport::iterator close(OpenReport::iterator key_report);

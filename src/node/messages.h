@@ -66,7 +66,7 @@ struct WhyRequest {
 };
 struct WhyReply {
   std::uint64_t number = 0;
-  Finding finding{};
+  KeyFinding finding{};
   friend bool operator==(const WhyReply&, const WhyReply&) = default;
 };
 

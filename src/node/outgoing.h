@@ -14,7 +14,7 @@ namespace starling::node {
 
 class Outgoing {
  public:
-  using Step = replica::Outbox::Step;
+  using Continuation = replica::Outbox::Continuation;
 
   // `disk` outlives this.
   explicit Outgoing(replica::Outbox& disk) : disk_{disk} {}
@@ -22,10 +22,10 @@ class Outgoing {
   void at_once(Effect effect) { effects_.push_back(std::move(effect)); }
   // Waits until all changes made so far, this turn's included, are in the store.
   void after_written(Effect effect) { disk_.after_written(deferred(std::move(effect))); }
-  void after_written(Step step) { disk_.after_written(std::move(step)); }
+  void after_written(Continuation step) { disk_.after_written(std::move(step)); }
   // Waits until these changes also survive power loss.
   void after_synced(Effect effect) { disk_.after_synced(deferred(std::move(effect))); }
-  void after_synced(Step step) { disk_.after_synced(std::move(step)); }
+  void after_synced(Continuation step) { disk_.after_synced(std::move(step)); }
   void notice(core::Severity severity, std::string topic, std::string text) {
     after_written(core::Notice{severity, std::move(topic), std::move(text)});
   }
@@ -55,7 +55,7 @@ class Outgoing {
   }
 
  private:
-  Step deferred(Effect effect) {
+  Continuation deferred(Effect effect) {
     return [this, effect = std::move(effect)]() mutable { at_once(std::move(effect)); };
   }
 

@@ -75,7 +75,7 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
   return {};
 }
 
-void RumourTraffic::after_arrived(Outgoing::Step step) {
+void RumourTraffic::after_arrived(Outgoing::Continuation step) {
   if (merging_.empty()) return step();
   after_arrived_.emplace_back(arrivals_, std::move(step));
 }

@@ -38,7 +38,7 @@ class RumourTraffic {
   core::Result<void> on_rumours(core::NodeId peer, gossip::Rumours rumours);
   core::Result<void> on_ack(core::NodeId peer, const gossip::RumourAck& ack);
   // The step runs when the records of all rumours that have arrived so far can be read.
-  void after_arrived(Outgoing::Step step);
+  void after_arrived(Outgoing::Continuation step);
   // The peer's root at `cut` equals ours, and the peer holds its records durably.
   void on_equal(core::NodeId peer, core::Cut cut);
   // A datagram came from a member to which there is no link.
@@ -90,7 +90,7 @@ class RumourTraffic {
   // Rumours have numbers in the order in which they arrive, and may be merged in another one.
   std::uint64_t arrivals_ = 0;
   std::set<std::uint64_t> merging_;
-  std::deque<std::pair<std::uint64_t, Outgoing::Step>> after_arrived_;
+  std::deque<std::pair<std::uint64_t, Outgoing::Continuation>> after_arrived_;
   std::uint64_t roster_hash_ = 0;
   std::vector<core::NodeId> peers_;  // The members other than this node.
   bool has_news_ = false;            // Peers may hold more than before: waits must be reviewed.

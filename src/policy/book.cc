@@ -21,8 +21,8 @@ std::string key_of_answer(const std::string& hash, core::NodeId node) {
 std::string key_of_precedent(const std::string& id) { return "precedent/" + id; }
 std::string key_of_decision(const std::string& id) { return "verdict/" + id; }
 
-Answer answer_of(const Compliance& compliance, bool is_followed) {
-  Answer answer{.score = compliance.score.value_or(0),
+TrialResult answer_of(const Compliance& compliance, bool is_followed) {
+  TrialResult answer{.score = compliance.score.value_or(0),
                 .is_known = compliance.score.has_value(),
                 .complies = is_followed,
                 .failing = {}};
@@ -34,18 +34,18 @@ Answer answer_of(const Compliance& compliance, bool is_followed) {
 }
 
 // The first line: score, whether it is known, whether the node complies. Then the failed checks.
-core::Bytes encode(const Answer& answer) {
+core::Bytes encode(const TrialResult& answer) {
   core::Bytes text = std::to_string(answer.score) + (answer.is_known ? " known" : " unknown") +
                      (answer.complies ? " complies\n" : " violates\n");
   for (const auto& failing : answer.failing) text += failing + "\n";
   return text;
 }
 
-Answer decode_answer(core::BytesView bytes) {
+TrialResult decode_answer(core::BytesView bytes) {
   const auto lines = core::split(bytes, '\n');
   if (lines.empty()) return {};
   const auto head = lines.front();
-  Answer answer{.is_known = head.contains(" known"),
+  TrialResult answer{.is_known = head.contains(" known"),
                 .complies = head.ends_with(" complies"),
                 .failing = {lines.begin() + 1, lines.end()}};
   std::from_chars(head.data(), head.data() + head.size(), answer.score);

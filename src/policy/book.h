@@ -29,7 +29,7 @@ struct Document {
   core::Stamp written;  // On which member, and when.
 };
 
-struct Answer {
+struct TrialResult {
   std::uint64_t score = 0;           // Per thousand.
   bool is_known = false;             // False: less than half of the checks are known there.
   bool complies = false;             // The node would follow the document.
@@ -40,7 +40,7 @@ struct Book {
   std::map<std::string, std::map<std::uint64_t, Document>> documents;  // By id and version.
   std::map<core::NodeId, MemberReport> members;
   std::map<std::string, Document> trials;  // By hash.
-  std::map<std::string, std::map<core::NodeId, Answer>> answers;
+  std::map<std::string, std::map<core::NodeId, TrialResult>> answers;
   Precedents precedents;
   std::vector<Decision> decisions;
 };
@@ -62,8 +62,8 @@ std::string key_of_answer(const std::string& hash, core::NodeId node);
 std::string key_of_precedent(const std::string& id);
 std::string key_of_decision(const std::string& id);
 
-core::Bytes encode(const Answer& answer);
-Answer decode_answer(core::BytesView bytes);
-Answer answer_of(const Compliance& compliance, bool is_followed);
+core::Bytes encode(const TrialResult& answer);
+TrialResult decode_answer(core::BytesView bytes);
+TrialResult answer_of(const Compliance& compliance, bool is_followed);
 
 }

@@ -106,7 +106,7 @@ Measured measure_member(Check check, const Facts& facts, const MemberStatus& mem
   }
 }
 
-Finding finding_of(const Rule& rule, const Measured& measured) {
+CheckFinding finding_of(const Rule& rule, const Measured& measured) {
   const auto& kind = kind_of(rule.check);
   if (!measured.value) {
     return {rule.check,
@@ -141,11 +141,11 @@ Compliance judge_by(const Specification& specification, Measure measure_check) {
 
 }
 
-Finding judge(Check check, const Facts& facts) {
+CheckFinding judge(Check check, const Facts& facts) {
   return finding_of({check, kind_of(check).bound}, measure(check, facts));
 }
 
-Finding judge(Check check, const Facts& facts, const node::MemberStatus& member) {
+CheckFinding judge(Check check, const Facts& facts, const node::MemberStatus& member) {
   return finding_of({check, kind_of(check).bound}, measure_member(check, facts, member));
 }
 

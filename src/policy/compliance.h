@@ -26,7 +26,7 @@ struct Facts {
   std::uint64_t members_of_known_version = 0;  // Other than this node.
 };
 
-struct Finding {
+struct CheckFinding {
   Check check;
   Result result = Result::unknown;
   std::string evidence;  // "14 ms to edge-d; at most 250 ms"
@@ -35,7 +35,7 @@ struct Finding {
 };
 
 struct Compliance {
-  std::vector<Finding> findings;  // In the order of the rules.
+  std::vector<CheckFinding> findings;  // In the order of the rules.
   // Weight of the passed checks by that of all that are known, per thousand. None: less than half
   // of the weight is known.
   std::optional<std::uint64_t> score;
@@ -44,8 +44,8 @@ struct Compliance {
 };
 
 // By the bound that holds where no document gives one. `starling doctor` judges in this way.
-Finding judge(Check check, const Facts& facts);
-Finding judge(Check check, const Facts& facts, const node::MemberStatus& member);
+CheckFinding judge(Check check, const Facts& facts);
+CheckFinding judge(Check check, const Facts& facts, const node::MemberStatus& member);
 
 Compliance judge(const Specification& specification, const Facts& facts);
 // From here, only some checks of another member are known.

@@ -21,7 +21,7 @@ void Corrector::set_book(const Book& book, core::NodeId self) {
   judged_at_.reset();
 }
 
-std::optional<std::vector<Act>> Corrector::on_time(Facts& facts, core::Instant now) {
+std::optional<std::vector<CorrectionEntry>> Corrector::on_time(Facts& facts, core::Instant now) {
   const auto& counters = facts.node.counters;
   damage_.look(counters.corrupt_records + counters.leaves_mended, now);
   facts.damage_last_hour = damage_.last_hour();
@@ -36,7 +36,7 @@ std::optional<std::vector<Act>> Corrector::on_time(Facts& facts, core::Instant n
   return acts;
 }
 
-void Corrector::perform(const Act& act) {
+void Corrector::perform(const CorrectionEntry& act) {
   if (act.is_dry_run) return;
   if (act.correction == Correction::exchange && act.peer) {
     submit_(node::RepairNow{act.peer});

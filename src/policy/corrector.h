@@ -24,12 +24,12 @@ class Corrector {
   void set_book(const Book& book, core::NodeId self);
   // At least once in a cycle. Adds the damage of the last hour to `facts`. Returns the corrections
   // that it has begun; none: it was too early to judge again.
-  std::optional<std::vector<Act>> on_time(Facts& facts, core::Instant now);
+  std::optional<std::vector<CorrectionEntry>> on_time(Facts& facts, core::Instant now);
 
   const Keeper& keeper() const { return keeper_; }
 
  private:
-  void perform(const Act& act);
+  void perform(const CorrectionEntry& act);
   void verify(core::Range range);
 
   std::function<void(node::Event)> submit_;

@@ -53,7 +53,7 @@ void Keeper::set_documents(std::vector<Specification> documents) {
 
 void Keeper::remember(Specification specification) {
   auto id = specification.id;
-  standings_.try_emplace(std::move(id), Standing{.specification = std::move(specification)});
+  standings_.try_emplace(std::move(id), FollowedDocument{.specification = std::move(specification)});
 }
 
 // While repair is slowed down, these checks fail because of that.
@@ -77,8 +77,8 @@ bool Keeper::would_follow(const Specification& document, const Compliance& trial
          worst_correction(present, judge(present, facts), [](Check) { return true; });
 }
 
-std::vector<Act> Keeper::on_cycle(const Facts& facts, core::Instant now) {
-  std::vector<Act> acts;
+std::vector<CorrectionEntry> Keeper::on_cycle(const Facts& facts, core::Instant now) {
+  std::vector<CorrectionEntry> acts;
   try_documents(facts);
   must_refuse_writes_ = must_slow_repair_ = false;
   for (auto& [id, standing] : standings_) {
@@ -97,17 +97,17 @@ void Keeper::try_documents(const Facts& facts) {
     if (standing != standings_.end() && newest == standing->second.specification) continue;
     auto trial = judge(newest, facts);
     if (would_follow(newest, trial, facts)) {
-      standings_.insert_or_assign(id, Standing{.specification = newest});
+      standings_.insert_or_assign(id, FollowedDocument{.specification = newest});
       scores_.erase(id);
       refusals_.erase(id);
     } else {
-      refusals_.insert_or_assign(id, Refusal{newest, std::move(trial)});
+      refusals_.insert_or_assign(id, RefusedDocument{newest, std::move(trial)});
     }
   }
   std::erase_if(refusals_, [&](const auto& entry) { return !documents_.contains(entry.first); });
 }
 
-void Keeper::note(const std::string& id, Standing& standing, Compliance compliance,
+void Keeper::note(const std::string& id, FollowedDocument& standing, Compliance compliance,
                   core::Instant now) {
   auto since = std::move(standing.since);
   since.resize(compliance.findings.size(), now);
@@ -116,7 +116,7 @@ void Keeper::note(const std::string& id, Standing& standing, Compliance complian
     const auto& finding = compliance.findings[at];
     if (at >= before.size() || before[at].result != finding.result) since[at] = now;
     // The journal says what a correction has led to.
-    const auto open = std::ranges::find_if(journal_, [&](const Act& act) {
+    const auto open = std::ranges::find_if(journal_, [&](const CorrectionEntry& act) {
       return act.after.empty() && act.specification == id && act.check == finding.check;
     });
     if (open != journal_.end()) open->after = finding.evidence;
@@ -153,8 +153,8 @@ void Keeper::note_violations(core::WallTime now) {
   while (violations_.size() > journal_max) violations_.pop_front();
 }
 
-void Keeper::correct(const Standing& standing, const Facts& facts, core::Instant now,
-                     std::vector<Act>& acts) {
+void Keeper::correct(const FollowedDocument& standing, const Facts& facts, core::Instant now,
+                     std::vector<CorrectionEntry>& acts) {
   const auto& [id, version, threshold, is_dry_run, rules] = standing.specification;
   if (!standing.compliance.score || *standing.compliance.score >= threshold) return;
   for (std::size_t at = 0; at < rules.size(); ++at) {

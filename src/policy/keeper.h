@@ -28,7 +28,7 @@ namespace starling::policy {
 inline constexpr auto cycle = std::chrono::seconds{10};
 
 // What a node has done, or would have done, about a failed check.
-struct Act {
+struct CorrectionEntry {
   core::WallTime at{};
   std::string specification;
   Check check{};
@@ -55,28 +55,28 @@ class Keeper {
   // What this node followed before it restarted.
   void remember(Specification specification);
 
-  struct Standing {
+  struct FollowedDocument {
     Specification specification{};  // The one that is followed.
     Compliance compliance{};
     std::vector<core::Instant> since{};   // By finding: when its result began.
     std::optional<std::uint64_t> hour{};  // Mean score of the last hour.
   };
   // A document that this node would not meet, and why.
-  struct Refusal {
+  struct RefusedDocument {
     Specification specification;
     Compliance compliance;
   };
 
   // Every `cycle`. Returns the corrections to carry out now.
-  std::vector<Act> on_cycle(const Facts& facts, core::Instant now);
+  std::vector<CorrectionEntry> on_cycle(const Facts& facts, core::Instant now);
   // Whether this node would follow the document, which it has judged (`trial`).
   bool would_follow(const Specification& document, const Compliance& trial,
                     const Facts& facts) const;
 
-  const std::map<std::string, Standing>& standings() const { return standings_; }
-  const std::map<std::string, Refusal>& refusals() const { return refusals_; }
+  const std::map<std::string, FollowedDocument>& standings() const { return standings_; }
+  const std::map<std::string, RefusedDocument>& refusals() const { return refusals_; }
   // The newest last. Both are limited, and begin with the process.
-  const std::deque<Act>& journal() const { return journal_; }
+  const std::deque<CorrectionEntry>& journal() const { return journal_; }
   const std::deque<Violation>& violations() const { return violations_; }
   // Conditions that corrections have set, for as long as their check fails.
   bool must_refuse_writes() const { return must_refuse_writes_; }
@@ -89,18 +89,18 @@ class Keeper {
   };
 
   void try_documents(const Facts& facts);
-  void note(const std::string& id, Standing& standing, Compliance compliance, core::Instant now);
+  void note(const std::string& id, FollowedDocument& standing, Compliance compliance, core::Instant now);
   void note_violations(core::WallTime now);
   bool is_hampered(Check check) const;
-  void correct(const Standing& standing, const Facts& facts, core::Instant now,
-               std::vector<Act>& acts);
+  void correct(const FollowedDocument& standing, const Facts& facts, core::Instant now,
+               std::vector<CorrectionEntry>& acts);
 
   std::map<std::string, Specification> documents_;
-  std::map<std::string, Standing> standings_;
-  std::map<std::string, Refusal> refusals_;
+  std::map<std::string, FollowedDocument> standings_;
+  std::map<std::string, RefusedDocument> refusals_;
   std::map<std::string, Scores> scores_;
   std::map<std::pair<std::string, Check>, core::Instant> corrected_at_;
-  std::deque<Act> journal_;
+  std::deque<CorrectionEntry> journal_;
   std::deque<Violation> violations_;
   bool must_refuse_writes_ = false;
   bool must_slow_repair_ = false;

@@ -92,13 +92,13 @@ bool Answerer::lacks_many(const Probe& probe) const {
 bool Answerer::admit(core::NodeId from, const Probe& probe, bool gives_only, core::Instant now) {
   // A peer opens one repair with us at a time. A new one shows that the peer has ended the old one.
   if (probe.purpose == Purpose::repair) {
-    const auto old = std::ranges::find_if(askers_, [&](const Asker& one) {
+    const auto old = std::ranges::find_if(askers_, [&](const PeerSession& one) {
       return one.peer == from && one.purpose == Purpose::repair;
     });
     if (old != askers_.end()) remove(from, old->session);
   }
   const auto same = std::ranges::count_if(
-      askers_, [&](const Asker& one) { return one.purpose == probe.purpose && !one.is_paused; });
+      askers_, [&](const PeerSession& one) { return one.purpose == probe.purpose && !one.is_paused; });
   if (static_cast<std::size_t>(same) >= limits::sessions_in_max) return false;
   const auto ours = index_.root(probe.basis.cut).count;
   const auto theirs = probe.root.count;
@@ -112,9 +112,9 @@ bool Answerer::admit(core::NodeId from, const Probe& probe, bool gives_only, cor
   return true;
 }
 
-Answerer::Asker* Answerer::find_asker(core::NodeId peer, SessionId session) {
+Answerer::PeerSession* Answerer::find_asker(core::NodeId peer, SessionId session) {
   const auto found = std::ranges::find_if(
-      askers_, [&](const Asker& one) { return one.peer == peer && one.session == session; });
+      askers_, [&](const PeerSession& one) { return one.peer == peer && one.session == session; });
   return found == askers_.end() ? nullptr : &*found;
 }
 
@@ -186,13 +186,13 @@ std::optional<core::Instant> Answerer::next_deadline() const {
 }
 
 bool Answerer::has_repair_from(core::NodeId peer) const {
-  return std::ranges::any_of(askers_, [&](const Asker& one) {
+  return std::ranges::any_of(askers_, [&](const PeerSession& one) {
     return one.peer == peer && one.purpose == Purpose::repair;
   });
 }
 
 bool Answerer::has_bulk() const {
-  return std::ranges::any_of(askers_, [](const Asker& one) {
+  return std::ranges::any_of(askers_, [](const PeerSession& one) {
     return one.purpose == Purpose::repair && one.records > bulk_records && !one.is_paused;
   });
 }
@@ -229,7 +229,7 @@ core::Result<void> Answerer::on_message(core::NodeId from, Message message, core
   return good;
 }
 
-core::Result<void> Answerer::on(const Asker& asker, const Descend& descend, core::Instant now,
+core::Result<void> Answerer::on(const PeerSession& asker, const Descend& descend, core::Instant now,
                                 Effects& effects) {
   if (auto good = ListJob::check(descend); !good) return good;
   if (!index_.is_kept(descend.basis.cut)) {
@@ -242,7 +242,7 @@ core::Result<void> Answerer::on(const Asker& asker, const Descend& descend, core
   return {};
 }
 
-core::Result<void> Answerer::on(const Asker& asker, Pull pull, core::Instant now,
+core::Result<void> Answerer::on(const PeerSession& asker, Pull pull, core::Instant now,
                                 Effects& effects) {
   if (auto good = PullJob::check(pull); !good) return good;
   if (pull.want == ports::Want::values && asker.purpose == Purpose::compare) {
@@ -257,7 +257,7 @@ core::Result<void> Answerer::on(const Asker& asker, Pull pull, core::Instant now
   return {};
 }
 
-core::Result<void> Answerer::on(Asker& asker, Push push, Effects& effects) {
+core::Result<void> Answerer::on(PeerSession& asker, Push push, Effects& effects) {
   if (asker.purpose == Purpose::compare) return fail(Errc::unexpected, "a push in a comparison");
   for (const auto& [key, record] : push.records) {
     if (!core::is_encoded_key(key)) {
@@ -269,7 +269,7 @@ core::Result<void> Answerer::on(Asker& asker, Push push, Effects& effects) {
   return {};
 }
 
-core::Result<void> Answerer::on(const Asker& asker, Offer offer, Effects& effects) {
+core::Result<void> Answerer::on(const PeerSession& asker, Offer offer, Effects& effects) {
   if (auto good = OfferJob::check(offer); !good) return good;
   if (asker.purpose == Purpose::compare || !asker.terms.are_we_current ||
       asker.terms.is_peer_current) {
@@ -282,7 +282,7 @@ core::Result<void> Answerer::on(const Asker& asker, Offer offer, Effects& effect
 // ---- jobs -------------------------------------------------------------------------------------
 
 template <typename Work, typename... Arguments>
-void Answerer::begin(const Asker& asker, Effects& effects, Arguments&&... arguments) {
+void Answerer::begin(const PeerSession& asker, Effects& effects, Arguments&&... arguments) {
   go_on(jobs_.emplace(jobs_.end(), asker, std::in_place_type<Work>, std::forward<Arguments>(arguments)...), effects);
 }
 

@@ -60,7 +60,7 @@ class Answerer {
   std::size_t sessions() const { return askers_.size(); }
 
  private:
-  struct Asker {
+  struct PeerSession {
     core::NodeId peer;
     SessionId session;
     Purpose purpose;
@@ -88,7 +88,7 @@ class Answerer {
   // Each kind of work asks the store and takes its answers until it is done.
   struct Job {
     template <typename... Arguments>
-    explicit Job(const Asker& asker, Arguments&&... of_work)
+    explicit Job(const PeerSession& asker, Arguments&&... of_work)
         : peer{asker.peer}, session{asker.session}, work{std::forward<Arguments>(of_work)...} {}
 
     core::NodeId peer;
@@ -100,22 +100,22 @@ class Answerer {
   stability::RepairTerms terms_of(core::NodeId from, const Probe& probe) const;
   bool lacks_many(const Probe& probe) const;
   bool admit(core::NodeId from, const Probe& probe, bool gives_only, core::Instant now);
-  Asker* find_asker(core::NodeId peer, SessionId session);
+  PeerSession* find_asker(core::NodeId peer, SessionId session);
   void remove(core::NodeId peer, SessionId session);
   std::size_t jobs_of(core::NodeId peer, SessionId session) const;
 
-  core::Result<void> on(const Asker& asker, const Descend& descend, core::Instant now,
+  core::Result<void> on(const PeerSession& asker, const Descend& descend, core::Instant now,
                         Effects& effects);
-  core::Result<void> on(const Asker& asker, Pull pull, core::Instant now, Effects& effects);
-  core::Result<void> on(Asker& asker, Push push, Effects& effects);
-  core::Result<void> on(const Asker& asker, Offer offer, Effects& effects);
+  core::Result<void> on(const PeerSession& asker, Pull pull, core::Instant now, Effects& effects);
+  core::Result<void> on(PeerSession& asker, Push push, Effects& effects);
+  core::Result<void> on(const PeerSession& asker, Offer offer, Effects& effects);
   template <typename Work, typename... Arguments>
-  void begin(const Asker& asker, Effects& effects, Arguments&&... arguments);
+  void begin(const PeerSession& asker, Effects& effects, Arguments&&... arguments);
   void go_on(std::list<Job>::iterator job, Effects& effects);
 
   const merkle::Index& index_;
   const LocalState& local_state_;
-  std::vector<Asker> askers_;
+  std::vector<PeerSession> askers_;
   std::list<Job> jobs_;
 };
 

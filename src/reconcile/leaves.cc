@@ -49,11 +49,11 @@ void Leaves::add_passed(const ports::Listing& listing, std::vector<OurRecord>& o
   }
 }
 
-std::optional<Leaves::Step> Leaves::take_step() {
+std::optional<Leaves::ComparedChunk> Leaves::take_step() {
   auto chunk = listings_.take();
   if (!chunk) return std::nullopt;
   auto& leaf = open_.front();
-  Step step{
+  ComparedChunk step{
       .range = leaf.range, .round = leaf.round, .is_first = !std::exchange(leaf.is_begun, true)};
   if (!index_.is_kept(leaf.cut)) {
     step.is_lost = true;

@@ -28,7 +28,7 @@ class Leaves {
   void ask(Effects& effects, const Done<>& go_on) { listings_.ask(effects, go_on); }
 
   // The result of comparing one chunk of our records.
-  struct Step {
+  struct ComparedChunk {
     core::Range range;  // Of the leaf; if it is lost, what remains of it.
     std::uint64_t round = 0;
     std::vector<Differing> differing{};  // Those of our records in this chunk that differ.
@@ -42,7 +42,7 @@ class Leaves {
     bool has_difference = false;
   };
   // None while our own records are still being read.
-  std::optional<Step> take_step();
+  std::optional<ComparedChunk> take_step();
 
   std::size_t size() const { return listings_.size(); }
   bool is_empty() const { return listings_.is_empty(); }

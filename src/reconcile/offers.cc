@@ -35,7 +35,7 @@ std::optional<Offer> Offers::take_question(std::uint32_t request) {
   return offer;
 }
 
-core::Result<Offers::Answer> Offers::on_reply(const OfferReply& reply) {
+core::Result<Offers::Decided> Offers::on_reply(const OfferReply& reply) {
   const auto found = questions_.find(reply.request);
   if (found == questions_.end()) return fail(Errc::unexpected, "an answer to an unknown offer");
   auto& offered = found->second.offered;
@@ -49,7 +49,7 @@ core::Result<Offers::Answer> Offers::on_reply(const OfferReply& reply) {
   }
 
   // Every check has passed. From here on nothing can fail.
-  Answer answer;
+  Decided answer;
   for (const auto place : reply.unreadable) answer.unreadable.push_back(offered[place].head.key);
   for (const auto place : reply.leave) {
     auto& [head, round, is_there] = offered[place];

@@ -23,13 +23,13 @@ class Offers {
   // `leave` are the records that must leave our tree. `wanted` are the keys among them whose record
   // must be fetched from the peer afterwards; before that it would lose the merge against ours.
   // `unreadable` are the keys whose record the peer cannot read.
-  struct Answer {
+  struct Decided {
     std::vector<merkle::KeyHead> leave;
     std::vector<core::Bytes> wanted;
     std::vector<core::Bytes> unreadable;
   };
   // An error changes nothing.
-  core::Result<Answer> on_reply(const OfferReply& reply);
+  core::Result<Decided> on_reply(const OfferReply& reply);
 
   bool has_full_batch() const;
   std::size_t waiting() const { return waiting_.size(); }

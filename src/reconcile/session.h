@@ -113,7 +113,7 @@ class Session {
   // ---- the walk -------------------------------------------------------------------------------
   core::Result<void> on(DescendReply reply, core::Instant now, Effects& effects);
   void on_listed(core::Instant now, Effects& effects);
-  void take(Leaves::Step step, core::Instant now, Effects& effects);
+  void take(Leaves::ComparedChunk step, core::Instant now, Effects& effects);
   void take(Differing differing, std::uint64_t round);
   void find(Found found, Effects& effects);
 

@@ -53,7 +53,7 @@ void Session::on_listed(core::Instant now, Effects& effects) {
   }
 }
 
-void Session::take(Leaves::Step step, core::Instant now, Effects& effects) {
+void Session::take(Leaves::ComparedChunk step, core::Instant now, Effects& effects) {
   const bool is_compare = options_.purpose == Purpose::compare;
   if (step.is_lost) {
     // A comparison has already reported differences of this leaf and cannot take them back. In a

@@ -118,7 +118,7 @@ void LeafSaver::save(std::size_t leaves_max) {
   replica_.records.write_meta(ports::Meta::tree, encode(replica_));
 }
 
-void LeafSaver::finish(Outbox::Step done) {
+void LeafSaver::finish(Outbox::Continuation done) {
   if (!replica_.is_loaded()) return replica_.outbox.after_synced(std::move(done));
   // A repeated request goes on where the first one is.
   if (!done_) next_ = core::keys_begin;

@@ -25,7 +25,7 @@ class LeafSaver {
   // Called before the batch of the turn is taken.
   void end_turn();
   // Saves all leaves before the node stops. `done` runs when they are durable.
-  void finish(Outbox::Step done);
+  void finish(Outbox::Continuation done);
 
  private:
   void save(std::size_t leaves_max);
@@ -35,7 +35,7 @@ class LeafSaver {
   core::Bytes next_{core::keys_begin};  // The walk over the leaves continues here.
   core::Cut saved_at_;
   std::uint64_t bytes_seen_ = 0;  // RecordTable::bytes_written() at the last step of the walk.
-  std::optional<Outbox::Step> done_;
+  std::optional<Outbox::Continuation> done_;
 };
 
 }

@@ -10,15 +10,15 @@ namespace starling::replica {
 
 // The batch of the open turn will have the number issued_ + 1. If the turn ends without changes,
 // its steps wait for the newest batch instead, see end_turn.
-void Outbox::after_written(Step step) { for_written_.push_back({issued_ + 1, std::move(step)}); }
+void Outbox::after_written(Continuation step) { for_written_.push_back({issued_ + 1, std::move(step)}); }
 
-void Outbox::after_synced(Step step) { for_synced_.push_back({issued_ + 1, std::move(step)}); }
+void Outbox::after_synced(Continuation step) { for_synced_.push_back({issued_ + 1, std::move(step)}); }
 
-void Outbox::after_next_sync(Step step) {
+void Outbox::after_next_sync(Continuation step) {
   for_next_sync_.push_back({issued_ + 1, std::move(step)});
 }
 
-void Outbox::after_sync_of_written(Step step) {
+void Outbox::after_sync_of_written(Continuation step) {
   const auto behind = std::ranges::upper_bound(for_next_sync_, written_, {}, &Waiting::batch);
   for_next_sync_.insert(behind, {written_, std::move(step)});
 }

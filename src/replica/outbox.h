@@ -22,7 +22,7 @@ namespace starling::replica {
 
 class Outbox {
  public:
-  using Step = std::move_only_function<void()>;
+  using Continuation = std::move_only_function<void()>;
   // Receives each request; the owner keeps them in order with its other effects.
   using Leave = std::move_only_function<void(Request)>;
 
@@ -34,13 +34,13 @@ class Outbox {
   // Performed before the changes of this turn reach the store.
   void before_batch(Request request) { first_.push_back(std::move(request)); }
   // The step runs when all changes made so far, this turn's included, are in the store.
-  void after_written(Step step);
+  void after_written(Continuation step);
   // The step runs when these changes also survive power loss. Starts a sync once they are written.
-  void after_synced(Step step);
+  void after_synced(Continuation step);
   // As after_synced, but does not start a sync: the step waits for the next one.
-  void after_next_sync(Step step);
+  void after_next_sync(Continuation step);
   // The same for what the store has taken already: changes that are not written yet do not matter.
-  void after_sync_of_written(Step step);
+  void after_sync_of_written(Continuation step);
   // Syncs everything written so far as soon as possible, whether a step waits for it or not.
   void sync_soon();
 
@@ -66,7 +66,7 @@ class Outbox {
  private:
   struct Waiting {
     std::uint64_t batch;  // The step runs when this batch is written (synced).
-    Step step;
+    Continuation step;
   };
 
   void release(std::deque<Waiting>& queue, std::uint64_t reached);

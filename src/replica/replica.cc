@@ -67,7 +67,7 @@ void Replica::begin_serving() {
 
 bool Replica::begin_renewing() { return std::exchange(life_, Life::renewing) != Life::renewing; }
 
-void Replica::begin_stopping(Outbox::Step done) {
+void Replica::begin_stopping(Outbox::Continuation done) {
   // A node that takes a new id restarts anyway.
   if (!is_renewing()) life_ = Life::stopping;
   leaf_saver_.finish(std::move(done));

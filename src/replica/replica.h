@@ -104,7 +104,7 @@ class Replica {
   // False, and nothing happens, when this node is renewing already.
   bool begin_renewing();
   // `done` runs when all data and the leaves that can be saved are durable.
-  void begin_stopping(Outbox::Step done);
+  void begin_stopping(Outbox::Continuation done);
 
   // The index has counted everything that the store holds.
   bool is_loaded() const { return loader_.is_done(); }

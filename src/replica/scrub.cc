@@ -23,7 +23,7 @@ constexpr std::uint64_t bytes_per_answer = 16 * 1024 * 1024;
 
 bool Scrub::verify(core::Range range, bool repairs, OnVerified done) {
   if (order_) return false;
-  order_ = Order{std::move(range), repairs, std::move(done), {}};
+  order_ = Verification{std::move(range), repairs, std::move(done), {}};
   return true;
 }
 

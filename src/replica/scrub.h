@@ -54,7 +54,7 @@ class Scrub {
     Verified figures;
   };
   // The operator's check.
-  struct Order {
+  struct Verification {
     core::Range range;  // Still to be checked.
     bool repairs;
     OnVerified done;
@@ -72,7 +72,7 @@ class Scrub {
 
   Replica& replica_;
   std::optional<Job> job_;
-  std::optional<Order> order_;
+  std::optional<Verification> order_;
   core::Bytes next_{core::keys_begin};  // The background check continues at this key's leaf.
   std::optional<core::Instant> completed_at_;
   core::Instant looked_at_;

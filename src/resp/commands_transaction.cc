@@ -16,7 +16,7 @@ namespace starling::resp::commands {
 namespace {
 
 // A queued command. `made` is its reply if it does not access records: then EXEC runs it at once.
-struct Step {
+struct QueuedCommand {
   Request request;
   core::Bytes made;
 };
@@ -38,7 +38,7 @@ bool touches_records(const Request& request) {
 
 // The reply. A command that fails does not keep the others from taking effect. But if all together
 // exceed a limit, nothing must: the error says which. Empty if a script lacks records.
-std::expected<core::Bytes, std::string> run_all(std::vector<Step> steps, Protocol protocol,
+std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand> steps, Protocol protocol,
                                                 node::RecordAccess& records, Service& service) {
   const auto reply_bytes_max = service.settings.reply_bytes_max();
   const auto call_bytes_max = service.settings.call_bytes_max();
@@ -106,7 +106,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
   node::LocalCall call;
   call.ack = session.ack;
   call.needs_room = false;
-  std::vector<Step> steps;
+  std::vector<QueuedCommand> steps;
   steps.reserve(transaction.queue.size());
   std::size_t made_bytes = 0;
   std::size_t composed = 0;

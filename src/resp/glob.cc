@@ -7,14 +7,14 @@
 namespace starling::resp {
 namespace {
 
-struct Step {
+struct TokenMatch {
   bool matches;
   std::size_t pattern_bytes;
 };
 
 // Matches a set such as [a-z], which begins at `pattern[0]`. As in Redis, a set that is not closed
 // ends with the pattern.
-Step match_set(core::BytesView pattern, unsigned char byte) {
+TokenMatch match_set(core::BytesView pattern, unsigned char byte) {
   std::size_t at = 1;
   const bool is_negated = at < pattern.size() && pattern[at] == '^';
   if (is_negated) ++at;
@@ -38,7 +38,7 @@ Step match_set(core::BytesView pattern, unsigned char byte) {
 }
 
 // Matches one byte against the first element of `pattern`, which must not be a star.
-Step match_one(core::BytesView pattern, char byte) {
+TokenMatch match_one(core::BytesView pattern, char byte) {
   switch (pattern[0]) {
     case '?':
       return {true, 1};

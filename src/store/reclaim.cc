@@ -97,7 +97,7 @@ bool is_taken(const rocksdb::Status& status) {
 
 }
 
-struct Reclaimer::Step {
+struct Reclaimer::Compaction {
   std::vector<std::string> files;
   int to_level;
   std::uint64_t room;        // What the new files may take before the old ones are removed.
@@ -115,7 +115,7 @@ bool Reclaimer::has_room_for(std::uint64_t bytes) const {
   return bytes <= options_.free_bytes() / 4 * 3;
 }
 
-rocksdb::Status Reclaimer::take(rocksdb::ColumnFamilyHandle* family, const Step& step) {
+rocksdb::Status Reclaimer::take(rocksdb::ColumnFamilyHandle* family, const Compaction& step) {
   if (options_.is_cancelled || !has_room_for(step.room)) {
     has_left_some_ = true;
     return rocksdb::Status::OK();
@@ -148,7 +148,7 @@ rocksdb::Status Reclaimer::merge_newest(rocksdb::ColumnFamilyHandle* family) {
     const auto& files = files_at(found, 0);  // The newest first.
     if (files.empty() || files.size() >= left) return rocksdb::Status::OK();
     left = files.size();
-    Step step{{}, *level_below(found, 0), 0, options_.file_bytes};
+    Compaction step{{}, *level_below(found, 0), 0, options_.file_bytes};
     const auto room = room_for_step();
     for (const auto& file : std::views::reverse(files)) {
       if (!step.files.empty() && step.room + file.size > room) break;
@@ -178,7 +178,7 @@ rocksdb::Status Reclaimer::split(rocksdb::ColumnFamilyHandle* family, int level)
     if (needed <= room || file.size <= split_file_bytes_min) continue;
     const auto part =
         std::max(file.size / (needed / std::max(room, std::uint64_t{1}) + 1), split_file_bytes_min);
-    const Step step{{file.relative_filename}, level, file.size, part};
+    const Compaction step{{file.relative_filename}, level, file.size, part};
     if (auto status = take(family, step); !status.ok()) return status;
   }
   return rocksdb::Status::OK();
@@ -192,7 +192,7 @@ rocksdb::Status Reclaimer::merge_down(rocksdb::ColumnFamilyHandle* family, int l
     const auto overlap = overlap_below(describe(db_, family), level, file);
     if (!overlap && file.num_deletions == 0) continue;
     const auto to = overlap.value_or(Overlap{level, 0});
-    const Step step{{file.relative_filename}, to.level, file.size + to.bytes, options_.file_bytes};
+    const Compaction step{{file.relative_filename}, to.level, file.size + to.bytes, options_.file_bytes};
     if (auto status = take(family, step); !status.ok()) return status;
   }
   return rocksdb::Status::OK();

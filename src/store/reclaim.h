@@ -40,14 +40,14 @@ class Reclaimer {
   bool has_left_some() const { return has_left_some_; }
 
  private:
-  struct Step;
+  struct Compaction;
 
   rocksdb::Status merge_newest(rocksdb::ColumnFamilyHandle* family);
   rocksdb::Status split(rocksdb::ColumnFamilyHandle* family, int level);
   rocksdb::Status merge_down(rocksdb::ColumnFamilyHandle* family, int level);
   std::uint64_t room_for_step() const;
   bool has_room_for(std::uint64_t bytes) const;
-  rocksdb::Status take(rocksdb::ColumnFamilyHandle* family, const Step& step);
+  rocksdb::Status take(rocksdb::ColumnFamilyHandle* family, const Compaction& step);
   rocksdb::Status rewrite_oldest(rocksdb::ColumnFamilyHandle* family, double share);
 
   rocksdb::DB& db_;

@@ -7,13 +7,13 @@
 
 namespace starling::transport {
 
-bool LinkBuffer::push(Message message, Order order) {
-  const bool has_reserve = order == Order::urgent && urgent_bytes_ < limits_.bytes_max / 8;
+bool LinkBuffer::push(Message message, Priority priority) {
+  const bool has_reserve = priority == Priority::urgent && urgent_bytes_ < limits_.bytes_max / 8;
   if (is_full() && !has_reserve) return false;
   held_bytes_ += message->size();
   unsent_bytes_ += message->size();
   ++messages_;
-  if (order == Order::urgent) {
+  if (priority == Priority::urgent) {
     urgent_bytes_ += message->size();
     urgent_.push_back(std::move(message));
   } else {

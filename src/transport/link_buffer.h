@@ -34,7 +34,7 @@ class LinkBuffer {
  public:
   // Shared with the links to other peers that get the same message.
   using Message = std::shared_ptr<const core::Bytes>;
-  enum class Order { kept, urgent };
+  enum class Priority { kept, urgent };
 
   // `number` names the link at both ends.
   LinkBuffer(std::uint64_t number, LinkQueueLimits limits) : number_{number}, limits_{limits} {}
@@ -44,7 +44,7 @@ class LinkBuffer {
   // ---- messages to the peer ---------------------------------------------------------------------
   // False if the queue is full. One that is not full takes a message of any size. Urgent messages
   // have a reserve, so that acknowledgements do not get lost while a large value is on its way.
-  bool push(Message message, Order order);
+  bool push(Message message, Priority priority);
   // The next frame to write, with at most so much payload; urgent messages are never divided.
   std::optional<core::Bytes> take_frame(std::size_t payload_bytes_max);
   // The peer has received so many frames. Fails if they were never sent.

@@ -60,7 +60,7 @@ class RecentFrames {
 
 }
 
-LinkBuffer::Order order_of(const node::StreamBody& body, std::size_t bytes) {
+LinkBuffer::Priority priority_of(const node::StreamBody& body, std::size_t bytes) {
   bool may_overtake = !std::holds_alternative<gossip::Rumours>(body) &&
                       !std::holds_alternative<node::Publication>(body) &&
                       !std::holds_alternative<membership::Introduction>(body);
@@ -68,8 +68,8 @@ LinkBuffer::Order order_of(const node::StreamBody& body, std::size_t bytes) {
     may_overtake = !std::holds_alternative<reconcile::Push>(*message) &&
                    !std::holds_alternative<reconcile::PullReply>(*message);
   }
-  return may_overtake && bytes <= core::limits::link_urgent_bytes_max ? LinkBuffer::Order::urgent
-                                                                      : LinkBuffer::Order::kept;
+  return may_overtake && bytes <= core::limits::link_urgent_bytes_max ? LinkBuffer::Priority::urgent
+                                                                      : LinkBuffer::Priority::kept;
 }
 
 struct LinkPool::Inside final : LinkOwner {
@@ -671,8 +671,8 @@ bool LinkPool::send(core::NodeId peer, const node::Frame& frame) {
   }
   auto message = in.recent.encode(frame, in.terms.cluster);
   if (message->size() > core::limits::frame_bytes_max) return false;
-  const auto order = order_of(frame.body, message->size());
-  if (!link->send(std::move(message), order)) {
+  const auto priority = priority_of(frame.body, message->size());
+  if (!link->send(std::move(message), priority)) {
     ++in.counters.dropped_queue_full;
     return false;
   }

@@ -34,7 +34,7 @@
 namespace starling::transport {
 
 // Urgent: the receiver may get this message before earlier ones that are larger.
-LinkBuffer::Order order_of(const node::StreamBody& body, std::size_t bytes);
+LinkBuffer::Priority priority_of(const node::StreamBody& body, std::size_t bytes);
 
 struct LinkOptions {
   core::ClusterId cluster;

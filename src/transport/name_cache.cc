@@ -30,7 +30,7 @@ void NameCache::ask(const std::string& address, Entry& entry) {
   const auto name = net::parse_host_port(address);
   if (!name) return;
   entry.lookup = std::make_unique<net::NameLookup>(
-      loop_, *name, [this, &entry](net::NameLookup::Answer answer) {
+      loop_, *name, [this, &entry](net::NameLookup::Resolved answer) {
         entry.lookup.reset();
         if (!answer) return;  // Keep using the old address.
         const auto usable = std::ranges::find_if(

@@ -89,9 +89,9 @@ void PeerLink::on_stream_closed(const std::string& reason) {
   fail(reason);
 }
 
-bool PeerLink::send(LinkBuffer::Message message, LinkBuffer::Order order) {
+bool PeerLink::send(LinkBuffer::Message message, LinkBuffer::Priority priority) {
   if (!buffer_) return false;
-  if (!buffer_->push(std::move(message), order)) {
+  if (!buffer_->push(std::move(message), priority)) {
     was_full_ = true;
     return false;
   }
@@ -405,19 +405,19 @@ Verdict PeerLink::judge(bool may_be_asked) {
 
 bool PeerLink::is_welcome(bool may_be_asked) {
   const auto [act, reason] = judge(may_be_asked);
-  awaits_voucher_ = act == Verdict::Act::ask_for_voucher;
+  awaits_voucher_ = act == Verdict::Reaction::ask_for_voucher;
   switch (act) {
-    case Verdict::Act::link:
+    case Verdict::Reaction::link:
       owner_.on_member(*this);
       return true;
-    case Verdict::Act::ask_for_voucher:
+    case Verdict::Reaction::ask_for_voucher:
       return true;
-    case Verdict::Act::hang_up:
+    case Verdict::Reaction::hang_up:
       ++counters_.foreign_own_id;
       owner_.on_member(*this);
       fail("this node has dialled itself");
       return false;
-    case Verdict::Act::refuse:
+    case Verdict::Reaction::refuse:
       break;
   }
   ++(reason == LinkRefusal::copied      ? counters_.foreign_own_id

@@ -116,7 +116,7 @@ class PeerLink {
 
   // False if the queue is full or the link was never up; then nothing is sent. Without a connection
   // the message waits for the next one.
-  bool send(LinkBuffer::Message message, LinkBuffer::Order order);
+  bool send(LinkBuffer::Message message, LinkBuffer::Priority priority);
 
   // Replies to an invitation and ends the connection.
   void answer(const wire::Welcome& welcome);

@@ -97,7 +97,7 @@ inline node::CompareSummary summary() {
           .took = core::Duration{60}};
 }
 
-inline node::Finding finding() {
+inline node::KeyFinding finding() {
   return {.holding = node::Holding::corrupt,
           .head = records()[0].record.head,
           .value_bytes = 63,

@@ -534,9 +534,9 @@ void World::on_send(std::size_t host, node::SendFrame&& effect) {
   const auto peer = links_[host].find(effect.peer);
   if (peer == links_[host].end()) return;
   auto bytes = wire::encode_frame(effect.frame, at(host).cluster());
-  const auto order = transport::order_of(effect.frame.body, bytes.size());
+  const auto order = transport::priority_of(effect.frame.body, bytes.size());
   network_.send_frame(host, peer->second, std::move(bytes),
-                      order == transport::LinkBuffer::Order::urgent);
+                      order == transport::LinkBuffer::Priority::urgent);
 }
 
 void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) {
@@ -578,7 +578,7 @@ bool World::is_link_admitted(std::size_t one, std::size_t other) {
     auto reason = node::LinkRefusal::other_cluster;
     if (hear_hello(host, peer)) {
       const auto verdict = at(host).judge(at(peer));
-      if (verdict.act == node::Verdict::Act::link) continue;
+      if (verdict.act == node::Verdict::Reaction::link) continue;
       reason = verdict.reason;
     }
     on_refused(host, peer, reason, false);

@@ -75,7 +75,7 @@ void World::pester(const Fault& fault) {
   const auto claimed = attacks_.below(plan_.hosts);
   const auto verdict = hosts_[victim]->judge_stranger(hosts_[claimed]->id(), attacks_.next());
   const bool is_believed =
-      verdict.act != node::Verdict::Act::refuse || verdict.reason == node::LinkRefusal::copied;
+      verdict.act != node::Verdict::Reaction::refuse || verdict.reason == node::LinkRefusal::copied;
   if (is_believed) add({{"strangers prove nothing", std::format("but to host {}", victim)}});
   hosts_[victim]->deliver(node::PeerRefused{"elsewhere", {}, verdict.reason, false});
   auto bytes = recorded_[attacks_.below(recorded_.size())];

@@ -109,12 +109,12 @@ TEST_CASE("a command names a member by its id if its name cannot be pasted into 
   from.node.members[1].name = "x;id #$(reboot)";
   from.node.members[1].differs = true;
   const auto findings = findings_of(from, {}, now);
-  const auto data = std::ranges::find(findings, "data", &Finding::topic);
+  const auto data = std::ranges::find(findings, "data", &HealthFinding::topic);
   CHECK(data->fix == "starling diff 0000000000000002");
 }
 
 bool is_told_to_forget(const Measurements& from) {
-  return std::ranges::any_of(findings_of(from, {}, now), [](const Finding& finding) {
+  return std::ranges::any_of(findings_of(from, {}, now), [](const HealthFinding& finding) {
     return finding.fix.contains("starling forget edge-c");
   });
 }
@@ -171,7 +171,7 @@ TEST_CASE("blocked UDP is information, blocked TCP is a fault with a remedy") {
   auto from = healthy();
   const auto network = [&] {
     const auto findings = findings_of(from, {}, now);
-    return *std::ranges::find(findings, "network", &Finding::topic);
+    return *std::ranges::find(findings, "network", &HealthFinding::topic);
   };
   from.node.members[1].is_udp_blocked = true;
   CHECK(network().level == Level::ok);
@@ -190,7 +190,7 @@ TEST_CASE("a member without a link is compared by the one through which it is re
   from.node.members[2].is_linked = false;
   from.node.members[2].reached_through = "edge-b";
   const auto findings = findings_of(from, {}, now);
-  CHECK(std::ranges::find(findings, "data", &Finding::topic)->fix == "starling diff edge-b edge-c");
+  CHECK(std::ranges::find(findings, "data", &HealthFinding::topic)->fix == "starling diff edge-b edge-c");
 }
 
 TEST_CASE("each reason to refuse writes has a remedy that concerns it") {
@@ -211,7 +211,7 @@ TEST_CASE("a member that differs is named with its keys and for how long") {
   Sights sights;
   sights.differences[{2}].keys = 41;
   const auto findings = findings_of(from, sights, now);
-  const auto data = std::ranges::find(findings, "data", &Finding::topic);
+  const auto data = std::ranges::find(findings, "data", &HealthFinding::topic);
   CHECK(data->text == "edge-b differs in 41 keys, last equal 2 min ago");
   CHECK(data->fix == "starling diff edge-b");
 }

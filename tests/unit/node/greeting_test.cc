@@ -12,13 +12,13 @@ namespace starling::node::greeting_test {
 namespace {
 
 using namespace std::chrono_literals;
-using Act = Verdict::Act;
+using Reaction = Verdict::Reaction;
 
 constexpr core::NodeId self{1};
 constexpr core::NodeId edge_b{2};
 constexpr std::uint64_t our_run = 100;
 constexpr Verdict accepted{};
-constexpr Verdict copied{Act::refuse, LinkRefusal::copied};
+constexpr Verdict copied{Reaction::refuse, LinkRefusal::copied};
 
 // Both ends of the time in which the sender of a hello was alive, in seconds.
 struct Hello {
@@ -45,14 +45,14 @@ TEST_CASE("a peer that is no member is refused, whatever it claims, and leaves n
     for (const std::uint64_t run : {our_run, our_run + 1}) {
       Greeting theirs{.id = id, .run = run, .standing = Standing::stranger};
       const auto verdict = [&] { return judge.greetings.judge(theirs, core::Instant{5s}); };
-      CHECK(verdict() == Verdict{Act::refuse, LinkRefusal::stranger});
+      CHECK(verdict() == Verdict{Reaction::refuse, LinkRefusal::stranger});
       theirs.is_id_of_key = false;
-      CHECK(verdict() == Verdict{Act::refuse, LinkRefusal::other_key});
+      CHECK(verdict() == Verdict{Reaction::refuse, LinkRefusal::other_key});
       theirs.may_be_asked = true;
-      CHECK(verdict() == Verdict{.act = Act::ask_for_voucher});
+      CHECK(verdict() == Verdict{.act = Reaction::ask_for_voucher});
       theirs.standing = Standing::forgotten;
       theirs.is_vouched_for = true;
-      CHECK(verdict() == Verdict{Act::refuse, LinkRefusal::forgotten});
+      CHECK(verdict() == Verdict{Reaction::refuse, LinkRefusal::forgotten});
     }
   }
   // Had the strangers counted, the member would now seem to run twice.
@@ -64,9 +64,9 @@ TEST_CASE("another key of a member counts only if the known key has signed it") 
   Judge judge;
   Greeting theirs{.id = edge_b, .run = 7, .standing = Standing::other_key, .may_be_asked = true};
   const auto verdict = [&] { return judge.greetings.judge(theirs, core::Instant{5s}); };
-  CHECK(verdict() == Verdict{.act = Act::ask_for_voucher});
+  CHECK(verdict() == Verdict{.act = Reaction::ask_for_voucher});
   theirs.may_be_asked = false;
-  CHECK(verdict() == Verdict{Act::refuse, LinkRefusal::other_key});
+  CHECK(verdict() == Verdict{Reaction::refuse, LinkRefusal::other_key});
   theirs.is_vouched_for = true;
   CHECK(verdict() == accepted);
 }
@@ -80,7 +80,7 @@ TEST_CASE("a stranger for which a member vouches is accepted") {
 
 TEST_CASE("the own key is this process, or another one with a copy of its store") {
   Judge judge;
-  CHECK(judge({our_run, 1, 2}, self) == Verdict{.act = Act::hang_up});
+  CHECK(judge({our_run, 1, 2}, self) == Verdict{.act = Reaction::hang_up});
   CHECK(judge({our_run + 1, 1, 2}, self) == copied);
 }
 
@@ -157,13 +157,13 @@ TEST_CASE("without each rule about greetings, somebody gets a link who must not"
     return verdict;
   };
   const Greeting older{.id = edge_b, .standing = Standing::other_key};
-  CHECK(judged_without(core::Guard::none, older) == Verdict{Act::refuse, LinkRefusal::other_key});
+  CHECK(judged_without(core::Guard::none, older) == Verdict{Reaction::refuse, LinkRefusal::other_key});
   CHECK(judged_without(core::Guard::other_key_refused, older) !=
-        Verdict{Act::refuse, LinkRefusal::other_key});
+        Verdict{Reaction::refuse, LinkRefusal::other_key});
   const Greeting gone{.id = edge_b, .standing = Standing::forgotten};
-  CHECK(judged_without(core::Guard::none, gone) == Verdict{Act::refuse, LinkRefusal::forgotten});
+  CHECK(judged_without(core::Guard::none, gone) == Verdict{Reaction::refuse, LinkRefusal::forgotten});
   CHECK(judged_without(core::Guard::forgotten_refused, gone) !=
-        Verdict{Act::refuse, LinkRefusal::forgotten});
+        Verdict{Reaction::refuse, LinkRefusal::forgotten});
   const Greeting member{.id = edge_b};
   CHECK(judged_without(core::Guard::none, member) == copied);
   CHECK(judged_without(core::Guard::overlap_is_copy, member) == accepted);

@@ -45,7 +45,7 @@ struct Kept {
     peer.offset_ms = 3;
     keeper.set_documents({specification()});
   }
-  std::vector<Act> cycle() {
+  std::vector<CorrectionEntry> cycle() {
     now += policy::cycle;
     return keeper.on_cycle({.node = status, .now = {noon_ms}, .damage_last_hour = damage}, now);
   }

@@ -46,7 +46,7 @@ struct TestedOutbox : Outbox {
     left.insert(left.begin(), std::make_move_iterator(first.begin()),
                 std::make_move_iterator(first.end()));
   }
-  Step tells(const char* name) {
+  Continuation tells(const char* name) {
     return [this, name] { at_once(named(name)); };
   }
   std::string take_story() { return story(std::exchange(left, {})); }

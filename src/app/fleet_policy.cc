@@ -1,4 +1,4 @@
-#include "app/rules.h"
+#include "app/fleet_policy.h"
 
 #include <algorithm>
 #include <chrono>
@@ -102,15 +102,15 @@ policy::Book read_book(const ports::Store& store, std::uint64_t now_ms) {
 
 }
 
-Rules::Rules(net::WorkerPool& workers, const ports::Store& store, std::string program, Seams seams)
+FleetPolicy::FleetPolicy(net::WorkerPool& workers, const ports::Store& store, std::string program, Seams seams)
     : workers_{workers}, store_{store}, program_{std::move(program)}, seams_{std::move(seams)} {}
 
-void Rules::begin(core::Now now) {
+void FleetPolicy::begin(core::Now now) {
   read_kind(book_, store_, "precedent/", static_cast<std::uint64_t>(now.wall.ms));
   follow_precedents(now);
 }
 
-void Rules::on_time(const figures::Measurements& measured, core::Now now) {
+void FleetPolicy::on_time(const figures::Measurements& measured, core::Now now) {
   const auto& status = measured.node;
   now_ = now;
   self_ = status.id;
@@ -125,7 +125,7 @@ void Rules::on_time(const figures::Measurements& measured, core::Now now) {
   end_trials(status, now);
 }
 
-std::optional<double> Rules::score() const {
+std::optional<double> FleetPolicy::score() const {
   std::optional<std::uint64_t> worst;
   for (const auto& [id, standing] : keeper().standings()) {
     const auto& score = standing.compliance.score;
@@ -134,7 +134,7 @@ std::optional<double> Rules::score() const {
   return worst ? std::optional{static_cast<double>(*worst) / 1000} : std::nullopt;
 }
 
-void Rules::read(std::uint64_t changes) {
+void FleetPolicy::read(std::uint64_t changes) {
   auto book = std::make_shared<policy::Book>();
   is_reading_ = workers_.submit(
       [this, book] {
@@ -152,7 +152,7 @@ void Rules::read(std::uint64_t changes) {
 }
 
 
-policy::Facts Rules::facts_of(const figures::Measurements& measured, core::Now now) const {
+policy::Facts FleetPolicy::facts_of(const figures::Measurements& measured, core::Now now) const {
   auto facts = measured.facts(now.wall);
   for (const auto& member : measured.node.members) {
     const auto state = book_.members.find(member.id);
@@ -166,7 +166,7 @@ policy::Facts Rules::facts_of(const figures::Measurements& measured, core::Now n
 
 
 
-void Rules::write(std::vector<std::string> keys,
+void FleetPolicy::write(std::vector<std::string> keys,
                   std::move_only_function<void(node::RecordAccess&, const core::Bytes& key)> change,
                   bool needs_room, Answered done) {
   node::LocalCall call;
@@ -188,7 +188,7 @@ void Rules::write(std::vector<std::string> keys,
   seams_.submit(std::move(call));
 }
 
-void Rules::put(std::string key, core::Bytes value, std::uint64_t expiry_ms, Answered done) {
+void FleetPolicy::put(std::string key, core::Bytes value, std::uint64_t expiry_ms, Answered done) {
   write(
       {std::move(key)},
       [value = std::move(value), expiry_ms](node::RecordAccess& records,
@@ -198,7 +198,7 @@ void Rules::put(std::string key, core::Bytes value, std::uint64_t expiry_ms, Ans
       true, std::move(done));
 }
 
-void Rules::publish(core::Now now) {
+void FleetPolicy::publish(core::Now now) {
   auto state = policy::encode(policy::state_of(keeper(), program_));
   const auto passed = now.instant - published_at_;
   const bool is_due = state != published_ ? passed >= state_pause : passed >= state_renewed_after;
@@ -213,7 +213,7 @@ void Rules::publish(core::Now now) {
 
 // ---- orders of an operator ----------------------------------------------------------------------
 
-void Rules::carry_out(policy::Order order, const std::string& text, core::Now now,
+void FleetPolicy::carry_out(policy::Order order, const std::string& text, core::Now now,
                       Answered answered) {
   using policy::Order;
   const auto fresh_id = [&] {
@@ -248,7 +248,7 @@ void Rules::carry_out(policy::Order order, const std::string& text, core::Now no
   });
 }
 
-void Rules::approve(const policy::Precedent& precedent, const std::string& id,
+void FleetPolicy::approve(const policy::Precedent& precedent, const std::string& id,
                     std::uint64_t expiry_ms, Answered answered) {
   auto document =
       identity::sign_text(seams_.key, figures::precedent_text(precedent), precedent_use);
@@ -257,7 +257,7 @@ void Rules::approve(const policy::Precedent& precedent, const std::string& id,
 }
 
 // It stays on the list for a year, with the day on which it ended.
-void Rules::revoke(const std::string& id, core::Now now, Answered answered) {
+void FleetPolicy::revoke(const std::string& id, core::Now now, Answered answered) {
   const auto known = book_.precedents.find(id);
   if (known == book_.precedents.end() || known->second.revoked_ms != 0) {
     return answered({false, "there is no precedent " + id + " in force: see starling precedents"});
@@ -271,14 +271,14 @@ void Rules::revoke(const std::string& id, core::Now now, Answered answered) {
           });
 }
 
-void Rules::follow_precedents(core::Now now) {
+void FleetPolicy::follow_precedents(core::Now now) {
   const auto now_ms = core::hlc_of(now.wall).ms();
   next_end_ms_ = policy::next_end(book_.precedents, now_ms);
   auto rules = policy::rules_of(book_.precedents, figures::combine, now_ms);
   seams_.submit(node::Combine{std::make_shared<const core::ConflictRules>(std::move(rules))});
 }
 
-void Rules::specify(policy::Order order, const std::string& text, core::Now now,
+void FleetPolicy::specify(policy::Order order, const std::string& text, core::Now now,
                     Answered answered) {
   using policy::Order;
   auto parsed = config::parse_specification(text, "document");
@@ -313,7 +313,7 @@ void Rules::specify(policy::Order order, const std::string& text, core::Now now,
       [](const node::Said&) {});
 }
 
-void Rules::erase(const std::string& id, Answered answered) {
+void FleetPolicy::erase(const std::string& id, Answered answered) {
   const auto known = book_.documents.find(id);
   if (known == book_.documents.end()) {
     return answered({false, "there is no specification " + id + ": see starling spec list"});
@@ -332,7 +332,7 @@ void Rules::erase(const std::string& id, Answered answered) {
 
 // ---- trials -------------------------------------------------------------------------------------
 
-void Rules::answer_trials(const policy::Facts& facts, core::Now now) {
+void FleetPolicy::answer_trials(const policy::Facts& facts, core::Now now) {
   for (const auto& [hash, document] : book_.trials) {
     auto& answers = book_.answers[hash];
     if (answers.contains(self_)) continue;
@@ -346,7 +346,7 @@ void Rules::answer_trials(const policy::Facts& facts, core::Now now) {
 }
 
 // A trial ends when each member that is alive has answered.
-void Rules::end_trials(const node::Status& status, core::Now now) {
+void FleetPolicy::end_trials(const node::Status& status, core::Now now) {
   std::erase_if(trials_, [&](Trial& trial) {
     const auto found = book_.answers.find(trial.hash);
     const auto has_answered = [&](const node::MemberStatus& member) {

@@ -21,14 +21,14 @@
 
 namespace starling::app {
 
-class Rules {
+class FleetPolicy {
  public:
   struct Seams {
     std::function<void(node::Event)> submit;
     const identity::NodeKey& key;
   };
   // All references outlive this. `program`: its version.
-  Rules(net::WorkerPool& workers, const ports::Store& store, std::string program, Seams seams);
+  FleetPolicy(net::WorkerPool& workers, const ports::Store& store, std::string program, Seams seams);
 
   // Before clients are served: reads follow the conflict rules from the first one on.
   void begin(core::Now now);
