@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/guards.h"
+#include "core/limits.h"
 #include "core/little_endian.h"
 #include "membership/key_line.h"
 #include "node/joining.h"
@@ -83,6 +84,12 @@ bool Joining::may_be_alive(core::NodeId id) const {
   if (links_.is_up(id)) return true;
   const auto* member = members_.members().find(id);
   if (member == nullptr || member->is_gone()) return false;
+  // No member reaches a suspect. Where few are left to confirm that, it is declared dead late.
+  const auto silent = replica_.present().instant - member->heard_at;
+  if (member->state == membership::MemberState::suspect &&
+      silent >= core::limits::link_silence_max) {
+    return false;
+  }
   // A host that has lost its disk comes back at once under another id.
   const auto is_successor = [&](const std::string& name, const membership::Address& address) {
     return name == member->name && address == member->address;

@@ -3,6 +3,7 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "fake_pair.h"
+#include "fake_trio.h"
 #include "introductions.h"
 
 namespace starling::node::joining_orders_test {
@@ -13,6 +14,7 @@ using testing::answer;
 using testing::entry;
 using testing::FakeHost;
 using testing::FakePair;
+using testing::FakeTrio;
 using testing::hear;
 using testing::introduction;
 using testing::moved;
@@ -56,6 +58,24 @@ TEST_CASE("a member that is alive is only forgotten if the operator says that th
     CHECK(said(pair.a, "n2", false).contains("is forgotten"));
   }
   CHECK(pair.a.node.status(pair.a.now).roster_members == 1);
+}
+
+TEST_CASE("a suspect that was silent for as long as a link may be is not alive") {
+  FakeTrio trio;
+  trio.start();
+  trio.away = {&trio.b, &trio.c};
+  trio.cut(trio.a, trio.b);
+  trio.cut(trio.a, trio.c);
+  trio.pass(10s);
+  const auto state_of_b = [&] {
+    const auto status = trio.a.node.status(trio.a.now);
+    return std::ranges::find(status.members, core::NodeId{2}, &MemberStatus::id)->state;
+  };
+  REQUIRE(state_of_b() == membership::MemberState::suspect);
+  CHECK(said(trio.a, "n2", false).contains("is alive"));
+  trio.pass(6s);
+  REQUIRE(state_of_b() == membership::MemberState::suspect);
+  CHECK(said(trio.a, "n2", false).contains("is forgotten"));
 }
 
 TEST_CASE("forget refuses the node itself, an unknown name and an ambiguous name") {
