@@ -15,11 +15,11 @@
 #include "admin/http_server.h"
 #include "app/backup.h"
 #include "app/driver.h"
+#include "app/fleet_policy.h"
 #include "app/identity.h"
 #include "app/memory_split.h"
 #include "app/monitor.h"
 #include "app/process.h"
-#include "app/fleet_policy.h"
 #include "app/secure_peers.h"
 #include "app/supervisor.h"
 #include "core/limits.h"
@@ -418,7 +418,7 @@ void Assembly::Inside::make_node() {
   rules = std::make_unique<FleetPolicy>(
       *workers, *store, version,
       FleetPolicy::Seams{[this](node::Event event) { driver->deliver(std::move(event)); },
-                   secure_peers->credentials().key});
+                         secure_peers->credentials().key});
   monitor.show_rules(rules->keeper());
 }
 

@@ -102,7 +102,8 @@ policy::Book read_book(const ports::Store& store, std::uint64_t now_ms) {
 
 }
 
-FleetPolicy::FleetPolicy(net::WorkerPool& workers, const ports::Store& store, std::string program, Seams seams)
+FleetPolicy::FleetPolicy(net::WorkerPool& workers, const ports::Store& store, std::string program,
+                         Seams seams)
     : workers_{workers}, store_{store}, program_{std::move(program)}, seams_{std::move(seams)} {}
 
 void FleetPolicy::begin(core::Now now) {
@@ -151,7 +152,6 @@ void FleetPolicy::read(std::uint64_t changes) {
       });
 }
 
-
 policy::Facts FleetPolicy::facts_of(const figures::Measurements& measured, core::Now now) const {
   auto facts = measured.facts(now.wall);
   for (const auto& member : measured.node.members) {
@@ -163,12 +163,10 @@ policy::Facts FleetPolicy::facts_of(const figures::Measurements& measured, core:
   return facts;
 }
 
-
-
-
-void FleetPolicy::write(std::vector<std::string> keys,
-                  std::move_only_function<void(node::RecordAccess&, const core::Bytes& key)> change,
-                  bool needs_room, Answered done) {
+void FleetPolicy::write(
+    std::vector<std::string> keys,
+    std::move_only_function<void(node::RecordAccess&, const core::Bytes& key)> change,
+    bool needs_room, Answered done) {
   node::LocalCall call;
   call.asker.answer = [done = std::move(done)](const node::LocalReply& reply) {
     const bool is_done = std::holds_alternative<node::Answer>(reply);
@@ -214,7 +212,7 @@ void FleetPolicy::publish(core::Now now) {
 // ---- orders of an operator ----------------------------------------------------------------------
 
 void FleetPolicy::carry_out(policy::Order order, const std::string& text, core::Now now,
-                      Answered answered) {
+                            Answered answered) {
   using policy::Order;
   const auto fresh_id = [&] {
     return core::to_hex(now.wall.ms) + core::to_text(self_) + std::to_string(++approvals_);
@@ -249,7 +247,7 @@ void FleetPolicy::carry_out(policy::Order order, const std::string& text, core::
 }
 
 void FleetPolicy::approve(const policy::Precedent& precedent, const std::string& id,
-                    std::uint64_t expiry_ms, Answered answered) {
+                          std::uint64_t expiry_ms, Answered answered) {
   auto document =
       identity::sign_text(seams_.key, figures::precedent_text(precedent), precedent_use);
   if (!document) return answered({false, document.error().detail});
@@ -279,7 +277,7 @@ void FleetPolicy::follow_precedents(core::Now now) {
 }
 
 void FleetPolicy::specify(policy::Order order, const std::string& text, core::Now now,
-                    Answered answered) {
+                          Answered answered) {
   using policy::Order;
   auto parsed = config::parse_specification(text, "document");
   if (!parsed) return answered({false, parsed.error().detail});
@@ -338,7 +336,8 @@ void FleetPolicy::answer_trials(const policy::Facts& facts, core::Now now) {
     if (answers.contains(self_)) continue;
     const auto& specification = document.specification;
     const auto trial = policy::judge(specification, facts);
-    const auto answer = policy::answer_of(trial, keeper().would_follow(specification, trial, facts));
+    const auto answer =
+        policy::answer_of(trial, keeper().would_follow(specification, trial, facts));
     answers.emplace(self_, answer);
     put(policy::key_of_answer(hash, self_), policy::encode(answer), expiry(now.wall, trial_ms),
         [](const node::Said&) {});

@@ -28,7 +28,8 @@ class FleetPolicy {
     const identity::NodeKey& key;
   };
   // All references outlive this. `program`: its version.
-  FleetPolicy(net::WorkerPool& workers, const ports::Store& store, std::string program, Seams seams);
+  FleetPolicy(net::WorkerPool& workers, const ports::Store& store, std::string program,
+              Seams seams);
 
   // Before clients are served: reads follow the conflict rules from the first one on.
   void begin(core::Now now);
@@ -74,7 +75,7 @@ class FleetPolicy {
   Seams seams_;
   policy::Book book_;
   policy::Corrector corrector_{seams_.submit};
-  core::Now now_{};                // As last told.
+  core::Now now_{};  // As last told.
   core::NodeId self_;
   std::optional<std::uint64_t> changes_read_;  // Status::document_changes when the book was read.
   bool is_reading_ = false;

@@ -37,7 +37,6 @@ std::string span_text(core::Duration duration) {
   return span_text(std::chrono::duration_cast<std::chrono::milliseconds>(duration).count());
 }
 
-
 // A member as a word that can be pasted into a shell: its id if the name is not one, or not its
 // own.
 std::string called(const MemberStatus& member, const Status& status) {
@@ -232,7 +231,8 @@ HealthFinding clock(const Facts& facts) {
 HealthFinding disk(const Facts& facts) {
   const auto& status = facts.node;
   const auto judged = judge(Check::disk, facts);
-  if (judged.result == policy::Result::unknown) return {"disk", Level::ok, "the disk is not measured yet"};
+  if (judged.result == policy::Result::unknown)
+    return {"disk", Level::ok, "the disk is not measured yet"};
   const auto text = std::to_string(judged.value) + " % of the disk is free";
   const std::string fix = "delete keys (starling del KEY), or other files on the disk of data_dir";
   if (status.is_disk_full) return {"disk", Level::failure, text + ": writes are refused", fix};
@@ -259,9 +259,10 @@ HealthFinding certificate(const Measurements& from, core::Now now) {
 }
 
 HealthFinding memory(const Facts& facts) {
-  const auto text = "the process has " + std::to_string(facts.resident_bytes >> 20) + " MiB, with a budget of " +
-                    std::to_string(facts.memory_bytes >> 20) + " MiB";
-  if (judge(Check::memory, facts).result != policy::Result::fail) return {"memory", Level::ok, text};
+  const auto text = "the process has " + std::to_string(facts.resident_bytes >> 20) +
+                    " MiB, with a budget of " + std::to_string(facts.memory_bytes >> 20) + " MiB";
+  if (judge(Check::memory, facts).result != policy::Result::fail)
+    return {"memory", Level::ok, text};
   return {"memory", Level::warning, text,
           "raise the setting memory, or find the client that needs it: redis-cli client list"};
 }
@@ -392,7 +393,8 @@ std::string advice_about_holder(const Status& status) {
   return "on that host: starling doctor";
 }
 
-std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights, core::Now now) {
+std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights,
+                                       core::Now now) {
   const auto& status = from.node;
   const auto facts = from.facts(now.wall);
   Findings findings{writes(status)};
@@ -401,9 +403,9 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   network(status, findings);
   data(facts, sights, findings);
   refused(status, findings);
-  for (auto& finding : {clock(facts), disk(facts), memory(facts), horizon(status),
-                        standing(status), frozen(status), certificate(from, now), rescue(status),
-                        conflicts(status), integrity(from), identity(status)}) {
+  for (auto& finding : {clock(facts), disk(facts), memory(facts), horizon(status), standing(status),
+                        frozen(status), certificate(from, now), rescue(status), conflicts(status),
+                        integrity(from), identity(status)}) {
     findings.push_back(finding);
   }
   return findings;

@@ -31,6 +31,7 @@ std::string advice_about_holder(const node::Status& status);
 
 // One finding for each topic, always in the same order; for "refused", "member", "network" and
 // "data" one for each member or peer that is concerned, up to a limit.
-std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights, core::Now now);
+std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights,
+                                       core::Now now);
 
 }

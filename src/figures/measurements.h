@@ -74,7 +74,10 @@ struct Measurements {
 
   // For checks. They refer to this object.
   policy::Facts facts(core::WallTime now) const {
-    return {.node = node, .now = now, .resident_bytes = daemon.resident_bytes, .memory_bytes = daemon.memory_bytes};
+    return {.node = node,
+            .now = now,
+            .resident_bytes = daemon.resident_bytes,
+            .memory_bytes = daemon.memory_bytes};
   }
 };
 

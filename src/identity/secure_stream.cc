@@ -84,7 +84,8 @@ void SecureStream::shake_hands(core::Bytes received) {
   is_stepping_ = true;
   stream_->pause_reading();
   const auto size = received.size();
-  auto step = std::make_shared<HandshakeStep>(tls_, std::move(received), size, core::Result<void>{});
+  auto step =
+      std::make_shared<HandshakeStep>(tls_, std::move(received), size, core::Result<void>{});
   const bool is_taken = workers_->submit(
       [step] {
         step->tls->receive(step->bytes);

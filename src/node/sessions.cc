@@ -142,9 +142,10 @@ void Sessions::perform(reconcile::Send&& send) {
 }
 
 void Sessions::perform(reconcile::List&& list) {
-  replica_.list(list.range, list.options, [this, done = std::move(list.done)](ports::Listing listing) {
-    answer(done, std::move(listing));
-  });
+  replica_.list(list.range, list.options,
+                [this, done = std::move(list.done)](ports::Listing listing) {
+                  answer(done, std::move(listing));
+                });
 }
 
 void Sessions::perform(reconcile::Fetch&& fetch) {
@@ -174,9 +175,7 @@ void Sessions::perform(reconcile::Leave&& gone) { give_up(std::move(gone)); }
 // Handles a few records at a time, because their values must be in memory in case they are rescued.
 void Sessions::give_up(reconcile::Leave leave) {
   if (leave.heads.empty()) {
-    out_.after_written([this, done = std::move(leave.done)] {
-      answer(done);
-    });
+    out_.after_written([this, done = std::move(leave.done)] { answer(done); });
     return;
   }
   constexpr std::size_t part_max = 16;

@@ -23,9 +23,9 @@ std::string key_of_decision(const std::string& id) { return "verdict/" + id; }
 
 TrialResult answer_of(const Compliance& compliance, bool is_followed) {
   TrialResult answer{.score = compliance.score.value_or(0),
-                .is_known = compliance.score.has_value(),
-                .complies = is_followed,
-                .failing = {}};
+                     .is_known = compliance.score.has_value(),
+                     .complies = is_followed,
+                     .failing = {}};
   for (const auto& finding : compliance.findings) {
     if (finding.result != Result::fail) continue;
     answer.failing.push_back(std::string{kind_of(finding.check).name} + ": " + finding.evidence);
@@ -46,8 +46,8 @@ TrialResult decode_answer(core::BytesView bytes) {
   if (lines.empty()) return {};
   const auto head = lines.front();
   TrialResult answer{.is_known = head.contains(" known"),
-                .complies = head.ends_with(" complies"),
-                .failing = {lines.begin() + 1, lines.end()}};
+                     .complies = head.ends_with(" complies"),
+                     .failing = {lines.begin() + 1, lines.end()}};
   std::from_chars(head.data(), head.data() + head.size(), answer.score);
   return answer;
 }

@@ -29,8 +29,8 @@ struct Facts {
 struct CheckFinding {
   Check check;
   Result result = Result::unknown;
-  std::string evidence;  // "14 ms to edge-d; at most 250 ms"
-  core::NodeId about{};  // The member that the evidence names; zero: none.
+  std::string evidence;    // "14 ms to edge-d; at most 250 ms"
+  core::NodeId about{};    // The member that the evidence names; zero: none.
   std::int64_t value = 0;  // As measured, in the unit of the check.
 };
 

@@ -31,7 +31,8 @@ std::optional<std::vector<CorrectionEntry>> Corrector::on_time(Facts& facts, cor
   // Also without documents: what removed documents have set must end.
   auto acts = keeper_.on_cycle(facts, now);
   for (const auto& act : acts) perform(act);
-  const node::Restrict after{.refuses_writes = keeper_.must_refuse_writes(), .slows_repair = keeper_.must_slow_repair()};
+  const node::Restrict after{.refuses_writes = keeper_.must_refuse_writes(),
+                             .slows_repair = keeper_.must_slow_repair()};
   if (before != std::pair{after.refuses_writes, after.slows_repair}) submit_(after);
   return acts;
 }

@@ -53,7 +53,8 @@ void Keeper::set_documents(std::vector<Specification> documents) {
 
 void Keeper::remember(Specification specification) {
   auto id = specification.id;
-  standings_.try_emplace(std::move(id), FollowedDocument{.specification = std::move(specification)});
+  standings_.try_emplace(std::move(id),
+                         FollowedDocument{.specification = std::move(specification)});
 }
 
 // While repair is slowed down, these checks fail because of that.

@@ -89,7 +89,8 @@ class Keeper {
   };
 
   void try_documents(const Facts& facts);
-  void note(const std::string& id, FollowedDocument& standing, Compliance compliance, core::Instant now);
+  void note(const std::string& id, FollowedDocument& standing, Compliance compliance,
+            core::Instant now);
   void note_violations(core::WallTime now);
   bool is_hampered(Check check) const;
   void correct(const FollowedDocument& standing, const Facts& facts, core::Instant now,

@@ -97,8 +97,9 @@ bool Answerer::admit(core::NodeId from, const Probe& probe, bool gives_only, cor
     });
     if (old != askers_.end()) remove(from, old->session);
   }
-  const auto same = std::ranges::count_if(
-      askers_, [&](const PeerSession& one) { return one.purpose == probe.purpose && !one.is_paused; });
+  const auto same = std::ranges::count_if(askers_, [&](const PeerSession& one) {
+    return one.purpose == probe.purpose && !one.is_paused;
+  });
   if (static_cast<std::size_t>(same) >= limits::sessions_in_max) return false;
   const auto ours = index_.root(probe.basis.cut).count;
   const auto theirs = probe.root.count;
@@ -283,7 +284,9 @@ core::Result<void> Answerer::on(const PeerSession& asker, Offer offer, Effects& 
 
 template <typename Work, typename... Arguments>
 void Answerer::begin(const PeerSession& asker, Effects& effects, Arguments&&... arguments) {
-  go_on(jobs_.emplace(jobs_.end(), asker, std::in_place_type<Work>, std::forward<Arguments>(arguments)...), effects);
+  go_on(jobs_.emplace(jobs_.end(), asker, std::in_place_type<Work>,
+                      std::forward<Arguments>(arguments)...),
+        effects);
 }
 
 // Requests from the store what the job needs next, or sends its answer and removes it.

@@ -134,5 +134,4 @@ struct Ended {
   Figures figures{};
 };
 
-
 }

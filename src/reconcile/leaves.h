@@ -18,8 +18,7 @@ namespace starling::reconcile {
 
 class Leaves {
  public:
-  Leaves(const merkle::Index& index, Purpose purpose)
-      : index_{index}, purpose_{purpose} {}
+  Leaves(const merkle::Index& index, Purpose purpose) : index_{index}, purpose_{purpose} {}
 
   // The terms of a repair, known once the peer has answered. A comparison has none.
   void set_terms(const stability::RepairTerms& terms) { terms_ = terms; }

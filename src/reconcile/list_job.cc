@@ -45,8 +45,7 @@ core::Result<void> ListJob::check(const Descend& descend) {
   return {};
 }
 
-ListJob::ListJob(const merkle::Index& index, const Descend& descend,
-                 core::Instant now)
+ListJob::ListJob(const merkle::Index& index, const Descend& descend, core::Instant now)
     : index_{index},
       basis_{descend.basis},
       reply_{.session = descend.session, .request = descend.request},

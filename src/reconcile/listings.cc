@@ -26,10 +26,10 @@ void Listings::ask(Effects& effects, const Done<>& go_on) {
     effects.push_back(List{slot.range,
                            {.want = ports::Want::heads,
                             .records_max = core::limits::batch_records_max,
-                            .bytes_max = core::limits::listing_bytes_max}, slot.lifetime.guard(keep)});
+                            .bytes_max = core::limits::listing_bytes_max},
+                           slot.lifetime.guard(keep)});
   }
 }
-
 
 std::optional<Listings::Chunk> Listings::take() {
   if (slots_.empty() || !slots_.front().listing) return std::nullopt;

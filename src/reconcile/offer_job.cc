@@ -29,8 +29,7 @@ core::Result<void> OfferJob::check(const Offer& offer) {
 }
 
 // Keys of the same leaf share one listing.
-OfferJob::OfferJob(const merkle::Index& index, Offer offer,
-                   const stability::RepairTerms& terms)
+OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::RepairTerms& terms)
     : index_{index}, offer_{std::move(offer)} {
   core::Range range;
   for (const auto& [key, head] : offer_.heads) {

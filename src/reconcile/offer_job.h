@@ -18,8 +18,7 @@ namespace starling::reconcile {
 class OfferJob {
  public:
   // `offer` has passed check().
-  OfferJob(const merkle::Index& index, Offer offer,
-           const stability::RepairTerms& terms);
+  OfferJob(const merkle::Index& index, Offer offer, const stability::RepairTerms& terms);
   static core::Result<void> check(const Offer& offer);
 
   void ask(Effects& effects, const Done<>& go_on) { listings_.ask(effects, go_on); }

@@ -23,8 +23,8 @@ core::Result<void> PullJob::check(const Pull& pull) {
   return {};
 }
 
-PullJob::PullJob(const merkle::Index& index, Pull pull,
-                 const stability::RepairTerms& terms, core::Instant now)
+PullJob::PullJob(const merkle::Index& index, Pull pull, const stability::RepairTerms& terms,
+                 core::Instant now)
     : index_{index},
       terms_{terms},
       pull_{std::move(pull)},

@@ -20,8 +20,8 @@ class PullJob {
  public:
   // `pull` has passed check(). If it asks for heads, its cut is kept. Records that `terms` do not
   // let us give are left out.
-  PullJob(const merkle::Index& index, Pull pull,
-          const stability::RepairTerms& terms, core::Instant now);
+  PullJob(const merkle::Index& index, Pull pull, const stability::RepairTerms& terms,
+          core::Instant now);
   static core::Result<void> check(const Pull& pull);
 
   void ask(Effects& effects, const Done<>& go_on);

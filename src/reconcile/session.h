@@ -119,7 +119,8 @@ class Session {
 
   // ---- the exchange ---------------------------------------------------------------------------
   core::Result<void> on(PullReply reply, core::Instant now, Effects& effects);
-  void push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now, Effects& effects);
+  void push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now,
+            Effects& effects);
   core::Result<void> on(PushReply reply, core::Instant now, Effects& effects);
   core::Result<void> on(OfferReply reply, core::Instant now, Effects& effects);
   core::Result<void> on(Abort abort, core::Instant now, Effects& effects);

@@ -44,7 +44,6 @@ core::Result<void> Session::on(DescendReply reply, core::Instant now, Effects& e
   return {};
 }
 
-
 void Session::on_listed(core::Instant now, Effects& effects) {
   while (state_ != State::finished) {
     auto step = leaves_.take_step();
@@ -138,14 +137,16 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
         --merging_;
         pump(then, next);
       };
-      effects.push_back(Merge{options_.peer, std::move(reply.records), terms_, lifetime_.guard(done)});
+      effects.push_back(
+          Merge{options_.peer, std::move(reply.records), terms_, lifetime_.guard(done)});
     }
   }
   pump(now, effects);
   return {};
 }
 
-void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now, Effects& effects) {
+void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now,
+                   Effects& effects) {
   std::vector<ports::KeyedRecord> batch;
   std::uint64_t round = 0;
   for (std::size_t i = 0; i < std::min(offers.size(), records.size()); ++i) {
@@ -196,12 +197,12 @@ core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& eff
       --leaving_;
       pump(then, next);
     };
-    effects.push_back(Leave{options_.peer, std::move(answer->leave), terms_, lifetime_.guard(done)});
+    effects.push_back(
+        Leave{options_.peer, std::move(answer->leave), terms_, lifetime_.guard(done)});
   }
   pump(now, effects);
   return {};
 }
-
 
 core::Result<void> Session::on(Abort, core::Instant now, Effects& effects) {
   end(Outcome::failed, "the peer ended the session", TellPeer::no, now, effects);
@@ -297,7 +298,8 @@ void Session::fetch_offers(core::Instant now, Effects& effects) {
     std::vector<core::Bytes> keys;
     for (const auto& offer : offers) keys.push_back(offer.key);
     ++fetching_;
-    auto done = [this, offers = std::move(offers)](core::Instant then, Effects& next, Fetch::Records records) mutable {
+    auto done = [this, offers = std::move(offers)](core::Instant then, Effects& next,
+                                                   Fetch::Records records) mutable {
       --fetching_;
       push(std::move(offers), std::move(records), then, next);
     };
@@ -325,8 +327,7 @@ void Session::want_what_is_left() {
 
 bool Session::has_all_moved() const {
   return descent_.is_done() && leaves_.is_empty() && pulls_.is_done() && pushes_.waiting() == 0 &&
-         fetching_ == 0 && pushing_.empty() && merging_ == 0 && offers_.is_done() &&
-         leaving_ == 0;
+         fetching_ == 0 && pushing_.empty() && merging_ == 0 && offers_.is_done() && leaving_ == 0;
 }
 
 }

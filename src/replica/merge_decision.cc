@@ -15,7 +15,7 @@ bool holds(core::Writes siblings, const core::Stamp& stamp) {
 // if all members held the loser: then it met the winner on the node of the winner's writer.
 // `is_unseen`: the winner's context does not tell, but its writer had not seen the loser.
 bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core::Record& loser,
-                         bool is_unseen) {
+                 bool is_unseen) {
   const auto& [stamp, value_hash, tombstone, expiry_ms, amended] = loser.head;
   const auto& stability = facts.stability;
   const bool is_covered = stability.membership_history().covers(stamp.origin, stamp.hlc);
@@ -52,7 +52,8 @@ MergeDecision decide_merge(const MergeFacts& facts) {
   // The head of a corrupt record is often readable. If that record is newer than the incoming one,
   // a peer will send it again, and the conflict is found then.
   const bool has_head = stored.record.head.stamp.origin != core::NodeId{};
-  const bool journals = (wins ? has_head : is_found) && is_conflict(facts, winner, loser, wins && is_by_copy(facts));
+  const bool journals =
+      (wins ? has_head : is_found) && is_conflict(facts, winner, loser, wins && is_by_copy(facts));
   // What a current node does not hold below the horizon was replaced by a write that it has seen.
   const bool is_new = wins || !facts.stability.is_current() ||
                       incoming.head.stamp.hlc > facts.stability.horizon() ||
@@ -60,8 +61,11 @@ MergeDecision decide_merge(const MergeFacts& facts) {
   const bool keeps = is_found && is_new && !facts.has_passed(loser.head) &&
                      core::stays_as_sibling(winner, loser, facts.siblings);
   const bool fits_journal = stored.value_bytes() <= core::limits::conflict_winner_bytes_max;
-  return {.wins = wins, .journals_loser = journals, .keeps_loser = keeps,
-          .needs_stored_value = wins ? incoming.is_bare || journals || keeps : journals && fits_journal};
+  return {.wins = wins,
+          .journals_loser = journals,
+          .keeps_loser = keeps,
+          .needs_stored_value =
+              wins ? incoming.is_bare || journals || keeps : journals && fits_journal};
 }
 
 }

@@ -18,7 +18,6 @@
 namespace starling::replica {
 namespace {
 
-
 // The record amends the very version that is stored here.
 bool amends(const core::RecordHead& head, const ports::ReadResult& stored) {
   const auto& held = stored.record.head;
@@ -43,7 +42,6 @@ std::vector<const core::Record*> siblings_at(const RecordTable& records,
   }
   return siblings;
 }
-
 
 // The memory of a lost context.
 std::size_t cost_of(const std::pair<const core::Bytes, core::Context>& lost) {
@@ -152,7 +150,8 @@ void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
   if (is_new_conflict) {
     ports::Conflict conflict{key, loser, winner, replica_.life_time(), loser.value.size()};
     if (!is_found) conflict.loser.is_bare = true;
-    if ((wins ? record.value.size() : stored.value_bytes()) > core::limits::conflict_winner_bytes_max) {
+    if ((wins ? record.value.size() : stored.value_bytes()) >
+        core::limits::conflict_winner_bytes_max) {
       conflict.winner.value = {};
       conflict.winner.is_bare = true;
     }
@@ -287,8 +286,6 @@ bool Merger::was_lost(const Work& work, const core::RecordHead& head,
   return terms_now(*work.terms).is_peer_current &&
          replica_.stability.membership_history().covers(made.origin, made.hlc);
 }
-
-
 
 void Merger::keep_context(const core::Bytes& key, const core::Record& ours) {
   if (ours.context.empty()) return;

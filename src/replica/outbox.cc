@@ -10,9 +10,13 @@ namespace starling::replica {
 
 // The batch of the open turn will have the number issued_ + 1. If the turn ends without changes,
 // its steps wait for the newest batch instead, see end_turn.
-void Outbox::after_written(Continuation step) { for_written_.push_back({issued_ + 1, std::move(step)}); }
+void Outbox::after_written(Continuation step) {
+  for_written_.push_back({issued_ + 1, std::move(step)});
+}
 
-void Outbox::after_synced(Continuation step) { for_synced_.push_back({issued_ + 1, std::move(step)}); }
+void Outbox::after_synced(Continuation step) {
+  for_synced_.push_back({issued_ + 1, std::move(step)});
+}
 
 void Outbox::after_next_sync(Continuation step) {
   for_next_sync_.push_back({issued_ + 1, std::move(step)});

@@ -15,7 +15,10 @@ namespace {
 std::vector<Command> make_table() {
   using namespace commands;
   Rows all;
-  for (const auto rows : {connection_rows, client_rows, string_rows, key_rows, scan_rows, transaction_rows, pubsub_rows, script_rows, server_rows, introspection_rows, starling_rows, membership_rows, why_rows, conflicts_rows, rescue_rows, verify_rows}) {
+  for (const auto rows :
+       {connection_rows, client_rows, string_rows, key_rows, scan_rows, transaction_rows,
+        pubsub_rows, script_rows, server_rows, introspection_rows, starling_rows, membership_rows,
+        why_rows, conflicts_rows, rescue_rows, verify_rows}) {
     std::ranges::copy(rows(), std::back_inserter(all));
   }
   // The subcommands of one container may come from several files.
@@ -56,7 +59,6 @@ std::span<const Command> command_table() {
   static const auto table = make_table();
   return table;
 }
-
 
 const Command* find_command(core::BytesView name) {
   std::array<char, 32> lower;  // Longer than the name of any command.

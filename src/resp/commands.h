@@ -10,7 +10,9 @@ namespace starling::resp::commands {
 
 using Rows = std::vector<Command>;
 using Group = Rows();
-Group connection_rows, client_rows, string_rows, key_rows, scan_rows, transaction_rows, pubsub_rows, script_rows, server_rows, introspection_rows, starling_rows, membership_rows, why_rows, conflicts_rows, rescue_rows, verify_rows;
+Group connection_rows, client_rows, string_rows, key_rows, scan_rows, transaction_rows, pubsub_rows,
+    script_rows, server_rows, introspection_rows, starling_rows, membership_rows, why_rows,
+    conflicts_rows, rescue_rows, verify_rows;
 
 // The handler of every subcommand HELP.
 void container_help(Caller caller, const Request& request, Reply& reply);

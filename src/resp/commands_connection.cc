@@ -210,21 +210,19 @@ Rows connection_rows() {
   using namespace columns;
   return {
       {"ping", -1, anytime | flag_listens, no_keys, "connection", "1.0.0",
-     "Returns PONG, or its argument.", ping},
+       "Returns PONG, or its argument.", ping},
       {"echo", 2, anytime, no_keys, "connection", "1.0.0", "Returns its argument.", echo},
       {"hello", -1, greets, no_keys, "connection", "6.0.0",
-     "Chooses RESP2 or RESP3. Options: AUTH, SETNAME.", hello},
-      {"auth", -2, greets, no_keys, "connection", "1.0.0", "Authenticates with a password.",
-     auth},
+       "Chooses RESP2 or RESP3. Options: AUTH, SETNAME.", hello},
+      {"auth", -2, greets, no_keys, "connection", "1.0.0", "Authenticates with a password.", auth},
       {"select", 2, anytime, no_keys, "connection", "1.0.0",
-     "Chooses one of the databases 0 to 15 for this connection.", select},
+       "Chooses one of the databases 0 to 15 for this connection.", select},
       {"quit", -1, greets | flag_at_once | flag_listens, no_keys, "connection", "1.0.0",
-     "Closes the connection.", quit},
+       "Closes the connection.", quit},
       {"reset", 1, greets | flag_at_once | flag_listens, no_keys, "connection", "6.2.0",
-     "Resets the state of the connection.", reset},
+       "Resets the state of the connection.", reset},
       {"wait", 3, steps, no_keys, "generic", "3.0.0",
-     "Waits until N members hold the last write of this connection, at most TIMEOUT ms.",
-     wait},
+       "Waits until N members hold the last write of this connection, at most TIMEOUT ms.", wait},
   };
 }
 

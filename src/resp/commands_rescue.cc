@@ -184,8 +184,8 @@ Rows rescue_rows() {
   using namespace columns;
   return {
       {"starling|rescue", -3, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
-     "Records set aside: LIST [AFTER next] [COUNT n], APPLY or DISCARD (ALL | keys).",
-     starling_rescue},
+       "Records set aside: LIST [AFTER next] [COUNT n], APPLY or DISCARD (ALL | keys).",
+       starling_rescue},
   };
 }
 

@@ -28,7 +28,7 @@ constexpr std::string_view no_script = "NOSCRIPT No matching script. Please use 
 
 // Commands that a script may call although they do not work on records. They get a session of their
 // own, because the client may have disconnected.
-constexpr ImmediateHandler callable[] = {ping, echo, select, time};
+constexpr std::string_view callable[] = {"ping", "echo", "select", "time"};
 
 class CommandsOfScript final : public ScriptCommands {
  public:
@@ -81,7 +81,7 @@ class CommandsOfScript final : public ScriptCommands {
     }
     const auto* const immediate = std::get_if<ImmediateHandler>(&command->handler);
     const bool is_callable = immediate != nullptr
-                                 ? std::ranges::contains(callable, *immediate)
+                                 ? std::ranges::contains(callable, command->name)
                                  : std::holds_alternative<DataHandler>(command->handler);
     if (!is_callable || command->has(flag_script)) {
       return "ERR This Redis command is not allowed from script";
@@ -183,26 +183,23 @@ Rows script_rows() {
   using namespace columns;
   return {
       {"eval", -3, flag_write | scripts, no_keys, "scripting", "2.6.0",
-     "Runs a script in Lua, atomically on this node: SCRIPT NUMKEYS KEY... ARGUMENT...",
-     eval},
+       "Runs a script in Lua, atomically on this node: SCRIPT NUMKEYS KEY... ARGUMENT...", eval},
       {"evalsha", -3, flag_write | scripts, no_keys, "scripting", "2.6.0",
-     "Runs a script that this node knows by its SHA-1.", evalsha},
+       "Runs a script that this node knows by its SHA-1.", evalsha},
       {"eval_ro", -3, flag_readonly | flag_script, no_keys, "scripting", "7.0.0",
-     "Runs a script that does not write.", eval},
+       "Runs a script that does not write.", eval},
       {"evalsha_ro", -3, flag_readonly | flag_script, no_keys, "scripting", "7.0.0",
-     "Runs a script that does not write, by its SHA-1.", evalsha},
+       "Runs a script that does not write, by its SHA-1.", evalsha},
       {"script", -2, flag_container, no_keys, "scripting", "2.6.0", "Commands about scripts."},
       {"script|load", 3, 0, no_keys, "scripting", "2.6.0",
-     "Keeps a script on this node until it restarts, and returns its SHA-1.",
-     script_load},
+       "Keeps a script on this node until it restarts, and returns its SHA-1.", script_load},
       {"script|exists", -3, 0, no_keys, "scripting", "2.6.0",
-     "Returns for each SHA-1 whether this node knows the script.", script_exists},
-      {"script|flush", -2, 0, no_keys, "scripting", "2.6.0", "Forgets all scripts.",
-     script_flush},
+       "Returns for each SHA-1 whether this node knows the script.", script_exists},
+      {"script|flush", -2, 0, no_keys, "scripting", "2.6.0", "Forgets all scripts.", script_flush},
       {"script|kill", 2, anytime, no_keys, "scripting", "2.6.0",
-     "Fails: a script that runs for too long ends by itself.", script_kill},
+       "Fails: a script that runs for too long ends by itself.", script_kill},
       {"script|help", 2, anytime, no_keys, "scripting", "5.0.0", "Lists the subcommands.",
-     container_help},
+       container_help},
   };
 }
 

@@ -68,8 +68,8 @@ Rows verify_rows() {
   using namespace columns;
   return {
       {"starling|verify", -3, flag_admin | steps, no_keys, "starling", "0.1.0",
-     "Reads and checks the stored records, in steps: CURSOR [PREFIX p] [REPAIR].",
-     starling_verify},
+       "Reads and checks the stored records, in steps: CURSOR [PREFIX p] [REPAIR].",
+       starling_verify},
   };
 }
 

@@ -43,8 +43,8 @@ Rows why_rows() {
   using namespace columns;
   return {
       {"starling|why", 3, flag_readonly | steps, after_subcommand, "starling", "0.1.0",
-     "Returns what every member holds for a key, which record wins and why, as JSON.",
-     starling_why},
+       "Returns what every member holds for a key, which record wins and why, as JSON.",
+       starling_why},
   };
 }
 

@@ -192,7 +192,8 @@ rocksdb::Status Reclaimer::merge_down(rocksdb::ColumnFamilyHandle* family, int l
     const auto overlap = overlap_below(describe(db_, family), level, file);
     if (!overlap && file.num_deletions == 0) continue;
     const auto to = overlap.value_or(Overlap{level, 0});
-    const Compaction step{{file.relative_filename}, to.level, file.size + to.bytes, options_.file_bytes};
+    const Compaction step{
+        {file.relative_filename}, to.level, file.size + to.bytes, options_.file_bytes};
     if (auto status = take(family, step); !status.ok()) return status;
   }
   return rocksdb::Status::OK();

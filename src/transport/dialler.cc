@@ -39,10 +39,11 @@ void Dialler::on_time() {
   if (const auto numeric = net::SocketAddress::parse(address_)) return connect(*numeric);
   const auto name = net::parse_host_port(address_);
   if (!name) return fail(name.error().detail);
-  lookup_ = std::make_unique<net::NameLookup>(loop_, *name, [this](net::NameLookup::Resolved answer) {
-    if (!answer) return fail(answer.error().detail);
-    connect((*answer)[tries_ % answer->size()]);
-  });
+  lookup_ =
+      std::make_unique<net::NameLookup>(loop_, *name, [this](net::NameLookup::Resolved answer) {
+        if (!answer) return fail(answer.error().detail);
+        connect((*answer)[tries_ % answer->size()]);
+      });
 }
 
 void Dialler::connect(const net::SocketAddress& address) {

@@ -190,7 +190,8 @@ TEST_CASE("a member without a link is compared by the one through which it is re
   from.node.members[2].is_linked = false;
   from.node.members[2].reached_through = "edge-b";
   const auto findings = findings_of(from, {}, now);
-  CHECK(std::ranges::find(findings, "data", &HealthFinding::topic)->fix == "starling diff edge-b edge-c");
+  CHECK(std::ranges::find(findings, "data", &HealthFinding::topic)->fix ==
+        "starling diff edge-b edge-c");
 }
 
 TEST_CASE("each reason to refuse writes has a remedy that concerns it") {

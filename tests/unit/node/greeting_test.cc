@@ -157,11 +157,13 @@ TEST_CASE("without each rule about greetings, somebody gets a link who must not"
     return verdict;
   };
   const Greeting older{.id = edge_b, .standing = Standing::other_key};
-  CHECK(judged_without(core::Guard::none, older) == Verdict{Reaction::refuse, LinkRefusal::other_key});
+  CHECK(judged_without(core::Guard::none, older) ==
+        Verdict{Reaction::refuse, LinkRefusal::other_key});
   CHECK(judged_without(core::Guard::other_key_refused, older) !=
         Verdict{Reaction::refuse, LinkRefusal::other_key});
   const Greeting gone{.id = edge_b, .standing = Standing::forgotten};
-  CHECK(judged_without(core::Guard::none, gone) == Verdict{Reaction::refuse, LinkRefusal::forgotten});
+  CHECK(judged_without(core::Guard::none, gone) ==
+        Verdict{Reaction::refuse, LinkRefusal::forgotten});
   CHECK(judged_without(core::Guard::forgotten_refused, gone) !=
         Verdict{Reaction::refuse, LinkRefusal::forgotten});
   const Greeting member{.id = edge_b};

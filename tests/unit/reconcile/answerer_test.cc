@@ -208,7 +208,8 @@ TEST_CASE("a push is answered once its records are in the store") {
 TEST_CASE("an answer of the store for a session that has ended is ignored") {
   Host host;
   host.ask(host.probe());
-  REQUIRE(host.say(Push{.session = session, .records = {{numbered_key(1), testing::value_record(1, 1, "v")}}}));
+  REQUIRE(host.say(
+      Push{.session = session, .records = {{numbered_key(1), testing::value_record(1, 1, "v")}}}));
   const auto merge = only<Merge>(host.effects).at(0);
   REQUIRE(host.say(Abort{session}));
   merge.done(noon, host.effects, 1);

@@ -15,7 +15,7 @@ constexpr auto whole = [] { return core::all_keys(); };
 
 // Reads and compares the first chunk.
 std::optional<Leaves::ComparedChunk> first_step(Leaves& leaves, const Filled& ours,
-                                       std::size_t records_max = 10'000) {
+                                                std::size_t records_max = 10'000) {
   Effects effects;
   leaves.ask(effects, testing::no_next_step);
   for (const auto& list : only<List>(effects)) {

@@ -40,8 +40,7 @@ TEST_CASE("a piece that differs is answered one level deeper, or with its items"
   for (std::size_t i = 0; i < pieces.size(); ++i) {
     whole.fingerprints[i] = merkle::fingerprint(pieces[i].summary, theirs.basis().salt);
   }
-  ListJob job{
-      ours.index(), {.basis = ours.basis(), .request = 4, .divisions = {whole}}, noon};
+  ListJob job{ours.index(), {.basis = ours.basis(), .request = 4, .divisions = {whole}}, noon};
   REQUIRE(job.is_done());
   const auto reply = job.take_reply();
   CHECK(reply.request == 4);
@@ -50,8 +49,7 @@ TEST_CASE("a piece that differs is answered one level deeper, or with its items"
   CHECK(reply.divisions[0].level < question.level);
   CHECK(reply.divisions[0].range.contains(numbered_key(500)));
 
-  ListJob deeper{
-      theirs.index(), {.basis = theirs.basis(), .divisions = reply.divisions}, noon};
+  ListJob deeper{theirs.index(), {.basis = theirs.basis(), .divisions = reply.divisions}, noon};
   serve(deeper, theirs.side, noon);
   REQUIRE(deeper.is_done());
   const auto leaf = deeper.take_reply();
@@ -107,16 +105,15 @@ TEST_CASE("ranges that were not requested and not listed in time are named in th
 
 TEST_CASE("the answer is `gone` if the cut is dropped while the store is read") {
   Filled ours{100};
-  ListJob job{ours.index(),
-              {.basis = ours.basis(), .request = 3, .to_list = {core::all_keys()}},
-              noon};
+  ListJob job{
+      ours.index(), {.basis = ours.basis(), .request = 3, .to_list = {core::all_keys()}}, noon};
   Effects effects;
   job.ask(effects, testing::no_next_step);
   ours.age();
   const auto list = only<List>(effects).at(0);
   auto listing = ours.side.list(list.range, list.options);
   testing::answer(list, listing);
-job.take_answers(noon);
+  job.take_answers(noon);
   REQUIRE(job.is_done());
   CHECK(job.take_reply() == DescendReply{.request = 3, .gone = true});
 }

@@ -45,8 +45,7 @@ TEST_CASE("records above the horizon always stay") {
   const Filled ours{3};
   const merkle::KeyHead at{numbered_key(50), testing::tombstone(1000, 1).head};
   const merkle::KeyHead above{numbered_key(51), testing::tombstone(1001, 1).head};
-  OfferJob job{
-      ours.index(), {.heads = {at, above}}, {.horizon = {1000}, .are_we_current = true}};
+  OfferJob job{ours.index(), {.heads = {at, above}}, {.horizon = {1000}, .are_we_current = true}};
   CHECK(leaving(job, ours) == std::vector<std::uint32_t>{0});
 }
 
@@ -67,8 +66,7 @@ TEST_CASE("old records that a joiner brought along leave its tree, records of me
 
 TEST_CASE("the peer keeps its copy of a record that we hold but cannot read") {
   const Filled ours{3};
-  OfferJob job{
-      ours.index(), {.heads = {stored(ours, 0), shifted(stored(ours, 1), 1)}}, above_all};
+  OfferJob job{ours.index(), {.heads = {stored(ours, 0), shifted(stored(ours, 1), 1)}}, above_all};
   Effects effects;
   job.ask(effects, testing::no_next_step);
   for (const auto& list : only<List>(effects)) {
@@ -76,7 +74,7 @@ TEST_CASE("the peer keeps its copy of a record that we hold but cannot read") {
     for (const auto& one : listing.records) listing.corrupt.push_back(one.key);
     listing.records.clear();
     testing::answer(list, listing);
-job.take_answers(noon);
+    job.take_answers(noon);
   }
   REQUIRE(job.is_done());
   CHECK(job.take_reply().leave.empty());
@@ -95,7 +93,7 @@ TEST_CASE("the keys of one leaf are read with one listing") {
       ++listings;
       auto listing = ours.side.list(list.range, list.options);
       testing::answer(list, listing);
-job.take_answers(noon);
+      job.take_answers(noon);
     }
   }
   CHECK(listings < 40);

@@ -62,8 +62,7 @@ TEST_CASE("values are the newest versions, whatever the cut") {
   Filled ours{5000};
   ours.side.put(numbered_key(7), testing::value_record(
                                      core::Hlc::from_ms(testing::loaded_until_ms).value, 1, "new"));
-  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {3, 7, 4000}), free_terms,
-              noon};
+  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {3, 7, 4000}), free_terms, noon};
   serve_all(job, ours.side);
   REQUIRE(job.is_done());
   const auto reply = job.take_reply();
@@ -95,8 +94,7 @@ TEST_CASE("an answer ends at the batch limit, but holds at least one record") {
   }
   records[numbered_key(0)] = testing::value_record(1, 1, core::Bytes(1'000'000, 'v'));
   const Filled ours{records};
-  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {0, 1, 2}), free_terms,
-              noon};
+  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {0, 1, 2}), free_terms, noon};
   serve_all(job, ours.side);
   const auto reply = job.take_reply();
   CHECK_FALSE(reply.is_complete);
@@ -109,8 +107,7 @@ TEST_CASE("corrupt records are left out, and an answer that becomes empty counts
     records[numbered_key(i)] = testing::value_record(i + 1, 1, core::Bytes(100'000, 'v'));
   }
   const Filled ours{records};
-  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {0, 1, 2}), free_terms,
-              noon};
+  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {0, 1, 2}), free_terms, noon};
   const auto effects = serve(job, ours.side, noon);
   std::vector<std::optional<core::Record>> none(2);
   testing::answer(only<Fetch>(effects).at(0), none);
@@ -128,7 +125,7 @@ TEST_CASE("reading stops when every wanted key has been found") {
   auto listing = ours.side.list(list.range, list.options);
   REQUIRE(listing.covered.end < list.range.end);
   testing::answer(list, listing);
-job.take_answers(noon);
+  job.take_answers(noon);
   CHECK(job.is_done());
 }
 
