@@ -31,7 +31,6 @@ bool DiskWatch::on_measured(const DiskMeasured& measured) {
   if (measured.is_out_of_room || is_below(bounds.full, is_full())) state = State::full;
   reserve_ = bounds.full;
   is_out_of_room_ = measured.is_out_of_room;
-  has_room_for_peers_ = !measured.is_out_of_room && free_ >= bounds.full / 2;
   return std::exchange(state_, state) != state;
 }
 
@@ -40,7 +39,7 @@ bool DiskWatch::on_measured(const DiskMeasured& measured) {
 std::uint64_t DiskWatch::allowance() const {
   if (total_ == 0) return std::numeric_limits<std::uint64_t>::max();
   if (!is_full()) return std::max(free_ - std::min(free_, reserve_), reserve_ / 2) / 4;
-  return has_room_for_peers_ ? free_ / 16 : free_ / 64;
+  return has_room_for_peers() ? free_ / 16 : free_ / 64;
 }
 
 // Rounded up, but a disk with at least 1 % free is never at 100.

@@ -40,8 +40,11 @@ class DiskWatch {
   bool is_full() const { return state_ == State::full; }
   // The disk has refused changes that the store still holds.
   bool is_out_of_room() const { return is_out_of_room_; }
-  // Records of peers that are no deletes still have room.
-  bool has_room_for_peers() const { return has_room_for_peers_; }
+  // Records of peers that are no deletes still have room, if so many bytes come on top of what was
+  // measured. Half of the reserve is left for deletes.
+  bool has_room_for_peers(std::uint64_t bytes = 0) const {
+    return !is_out_of_room_ && (total_ == 0 || free_ >= reserve_ / 2 + bytes);
+  }
   // What may be written until the next measurement, or on a full disk until the store has tried
   // again to free space. Otherwise a fast writer could use up the disk in between, or deletes the
   // rest of a full one.
@@ -56,7 +59,6 @@ class DiskWatch {
   Bounds bounds_;
   State state_ = State::roomy;
   bool is_out_of_room_ = false;
-  bool has_room_for_peers_ = true;
   std::uint64_t reserve_ = 0;  // The bound of `full` at the last measurement.
   std::uint64_t free_ = 0;
   std::uint64_t total_ = 0;  // 0: never measured.

@@ -43,6 +43,11 @@ std::vector<const core::Record*> siblings_at(const RecordTable& records,
   return siblings;
 }
 
+// An amendment writes the stored value again.
+std::size_t bytes_to_store(const core::Record& record, const ports::ReadResult& stored) {
+  return record.is_bare ? stored.value_bytes() : record.value.size();
+}
+
 // The memory of a lost context.
 std::size_t cost_of(const std::pair<const core::Bytes, core::Context>& lost) {
   return sizeof lost + lost.first.size() + lost.second.size() * sizeof(core::Stamp);
@@ -71,8 +76,6 @@ std::uint64_t Merger::sift(std::vector<ports::KeyedRecord>& records) {
   auto& counters = replica_.counters;
   return std::erase_if(records, [&](ports::KeyedRecord& record) {
     const auto& [head, value, is_bare, context] = record.record;
-    // Repair brings it when there is space again.
-    if (!head.tombstone && !replica_.disk.has_room_for_peers()) return true;
     if (!head.tombstone && !is_bare && merkle::value_hash(value) != head.value_hash) {
       ++counters.corrupt_received;
       return true;
@@ -144,6 +147,13 @@ void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
     work.records.push_back(std::move(incoming));
     return;
   }
+  const auto copies_of_loser = std::size_t{is_new_conflict} + std::size_t{stays};
+  const auto bytes =
+      (wins ? bytes_to_store(record, stored) : 0) + copies_of_loser * loser.value.size();
+  if (!replica_.has_room_for(record.head, bytes)) {
+    ++work.merged.refused;  // Repair brings it when there is space again.
+    return;
+  }
   if (is_found && wins && stored.record.head.stamp.origin == replica_.options.id) {
     keep_context(key, stored.record);
   }
@@ -199,6 +209,10 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord incoming) {
     return;
   }
   const auto& stored = records.pinned(key);
+  if (!replica_.has_room_for(record.head, bytes_to_store(record, stored))) {
+    ++work.merged.refused;
+    return;
+  }
   if (record.is_bare && stored.bytes_left_out > 0) {
     work.records.push_back(std::move(incoming));
     return;

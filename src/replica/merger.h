@@ -28,8 +28,8 @@ class Merger {
 
   struct Merged {
     std::uint64_t taken = 0;  // Won their merge.
-    // Corrupt, too far ahead, not allowed by horizon or roster, or an amendment without value of a
-    // version that is not here.
+    // Corrupt, too far ahead, without room, not allowed by horizon or roster, or an amendment
+    // without value of a version that is not here.
     std::uint64_t refused = 0;
   };
   // Called when the store holds each record that was not refused, or a newer version of its key.

@@ -260,6 +260,13 @@ bool Replica::is_disk_used_up(std::uint64_t times) const {
   return (records.bytes_written() - bytes_before_allowance_) / times > disk.allowance();
 }
 
+bool Replica::has_room_for(const core::RecordHead& change, std::size_t bytes) const {
+  const auto all =
+      records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() + bytes;
+  if (disk.has_room_for_peers(all)) return true;
+  return change.tombstone && (bytes == 0 || all <= disk.free_bytes());
+}
+
 bool Replica::on(const DiskMeasured& measured) {
   const bool has_changed = disk.on_measured(measured);
   const bool was_freed = std::exchange(times_freed_, measured.times_freed) != measured.times_freed;

@@ -126,6 +126,9 @@ class Replica {
   bool on(const DiskMeasured& measured);
   // Writes have used DiskWatch::allowance(), or so many times as much.
   bool is_disk_used_up(std::uint64_t times = 1) const;
+  // The disk has room for a change of a peer that writes values of so many bytes, after all that it
+  // has got since it was measured. A delete writes the value that it has not seen into the journal.
+  bool has_room_for(const core::RecordHead& change, std::size_t bytes) const;
 
   // ---- reading ----------------------------------------------------------------------------------
   using OnListed = std::move_only_function<void(ports::Listing)>;

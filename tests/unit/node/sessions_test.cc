@@ -119,5 +119,20 @@ TEST_CASE("only members repair each other, but any node may compare") {
   CHECK(verdict_for(reconcile::Purpose::compare) != reconcile::Verdict::foreign);
 }
 
+TEST_CASE("a repair brings a nearly full disk no more than it has room for") {
+  FakePair pair;
+  pair.start();
+  pair.cut();
+  for (int i = 0; i < 20; ++i) pair.a.set("large" + std::to_string(i), std::string(30'000, 'v'));
+  pair.b.deliver(
+      DiskMeasured{.free_bytes = 150'000, .total_bytes = 100'000'000, .needed_bytes = 100'000});
+  pair.link();
+  pair.pass(30s);
+  CHECK(pair.b.node.status(pair.b.now).live_records[0] == 3);
+  pair.b.deliver(DiskMeasured{.free_bytes = 50'000'000, .total_bytes = 100'000'000});
+  pair.pass(30s);
+  CHECK(pair.b.node.status(pair.b.now).live_records[0] == 20);
+}
+
 }
 }
