@@ -109,6 +109,72 @@ Plan with_thief(std::uint64_t seed) {
 TEST_CASE("if an older key of a member is accepted, a promise is broken") {
   CHECK(found_without(core::Guard::newest_key, with_thief, 1) != "");
 }
+
+// Few writes and a good network: these faults alone decide.
+Plan quiet_but(std::uint64_t seed, std::vector<Fault> faults) {
+  auto plan = busy(seed);
+  plan.changes_keys = false;
+  plan.spares = 1;
+  plan.thieves = 0;
+  plan.behind_nat.clear();
+  plan.shut.clear();
+  plan.knobs.think_time = 500ms;
+  plan.knobs.work_spread = 5ms;
+  plan.knobs.expiring_per_100 = 50;
+  plan.faults = std::move(faults);
+  return plan;
+}
+
+Plan with_stranger(std::uint64_t seed) {
+  return quiet_but(seed, {{FaultKind::stranger, 6s, 3s, {0}}});
+}
+TEST_CASE("if a stranger may greet as a member, a promise is broken") {
+  CHECK(found_without(core::Guard::other_key_refused, with_stranger, 1) != "");
+}
+
+// Meanwhile a member takes a new id, because its disk was copied.
+Plan with_expelled(std::uint64_t seed) {
+  return quiet_but(seed, {{FaultKind::expel, 6s, 22s, {2}}, {FaultKind::clone, 12s, 10s, {0, 3}}});
+}
+TEST_CASE("if a forgotten member gets a link, a promise is broken") {
+  CHECK(found_without(core::Guard::forgotten_refused, with_expelled, 1) != "");
+}
+TEST_CASE("if a node with a new id does not know who was forgotten, a promise is broken") {
+  CHECK(found_without(core::Guard::forgotten_stay, with_expelled, 1) != "");
+}
+
+// The two copies never meet, so only other members can notice them.
+Plan with_distant_copy(std::uint64_t seed) {
+  auto plan = quiet_but(seed, {{FaultKind::clone, 8s, 10s, {2, 3}}});
+  plan.shut = {{2, 3}, {3, 2}};
+  return plan;
+}
+TEST_CASE("if two processes of one member may live at the same time, a promise is broken") {
+  CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 1) != "");
+}
+
+constexpr std::int64_t hour_ms = 3'600'000;
+
+Plan with_all_ahead(std::uint64_t seed) {
+  return quiet_but(seed, {{FaultKind::clocks_ahead, 8s, 12s, {0, 1, 2}, hour_ms}});
+}
+TEST_CASE("if members that were ahead together set their records aside, a promise is broken") {
+  CHECK(found_without(core::Guard::ahead_together, with_all_ahead, 1) != "");
+}
+TEST_CASE("if life times follow the common clock, a promise is broken") {
+  CHECK(found_without(core::Guard::unexpired_stays, with_all_ahead, 1) != "");
+}
+
+Plan with_one_ahead(std::uint64_t seed) {
+  return quiet_but(seed, {{FaultKind::clocks_ahead, 8s, 8s, {2}, hour_ms}});
+}
+TEST_CASE("if a member that was ahead alone goes on from its stamps, a promise is broken") {
+  CHECK(found_without(core::Guard::ahead_alone, with_one_ahead, 1) != "");
+}
+TEST_CASE("if it keeps the records with these stamps, a promise is broken") {
+  CHECK(found_without(core::Guard::stamps_ahead, with_one_ahead, 1) != "");
+}
+
 }
 }
 

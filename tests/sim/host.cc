@@ -275,7 +275,8 @@ void Host::take_turn() {
   if (timeline_.time() < process_->asleep_until) return arrange_turn();
   for (auto& event : std::exchange(process_->inbox, {})) {
     around_.on_event(options_.index, event);
-    process_->node.handle(std::move(event), now());
+    auto* const call = std::get_if<node::LocalCall>(&event);
+    if (call == nullptr || !run_now(*call)) process_->node.handle(std::move(event), now());
   }
   for (;;) {
     auto effects = process_->node.end_turn(now());
@@ -285,6 +286,28 @@ void Host::take_turn() {
     }
   }
   arm_timer();
+}
+
+bool Host::run_now(node::LocalCall& call) {
+  core::Bytes bytes;
+  const auto body = [&](node::RecordAccess& records) { bytes = call.body(records); };
+  const auto ran = process_->node.run_now(call.keys, call, body, now());
+  if (!ran) return false;
+  node::Reply reply{call.asker.answer, node::Answer{std::move(bytes), ran->written}};
+  if (ran->turn == 0) {
+    perform(std::move(reply));
+  } else {
+    const auto ack = ran->written == core::Hlc{} ? node::Ack::fast : call.ack;
+    process_->answers[ack].emplace_back(ran->turn, std::move(reply));
+  }
+  return true;
+}
+
+void Host::perform(node::AnswersDue&& effect) {
+  auto& waiting = process_->answers[effect.ack];
+  for (; !waiting.empty() && waiting.front().first <= effect.turn; waiting.pop_front()) {
+    perform(std::move(waiting.front().second));
+  }
 }
 
 void Host::arm_timer() {

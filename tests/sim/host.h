@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -160,6 +161,8 @@ class Host {
     node::Greetings greetings;
     transport::SealedChannels channels;
     std::deque<node::Event> inbox;
+    // Answers of calls that have run now, by what they wait for.
+    std::map<node::Ack, std::deque<std::pair<std::uint64_t, node::Reply>>> answers;
     bool has_turn_arranged = false;
     std::uint64_t timer = 0;  // Number of the newest timer; older timers are ignored.
     core::Instant asleep_until;
@@ -168,6 +171,8 @@ class Host {
   core::Now now() const { return {timeline_.time(), wall()}; }
   void arrange_turn();
   void take_turn();
+  // As resp/connection does. False: the call must wait.
+  bool run_now(node::LocalCall& call);
   void arm_timer();
 
   void perform(node::WriteBatch&& effect);
@@ -197,7 +202,7 @@ class Host {
   static void perform(node::Reply&& effect) { effect.answer(std::move(effect.reply)); }
   void perform(node::Published&&) {}
   void perform(node::KeysChanged&&) {}
-  void perform(node::AnswersDue&&) {}  // The simulator never uses run_now().
+  void perform(node::AnswersDue&& effect);
   void perform(core::Notice&& effect) { around_.on_notice(options_.index, effect); }
   // Runs `job` after a random delay, unless the process has ended by then.
   void on_worker(Timeline::Action job);

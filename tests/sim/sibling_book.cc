@@ -78,6 +78,7 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
     const Write write{key, head.stamp};
     if (is_sibling(change.key)) ++siblings_;
     if (change.is_ours && !head.is_amended()) {
+      writers_[write] = host;
       auto& seen = seen_[write];
       const auto see = [&](const std::map<core::Bytes, core::Stamp>& places) {
         for (auto at = places.lower_bound(core::encode_sibling(key, {}));
@@ -101,7 +102,10 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
         }
       }
     }
-    if (!change.is_ours && !head.tombstone && head.expiry_ms == 0) spread_.insert(write);
+    // A write that becomes a sibling on its own host can still be lost with the power.
+    const bool is_at_home = writers_.contains(write) && writers_.at(write) == host;
+    if (!change.is_ours && !is_at_home && !head.tombstone && head.expiry_ms == 0)
+      spread_.insert(write);
     held[change.key] = head.stamp;
   }
 }

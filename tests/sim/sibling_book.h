@@ -54,6 +54,7 @@ class SiblingBook {
   std::map<std::size_t, std::set<Write>> received_;
   std::map<Write, std::set<core::Stamp>> seen_;  // Of each write: all that its writer had seen.
   std::set<Write> spread_;                       // Values for ever that another host has taken.
+  std::map<Write, std::size_t> writers_;
   std::set<Write> rotten_;
   std::uint64_t siblings_ = 0;
 };

@@ -161,8 +161,10 @@ void World::start(std::size_t host) {
   }
   const auto former = hosts_[host]->id();
   const auto former_book = book_of(host);
+  const auto former_roster = hosts_[host]->roster();
   network_.host_up(host);
   hosts_[host]->start();
+  check_still_forgotten(host, former_roster);
   hosts_[host]->deliver(node::Combine{conflict_rules()});
   siblings_.on_start(host, contents_of(host));
   next_batch_[host] = hosts_[host]->batches_written() + 1;
@@ -333,6 +335,7 @@ void World::set_ahead(const Fault& fault) {
     hosts_[host]->step_clock(fault.step_ms);
     timeline_.after(fault.lasts - pause * (count - 1 - i), [this, host, ms = fault.step_ms] {
       tell(std::format("host {}: its clock is set right", host));
+      newest_wall_ = std::max(newest_wall_, core::hlc_of(hosts_[host]->wall()));
       hosts_[host]->step_clock(-ms);
     });
   }
@@ -416,7 +419,9 @@ void World::keep_rules() {
   for (std::size_t host = 0; host < hosts_.size(); ++host) {
     const auto status = hosts_[host]->status();
     if (!status || !status->is_ready) continue;
-    const auto submit = [this, host](node::Event event) { hosts_[host]->deliver(std::move(event)); };
+    const auto submit = [this, host](node::Event event) {
+      hosts_[host]->deliver(std::move(event));
+    };
     auto& corrector = correctors_.try_emplace(host, submit).first->second;
     policy::Book book;
     book.documents[rules.id][rules.version].specification = rules;
@@ -578,7 +583,10 @@ bool World::is_link_admitted(std::size_t one, std::size_t other) {
     auto reason = node::LinkRefusal::other_cluster;
     if (hear_hello(host, peer)) {
       const auto verdict = at(host).judge(at(peer));
-      if (verdict.act == node::Verdict::Reaction::link) continue;
+      if (verdict.act == node::Verdict::Reaction::link) {
+        check_link_to_outsider(host, peer);
+        continue;
+      }
       reason = verdict.reason;
     }
     on_refused(host, peer, reason, false);
@@ -820,7 +828,7 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   if (has_story_) tell_standing(host, changes);
   const auto horizon = holdings_.horizon_of(book_of(host));
   for (const auto& [key, head] : changes.removals) {
-    if (!has_passed(horizon, head)) clients_.on_dropped(host, key);
+    has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);
   }
   holdings_.on_batch(book_of(host), next_batch_[host], changes);
   // Two hosts under one id issue stamps independently: these only have to differ.

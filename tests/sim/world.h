@@ -141,6 +141,8 @@ class World final : private Receiver, private Surroundings {
   void take_down_thief(std::size_t thief);
   void compare_rosters();
   void note_who_knows();
+  void check_link_to_outsider(std::size_t host, std::size_t peer);
+  void check_still_forgotten(std::size_t host, const membership::Roster& before);
   // world_operator.cc
   bool is_ready(std::size_t host) const;
   std::optional<std::size_t> home() const;
@@ -180,6 +182,7 @@ class World final : private Receiver, private Surroundings {
   core::Hlc purgeable_until();
   void look_at_roots();
   std::vector<node::Status> statuses();
+  void check_has_ended(std::size_t host, const core::RecordHead& purged);
   void check_quiet();
   void check_comparison();
   void audit();
@@ -226,6 +229,7 @@ class World final : private Receiver, private Surroundings {
   };
   std::map<const Fault*, Image> images_;  // By the fault that will restore it.
   std::set<std::size_t> twins_;           // Hosts that run under the id of another host.
+  core::Hlc newest_wall_;  // The largest reading of a clock that was ahead, when it was set right.
   bool had_twins_ = false;
   bool have_lived_apart_ = false;
   std::set<core::NodeId> retired_;  // Ids that no host uses any more.
@@ -237,8 +241,8 @@ class World final : private Receiver, private Surroundings {
   };
   std::vector<Outsider> outsiders_;
   core::Prng attacks_;
-  std::deque<core::Bytes> recorded_;               // The newest datagrams, as an attacker saw them.
-  std::uint64_t orders_ = 1'000'000;               // Tickets.
+  std::deque<core::Bytes> recorded_;  // The newest datagrams, as an attacker saw them.
+  std::uint64_t orders_ = 1'000'000;  // Tickets.
   std::map<std::size_t, policy::Corrector> correctors_;  // Of the hosts that run.
   StampBook stamps_;
   ConflictBook conflicts_;

@@ -145,4 +145,21 @@ void World::note_who_knows() {
   }
 }
 
+// `host` has accepted the hello of `peer`.
+void World::check_link_to_outsider(std::size_t host, std::size_t peer) {
+  if (!expelled_.contains(peer)) return;
+  if (!at(host).roster().membership_history().is_forgotten(at(peer).id())) return;
+  add({{"forgotten members get no link", std::format("but host {} accepts host {}", host, peer)}});
+}
+
+// `host` has started. `before`: the roster that its disk had, perhaps under another id.
+void World::check_still_forgotten(std::size_t host, const membership::Roster& before) {
+  for (const auto outsider : expelled_) {
+    const auto id = hosts_[outsider]->id();
+    if (!before.membership_history().is_forgotten(id)) continue;
+    if (hosts_[host]->judge_stranger(id, 0).reason == node::LinkRefusal::forgotten) continue;
+    add({{"forgotten members stay known", std::format("but not on host {}", host)}});
+  }
+}
+
 }

@@ -111,6 +111,17 @@ void World::look_at_roots() {
   }
 }
 
+// After clocks were ahead, stamps stay ahead. The horizon follows them, and life times do not.
+void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
+  if (newest_wall_ == core::Hlc{} || purged.made().hlc <= newest_wall_) return;
+  const auto is_live_for = [&](const auto& each) {
+    return purged.is_live(core::hlc_of(each->wall()).ms());
+  };
+  if (!std::ranges::all_of(hosts_, is_live_for)) return;
+  add({{"no record is purged before its end",
+        std::format("but {} on host {}", stamp_text(purged.stamp), host)}});
+}
+
 void World::check_quiet() {
   // Sessions that were still open may end first. One that lost a frame ends by its timeout.
   timeline_.run_until(timeline_.time() + core::limits::session_patience + 3s);
@@ -184,6 +195,11 @@ void World::audit() {
   }
   const bool are_clocks_ahead =
       std::ranges::contains(plan_.faults, FaultKind::clocks_ahead, &Fault::kind);
+  const bool were_all_ahead = are_clocks_ahead && plan_.faults.size() == 1 &&
+                              plan_.faults.front().hosts.size() == plan_.hosts;
+  if (were_all_ahead && figures.ids_changed > 0) {
+    add({{"clocks that were ahead together set nothing aside", "but a host has taken a new id"}});
+  }
   figures.siblings = siblings_.siblings();
   figures.conflicts = conflicts_.journaled();
   figures.false_conflicts = conflicts_.false_ones();
