@@ -97,7 +97,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
   }
   auto transaction = *std::exchange(session.transaction, std::nullopt);
   const auto watched = std::exchange(session.watched, nullptr);
-  if (transaction.is_doomed) {
+  if (transaction.is_doomed || (watched && watched->is_incomplete)) {
     reply.error(texts::exec_abort);
     return std::nullopt;
   }
@@ -198,6 +198,16 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
   node::LocalCall call;
   call.want = ports::Want::heads;
   add_keys(request, call.keys);
+  // Watched keys stay in memory for as long as the client likes, so they leave half of it to
+  // others.
+  std::size_t bytes = 0;
+  for (const auto& key : call.keys) bytes += key.size() + core::limits::watched_key_bytes;
+  if (session.watched->bytes + bytes > core::limits::client_free_bytes &&
+      !caller.service.has_room(bytes + caller.service.settings.buffer_bytes_max / 2)) {
+    session.watched->is_incomplete = true;
+    reply.error(texts::out_of_memory);
+    return std::nullopt;
+  }
   call.body = [watched = session.watched, keys = call.keys](node::RecordAccess& records) {
     for (const auto& key : keys) {
       const auto [at, is_new] = watched->stamps.try_emplace(key);

@@ -35,6 +35,7 @@ struct Request {
   Protocol protocol = Protocol::resp2;
   std::size_t value_bytes_max = 0;
   core::Space database = 0;
+  std::uint64_t seed = 0;  // Of a script: drawn by its first run, so that later ones are the same.
 
   // Encodes the argument at `index`, which is a key.
   core::Bytes key(std::size_t index) const { return core::encode_key(arguments[index], database); }
@@ -50,7 +51,8 @@ struct Transaction {
 // Each watched key with the stamp of its record when WATCH ran; zero: there was none.
 struct WatchedKeys {
   std::map<core::Bytes, core::Stamp> stamps;
-  std::size_t bytes = 0;  // Memory that they take.
+  std::size_t bytes = 0;       // Memory that they take.
+  bool is_incomplete = false;  // A WATCH was refused, so EXEC cannot know whether it may run.
 };
 
 // Whether `text` may be the name of a client or of its library: printable, without spaces, short.

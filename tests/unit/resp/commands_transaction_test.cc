@@ -177,6 +177,19 @@ TEST_CASE("watched keys count as memory of their client") {
   CHECK(server.client->session().held_bytes == before);
 }
 
+TEST_CASE("a WATCH without memory is refused, and its transaction does not run") {
+  FakeServer server;
+  std::string reply = "+OK\r\n";
+  for (int i = 0; i < 5000 && reply == "+OK\r\n"; ++i) {
+    reply = server.ask_words({"WATCH", std::to_string(i) + std::string(4000, 'k')});
+  }
+  CHECK(reply.starts_with("-OOM"));
+  server.ask("MULTI");
+  server.ask("SET a 1");
+  CHECK(server.ask("EXEC").starts_with("-EXECABORT"));
+  CHECK(server.ask("WATCH a") == "+OK\r\n");
+}
+
 TEST_CASE("EXEC returns null and runs nothing if a watched key has changed") {
   FakeServer server;
   server.ask("SET a 1");
