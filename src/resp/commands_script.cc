@@ -49,6 +49,10 @@ class CommandsOfScript final : public ScriptCommands {
       reply.error(complaint);
       return std::nullopt;
     }
+    if (command->name == "wait") {  // No peer can have what a script writes before it has ended.
+      reply.integer(0);
+      return std::nullopt;
+    }
     if (const auto* const immediate = std::get_if<ImmediateHandler>(&command->handler)) {
       (*immediate)(Caller{call_.service, session_}, request, reply);
       return std::nullopt;
@@ -79,6 +83,7 @@ class CommandsOfScript final : public ScriptCommands {
     if (!command->takes(request.arguments.size())) {
       return "ERR Wrong number of args calling Redis command from script";
     }
+    if (command->name == "wait") return {};
     const auto* const immediate = std::get_if<ImmediateHandler>(&command->handler);
     const bool is_callable = immediate != nullptr
                                  ? std::ranges::contains(callable, command->name)
@@ -135,7 +140,8 @@ void run_script(DataCall& call, core::BytesView name, std::size_t key_count) {
     encoded.push_back(core::encode_key(key, call.request.database));
   }
   if (!commands.add_all(encoded)) return;
-  const auto end = engine.run(name, keys, behind.subspan(keys.size()), commands, call.reply);
+  const auto end =
+      engine.run(name, keys, behind.subspan(keys.size()), call.request.seed, commands, call.reply);
   call.service.script_steps += engine.steps();
   call.is_stopped = end == ScriptEngine::End::stopped && !call.records.lacks_records();
 }

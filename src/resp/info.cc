@@ -79,6 +79,7 @@ void memory(Section section, Service& service, const figures::Measurements& from
   const auto cached = from.daemon.store_cache_bytes + from.node.cached_record_bytes;
   section.add("used_memory", resident - std::min(resident, cached));
   section.add("used_memory_rss", resident);
+  section.add("number_of_cached_scripts", service.scripts_kept());
   section.add("maxmemory", service.settings.memory_bytes);
   section.add("maxmemory_policy", "noeviction");
   for (const auto& [part, bytes] : service.settings.memory_parts) {
@@ -165,7 +166,8 @@ void keyspace(Section section, Service&, const figures::Measurements& from) {
   }
 }
 
-// Everything that has no name in Redis, counters excepted: the metrics page has them.
+// Everything that has no name in Redis, counters excepted: the metrics page has them. A number that
+// is not known is left out, because collectors such as Telegraf take an empty one for a text.
 void starling(Section section, Service&, const figures::Measurements& from) {
   const auto& status = from.node;
   section.add("node_id", core::to_text(status.id));
@@ -173,13 +175,14 @@ void starling(Section section, Service&, const figures::Measurements& from) {
   section.add("refuses_writes", status.refuses_writes);
   section.add("horizon_ms", status.horizon.ms());
   section.add("horizon_held_by", status.held_by ? status.held_by->name : "");
-  if (status.root) {
-    section.add("root",
-                core::to_hex(status.root->digest.high) + core::to_hex(status.root->digest.low));
+  if (status.root) {  // With a sign, because some digests look like numbers.
+    section.add("root", "#" + core::to_hex(status.root->digest.high) +
+                            core::to_hex(status.root->digest.low));
     section.add("root_records", status.root->count);
   }
   for (const auto& figure : figures::catalogue()) {
-    if (!figure.is_counter) section.add(figure.path(), figure.text(from));
+    const auto text = figure.is_counter ? "" : figure.text(from);
+    if (!text.empty()) section.add(figure.path(), text);
   }
 }
 

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "core/little_endian.h"
 #include "identity/node_key.h"
 #include "resp/script_library.h"
 #include "resp/texts.h"
@@ -42,6 +43,29 @@ std::string in_lower_case(core::BytesView name) {
   std::string lower{name};
   std::ranges::transform(lower, lower.begin(), core::to_lower);
   return lower;
+}
+
+// Whether a line such as "#!lua flags=no-writes,allow-oom" declares that the script only reads. The
+// other flags of Redis have no effect.
+std::expected<bool, std::string> parse_shebang(std::string_view line) {
+  constexpr std::string_view option = "flags=";
+  constexpr std::string_view flags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
+                                        "allow-cross-slot-keys"};
+  constexpr std::size_t line_bytes_max = 1024;
+  if (line.ends_with('\r')) line.remove_suffix(1);
+  if (line.size() > line_bytes_max) return std::unexpected("ERR Invalid script shebang");
+  const auto words = core::split(line, ' ');
+  if (words.front() != "#!lua") return std::unexpected("ERR Could not find scripting engine");
+  for (const auto word : std::span{words}.subspan(1)) {
+    if (word.empty()) continue;
+    if (!word.starts_with(option))
+      return std::unexpected("ERR Unknown lua shebang option: " + std::string{word});
+    for (const auto flag : core::split(word.substr(option.size()), ',')) {
+      if (flag.empty() || std::ranges::contains(flags, flag)) continue;
+      return std::unexpected("ERR Unexpected flag in script shebang: " + std::string{flag});
+    }
+  }
+  return line.contains("no-writes");
 }
 
 std::clock_t cpu_time() {
@@ -85,6 +109,7 @@ struct ScriptEngine::Inside final : ScriptWork {
   std::map<std::string, Script, std::less<>> scripts;
   std::size_t texts_bytes = 0;
   std::uint64_t uses = 0;
+  core::Prng seeds{core::from_little_endian(identity::random_bytes(8))};
   std::size_t bytes_used = 0;
   std::size_t bytes_floor = 0;  // When the last garbage was collected.
   std::uint64_t allocations = 0;
@@ -194,9 +219,9 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
   auto source = text;
   if (text.starts_with(shebang)) {
     const auto end = std::min(text.find('\n'), text.size());
-    const auto line = text.substr(0, end);
-    if (!line.starts_with("#!lua")) return std::unexpected("ERR Could not find scripting engine");
-    script.only_reads = line.contains("no-writes");
+    const auto only_reads = parse_shebang(text.substr(0, end));
+    if (!only_reads) return std::unexpected(only_reads.error());
+    script.only_reads = *only_reads;
     source = text.substr(end);  // Its line end stays, so that the other lines keep their numbers.
   }
   struct Task {
@@ -240,10 +265,12 @@ void ScriptEngine::forget_all() {
   while (!inside_->scripts.empty()) inside_->forget(inside_->scripts.begin());
 }
 
+std::size_t ScriptEngine::size() const { return inside_->scripts.size(); }
+
 std::uint64_t ScriptEngine::steps() const { return inside_->steps; }
 
 ScriptEngine::End ScriptEngine::run(core::BytesView called, std::span<const core::Bytes> keys,
-                                    std::span<const core::Bytes> arguments,
+                                    std::span<const core::Bytes> arguments, std::uint64_t& seed,
                                     ScriptCommands& commands, Reply& reply) {
   auto& self = *inside_;
   const auto found = self.scripts.find(in_lower_case(called));
@@ -261,7 +288,8 @@ ScriptEngine::End ScriptEngine::run(core::BytesView called, std::span<const core
   const auto before = reply.size();
   self.commands = &commands;
   self.protocol = Protocol::resp2;
-  self.random = core::Prng{0};
+  if (seed == 0) seed = self.seeds.next();
+  self.random = core::Prng{seed};
   self.begin();
   const auto failed = lua_cpcall(
       self.lua,

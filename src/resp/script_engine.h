@@ -42,14 +42,16 @@ class ScriptEngine {
   // The first line of the script declares that it writes nothing ("#!lua flags=no-writes").
   bool only_reads(core::BytesView name) const;
   void forget_all();
+  std::size_t size() const;
 
   enum class End : std::uint8_t {
     answered,  // Perhaps with an error of the script. What it has changed counts.
     stopped,   // Nothing that it has changed may count. The reply is an error, or empty.
   };
-  // Requires has(name). Appends the reply.
+  // Requires has(name). Appends the reply. `seed`: of its random numbers; drawn here if it is zero.
   End run(core::BytesView name, std::span<const core::Bytes> keys,
-          std::span<const core::Bytes> arguments, ScriptCommands& commands, Reply& reply);
+          std::span<const core::Bytes> arguments, std::uint64_t& seed, ScriptCommands& commands,
+          Reply& reply);
   // What the last run has taken, its commands included.
   std::uint64_t steps() const;
 

@@ -758,6 +758,10 @@ int base_pairs(lua_State* lua) {
   return call_function(lua);
 }
 
+int base_setmetatable(lua_State* lua) {
+  return lua_type(lua, 1) == LUA_TUSERDATA ? refuse_change(lua) : call_function(lua);
+}
+
 // Gives the value on top of the stack the fields of the table at `shown`, which is not negative.
 // They cannot be changed through it.
 void show(lua_State* lua, int shown) {
@@ -777,6 +781,11 @@ void lock(lua_State* lua) {
   const int table = lua_gettop(lua);
   lua_newuserdata(lua, 0);
   show(lua, table);
+  // getmetatable() returns the value itself, which cannot be changed either.
+  lua_getmetatable(lua, -1);
+  lua_pushvalue(lua, -2);
+  lua_setfield(lua, -2, "__metatable");
+  lua_pop(lua, 1);
   lua_remove(lua, table);
 }
 
@@ -784,7 +793,7 @@ constexpr Counted base_functions[] = {
     {"assert", nullptr},      {"error", nullptr},    {"getmetatable", nullptr},
     {"ipairs", nullptr},      {"next", nullptr},     {"pairs", base_pairs},
     {"pcall", nullptr},       {"rawequal", nullptr}, {"rawget", nullptr},
-    {"rawset", nullptr},      {"select", nullptr},   {"setmetatable", nullptr},
+    {"rawset", nullptr},      {"select", nullptr},   {"setmetatable", base_setmetatable},
     {"tonumber", with_texts}, {"tostring", nullptr}, {"type", nullptr},
     {"_VERSION", nullptr}};
 constexpr Named own_base_functions[] = {{"unpack", base_unpack},
@@ -923,7 +932,7 @@ void write_number(Reply& reply, double number) {
 }
 
 void write_table(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
-  if (depth == depth_max) luaL_error(lua, "the reply is nested too deeply");
+  if (depth == depth_max) return reply.error("ERR reached lua stack limit");
   luaL_checkstack(lua, 6, "the reply is nested too deeply");
   if (has_field(lua, "err", LUA_TSTRING)) {
     reply.error(view_of(lua, -1));

@@ -29,7 +29,7 @@ struct ScriptWork {
   bool has_set_json = false;              // It has changed how JSON is read or written.
   bool must_get_memory = false;           // A library is running that cannot be refused any.
   std::optional<std::string> stopped_by;  // The error for the client; empty: no reply at all.
-  core::Prng random{0};                   // Gives each run the same numbers.
+  core::Prng random{0};                   // The same in each run of one call.
 
   virtual ~ScriptWork() = default;
   virtual void on_stop() = 0;

@@ -60,4 +60,6 @@ CommandStatistics& Service::statistics_of(const Command& command) {
   return commands[command.index];
 }
 
+std::size_t Service::scripts_kept() const { return scripts_ ? scripts_->size() : 0; }
+
 }

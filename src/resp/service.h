@@ -181,6 +181,7 @@ class Service {
   void tell_interest();
   // Made for the first script.
   ScriptEngine& scripts();
+  std::size_t scripts_kept() const;
 
  private:
   node::Listen told_;

@@ -175,7 +175,8 @@ TEST_CASE("nothing that a script changes is there for the next one") {
             .contains("null"));
   CHECK(eval(server, "return cjson.encode({[99]=1})").starts_with("-ERR "));
   const std::string draws = "return tostring(math.random()) .. math.random(1000)";
-  CHECK(eval(server, draws) == eval(server, draws));
+  CHECK(eval(server, draws) != eval(server, draws));
+  CHECK(eval(server, "math.randomseed(7) " + draws) == eval(server, "math.randomseed(7) " + draws));
 }
 
 TEST_CASE("scripts have the libraries of Redis, and none that reach the host") {
@@ -256,7 +257,9 @@ TEST_CASE("a read-only script cannot write") {
   const std::string write = "return redis.call('set', 'a', 1)";
   CHECK(server.ask_words({"EVAL_RO", write, "0"}).contains("Write commands are not allowed"));
   CHECK(eval(server, "#!lua flags=no-writes\n" + write).contains("Write commands are not allowed"));
-  CHECK(eval(server, "#!lua name=x\n" + write) == "+OK\r\n");
+  CHECK(eval(server, "#!lua flags=allow-oom\n" + write) == "+OK\r\n");
+  CHECK(eval(server, "#!lua flags=no-write\n" + write).starts_with("-ERR Unexpected flag"));
+  CHECK(eval(server, "#!lua name=x\n" + write).starts_with("-ERR Unknown lua shebang option"));
   CHECK(server.ask_words({"EVAL_RO", "return redis.call('get', 'a')", "0"}) == bulk("1"));
   CHECK(eval(server, "#!python\nx").starts_with("-ERR Could not find scripting engine"));
 }
