@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Compares one node with redis-server under the same load.
 
-Runs redis-benchmark -P 16 -d 100 -r 100000 with SET and GET, over 50 connections on loopback TCP. redis-server syncs its
+Runs redis-benchmark -P 16 -d 100 -r 100000 with SET, GET, and the script that releases a lock, over 50 connections on
+loopback TCP. Before each run of the script, all 100,000 locks are taken; it runs as often. redis-server syncs its
 append-only file every second. The two servers are measured in turn, so that other load on the machine affects both.
 Prints medians and their ratio, and the processor time of each server per request, which does not depend on other load.
 Then measures one client with one request at a time: the median time of a request.
@@ -23,9 +24,12 @@ import tempfile
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from cluster import Cluster, wait_until  # noqa: E402
+from resp import Connection  # noqa: E402
 
 REDIS_PORT = 6479
 COMMANDS = ("SET", "GET")
+KEYS = 100_000
+RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0"
 
 
 def free_of(port):
@@ -54,15 +58,24 @@ def processor_seconds(pid):
 
 def row_of_benchmark(port, command, requests, *more):
     text = subprocess.run(
-        ["redis-benchmark", "-p", str(port), "-d", "100", "-r", "100000", "-n", str(requests),
+        ["redis-benchmark", "-p", str(port), "-d", "100", "-r", str(KEYS), "-n", str(requests),
          "-t", command.lower(), "--csv", *more], capture_output=True, text=True, check=True).stdout
-    return next(row for row in csv.DictReader(io.StringIO(text)) if row["test"] == command)
+    return next(row for row in csv.DictReader(io.StringIO(text)) if row["test"].split()[0] == command)
+
+
+def take_locks(port):
+    """Returns the command that releases one of them."""
+    with Connection(port) as client:
+        for first in range(0, KEYS, 1000):
+            client.command("MSET", *(word for key in range(first, first + 1000) for word in (f"lock:{key:012}", "owner")))
+        return "EVALSHA", client.command("SCRIPT", "LOAD", RELEASE).decode(), "1", "lock:__rand_int__", "owner"
 
 
 def measure(port, pid, command, requests):
     """(requests a second, microseconds of processor per request)."""
+    words, requests = (take_locks(port), KEYS) if command == "EVALSHA" else ((), requests)
     before = processor_seconds(pid)
-    rate = float(row_of_benchmark(port, command, requests, "-P", "16")["rps"])
+    rate = float(row_of_benchmark(port, command, requests, "-P", "16", *words)["rps"])
     return rate, (processor_seconds(pid) - before) / requests * 1e6
 
 
@@ -75,7 +88,7 @@ def main():
             Cluster(pathlib.Path(folder, "cluster"), 1) as cluster, \
             redis_server(pathlib.Path(folder, "redis")) as redis:
         servers = {"starlingd": (cluster.nodes[0].redis_port, cluster.nodes[0].pid()), "redis-server": redis}
-        for command in COMMANDS:
+        for command in (*COMMANDS, "EVALSHA"):
             compare(servers, command, options)
         for command in COMMANDS:
             compare_alone(servers, command, options)

@@ -21,17 +21,18 @@ USED_KEYS = 1000
 
 
 def fill(records):
-    """Seconds in which an empty node takes the records of its peer."""
+    """(seconds in which an empty node takes the records of its peer, the peak of memory of each meanwhile)"""
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
             Cluster(pathlib.Path(folder, "c"), 2) as cluster:
         full, empty = cluster.nodes
         cluster.wait_linked()
         empty.stop()
         expiry.load(full, range(records))
+        full.peak_bytes(reset=True)
         began = time.monotonic()
         empty.start().wait_ready()
         wait_until(lambda: empty.redis("DBSIZE") >= records, 600, "all records are there", interval=0.5)
-        return time.monotonic() - began
+        return time.monotonic() - began, full.peak_bytes(), empty.peak_bytes()
 
 
 def use(client, is_over):
@@ -79,9 +80,10 @@ def main():
     before, meanwhile, took = beside_clients(options.differing)
     print(f"three nodes, {OPERATIONS_PER_SECOND:,} operations a second on each: p99 {before:.1f} ms before, {meanwhile:.1f} ms "
           f"while one takes {options.differing:,} records in {took:.0f} s (bar: the larger of 2 × before and 5 ms)", flush=True)
-    seconds = fill(options.records)
+    seconds, giver, taker = fill(options.records)
     print(f"an empty node takes {options.records:,} records of {len(expiry.VALUE)} bytes in {seconds:.0f} s: "
           f"{options.records / seconds:,.0f} a second (bar: 3,000,000 in 60 s)", flush=True)
+    print(f"peak of memory: {giver >> 20} MiB on the full node, {taker >> 20} MiB on the empty one (bar: 115 MiB)")
 
 
 if __name__ == "__main__":

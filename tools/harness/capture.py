@@ -1,4 +1,4 @@
-"""Reads what members send to each other over the loopback interface. Needs root."""
+"""Reads what members send to each other. Needs root."""
 import socket
 
 from cluster import PEER_PORT
@@ -6,11 +6,11 @@ from cluster import PEER_PORT
 ETH_P_ALL, PACKET_OUTGOING = 3, 4
 
 
-def peer_frames(is_over):
+def peer_frames(is_over, interface="lo"):
     """Yields each Ethernet frame from or to a peer port, until is_over() is true."""
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL)) as capture:
         capture.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 20)
-        capture.bind(("lo", 0))
+        capture.bind((interface, 0))
         capture.settimeout(0.2)
         while not is_over():
             try:
@@ -18,5 +18,5 @@ def peer_frames(is_over):
             except TimeoutError:
                 continue
             ports = [int.from_bytes(frame[at:at + 2], "big") for at in (34, 36)]
-            if kind == PACKET_OUTGOING and PEER_PORT in ports:  # The interface shows each frame twice.
+            if PEER_PORT in ports and (interface != "lo" or kind == PACKET_OUTGOING):  # Loopback shows each frame twice.
                 yield frame

@@ -10,14 +10,14 @@ import tempfile
 TOP = pathlib.Path(__file__).resolve().parents[3]
 sys.path += [str(TOP / "tools/harness"), str(TOP / "tests/e2e")]
 
-import django.conf  # noqa: E402
 import pottery  # noqa: E402
 import redis  # noqa: E402
 import socketio  # noqa: E402
 from aiohttp import web  # noqa: E402
 from channels_redis.pubsub import RedisPubSubChannelLayer  # noqa: E402
 from checks import Checks, equal  # noqa: E402
-from cluster import Cluster, wait_until  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from test_django import cache  # noqa: E402
 
 PATIENCE = 10
 checks = Checks()
@@ -43,24 +43,6 @@ def locks(node):
         first.release()
         assert second.acquire(blocking=False)
         second.release()
-
-
-def cache(here, there):
-    with checks.case("django-redis: what one host puts into the cache, the other finds; locks; patterns"):
-        options = {"CLIENT_CLASS": "django_redis.client.DefaultClient"}
-        django.conf.settings.configure(CACHES={
-            name: {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": url_of(node), "OPTIONS": options}
-            for name, node in (("default", here), ("there", there))})
-        from django.core.cache import caches
-        ours, theirs = caches["default"], caches["there"]
-        ours.set_many({f"page:{i}": {"number": i} for i in range(20)}, timeout=60)
-        wait_until(lambda: theirs.get("page:19") == {"number": 19}, PATIENCE, "the value on the other host")
-        assert 0 < theirs.ttl("page:19") <= 60
-        assert ours.add("page:20", 1) and not ours.add("page:20", 2)
-        with ours.lock("page", timeout=5):
-            assert not ours.lock("page", timeout=5, blocking=False).acquire()
-        equal(ours.delete_pattern("page:*"), 21)
-        wait_until(lambda: theirs.get("page:19") is None, PATIENCE, "the delete on the other host")
 
 
 async def repeat_until(send, heard, what):
@@ -145,7 +127,7 @@ def main():
             Cluster(pathlib.Path(folder, "c"), 2) as cluster:
         here, there = cluster.nodes
         locks(here)
-        cache(here, there)
+        cache(checks, here, there)
         with checks.case("python-socketio: a message reaches the clients of both hosts, in order"):
             asyncio.run(socket_io(here, there))
         with checks.case("channels-redis: a group has members on both hosts"):
