@@ -11,8 +11,10 @@ using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("starling::schema");
 
 const protocolVersion :UInt16 = 8;
-# Stands at the head of every datagram, frame and hello. A message of another version is dropped and
-# counted, and the sender's address is not learned. The number changes when an older node would
+const oldestProtocolVersion :UInt16 = 8;
+# A node speaks these and all between. The oldest is that of the release before, so that hosts can be
+# upgraded one after another. Two nodes use the newest version that both speak (see Hello), and it
+# stands at the head of every frame. The number changes when an older node would
 # misread a message. Fields that an older node may ignore are added without changing it.
 
 # Numbers that mean the same everywhere:

@@ -51,7 +51,7 @@ struct Datagram {
 struct Frame {
   # At most 16 MiB + 64 KiB. src/transport/framing.h separates frames on the stream. A message larger
   # than 16 KiB is divided among several, so that small ones need not wait for it.
-  # A message of at most 1 KiB travels without its zeros: src/wire/zeros.h.
+  # A message of at most 1 KiB is packed.
   protocolVersion @0 :UInt16;
   cluster @1 :UInt64;
   hlc @2 :UInt64;
@@ -215,10 +215,11 @@ struct Hello {
   # Hello at once. The node that dialled waits for it, and closes the stream silently if it is linked
   # to that node already. If it continues a silent link, it does not wait, since the key shows who is
   # there. Then the accepting node confirms the link with an empty frame, and frames may follow. A
-  # Hello with the receiver's own node id ends the stream. So does one of another cluster or protocol
+  # Hello with the receiver's own node id ends the stream. So does one of another cluster or without a common
   # version, but first the node that dialled answers with its own Hello: then both ends can tell their
   # operators why there is no link. At most 24 KiB.
   protocolVersion @0 :UInt16;
+  # The oldest that the sender speaks. The fields of a Hello mean the same in all versions.
   digestVersion @1 :UInt16;
   # Nodes with different digest versions stay linked: they exchange membership and rumours, but open
   # no sessions.
@@ -253,6 +254,10 @@ struct Hello {
   # accepting node knows it too, it confirms with a frame `received`, and the link goes on.
   received @13 :UInt64;
   # Of that link: how many frames have arrived at the sender.
+  newerVersions @14 :UInt16;
+  # How many versions after protocolVersion the sender speaks, too.
+  release @15 :Text;
+  # Of the sender's program, such as "0.1.0". For people, as the name.
 }
 
 struct Welcome {

@@ -103,9 +103,11 @@ struct Assembly::Inside {
   void on_signal();
   void reload();
   void renew_client_tls();
+  void look_at_certificate();
   bool is_alive() const;
   resp::RespSettings resp_settings() const;
-  void restart_process(const std::string& topic, const std::string& reason);
+  void restart_process(const std::string& topic, const std::string& reason,
+                       core::Severity severity = core::Severity::alarm);
   void give_up(const core::Error& error);
   void back_up(const node::OnReply& answer, const std::string& folder);
   void answer_from_worker(const node::OnReply& answer, std::move_only_function<node::Said()> job);
@@ -143,6 +145,7 @@ struct Assembly::Inside {
   const MemorySplit memory = split_memory(settings.memory_bytes);
   const DescriptorSplit descriptors = split_descriptors(raise_descriptor_limit());
   const std::string& version = surroundings.version;
+  wire::Versions spoken;
   observe::Log& log;
   core::Prng prng{draw_entropy()};
   // Of this process. Every peer sees it, so it must tell nothing about `prng`.
@@ -160,7 +163,9 @@ struct Assembly::Inside {
   std::unique_ptr<transport::Datagrams> datagrams;
   std::unique_ptr<net::WorkerPool> handshakes;  // Of clients; none without TLS for them.
   std::unique_ptr<identity::ServerTls> client_tls;
+  core::Bytes certificate_chain;
   std::optional<core::WallTime> certificate_ends;
+  std::string uncertified_address;
   std::unique_ptr<resp::RespServer> clients;
   std::unique_ptr<admin::HttpServer> admin;
   Supervisor supervisor;
@@ -325,12 +330,19 @@ void Assembly::Inside::look_at_addresses() {
   // Without a network to others, the last address may come back.
   if (addresses.empty() || (best_address().is_inner && !told.is_inner)) return;
   told = best_address();
+  if (client_tls) look_at_certificate();
   links->move(told.text);
   driver->deliver(node::AddressChanged{told.text});
 }
 
 wire::Hello Assembly::Inside::hello() const {
-  return {identity.id, settings.name, told.text, merkle::digest_version, run};
+  return {.node = identity.id,
+          .name = settings.name,
+          .address = told.text,
+          .digest_version = merkle::digest_version,
+          .run = run,
+          .versions = spoken,
+          .release = version};
 }
 
 core::Result<std::string> Assembly::Inside::invite(std::uint16_t uses,
@@ -357,7 +369,7 @@ void Assembly::Inside::join(const node::Asker& asker, const identity::Invitation
   // been forgotten with it, and still be linked.
   const bool is_return = invitation.cluster == secure_peers->cluster();
   if (is_return && node->is_linked_to(invitation.key)) {
-    return refuse("this node is a member of that cluster already");
+    return asker.answer(node::Said{true, "this node is a member of that cluster already"});
   }
   const auto live = node->status(loop.now()).live_records;
   const auto records = std::accumulate(live.begin(), live.end(), std::uint64_t{0});
@@ -482,7 +494,8 @@ core::Result<void> Assembly::Inside::open_client_tls() {
   auto made = identity::ServerTls::make(*certificate);
   if (!made) return std::unexpected(made.error());
   client_tls = *std::move(made);
-  certificate_ends = identity::end_of_certificate(certificate->chain);
+  certificate_chain = certificate->chain;
+  look_at_certificate();
   handshakes = std::make_unique<net::WorkerPool>(loop, net::WorkerOptions{1, handshake_jobs_max});
   return {};
 }
@@ -564,7 +577,7 @@ Outlets Assembly::Inside::outlets() {
     links->drop(effect.peer, effect.reason);
   };
   outlets.restart_process = [this](node::RestartProcess&& effect) {
-    restart_process("identity", effect.reason);
+    restart_process("identity", effect.reason, effect.severity);
   };
   outlets.key_in_force = [this] {
     secure_peers->use_key([this] { links->renew("this node has a new key"); });
@@ -672,7 +685,20 @@ void Assembly::Inside::renew_client_tls() {
   const auto used = certificate ? client_tls->use(*certificate)
                                 : core::Result<void>{std::unexpected(certificate.error())};
   if (!used) return notice({core::Severity::warning, "reload", used.error().detail});
-  certificate_ends = identity::end_of_certificate(certificate->chain);
+  certificate_chain = certificate->chain;
+  look_at_certificate();
+}
+
+// A node does not replace its own certificate by itself, because clients trust that very one.
+void Assembly::Inside::look_at_certificate() {
+  certificate_ends = identity::end_of_certificate(certificate_chain);
+  uncertified_address.clear();
+  if (!settings.resp.certificate.key.empty()) return;
+  for (const auto& address : settings.resp.listen) {
+    const auto host = host_of(address.is_any() ? told.text : address.to_text());
+    if (!address.is_loopback() && !identity::is_certificate_for(certificate_chain, host))
+      uncertified_address = host;
+  }
 }
 
 void Assembly::Inside::on_signal() {
@@ -689,8 +715,9 @@ void Assembly::Inside::on_signal() {
 
 // Answers running commands, then ends like a crash: the node does not tell its peers that it
 // leaves, because it comes back at once.
-void Assembly::Inside::restart_process(const std::string& topic, const std::string& reason) {
-  notice({core::Severity::alarm, topic, reason});
+void Assembly::Inside::restart_process(const std::string& topic, const std::string& reason,
+                                       core::Severity severity) {
+  notice({severity, topic, reason});
   must_restart = true;
   has_left = true;
   is_draining = true;
@@ -852,6 +879,7 @@ figures::Measurements Assembly::Inside::measure() const {
   daemon.rejected = {served.rejected.begin(), served.rejected.end()};
   if (admin) daemon.http_refused = admin->refused();
   daemon.certificate_ends = certificate_ends;
+  daemon.uncertified_address = uncertified_address;
   if (rules) daemon.rules_score = rules->score();
   const auto counted = links->counters();
   const auto sent = datagrams->counters();
@@ -903,8 +931,10 @@ std::string Assembly::Inside::look() {
 }
 
 core::Result<std::unique_ptr<Assembly>> Assembly::build(config::Surroundings surroundings,
-                                                        config::Orders orders, observe::Log& log) {
+                                                        config::Orders orders, observe::Log& log,
+                                                        wire::Versions spoken) {
   auto inside = std::make_unique<Inside>(std::move(surroundings), std::move(orders), log);
+  inside->spoken = spoken;
   if (auto opened = inside->open_store(); !opened) return std::unexpected(opened.error());
   inside->make_node();
   if (auto opened = inside->open_peers(); !opened) return std::unexpected(opened.error());

@@ -7,6 +7,7 @@
 #include "config/load.h"
 #include "core/result.h"
 #include "observe/log_line.h"
+#include "wire/hello.h"
 
 namespace starling::app {
 
@@ -16,7 +17,8 @@ class Assembly {
   // failed, where, and what to do. `log` must outlive the assembly. On SIGHUP the configuration is
   // loaded again from `surroundings`.
   static core::Result<std::unique_ptr<Assembly>> build(config::Surroundings surroundings,
-                                                       config::Orders orders, observe::Log& log);
+                                                       config::Orders orders, observe::Log& log,
+                                                       wire::Versions spoken = {});
   ~Assembly();
 
   enum class End {

@@ -116,7 +116,10 @@ void FleetPolicy::on_time(const figures::Measurements& measured, core::Now now) 
   now_ = now;
   self_ = status.id;
   if (!status.is_ready) return;
-  if (status.document_changes != changes_read_ && !is_reading_) read(status.document_changes);
+  if (!is_reading_ && (status.document_changes != changes_read_ || !after_reading_.empty())) {
+    read();
+    if (is_reading_) changes_read_ = status.document_changes;
+  }
   if (next_end_ms_ && static_cast<std::uint64_t>(now.wall.ms) >= *next_end_ms_) {
     follow_precedents(now);
   }
@@ -135,7 +138,7 @@ std::optional<double> FleetPolicy::score() const {
   return worst ? std::optional{static_cast<double>(*worst) / 1000} : std::nullopt;
 }
 
-void FleetPolicy::read(std::uint64_t changes) {
+void FleetPolicy::read() {
   auto book = std::make_shared<policy::Book>();
   is_reading_ = workers_.submit(
       [this, book] {
@@ -143,13 +146,14 @@ void FleetPolicy::read(std::uint64_t changes) {
         const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
         *book = read_book(store_, static_cast<std::uint64_t>(ms));
       },
-      [this, book, changes] {
+      [this, book, waiting = after_reading_] {
         is_reading_ = false;
-        changes_read_ = changes;
         book_ = std::move(*book);
         corrector_.set_book(book_, self_);
         follow_precedents(now_);
+        for (const auto& go_on : waiting) go_on();
       });
+  if (is_reading_) after_reading_.clear();
 }
 
 policy::Facts FleetPolicy::facts_of(const figures::Measurements& measured, core::Now now) const {
@@ -214,6 +218,11 @@ void FleetPolicy::publish(core::Now now) {
 void FleetPolicy::carry_out(policy::Order order, const std::string& text, core::Now now,
                             Answered answered) {
   using policy::Order;
+  answered = [this, tell = std::move(answered)](node::Said said) {
+    if (!said.is_done) return tell(std::move(said));
+    after_reading_.emplace_back(std::bind_front(tell, std::move(said)));
+    if (!is_reading_) read();
+  };
   const auto fresh_id = [&] {
     return core::to_hex(now.wall.ms) + core::to_text(self_) + std::to_string(++approvals_);
   };
@@ -284,6 +293,10 @@ void FleetPolicy::specify(policy::Order order, const std::string& text, core::No
   const auto known = book_.documents.find(parsed->id);
   if (known != book_.documents.end() && order == Order::apply) {
     const auto newest = known->second.rbegin()->first;
+    if (known->second.rbegin()->second.specification == *parsed) {
+      return answered({true, parsed->id + " version " + std::to_string(newest) +
+                                 " was applied before; nothing has changed"});
+    }
     if (parsed->version <= newest) {
       const auto remedy =
           newest < policy::version_max

@@ -37,7 +37,8 @@ class FleetPolicy {
   void on_time(const figures::Measurements& measured, core::Now now);
 
   using Answered = std::function<void(node::Said)>;
-  // `text`: a document, or the id of one. Answered by a sentence; `test` by JSON.
+  // `text`: a document, or the id of one. Answered by a sentence; `test` by JSON. By then book()
+  // has what the order has changed.
   void carry_out(policy::Order order, const std::string& text, core::Now now, Answered answered);
 
   // The lowest score of this node under any specification, 0 to 1. None: it follows none, or no
@@ -53,7 +54,7 @@ class FleetPolicy {
     Answered answered;
   };
 
-  void read(std::uint64_t changes);
+  void read();
   void put(std::string key, core::Bytes value, std::uint64_t expiry_ms, Answered done);
   void erase(const std::string& id, Answered done);
   void specify(policy::Order order, const std::string& text, core::Now now, Answered answered);
@@ -79,7 +80,8 @@ class FleetPolicy {
   core::NodeId self_;
   std::optional<std::uint64_t> changes_read_;  // Status::document_changes when the book was read.
   bool is_reading_ = false;
-  std::optional<std::uint64_t> next_end_ms_;  // Of a precedent.
+  std::vector<std::function<void()>> after_reading_;  // Wait for a reading that has not begun.
+  std::optional<std::uint64_t> next_end_ms_;          // Of a precedent.
   core::Bytes published_;
   core::Instant published_at_{};
   std::vector<Trial> trials_;  // Asked for here, waiting for the members.

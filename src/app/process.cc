@@ -1,13 +1,18 @@
 #include "app/process.h"
 
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
+#include <string>
+#include <vector>
 
+#include "config/text_file.h"
 #include "core/limits.h"
 
 namespace starling::app {
@@ -44,9 +49,26 @@ std::size_t raise_descriptor_limit() {
   return static_cast<std::size_t>(limit.rlim_cur);
 }
 
-int execute_again(char* const* argv) {
-  execv("/proc/self/exe", argv);
+// If the program was started through its loader, /proc/self/exe is the loader. Then main() has not
+// got all arguments that this needs.
+int execute_again() {
+  constexpr std::size_t bytes_max = 1024 * 1024;
+  auto line = config::read_file("/proc/self/cmdline", bytes_max, config::Privacy::any);
+  if (!line) return ENOENT;
+  std::vector<char*> arguments;
+  for (std::size_t at = 0; at < line->size(); ++at) {
+    if (at == 0 || (*line)[at - 1] == '\0') arguments.push_back(line->data() + at);
+  }
+  arguments.push_back(nullptr);
+  execv("/proc/self/exe", arguments.data());
   return errno;
+}
+
+bool is_stderr_journal() {
+  const char* const journal = std::getenv("JOURNAL_STREAM");
+  struct stat ours{};
+  return journal != nullptr && fstat(STDERR_FILENO, &ours) == 0 &&
+         journal == std::to_string(ours.st_dev) + ":" + std::to_string(ours.st_ino);
 }
 
 }

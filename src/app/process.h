@@ -24,9 +24,12 @@ DescriptorSplit split_descriptors(std::size_t limit);
 // Raises this process's limit as far as the system allows, and returns it.
 std::size_t raise_descriptor_limit();
 
-// Replaces this process by a new run of the same binary, with the arguments `argv` and the same
+// Replaces this process by a new run of the same binary, with the same arguments and
 // environment. It inherits no descriptor, because all are opened with close-on-exec. Returns only
 // on failure, with errno.
-int execute_again(char* const* argv);
+int execute_again();
+
+// Whether standard error goes to the journal of systemd.
+bool is_stderr_journal();
 
 }

@@ -37,6 +37,13 @@ void return_memory_when_idle() {
   if (mallctl != nullptr) mallctl("background_thread", nullptr, nullptr, &is_on, sizeof is_on);
 }
 
+#ifdef STARLING_IS_NEXT  // For tests of upgrades.
+constexpr starling::wire::Versions spoken{.oldest = starling::wire::Versions{}.newest(),
+                                          .newer = 1};
+#else
+constexpr starling::wire::Versions spoken;
+#endif
+
 constexpr int exit_failed = 1;
 constexpr int exit_bad_configuration = 78;  // EX_CONFIG of <sysexits.h>.
 
@@ -105,18 +112,18 @@ int run(int argc, char** argv) {
   const auto& settings = orders->settings;
   const auto format = settings.log.format == config::LogFormat::json ? observe::LogFormat::json
                                                                      : observe::LogFormat::logfmt;
-  observe::Log log{{settings.log.level, format, settings.name}};
+  observe::Log log{{settings.log.level, format, settings.name, app::is_stderr_journal()}};
   for (const auto& warning : orders->warnings) {
     log.write(core::Severity::warning, warning, {}, wall());
   }
-  auto assembly = app::Assembly::build(std::move(surroundings), *std::move(orders), log);
+  auto assembly = app::Assembly::build(std::move(surroundings), *std::move(orders), log, spoken);
   if (!assembly) return complain(assembly.error().detail, exit_code_of(assembly.error()));
   const auto end = (*assembly)->run();
   log.close();  // Writes the queued lines.
   // From here no destructor runs, because some wait: for name look-ups that no server answers, or
   // for the disk. Nothing depends on them: acknowledged writes are in the log of the store.
   if (end == app::Assembly::End::stopped) std::_Exit(0);
-  const auto trouble = app::execute_again(argv);
+  const auto trouble = app::execute_again();
   std::_Exit(complain(std::string{"cannot restart: "} + std::strerror(trouble), exit_failed));
 }
 

@@ -1,6 +1,9 @@
 #include "config/load.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <set>
 
 #include "config/catalogue.h"
@@ -39,6 +42,9 @@ std::unexpected<core::Error> unknown(const Assignment& assignment) {
 
 core::Result<std::vector<Assignment>> from_file(const std::string& file) {
   const auto text = read_file(file, file_bytes_max, Privacy::any);
+  const bool is_missing = !text && access(file.c_str(), F_OK) != 0 && errno == ENOENT;
+  if (is_missing)
+    return fail(Errc::bad_setting, text.error().detail + "; starling init creates a configuration");
   if (!text) return std::unexpected(text.error());
   return parse_file(*text, file);
 }

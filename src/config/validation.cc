@@ -64,7 +64,9 @@ class Validation {
     const auto address = exposed->to_text() + " is not loopback";
     if (!resp.insecure_clients) {
       return broken("resp", "listen",
-                    address + ": set password_file and tls = true, or insecure_clients = true");
+                    address +
+                        ": set password_file and tls = true, or insecure_clients = true; starling "
+                        "expose does all that is needed");
     }
     warn("resp", "listen",
          address + (resp.password ? ": passwords and data of clients are not encrypted"

@@ -251,6 +251,12 @@ HealthFinding certificate(const Measurements& from, core::Now now) {
   if (ends->ms <= now.wall.ms) {
     return {"certificate", Level::failure, "the certificate for clients has expired", fix};
   }
+  if (const auto& address = from.daemon.uncertified_address; !address.empty()) {
+    return {"certificate", Level::warning,
+            "the certificate for clients was made before this host had the address " + address,
+            "let clients connect by the name of the host; or delete clients.crt in data_dir, type "
+            "systemctl reload starlingd, and give the new file to the clients"};
+  }
   if (left >= 14) return {"certificate", Level::ok, "the certificate for clients is valid"};
   return {"certificate", Level::warning,
           "the certificate for clients expires in " +

@@ -96,6 +96,10 @@ Json member_json(const node::MemberStatus& member) {
   json["heard_ago_ms"] = member.heard_ago ? Json(ms_of(*member.heard_ago)) : Json();
   json["equal_at"] = member.equal_at ? Json(member.equal_at->second) : Json();
   json["offset_ms"] = member.offset_ms ? Json(*member.offset_ms) : Json();
+  if (member.version.protocol != 0) {
+    json["release"] = member.version.release;
+    json["protocol"] = member.version.protocol;
+  }
   return json;
 }
 
@@ -144,7 +148,8 @@ std::string status_json(const Measurements& from) {
             {"refuses_writes", status.refuses_writes},
             {"hlc", text_of(status.hlc)},
             {"root", Json()},
-            {"roster_hash", core::to_hex(status.roster_hash)}};
+            {"roster_hash", core::to_hex(status.roster_hash)},
+            {"version", from.daemon.version}};
   if (status.root) {
     const auto& digest = status.root->digest;
     json["root"] = {{"count", status.root->count},

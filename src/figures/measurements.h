@@ -36,6 +36,7 @@ struct Daemon {
   Named rejected;  // Commands, connections and messages, by reason.
   std::uint64_t http_refused = 0;
   std::optional<core::WallTime> certificate_ends;  // Of that for clients; none: they have none.
+  std::string uncertified_address;  // Of this host, if the certificate that it made is for others.
 
   Traffic peer_bytes;                                  // Over TCP and UDP.
   std::uint64_t link_queue_bytes = 0;                  // Gauge.

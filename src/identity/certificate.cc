@@ -60,13 +60,25 @@ core::Bytes to_pem(Write write) {
   return bytes;
 }
 
+CertificatePointer first_of(core::BytesView chain) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> text{
+      BIO_new_mem_buf(chain.data(), static_cast<int>(chain.size())), BIO_free};
+  return {PEM_read_bio_X509(text.get(), nullptr, nullptr, nullptr), X509_free};
+}
+
+}
+
+bool is_certificate_for(core::BytesView chain, const std::string& host) {
+  const auto found = first_of(chain);
+  const bool is_named =
+      found && (X509_check_ip_asc(found.get(), host.c_str(), 0) == 1 ||
+                X509_check_host(found.get(), host.data(), host.size(), 0, nullptr) == 1);
+  ERR_clear_error();
+  return is_named;
 }
 
 std::optional<core::WallTime> end_of_certificate(core::BytesView chain) {
-  const std::unique_ptr<BIO, decltype(&BIO_free)> text{
-      BIO_new_mem_buf(chain.data(), static_cast<int>(chain.size())), BIO_free};
-  const CertificatePointer found{PEM_read_bio_X509(text.get(), nullptr, nullptr, nullptr),
-                                 X509_free};
+  const auto found = first_of(chain);
   tm ends{};
   if (!found || ASN1_TIME_to_tm(X509_get0_notAfter(found.get()), &ends) != 1) {
     ERR_clear_error();

@@ -78,6 +78,8 @@ core::Result<Certificate> make_certificate(const std::string& title,
 
 // When the first certificate of the chain expires; none if it cannot be read.
 std::optional<core::WallTime> end_of_certificate(core::BytesView chain);
+// Whether a client that connects to this name or IP address accepts that certificate.
+bool is_certificate_for(core::BytesView chain, const std::string& host);
 
 class ServerTls {
  public:

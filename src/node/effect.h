@@ -61,6 +61,7 @@ using replica::WriteBatch;
 // that it leaves, and start again. `reason` is a text for the operator.
 struct RestartProcess {
   std::string reason;
+  core::Severity severity = core::Severity::alarm;
 };
 
 // The store has the hash of this node's new key, so links may use the key.

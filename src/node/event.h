@@ -42,6 +42,7 @@ struct LinkUp {
   membership::Address met_at{};
   // The link goes on where it stopped: after LinkDown with `may_return`, no frame is missing.
   bool continues = false;
+  PeerVersion version{};
 };
 // This host has other addresses, or has one again. Other nodes reach this node here from now on.
 struct AddressChanged {

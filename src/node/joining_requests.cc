@@ -179,7 +179,8 @@ void Joining::on_welcomed(Welcomed&& event) {
       "the member at " + event.address + " has accepted this node, which restarts as " +
           core::to_text(event.id) + doubts);
   out_.after_synced(RestartProcess{options_.name + " was invited by the member at " +
-                                   event.address + " and joins as " + core::to_text(event.id)});
+                                       event.address + " and joins as " + core::to_text(event.id),
+                                   core::Severity::info});
 }
 
 core::Result<void> Joining::may_rotate_key() const {

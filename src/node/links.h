@@ -55,6 +55,8 @@ class Links {
   bool is_up(core::NodeId peer) const { return up_.contains(peer); }
   // Null without a link.
   const LinkProtection* protection_of(core::NodeId peer) const;
+  // Requires a link.
+  const PeerVersion& version_of(core::NodeId peer) const { return up_.at(peer).version; }
   // The keys of the peer that its link has proved; empty without a link.
   std::span<const core::Bytes> keys_of(core::NodeId peer) const;
   // The member that has vouched for the peer on its link; zero if that was not needed.
@@ -67,6 +69,7 @@ class Links {
     LinkProtection protection;
     std::vector<core::Bytes> keys;
     core::NodeId inviter;
+    PeerVersion version;
   };
   // Of a node that is kept, or has a link.
   struct Place {

@@ -146,6 +146,7 @@ void Node::add_members(Status& status) {
     row.is_linked = shared_.links.is_up(id);
     if (const auto* const protection = shared_.links.protection_of(id)) {
       row.protection = *protection;
+      row.version = shared_.links.version_of(id);
     }
     row.heard_ago = now - member.heard_at;
     if (!row.is_linked && member.helper && !member.is_gone()) {

@@ -71,6 +71,11 @@ struct LinkProtection {
   std::string signature;     // "ML-DSA-65"
 };
 
+struct PeerVersion {
+  std::string release;         // Of its program: "0.1.0".
+  std::uint16_t protocol = 0;  // That the link to it uses.
+};
+
 struct MemberStatus {
   core::NodeId id;
   std::string name;
@@ -80,6 +85,7 @@ struct MemberStatus {
   bool is_in_roster = false;  // False: a node that is alive and about to join, or was forgotten.
   bool is_linked = false;
   LinkProtection protection{};  // Of its link; empty without one.
+  PeerVersion version{};        // Likewise.
   bool is_frozen = false;
   std::optional<core::Duration> heard_ago{};
   // The member through which this one was reached last; empty: it answers itself, or is not alive.

@@ -93,6 +93,8 @@ std::string format_line(const LogOptions& options, core::WallTime at, core::Seve
   if (!options.node.empty()) add("node", options.node);
   for (const auto& [name, value] : fields) add(name, value);
   add("msg", message);
+  constexpr std::array priorities{"<7>", "<6>", "<4>", "<3>"};
+  if (options.is_for_journal) line.insert(0, priorities[static_cast<std::size_t>(severity)]);
   return is_json ? line + "}" : line;
 }
 

@@ -26,6 +26,7 @@ struct LogOptions {
   core::Severity least = core::Severity::info;
   LogFormat format = LogFormat::logfmt;
   std::string node;
+  bool is_for_journal = false;  // Lines begin with their priority, such as "<4>": sd-daemon(3).
 };
 
 using LogFields = std::vector<std::pair<std::string, std::string>>;

@@ -88,11 +88,14 @@ struct RespServer::Inside {
     return
         [this, via, local = std::move(local), encryption](std::unique_ptr<net::ByteStream> stream) {
           const auto reserve = via == Via::unix_socket ? core::limits::operators_max : 0;
+          // An address such as 0.0.0.0 also takes the programs of this host.
+          const auto peer = encryption ? net::SocketAddress::parse(stream->peer()) : std::nullopt;
+          const bool is_encrypted = encryption && !(peer && peer->is_loopback());
           if (clients.size() >= service.settings.clients_max + reserve) {
-            return turn_away(std::move(stream), encryption.has_value());
+            return turn_away(std::move(stream), is_encrypted);
           }
-          auto tls = encryption ? encryption->tls.accept() : nullptr;
-          auto* const workers = encryption ? &encryption->workers : nullptr;
+          auto tls = is_encrypted ? encryption->tls.accept() : nullptr;
+          auto* const workers = is_encrypted ? &encryption->workers : nullptr;
           welcome(std::make_unique<identity::SecureStream>(std::move(tls), std::move(stream),
                                                            workers, traffic),
                   via, local);

@@ -51,9 +51,9 @@ std::expected<bool, std::string> parse_shebang(std::string_view line) {
   constexpr std::string_view option = "flags=";
   constexpr std::string_view flags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                         "allow-cross-slot-keys"};
-  constexpr std::size_t line_bytes_max = 1024;
+  constexpr std::size_t shebang_bytes_max = 1024;
   if (line.ends_with('\r')) line.remove_suffix(1);
-  if (line.size() > line_bytes_max) return std::unexpected("ERR Invalid script shebang");
+  if (line.size() > shebang_bytes_max) return std::unexpected("ERR Invalid script shebang");
   const auto words = core::split(line, ' ');
   if (words.front() != "#!lua") return std::unexpected("ERR Could not find scripting engine");
   for (const auto word : std::span{words}.subspan(1)) {

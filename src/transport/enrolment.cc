@@ -75,7 +75,7 @@ void Enrolment::on_bytes(core::BytesView bytes) {
 bool Enrolment::on_payload(core::BytesView payload) {
   if (outcome_) return false;
   if (!std::exchange(has_greeted_, true)) {
-    const auto theirs = wire::decode_hello(payload, invitation_.cluster);
+    const auto theirs = wire::decode_hello(payload, invitation_.cluster, self_.versions);
     if (!theirs) {
       end(core::fail(theirs.error().code, "the node at " + invitation_.addresses[tried_] +
                                               " cannot invite this one: " + theirs.error().detail));

@@ -25,20 +25,21 @@ constexpr core::Duration asleep_looked_at = std::chrono::seconds{1};
 // Rumours go to all peers. Their links share one encoded message, however large it is.
 class RecentFrames {
  public:
-  LinkBuffer::Message encode(const node::Frame& frame, core::ClusterId cluster) {
+  LinkBuffer::Message encode(const node::Frame& frame, core::ClusterId cluster,
+                             std::uint16_t version) {
     const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
-    if (rumours == nullptr) return make(frame, cluster);
+    if (rumours == nullptr) return make(frame, cluster, version);
     std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
-    for (const auto& [first, is_awaited, records, message] : recent_) {
+    for (const auto& [first, is_awaited, records, spoken, message] : recent_) {
       if (first == rumours->first_sequence && is_awaited == rumours->is_awaited &&
-          records == rumours->records.identity()) {
+          records == rumours->records.identity() && spoken == version) {
         return message.lock();
       }
     }
-    auto message = make(frame, cluster);
+    auto message = make(frame, cluster, version);
     if (recent_.size() >= recent_max) recent_.erase(recent_.begin());
-    recent_.push_back(
-        {rumours->first_sequence, rumours->is_awaited, rumours->records.identity(), message});
+    recent_.push_back({rumours->first_sequence, rumours->is_awaited, rumours->records.identity(),
+                       version, message});
     return message;
   }
 
@@ -48,11 +49,13 @@ class RecentFrames {
     std::uint64_t first;
     bool is_awaited;
     const void* records;  // Sequences are never used again, so an old address does no harm.
+    std::uint16_t version;
     std::weak_ptr<const core::Bytes> message;
   };
 
-  static LinkBuffer::Message make(const node::Frame& frame, core::ClusterId cluster) {
-    return std::make_shared<const core::Bytes>(wire::encode_link_frame(frame, cluster));
+  static LinkBuffer::Message make(const node::Frame& frame, core::ClusterId cluster,
+                                  std::uint16_t version) {
+    return std::make_shared<const core::Bytes>(wire::encode_link_frame(frame, cluster, version));
   }
 
   std::vector<Recent> recent_;
@@ -368,8 +371,15 @@ struct LinkPool::Inside final : LinkOwner {
     }
     node::LinkProtection protection;
     if (const auto* const tls = link.tls()) protection = {tls->group(), tls->signature()};
-    sink(node::LinkUp{peer, link.peer().address, link.peer().name, std::move(protection),
-                      link.keys(), link.inviter(), met_at(link), continues});
+    sink(node::LinkUp{peer,
+                      link.peer().address,
+                      link.peer().name,
+                      std::move(protection),
+                      link.keys(),
+                      link.inviter(),
+                      met_at(link),
+                      continues,
+                      {link.peer().release, link.version()}});
   }
 
   // That a peer behind a proxy on this host comes from loopback says nothing about where it is.
@@ -388,7 +398,7 @@ struct LinkPool::Inside final : LinkOwner {
   }
 
   void on_message(PeerLink& link, core::BytesView message) override {
-    auto frame = wire::decode_link_frame(message, terms.cluster);
+    auto frame = wire::decode_link_frame(message, terms.cluster, link.version());
     if (!frame) {
       ++counters.hostile_frames;
       return lose(link.peer().node, frame.error().detail);
@@ -669,7 +679,7 @@ bool LinkPool::send(core::NodeId peer, const node::Frame& frame) {
     ++in.counters.dropped_no_link;
     return false;
   }
-  auto message = in.recent.encode(frame, in.terms.cluster);
+  auto message = in.recent.encode(frame, in.terms.cluster, link->version());
   if (message->size() > core::limits::frame_bytes_max) return false;
   const auto priority = priority_of(frame.body, message->size());
   if (!link->send(std::move(message), priority)) {

@@ -295,7 +295,7 @@ void PeerLink::confirm_frames() {
 }
 
 void PeerLink::on_hello(core::BytesView payload) {
-  auto hello = wire::decode_hello(payload, terms_.cluster);
+  auto hello = wire::decode_hello(payload, terms_.cluster, terms_.self.versions);
   if (!hello) return on_foreign_hello(hello.error());
   peer_ = std::move(*hello);
   if (peer_.refusal != LinkRefusal::none) return on_refusal();
@@ -355,7 +355,7 @@ void PeerLink::confirm() {
 // begins a new one.
 void PeerLink::on_late_hello(core::BytesView payload) {
   awaits_hello_ = false;
-  auto hello = wire::decode_hello(payload, terms_.cluster);
+  auto hello = wire::decode_hello(payload, terms_.cluster, terms_.self.versions);
   if (!hello) return on_foreign_hello(hello.error());
   peer_ = std::move(*hello);
   if (peer_.refusal != LinkRefusal::none) return on_refusal();
@@ -378,7 +378,7 @@ void PeerLink::on_foreign_hello(const core::Error& error) {
 // After the peer's first hello: its vouchers, or a refusal. The side that accepted the connection
 // can only be refused.
 void PeerLink::on_second_hello(core::BytesView payload) {
-  auto hello = wire::decode_hello(payload, terms_.cluster);
+  auto hello = wire::decode_hello(payload, terms_.cluster, terms_.self.versions);
   if (hello && hello->refusal != LinkRefusal::none) {
     peer_.refusal = hello->refusal;
     return on_refusal();

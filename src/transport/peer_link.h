@@ -134,6 +134,8 @@ class PeerLink {
   Side side() const { return side_; }
   // The peer's hello, once received.
   const wire::Hello& peer() const { return peer_; }
+  // Of the protocol, as both hellos allow.
+  std::uint16_t version() const { return terms_.self.versions.common_with(peer_.versions); }
   // The handshake, or the link if it is up.
   core::Instant began_at() const { return began_at_; }
   // Valid until the link is closed.

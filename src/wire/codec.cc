@@ -35,18 +35,29 @@ static_assert(are_equal(schema::Verdict::BEHIND, reconcile::Verdict::behind));
 static_assert(are_equal(schema::Want::VALUES, ports::Want::values));
 static_assert(are_equal(schema::Holding::BUSY, node::Holding::busy));
 
+static_assert(Versions{}.oldest == schema::OLDEST_PROTOCOL_VERSION);
+static_assert(Versions{}.newest() == schema::PROTOCOL_VERSION);
+
+// What stands at the head of a message.
+struct Head {
+  core::ClusterId cluster{};
+  Versions versions{};
+};
+
 // A Welcome has neither.
 template <typename Message>
 concept HasVersionAndCluster = requires(Message message) { message.getCluster(); };
 
 // If false, nothing else of the message may be read.
-bool is_ours(const auto& from, core::ClusterId cluster, Intake& intake) {
-  if (from.getProtocolVersion() != schema::PROTOCOL_VERSION) {
+bool is_ours(const auto& from, Head head, Intake& intake) {
+  Versions theirs{from.getProtocolVersion(), 0};
+  if constexpr (requires { from.getNewerVersions(); }) theirs.newer = from.getNewerVersions();
+  if (head.versions.common_with(theirs) == 0) {
     intake.refuse(Errc::format_unknown,
-                  "it speaks protocol version " + std::to_string(from.getProtocolVersion()) +
-                      ", this node speaks " + std::to_string(schema::PROTOCOL_VERSION) +
+                  "it speaks protocol version " + std::to_string(theirs.newest()) +
+                      ", this node speaks " + std::to_string(head.versions.newest()) +
                       "; run the same release of starlingd on both nodes");
-  } else if (from.getCluster() != cluster.value) {
+  } else if (from.getCluster() != head.cluster.value) {
     intake.refuse(
         Errc::foreign,
         "it belongs to another cluster; to unite them, type starling invite there and starling "
@@ -57,8 +68,8 @@ bool is_ours(const auto& from, core::ClusterId cluster, Intake& intake) {
 
 // Encodes a message with `Schema` at its root; packed if it has at most `packed_max` words.
 template <typename Schema, std::size_t packed_max = 0>
-core::Bytes encode(const auto& message, core::ClusterId cluster, const auto&... rules) {
-  // The root's pointer, version, cluster, and fields that only some kinds of a datagram have.
+core::Bytes encode(const auto& message, Head head, const auto&... rules) {
+  // The root's pointer, version, {cluster}, and fields that only some kinds of a datagram have.
   constexpr std::size_t other_words = 8;
   Measure measure;
   fields(measure, message, rules...);
@@ -66,8 +77,8 @@ core::Bytes encode(const auto& message, core::ClusterId cluster, const auto&... 
   const auto fill = [&](capnp::MessageBuilder& builder) {
     auto to = builder.initRoot<Schema>();
     if constexpr (HasVersionAndCluster<decltype(to)>) {
-      to.setProtocolVersion(schema::PROTOCOL_VERSION);
-      to.setCluster(cluster.value);
+      to.setProtocolVersion(head.versions.newest());
+      to.setCluster(head.cluster.value);
     }
     Write write{to};
     fields(write, message, rules...);
@@ -83,14 +94,14 @@ bool is_packed(core::BytesView bytes) {
 }
 
 template <typename Schema, typename T, std::size_t packed_max = 0>
-core::Result<T> decode(core::BytesView bytes, std::size_t bytes_max, core::ClusterId cluster,
+core::Result<T> decode(core::BytesView bytes, std::size_t bytes_max, Head head,
                        const auto&... rules) {
   if (bytes.size() > bytes_max) return fail(Errc::over_limit, "message too long");
   T decoded;
   const auto take = [&](capnp::MessageReader& message, Intake& intake) {
     const auto from = message.getRoot<Schema>();
     if constexpr (HasVersionAndCluster<decltype(from)>) {
-      if (!is_ours(from, cluster, intake)) return;
+      if (!is_ours(from, head, intake)) return;
     }
     Read read{from, intake};
     fields(read, decoded, rules...);
@@ -112,11 +123,11 @@ constexpr std::size_t short_frame_words = limits::link_urgent_bytes_max / word_b
 }
 
 core::Result<core::Bytes> encode_datagram(const node::Datagram& datagram, core::ClusterId cluster) {
-  return within_limit(encode<schema::Datagram>(datagram, cluster, with_sender));
+  return within_limit(encode<schema::Datagram>(datagram, {cluster}, with_sender));
 }
 
 core::Result<node::Datagram> decode_datagram(core::BytesView bytes, core::ClusterId cluster) {
-  return decode<schema::Datagram, node::Datagram>(bytes, limits::datagram_bytes_max, cluster,
+  return decode<schema::Datagram, node::Datagram>(bytes, limits::datagram_bytes_max, {cluster},
                                                   with_sender);
 }
 
@@ -145,25 +156,27 @@ core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core:
 }
 
 core::Bytes encode_frame(const node::Frame& frame, core::ClusterId cluster) {
-  return encode<schema::Frame>(frame, cluster);
+  return encode<schema::Frame>(frame, {cluster});
 }
 core::Result<node::Frame> decode_frame(core::BytesView bytes, core::ClusterId cluster) {
-  return decode<schema::Frame, node::Frame>(bytes, limits::frame_bytes_max, cluster);
+  return decode<schema::Frame, node::Frame>(bytes, limits::frame_bytes_max, {cluster});
 }
 
-core::Bytes encode_link_frame(const node::Frame& frame, core::ClusterId cluster) {
-  return encode<schema::Frame, short_frame_words>(frame, cluster);
+core::Bytes encode_link_frame(const node::Frame& frame, core::ClusterId cluster,
+                              std::uint16_t version) {
+  return encode<schema::Frame, short_frame_words>(frame, {cluster, {version, 0}});
 }
-core::Result<node::Frame> decode_link_frame(core::BytesView bytes, core::ClusterId cluster) {
+core::Result<node::Frame> decode_link_frame(core::BytesView bytes, core::ClusterId cluster,
+                                            std::uint16_t version) {
   return decode<schema::Frame, node::Frame, short_frame_words>(bytes, limits::frame_bytes_max,
-                                                               cluster);
+                                                               {cluster, {version, 0}});
 }
 
 core::Bytes encode_hello(const Hello& hello, core::ClusterId cluster) {
-  return encode<schema::Hello>(hello, cluster);
+  return encode<schema::Hello>(hello, {cluster});
 }
-core::Result<Hello> decode_hello(core::BytesView bytes, core::ClusterId cluster) {
-  return decode<schema::Hello, Hello>(bytes, limits::hello_bytes_max, cluster);
+core::Result<Hello> decode_hello(core::BytesView bytes, core::ClusterId cluster, Versions spoken) {
+  return decode<schema::Hello, Hello>(bytes, limits::hello_bytes_max, {cluster, spoken});
 }
 
 core::Bytes encode_welcome(const Welcome& welcome) { return encode<schema::Welcome>(welcome, {}); }

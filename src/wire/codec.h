@@ -30,12 +30,17 @@ core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core:
 core::Bytes encode_frame(const node::Frame& frame, core::ClusterId cluster);
 core::Result<node::Frame> decode_frame(core::BytesView bytes, core::ClusterId cluster);
 // The same, but a short frame is packed, because two thirds of it are zeros. Links carry many of
-// them: heartbeats, acknowledgements, signs of life.
-core::Bytes encode_link_frame(const node::Frame& frame, core::ClusterId cluster);
-core::Result<node::Frame> decode_link_frame(core::BytesView bytes, core::ClusterId cluster);
+// them: heartbeats, acknowledgements, signs of life. `version`: the one that both ends have in
+// common.
+core::Bytes encode_link_frame(const node::Frame& frame, core::ClusterId cluster,
+                              std::uint16_t version = Versions{}.newest());
+core::Result<node::Frame> decode_link_frame(core::BytesView bytes, core::ClusterId cluster,
+                                            std::uint16_t version = Versions{}.newest());
 
 core::Bytes encode_hello(const Hello& hello, core::ClusterId cluster);
-core::Result<Hello> decode_hello(core::BytesView bytes, core::ClusterId cluster);
+// `format_unknown` if its sender speaks none of these versions.
+core::Result<Hello> decode_hello(core::BytesView bytes, core::ClusterId cluster,
+                                 Versions spoken = {});
 
 core::Bytes encode_welcome(const Welcome& welcome);
 core::Result<Welcome> decode_welcome(core::BytesView bytes);

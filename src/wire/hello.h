@@ -1,7 +1,8 @@
 #pragma once
-// The first frame in each direction on a stream; it identifies the sender. Cluster id and protocol
-// version are sent with it; the codec writes and checks them.
+// The first frame in each direction on a stream; it identifies the sender. The cluster id is sent
+// with it; the codec writes and checks that.
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 
@@ -10,6 +11,20 @@
 #include "node/greeting.h"
 
 namespace starling::wire {
+
+// The versions of the protocol that a node speaks. By default those of the schema.
+struct Versions {
+  std::uint16_t oldest = 8;
+  std::uint16_t newer = 0;  // How many more.
+
+  constexpr std::uint16_t newest() const { return static_cast<std::uint16_t>(oldest + newer); }
+  // The newest that both speak; 0: none.
+  constexpr std::uint16_t common_with(const Versions& other) const {
+    const auto common = std::min(newest(), other.newest());
+    return common >= std::max(oldest, other.oldest) ? common : std::uint16_t{0};
+  }
+  friend bool operator==(const Versions&, const Versions&) = default;
+};
 
 struct Hello {
   core::NodeId node;
@@ -26,6 +41,8 @@ struct Hello {
   std::uint64_t link = 0;
   std::uint64_t continues = 0;  // Zero: none.
   std::uint64_t received = 0;   // Frames of that link which have arrived at the sender.
+  Versions versions{};
+  std::string release{};  // Of the sender's program.
 
   friend bool operator==(const Hello&, const Hello&) = default;
 };

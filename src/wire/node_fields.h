@@ -139,6 +139,9 @@ void fields(auto& pass, Is<Hello> auto& hello) {
   pass(FIELD(Link), hello.link);
   pass(FIELD(Continues), hello.continues);
   pass(FIELD(Received), hello.received);
+  pass(FIELD(ProtocolVersion), hello.versions.oldest);
+  pass(FIELD(NewerVersions), hello.versions.newer);
+  pass.optional(FIELD(Release), hello.release, node_name);
 }
 
 void fields(auto& pass, Is<Welcome> auto& welcome) {

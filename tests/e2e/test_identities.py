@@ -74,7 +74,7 @@ def joins(a, b, c):
         short = invitation(a, "--valid", "1s")
         time.sleep(1.1)  # It expires by the clock.
         refused_join(c, short, "has expired")
-        refused_join(b, invitation(a), "is a member of that cluster already")
+        contains(b.cli("join", invitation(a), check=True).stdout, "is a member of that cluster already")
         host, _, port = line.rpartition("@")[2].rpartition(":")
         refused_join(c, "s1" + "A" * 10 + f"@{host}:{port}", "copy the whole line")
     with checks.case("a host joins by its configuration, and a restart does not join again"):

@@ -66,6 +66,8 @@ def main(folder):
             equal(done.returncode, 2)
             contains(done.stderr, "no such check; did you mean clock?")
             document.write_text(sample)
+            contains(a.cli("spec", "apply", document, "--yes", check=True).stdout, "nothing has changed")
+            document.write_text(sample.replace("threshold = 0.8", "threshold = 0.7"))
             contains(a.cli("spec", "apply", document, "--yes").stderr, "has version 1 already: write version = 2")
 
         with checks.case("a document that no node can meet is kept out everywhere; nobody stops serving"):

@@ -149,12 +149,12 @@ function(real_processes folder)
 endfunction()
 
 # chaos(FOLDER DAEMON MAIN): adds tests that inject planned faults into real processes, and tests of their checker. Also
-# adds a daemon with another version number, to which tests upgrade; it is built only on request.
+# adds a daemon with the next numbers of release and protocol, to which tests upgrade.
 function(chaos folder daemon main)
   set(next ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/next)
-  add_executable(${daemon}_next EXCLUDE_FROM_ALL ${main})
+  add_executable(${daemon}_next ${main})
   target_link_libraries(${daemon}_next PRIVATE ${LOWER_LAYERS})
-  target_compile_definitions(${daemon}_next PRIVATE STARLING_VERSION="${PROJECT_VERSION}-next")
+  target_compile_definitions(${daemon}_next PRIVATE STARLING_VERSION="${PROJECT_VERSION}-next" STARLING_IS_NEXT)
   if(STARLING_JEMALLOC)
     target_link_libraries(${daemon}_next PRIVATE PkgConfig::jemalloc)
   endif()

@@ -98,7 +98,8 @@ class Host(Namespace):
 
     def start(self, wait=True):
         config = self.folder / "starling.toml"
-        config.write_text(config_text(self.settings))
+        if not config.exists():
+            config.write_text(config_text(self.settings))
         with open(self.folder / "log", "ab") as log:
             self.process = subprocess.Popen([*self.enter, BIN / "starlingd", "--config", config],
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)

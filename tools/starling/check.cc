@@ -1,7 +1,9 @@
 // check: waits until every checked member was equal to this node at a cut after the call.
+// upgrade --check: the same for all members, and whether their releases allow another one.
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <thread>
 
 #include "tools/starling/ask.h"
@@ -54,9 +56,15 @@ void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, 
   output.next(verdict.doubts.front().next);
 }
 
-}
+struct Checked {
+  Roster roster;
+  Verdict verdict;
+  std::uint64_t cut;
+  Milliseconds took;
+  std::string release;  // Of this node.
+};
 
-Outcome<Exit> run(const Check& command, Context context) {
+Outcome<Checked> await_equality(const Check& command, Context context) {
   auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
   // By the node's clock, not by ours: the two may differ.
@@ -79,12 +87,7 @@ Outcome<Exit> run(const Check& command, Context context) {
     const auto took = std::chrono::duration_cast<Milliseconds>(Clock::now() - start);
     if (verdict.is_equal() || took >= command.within) {
       context.output.end_progress();
-      if (context.output.is_json()) {
-        report_json(verdict, took, context.output);
-      } else {
-        report(verdict, cut, took, context.output);
-      }
-      return verdict.is_equal() ? Exit::yes : Exit::no;
+      return Checked{*roster, verdict, cut, took, text_field(asked->object, "version")};
     }
     context.output.progress("equal with " + grouped(verdict.equal) + " of " +
                             plural(verdict.members, "member", "members") + ", " + took_text(took) +
@@ -92,6 +95,83 @@ Outcome<Exit> run(const Check& command, Context context) {
                             verdict.doubts.front().why);
     std::this_thread::sleep_for(std::min(between_looks, command.within - took));
   }
+}
+
+// The number of members by their release. "": those without a link to this node.
+using Releases = std::map<std::string, std::uint64_t>;
+
+Releases releases_of(const Checked& checked) {
+  Releases releases;
+  for (const auto& member : checked.roster.members) {
+    if (member.is_in_roster) ++releases[member.is_self ? checked.release : member.release];
+  }
+  return releases;
+}
+
+// A release speaks with the one before it. So a cluster must never have three.
+std::vector<Verdict::Doubt> obstacles_to(const Upgrade& command, const Checked& checked) {
+  auto obstacles = checked.verdict.doubts;
+  for (const auto& member : checked.roster.members) {
+    if (!member.is_in_roster ||
+        std::ranges::contains(obstacles, member.name, &Verdict::Doubt::name))
+      continue;
+    if (member.is_frozen)
+      obstacles.push_back({member.name, "it is frozen", "starling thaw, on that host"});
+    if (member.state == "left")
+      obstacles.push_back(
+          {member.name, "it is stopped", "systemctl start starlingd, on that host"});
+  }
+  auto others = releases_of(checked);
+  others.erase("");
+  others.erase(command.to);
+  if (others.size() > 1) {
+    obstacles.push_back({"the cluster", "an earlier upgrade is not finished",
+                         "starling upgrade --check --to RELEASE, with the newest one above, and "
+                         "finish that upgrade"});
+  }
+  return obstacles;
+}
+
+}
+
+Outcome<Exit> run(const Check& command, Context context) {
+  const auto checked = await_equality(command, context);
+  if (!checked) return std::unexpected(checked.error());
+  if (context.output.is_json()) {
+    report_json(checked->verdict, checked->took, context.output);
+  } else {
+    report(checked->verdict, checked->cut, checked->took, context.output);
+  }
+  return checked->verdict.is_equal() ? Exit::yes : Exit::no;
+}
+
+Outcome<Exit> run(const Upgrade& command, Context context) {
+  const auto checked = await_equality({.is_whole_roster = true, .within = command.within}, context);
+  if (!checked) return std::unexpected(checked.error());
+  auto& output = context.output;
+  const auto obstacles = obstacles_to(command, *checked);
+  const auto exit = obstacles.empty() ? Exit::yes : Exit::no;
+  if (output.is_json()) {
+    const Json object{{"type", "upgrade"},
+                      {"allowed", obstacles.empty()},
+                      {"releases", releases_of(*checked)},
+                      {"obstacles", doubts_of(obstacles)}};
+    output.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
+    return exit;
+  }
+  for (const auto& [release, members] : releases_of(*checked)) {
+    output.line((release.empty() ? "release not known, for lack of a link"
+                                 : "release " + escaped(release)) +
+                ": " + plural(members, "member", "members"));
+  }
+  output.line(obstacles.empty() ? output.painted(Paint::good, "a host may be upgraded now") +
+                                      ": all members are alive and equal"
+                                : output.painted(Paint::bad, "do not upgrade now"));
+  for (const auto& obstacle : obstacles)
+    output.line(" !  " + escaped(obstacle.name) + "   " + obstacle.why);
+  output.next(obstacles.empty() ? "apt install ./starling_*.deb on one host, then this check again"
+                                : obstacles.front().next);
+  return exit;
 }
 
 }

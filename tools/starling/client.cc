@@ -13,6 +13,8 @@
 #include <cstring>
 #include <fstream>
 
+#include "tools/starling/daemon.h"
+
 namespace starling::cli {
 namespace {
 
@@ -55,6 +57,9 @@ std::string remedy_of_connect(const Address& address, int error) {
   if (error == EACCES)
     return "ls -l " + address.socket + "   (shows which group may use the socket)";
   const auto is_standard = address.socket == standard_address;
+  if (is_standard && is_unconfigured()) {
+    return "as root, starling init on the first host, or starling join INVITATION on any other";
+  }
   return std::string{"check that starlingd runs there"} +
          (is_standard ? ", or name another node: --addr PATH or --addr HOST:PORT" : "");
 }

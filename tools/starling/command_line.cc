@@ -10,6 +10,8 @@
 #include <sstream>
 #include <utility>
 
+#include "tools/starling/redis_source.h"
+
 namespace starling::cli {
 namespace {
 
@@ -55,8 +57,13 @@ class CommandLine {
   }
 
   Outcome<std::variant<Invocation, HelpText>> parse(int argc, const char* const* argv) {
+    std::vector<const char*> words{argv, argv + argc};
+    if (argc > 1 && words[1] == std::string_view{"help"}) {
+      words.erase(words.begin() + 1);
+      words.push_back("--help");
+    }
     try {
-      app_.parse(argc, argv);
+      app_.parse(argc, words.data());
     } catch (const CLI::CallForHelp&) {
       return HelpText{chosen()->help(chosen() == &app_ ? "" : "starling")};
     } catch (const CLI::CallForVersion& version) {
@@ -208,6 +215,18 @@ class CommandLine {
         ->add_option("--config", doctor_.config, "Configuration of the daemon")
         ->capture_default_str()
         ->type_name("FILE");
+    auto* const expose = command(
+        "expose", expose_, "Let clients on other hosts connect, with TLS and a password",
+        "  starling expose                            on all addresses, port 7379\n"
+        "  starling expose 10.0.0.1:7400 --yes\n"
+        "Makes a password, changes the configuration, and restarts the service. Programs of this\n"
+        "host need no TLS; on the unix socket they need no password either.\n");
+    expose->add_option("ADDRESS", expose_.address, "IP address and port to listen on")
+        ->capture_default_str();
+    expose->add_option("--config", expose_.config, "Configuration of the daemon")
+        ->capture_default_str()
+        ->type_name("FILE");
+    expose->add_flag("--yes", expose_.has_yes, "Do not ask for confirmation");
     command("freeze", freeze_,
             "Stop replication on this node (repair and rumours) until thaw, also across restarts",
             "  starling freeze\n  starling --addr 127.0.0.1:7479 freeze\n");
@@ -283,7 +302,10 @@ class CommandLine {
     to_file->add_option("FILE", export_.file, "New file; - is standard output")->required();
     to_file->add_option("--prefix", export_.prefix, "Only keys with this prefix")->type_name("P");
     auto* const from_file = command(
-        "import", import_, "Write the keys of a file that export has written",
+        "import", import_,
+        "Write the keys of a file that export has written, or of a running Redis",
+        "  starling import redis://10.0.0.9:6379      also the keys that change meanwhile\n"
+        "  starling import redis://10.0.0.9 --follow  and later changes, until Ctrl-C\n"
         "  starling import keys.resp\n"
         "  starling import keys.resp --overwrite\n"
         "  ssh edge-a starling export - | starling import -\n"
@@ -291,9 +313,19 @@ class CommandLine {
         "Keys whose life time has passed are skipped. When the command ends, all keys that it\n"
         "counts as written are on the node's disk. Keys and values that are too large for the "
         "node\n"
-        "are left out and named. Exit 1: some were left out.\n");
-    from_file->add_option("FILE", import_.file, "File to read; - is standard input")->required();
+        "are left out and named. Exit 1: some were left out.\n"
+        "From a server, import needs empty databases or --overwrite, leaves out all types but\n"
+        "strings, and takes the password from REDISCLI_AUTH. rediss:// uses TLS.\n");
+    from_file
+        ->add_option("FILE", import_.file,
+                     "File to read; - is standard input; or redis://[USER@]HOST[:PORT][/DATABASE]")
+        ->required();
     from_file->add_flag("--overwrite", import_.overwrites, "Also write keys that exist");
+    from_file->add_flag("--follow", import_.follows, "Go on with the changes of the server");
+    from_file
+        ->add_option("--source-cacert", import_.certificate_file, "What to trust with rediss://")
+        ->capture_default_str()
+        ->type_name("FILE");
   }
 
   void add_comparison() {
@@ -303,6 +335,19 @@ class CommandLine {
         "  starling check --all --within 30s   all members; fails if one is unreachable\n");
     check->add_flag("--all", check_.is_whole_roster, "Include members that are not alive");
     check->add_option("--within", within_, "Longest time to wait for equality")
+        ->capture_default_str()
+        ->type_name("TIME");
+    auto* const upgrade = command(
+        "upgrade", upgrade_, "Check whether a host may be upgraded now; exit 1 if not",
+        "  starling upgrade --check                   before the first host\n"
+        "  starling upgrade --check --to 0.2.0        before each further one\n"
+        "All members must be alive and equal, and none may be left from the upgrade before. A "
+        "release\n"
+        "speaks with the one before it, so upgrade one host after another, and skip no release.\n");
+    upgrade->add_flag("--check", "Only check; apt installs the release")->required();
+    upgrade->add_option("--to", upgrade_.to, "The new release, which some members may have already")
+        ->type_name("RELEASE");
+    upgrade->add_option("--within", within_, "Longest time to wait for equality")
         ->capture_default_str()
         ->type_name("TIME");
     auto* const diff =
@@ -569,6 +614,7 @@ class CommandLine {
   }
 
   Outcome<void> finish(Check& check) { return read_time("--within", within_, check.within); }
+  Outcome<void> finish(Upgrade& upgrade) { return read_time("--within", within_, upgrade.within); }
   Outcome<void> finish(Top& top) { return read_time("--every", every_, top.every); }
   Outcome<void> finish(Invite& invite) { return read_time("--valid", valid_, invite.valid_for); }
 
@@ -584,7 +630,9 @@ class CommandLine {
                    "starling members, then starling diff NAME");
   }
 
-  Outcome<void> finish(Import&) {
+  Outcome<void> finish(Import& import) {
+    if (import.follows && !is_redis_url(import.file))
+      return trouble("import: only a server can be followed", "starling import FILE");
     if (!invocation_.access.database) return {};
     return trouble("import: takes no --db; the file says to which database each key belongs",
                    "starling import FILE");
@@ -746,6 +794,8 @@ class CommandLine {
   Top top_;
   std::string every_ = "1s";
   Doctor doctor_;
+  Expose expose_;
+  Upgrade upgrade_;
   Freeze freeze_{.is_on = true};
   Freeze thaw_{.is_on = false};
   Forget forget_;

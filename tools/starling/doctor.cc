@@ -15,10 +15,9 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
-#include <map>
 
+#include "tools/starling/daemon.h"
 #include "tools/starling/fields.h"
-#include "tools/starling/files.h"
 #include "tools/starling/invocation.h"
 #include "tools/starling/text.h"
 
@@ -26,7 +25,7 @@ namespace starling::cli {
 namespace {
 
 namespace fs = std::filesystem;
-constexpr Milliseconds patience{3'000};
+constexpr Milliseconds doctor_patience{3'000};
 
 struct Line {
   std::string level;  // "ok", "warning" or "failure", as the node says it.
@@ -35,49 +34,8 @@ struct Line {
   std::string fix{};
 };
 using Lines = std::vector<Line>;
-// "data_dir", "resp.listen" and so on, as starlingd --print-config shows them.
-using Settings = std::map<std::string, std::string>;
-
-struct Ran {
-  int exit_code = -1;
-  std::string output;
-};
-
-Ran run_daemon(const std::string& config, const std::string& what) {
-  const auto command =
-      shell_word(daemon_program()) + " --config " + shell_word(config) + " " + what + " 2>&1";
-  Ran ran;
-  FILE* const pipe = popen(("exec " + command).c_str(), "r");
-  if (pipe == nullptr) return ran;
-  std::array<char, 4096> part;
-  while (const auto size = std::fread(part.data(), 1, part.size(), pipe)) {
-    ran.output.append(part.data(), size);
-  }
-  const int status = pclose(pipe);
-  ran.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
-  return ran;
-}
 
 std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
-
-// "listen = ["127.0.0.1:7379"]   # starling.toml:9" under [resp]
-Settings settings_of(const std::string& printed) {
-  Settings settings;
-  std::string section;
-  for (std::size_t at = 0; at < printed.size();) {
-    const auto end = std::min(printed.find('\n', at), printed.size());
-    auto line = printed.substr(at, end - at);
-    at = end + 1;
-    if (line.starts_with('[')) section = line.substr(1, line.find(']') - 1) + ".";
-    const auto equals = line.find(" = ");
-    if (equals == std::string::npos) continue;
-    auto value = line.substr(equals + 3, line.rfind(" # ") - equals - 3);
-    value.resize(value.find_last_not_of(' ') + 1);
-    if (value.size() >= 2 && value.starts_with('"')) value = value.substr(1, value.size() - 2);
-    settings[section + line.substr(0, equals)] = value;
-  }
-  return settings;
-}
 
 Line configuration(const std::string& config, Settings& settings) {
   if (access(config.c_str(), F_OK) != 0) {
@@ -87,7 +45,7 @@ Line configuration(const std::string& config, Settings& settings) {
   if (access(config.c_str(), R_OK) != 0) {
     return {"warning", "config", config + " cannot be read by this user", "sudo starling doctor"};
   }
-  const auto checked = run_daemon(config, "check-config");
+  const auto checked = run_program({daemon_program(), "--config", config, "check-config"});
   if (checked.exit_code == 127) {
     return {"failure", "config", "starlingd is not installed", "apt install ./starling_*.deb"};
   }
@@ -96,7 +54,7 @@ Line configuration(const std::string& config, Settings& settings) {
     if (why.starts_with("starlingd: ")) why = why.substr(11);
     return {"failure", "config", why, "edit " + config};
   }
-  settings = settings_of(run_daemon(config, "--print-config").output);
+  settings = settings_in(config);
   const auto warning = checked.output.find("warning: ");
   if (warning != std::string::npos) {
     return {"warning", "config", first_line(checked.output.substr(warning + 9)), "edit " + config};
@@ -105,19 +63,6 @@ Line configuration(const std::string& config, Settings& settings) {
 }
 
 // ---- while no node answers: why it may not run --------------------------------------------------
-
-// "[\"127.0.0.1:7379\", \"10.0.0.1:7379\"]" → its addresses
-std::vector<std::string> addresses_in(const std::string& list) {
-  std::vector<std::string> found;
-  for (auto begin = list.find('"'); begin != std::string::npos; begin = list.find('"', begin + 1)) {
-    const auto end = list.find('"', begin + 1);
-    if (end == std::string::npos) break;
-    found.push_back(list.substr(begin + 1, end - begin - 1));
-    begin = end;
-  }
-  if (found.empty() && list.contains(':')) found.push_back(list);
-  return found;
-}
 
 // Whether another program has this port. Only for IPv4 addresses; others count as free.
 bool is_taken(const std::string& address) {
@@ -269,7 +214,7 @@ Outcome<Exit> run(const Doctor& command, Context context) {
   Settings settings;
   Lines lines{configuration(command.config, settings)};
   auto access_to_node = context.access;
-  access_to_node.timeout = std::min(access_to_node.timeout, patience);
+  access_to_node.timeout = std::min(access_to_node.timeout, doctor_patience);
   // Without --addr, the node of this configuration is meant.
   if (access_to_node.address.socket == standard_address && !settings["resp.socket"].empty()) {
     access_to_node.address.socket = settings["resp.socket"];

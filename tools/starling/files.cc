@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cerrno>
+#include <cstring>
 #include <fstream>
 #include <iostream>
 #include <system_error>
@@ -82,11 +83,15 @@ Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max) 
   return trouble(escaped(path) + " has more than " + size_text(bytes_max));
 }
 
-std::string daemon_program() {
-  std::error_code error;
-  const auto self = std::filesystem::read_symlink("/proc/self/exe", error);
-  const auto here = self.parent_path() / "starlingd";
-  return !error && std::filesystem::exists(here, error) ? here.string() : "starlingd";
+Outcome<void> write_new(const fs::path& path, std::string_view text, unsigned mode) {
+  const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+  if (file < 0) return trouble("cannot create " + path.string() + ": " + std::strerror(errno));
+  const bool is_whole = write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  const bool is_kept = fsync(file) == 0;
+  const int error = errno;
+  close(file);
+  if (is_whole && is_kept) return {};
+  return trouble("cannot write " + path.string() + ": " + std::strerror(error));
 }
 
 }

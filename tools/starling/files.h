@@ -1,5 +1,5 @@
 #pragma once
-// Files, and the program of the daemon.
+// Reads, writes and copies files.
 
 #include <cstddef>
 #include <filesystem>
@@ -17,7 +17,7 @@ Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max);
 Outcome<void> copy_directory(const std::filesystem::path& from, const std::filesystem::path& to,
                              const std::string& last);
 
-// The starlingd that belongs to this program, or else the installed one.
-std::string daemon_program();
+// Creates a file and syncs it. Fails if it exists.
+Outcome<void> write_new(const std::filesystem::path& path, std::string_view text, unsigned mode);
 
 }

@@ -1,17 +1,23 @@
-// import: writes the keys of a file that export has written. Many writes are on their way at once,
-// and each one that is counted is safe on the node's disk.
+// import: writes the keys of a file that export has written, or of a running Redis server. Many
+// writes are on their way at once, and each one that is counted is safe on the node's disk.
 
 #include <fcntl.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <chrono>
+#include <csignal>
+#include <cstdlib>
 #include <cstring>
 #include <deque>
+#include <map>
+#include <thread>
+#include <unordered_set>
 
 #include "tools/starling/exported.h"
 #include "tools/starling/fields.h"
 #include "tools/starling/invocation.h"
+#include "tools/starling/redis_source.h"
 #include "tools/starling/text.h"
 
 namespace starling::cli {
@@ -20,6 +26,7 @@ namespace {
 // Writes without a reply. One sync of the node's disk can make all of them safe.
 constexpr std::size_t unanswered_keys_max = 2000;
 constexpr std::size_t unanswered_bytes_max = 4 << 20;
+constexpr std::size_t left_out_shown_max = 20;  // For people; --json and --plain show all.
 
 Outcome<int> open_file(const std::string& path) {
   if (path == "-") return STDIN_FILENO;
@@ -48,28 +55,22 @@ class Importer {
   struct Totals {
     std::uint64_t written = 0;
     std::uint64_t bytes = 0;  // Of the keys and values written.
+    std::uint64_t deleted = 0;
     std::uint64_t kept = 0;
     std::uint64_t expired = 0;
     std::uint64_t left_out = 0;  // The node takes no such key or value.
   };
 
-  Importer(const Import& command, Client client, Output& output)
-      : command_{command}, client_{std::move(client)}, output_{output} {}
+  Importer(bool overwrites, Client client, Output& output)
+      : overwrites_{overwrites}, client_{std::move(client)}, output_{output} {}
 
-  // Stops at the first error, and then still counts the writes that were on their way.
-  Outcome<void> run(ExportReader& reader) {
-    const auto copied = copy(reader);
+  // Counts the writes that are on their way, also after an error.
+  Outcome<void> finish(const Outcome<void>& copied) {
     const auto answered = receive_until(0);
     return copied || refusal_ ? answered : copied;
   }
 
   const Totals& totals() const { return totals_; }
-
- private:
-  struct Sent {
-    std::string key;
-    std::size_t bytes = 0;
-  };
 
   Outcome<void> copy(ExportReader& reader) {
     for (;;) {
@@ -85,6 +86,7 @@ class Importer {
   Outcome<void> select(ExportedDatabase database) {
     if (auto answered = receive_until(0); !answered) return answered;
     const auto number = std::to_string(database.number);
+    database_ = database.number;
     const auto selected = client_.ask({"SELECT", number});
     if (selected) return {};
     return trouble("cannot select database " + number + ": " + selected.error().what,
@@ -99,9 +101,48 @@ class Importer {
     const auto bytes = item.key.size() + item.value.size();
     std::vector<std::string> words{"SET", item.key, std::move(item.value)};
     if (item.expiry_ms) words.insert(words.end(), {"PXAT", std::to_string(*item.expiry_ms)});
-    if (!command_.overwrites) words.emplace_back("NX");
+    if (!overwrites_) words.emplace_back("NX");
+    return send(words, bytes);
+  }
+
+  // The clocks of two hosts may differ, so this names no end, but a duration.
+  Outcome<void> write_for(std::optional<Milliseconds> life_time, std::string key,
+                          std::string value) {
+    const auto bytes = key.size() + value.size();
+    std::vector<std::string> words{"SET", std::move(key), std::move(value)};
+    if (life_time) words.insert(words.end(), {"PX", std::to_string(life_time->count())});
+    return send(words, bytes);
+  }
+
+  Outcome<void> erase(const std::string& key) { return send({"DEL", key}, key.size()); }
+
+  // Of the selected database. No write may be on its way.
+  Outcome<Reply> count_keys() { return client_.ask({"DBSIZE"}); }
+  void expect(std::uint64_t keys) { expected_ = " of about " + grouped(keys); }
+
+  // Names each key once.
+  void leave_out(std::uint64_t database, const std::string& key, const std::string& why) {
+    if (!left_out_.insert(std::hash<std::string>{}(key) + database).second) return;
+    ++totals_.left_out;
+    if (output_.is_json()) {
+      Json object{{"type", "left_out"}, {"database", database}, {"why", why}};
+      put_bytes(object, "key", key);
+      output_.line(object.dump());
+    } else if (output_.is_plain() || totals_.left_out <= left_out_shown_max) {
+      output_.line("left out " + escaped(key) +
+                   (database == 0 ? "" : " of database " + std::to_string(database)) + ": " + why);
+    }
+  }
+
+ private:
+  struct Sent {
+    std::string key;
+    std::size_t bytes = 0;
+  };
+
+  Outcome<void> send(const std::vector<std::string>& words, std::size_t bytes) {
     if (auto sent = client_.send(words); !sent) return sent;
-    unanswered_.push_back({std::move(item.key), bytes});
+    unanswered_.push_back({words[1], bytes});
     unanswered_bytes_ += bytes;
     const bool is_enough =
         unanswered_.size() >= unanswered_keys_max || unanswered_bytes_ >= unanswered_bytes_max;
@@ -123,18 +164,20 @@ class Importer {
       unanswered_bytes_ -= sent.bytes;
       if (reply->kind == Reply::Kind::error) {
         if (concerns_this_key(reply->text)) {
-          leave_out(sent.key, reply->text);
+          leave_out(database_, sent.key, trouble_of_error(reply->text).what);
         } else if (!refusal_) {
           refusal_ = refusal_of(sent.key, reply->text);
         }
       } else if (reply->kind == Reply::Kind::nothing) {
         ++totals_.kept;
+      } else if (reply->kind == Reply::Kind::integer) {
+        totals_.deleted += static_cast<std::uint64_t>(reply->integer);
       } else {
         ++totals_.written;
         totals_.bytes += sent.bytes;
       }
     }
-    output_.progress(plural(totals_.written, "key", "keys") + " written, " +
+    output_.progress(plural(totals_.written, "key", "keys") + expected_ + " written, " +
                      size_text(totals_.bytes));
     if (refusal_) return std::unexpected(*refusal_);
     return {};
@@ -146,34 +189,134 @@ class Importer {
            error.starts_with("ERR the stored record ");
   }
 
-  void leave_out(const std::string& key, const std::string& error) {
-    ++totals_.left_out;
-    const auto why = trouble_of_error(error).what;
-    if (!output_.is_json()) return output_.line("left out " + escaped(key) + ": " + why);
-    Json object{{"type", "left_out"}};
-    put_bytes(object, "key", key);
-    object["why"] = why;
-    output_.line(object.dump());
-  }
-
   static Trouble refusal_of(const std::string& key, const std::string& error) {
     return {"cannot write " + escaped(key) + ": " + trouble_of_error(error).what,
             "starling status, then the same command again: it can be repeated safely"};
   }
 
-  const Import& command_;
+  const bool overwrites_;
   Client client_;
   Output& output_;
   std::deque<Sent> unanswered_;
   std::size_t unanswered_bytes_ = 0;
   std::optional<Trouble> refusal_;  // The first one.
+  std::uint64_t database_ = 0;
+  std::string expected_;
+  std::unordered_set<std::size_t> left_out_;  // Hashes of keys.
   Totals totals_;
 };
 
+// Makes the databases of the node hold what those of a server hold.
+class Mirror {
+ public:
+  Mirror(Importer& importer, bool overwrites) : importer_{importer}, overwrites_{overwrites} {}
+
+  // Fails at a database that has keys of its own, unless these may be replaced.
+  Outcome<void> enter(unsigned database) {
+    if (database == database_ || database > database_max) return {};
+    if (auto done = importer_.select({database}); !done) return done;
+    database_ = database;
+    if (!written_.try_emplace(database).second) return {};
+    const auto keys = importer_.count_keys();
+    if (!keys) return std::unexpected(keys.error());
+    if (keys->integer == 0 || overwrites_) return {};
+    return trouble(
+        "database " + std::to_string(database) + " of this node has keys already",
+        "the same command with --overwrite: keys of the server replace those with the same name");
+  }
+
+  Outcome<void> take(SourceKey found) {
+    const bool has_place = found.database <= database_max;
+    if (found.type != "none" && (found.type != "string" || !has_place)) {
+      importer_.leave_out(
+          found.database, found.key,
+          has_place ? "its type is " + escaped(found.type) + ", and Starling has only strings"
+                    : "Starling has the databases 0 to 15");
+    }
+    if (!has_place) return {};
+    if (auto done = enter(found.database); !done) return done;
+    auto& written = written_[found.database];
+    const auto hash = std::hash<std::string>{}(found.key);
+    if (found.type != "string" || found.life_time == Milliseconds{0}) {
+      return written.erase(hash) > 0 ? importer_.erase(found.key) : Outcome<void>{};
+    }
+    written.insert(hash);
+    return importer_.write_for(found.life_time, std::move(found.key), std::move(found.value));
+  }
+
+ private:
+  static constexpr unsigned database_max = 15;
+
+  Importer& importer_;
+  const bool overwrites_;
+  std::optional<unsigned> database_;
+  // By database: hashes of the keys that this import has written. It deletes no others.
+  std::map<unsigned, std::unordered_set<std::size_t>> written_;
+};
+
+volatile std::sig_atomic_t is_told_to_end = 0;
+
+// Reads the changes until none are left, or until they do not become fewer.
+Outcome<void> catch_up(RedisSource& source, const RedisSource::Take& take) {
+  for (auto before = SIZE_MAX;;) {
+    const auto changed = source.read_changed(take);
+    if (!changed) return std::unexpected(changed.error());
+    if (*changed == 0 || *changed >= before) return {};
+    before = *changed;
+  }
+}
+
+Outcome<void> follow(RedisSource& source, const RedisSource::Take& take, Importer& importer,
+                     Output& output) {
+  struct sigaction once{};
+  once.sa_handler = [](int) { is_told_to_end = 1; };
+  once.sa_flags = static_cast<int>(SA_RESTART | SA_RESETHAND);
+  for (const int signal : {SIGINT, SIGTERM}) sigaction(signal, &once, nullptr);
+  output.end_progress();
+  output.note(
+      "all keys are read, and changes follow: stop the writers of the server, then press Ctrl-C");
+  while (is_told_to_end == 0) {
+    if (auto changed = source.read_changed(take); !changed) return std::unexpected(changed.error());
+    if (auto answered = importer.finish({}); !answered) return answered;
+    output.flush();
+    std::this_thread::sleep_for(Milliseconds{100});
+  }
+  return {};
+}
+
+Outcome<void> copy_server(const Import& command, Importer& importer, Context context) {
+  auto url = parse_redis_url(command.file);
+  if (!url) return std::unexpected(url.error());
+  const char* const password = std::getenv("REDISCLI_AUTH");
+  if (url->password.empty() && password != nullptr) url->password = password;
+  auto source = RedisSource::connect(*url, command.certificate_file, context.access.timeout);
+  if (!source) return std::unexpected(source.error());
+  importer.expect(source->keys());
+  Mirror mirror{importer, command.overwrites};
+  for (const auto database : source->databases()) {
+    if (auto done = mirror.enter(database); !done) return done;
+  }
+  const auto take = std::bind_front(&Mirror::take, &mirror);
+  if (auto done = source->read_all(take); !done) return done;
+  if (command.follows) {
+    if (auto done = follow(*source, take, importer, context.output); !done) return done;
+  }
+  if (auto done = catch_up(*source, take); !done) return done;
+  context.output.end_progress();
+  if (!command.follows)
+    context.output.note("what the server gets from now on is not imported; --follow would go on");
+  return {};
+}
+
 std::string json_of(const Importer::Totals& totals, bool is_complete) {
-  return Json{{"type", "import"},           {"complete", is_complete}, {"written", totals.written},
-              {"bytes", totals.bytes},      {"kept", totals.kept},     {"expired", totals.expired},
-              {"left_out", totals.left_out}}
+  return Json{{"type", "import"},
+              {"complete", is_complete},
+              {"written", totals.written},
+              {"bytes", totals.bytes},
+              {"kept", totals.kept},
+              {"expired", totals.expired},
+              {"left_out", totals.left_out},
+              {"deleted", totals.deleted}}
       .dump();
 }
 
@@ -183,8 +326,11 @@ std::string text_of(const Importer::Totals& totals) {
   if (totals.kept > 0) {
     text += "; " + plural(totals.kept, "key exists", "keys exist") + " and kept their values";
   }
+  if (totals.deleted > 0)
+    text += "; " + grouped(totals.deleted) + " deleted again, as on the server";
   if (totals.expired > 0) text += "; " + grouped(totals.expired) + " skipped, as they have expired";
   if (totals.left_out > 0) text += "; " + grouped(totals.left_out) + " left out, see above";
+  if (totals.left_out > left_out_shown_max) text += " (--plain and --json name all)";
   return text;
 }
 
@@ -192,7 +338,8 @@ std::string text_of(const Importer::Totals& totals) {
 
 Outcome<Exit> run(const Import& command, Context context) {
   auto& output = context.output;
-  const auto file = open_file(command.file);
+  const bool is_server = is_redis_url(command.file);
+  const auto file = is_server ? Outcome<int>{-1} : open_file(command.file);
   if (!file) return std::unexpected(file.error());
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
@@ -200,13 +347,16 @@ Outcome<Exit> run(const Import& command, Context context) {
     return std::unexpected(set.error());
   }
   ExportReader reader{[&](std::span<char> buffer) { return read_some(*file, buffer); }};
-  Importer importer{command, *std::move(client), output};
-  const auto done = importer.run(reader);
+  Importer importer{command.overwrites, *std::move(client), output};
+  const auto done =
+      importer.finish(is_server ? copy_server(command, importer, context) : importer.copy(reader));
   output.line(output.is_json() ? json_of(importer.totals(), done.has_value())
                                : text_of(importer.totals()));
   output.flush();
   if (!done) {
-    const auto name = command.file == "-" ? "standard input" : escaped(command.file);
+    const auto name = is_server             ? "the server's keys"
+                      : command.file == "-" ? "standard input"
+                                            : escaped(command.file);
     return trouble("import of " + name + " stopped: " + done.error().what, done.error().remedy);
   }
   output.next("starling check --within 30s");

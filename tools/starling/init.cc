@@ -1,7 +1,6 @@
 // init: creates a configuration and a data directory for a node. It checks everything before it
 // writes, and never touches existing files. The daemon makes the node's key at its first start.
 
-#include <fcntl.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,7 +9,9 @@
 #include <cstring>
 #include <filesystem>
 
+#include "tools/starling/daemon.h"
 #include "tools/starling/fields.h"
+#include "tools/starling/files.h"
 #include "tools/starling/invocation.h"
 #include "tools/starling/text.h"
 
@@ -71,18 +72,6 @@ std::string configuration(const Init& command, const Places& places) {
          "tell\n";
 }
 
-// Fails if the file exists.
-Outcome<void> write_new(const fs::path& path, std::string_view text, mode_t mode) {
-  const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-  if (file < 0) return trouble("cannot create " + path.string() + ": " + std::strerror(errno));
-  const bool is_whole = write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-  const bool is_kept = fsync(file) == 0;
-  const int error = errno;
-  close(file);
-  if (is_whole && is_kept) return {};
-  return trouble("cannot write " + path.string() + ": " + std::strerror(error));
-}
-
 Outcome<void> write_all(const Init& command, const Places& places) {
   std::error_code error;
   fs::create_directories(places.folder, error);
@@ -100,12 +89,7 @@ Outcome<Places> places_of(const Init& command) {
         "starling init " + escaped(command.folder) + " --name edge-a");
   }
   std::error_code error;
-  if (command.folder.empty()) {
-    const auto places = places_of_service();
-    if (!places) return places;
-    if (!fs::exists(fs::symlink_status(places->config, error))) return places;
-    return trouble(places->config.string() + " exists, and init never overwrites files");
-  }
+  if (command.folder.empty()) return places_of_service();
   auto folder = fs::absolute(command.folder, error).lexically_normal();
   if (!folder.has_filename()) folder = folder.parent_path();
   if (error || !is_utf8(folder.native()) || escaped(folder.native()) != folder.native()) {
@@ -117,12 +101,21 @@ Outcome<Places> places_of(const Init& command) {
         folder.string() + " is too long: the path of the socket in it would exceed 107 bytes",
         "a shorter path");
   }
-  for (const auto& path : {places.config, places.data}) {
-    if (!fs::exists(fs::symlink_status(path, error))) continue;
-    return trouble(path.string() + " exists, and init never overwrites files",
+  return places;
+}
+
+// False: this node was created before, so a configuration tool may repeat the command.
+Outcome<bool> create(const Init& command, const Places& places) {
+  std::error_code error;
+  const bool has_config = fs::exists(fs::symlink_status(places.config, error));
+  if (has_config && settings_in(places.config)["name"] == command.name) return false;
+  if (has_config || (!places.is_service && fs::exists(fs::symlink_status(places.data, error)))) {
+    return trouble((has_config ? places.config : places.data).string() +
+                       " exists, and init never overwrites files",
                    "starling init ANOTHER_DIR --name " + command.name);
   }
-  return places;
+  if (auto written = write_all(command, places); !written) return std::unexpected(written.error());
+  return true;
 }
 
 }
@@ -130,17 +123,23 @@ Outcome<Places> places_of(const Init& command) {
 Outcome<Exit> run(const Init& command, Context context) {
   const auto places = places_of(command);
   if (!places) return std::unexpected(places.error());
-  if (auto written = write_all(command, *places); !written) {
-    return std::unexpected(written.error());
-  }
+  const auto is_new = create(command, *places);
+  if (!is_new) return std::unexpected(is_new.error());
 
   if (context.output.is_json()) {
-    context.output.line(Json{{"type", "init"},
-                             {"name", command.name},
-                             {"config", places->config.native()},
-                             {"data_dir", places->data.native()},
-                             {"socket", places->socket.native()}}
-                            .dump());
+    context.output.line(Json{
+        {"type", "init"},
+        {"name", command.name},
+        {"config", places->config.native()},
+        {"data_dir", places->data.native()},
+        {"socket", places->socket.native()},
+        {"changed",
+         *is_new}}.dump());
+    return Exit::yes;
+  }
+  if (!*is_new) {
+    context.output.line(places->config.string() + " is the configuration of " + command.name +
+                        " already; nothing has changed");
     return Exit::yes;
   }
   context.output.line("created " + places->config.string() +

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tools/starling/client.h"
+#include "tools/starling/daemon.h"
 #include "tools/starling/output.h"
 #include "tools/starling/report_file.h"
 
@@ -44,7 +45,12 @@ struct Top {
   Milliseconds every{1'000};
 };
 struct Doctor {
-  std::string config = "/etc/starling/starling.toml";
+  std::string config = standard_config;
+};
+struct Expose {
+  std::string address = "0.0.0.0:7379";
+  std::string config = standard_config;
+  bool has_yes = false;
 };
 struct Version {};
 
@@ -70,8 +76,10 @@ struct Export {
   std::string prefix;
 };
 struct Import {
-  std::string file;  // "-": standard input.
+  std::string file;  // "-": standard input. Or the URL of a Redis server.
   bool overwrites = false;
+  bool follows = false;  // This and the next are for a server.
+  std::string certificate_file = "/etc/ssl/certs/ca-certificates.crt";
 };
 
 struct Watch {
@@ -83,6 +91,10 @@ struct Watch {
 
 struct Check {
   bool is_whole_roster = false;
+  Milliseconds within{15'000};
+};
+struct Upgrade {
+  std::string to;  // A release; empty: any that is new.
   Milliseconds within{15'000};
 };
 struct Diff {
@@ -165,7 +177,7 @@ struct Restore {
 using Command = std::variant<Init, Status, Figures, Members, Health, Spec, Report, Top, Doctor,
                              Version, Get, Set, Del, Scan, Export, Import, Watch, Check, Diff, Why,
                              Conflicts, Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite,
-                             Join, RotateKey, Reunite, Backup, Restore>;
+                             Join, RotateKey, Reunite, Backup, Restore, Expose, Upgrade>;
 
 struct Invocation {
   Access access;
@@ -211,6 +223,8 @@ Outcome<Exit> run(const RotateKey& command, Context context);
 Outcome<Exit> run(const Reunite& command, Context context);
 Outcome<Exit> run(const Backup& command, Context context);
 Outcome<Exit> run(const Restore& command, Context context);
+Outcome<Exit> run(const Expose& command, Context context);
+Outcome<Exit> run(const Upgrade& command, Context context);
 
 // precedents.cc
 Outcome<Exit> adopt_precedent(const Precedents& command, Context context);

@@ -1,7 +1,6 @@
 // invite, join, forget, reunite, backup, restore: change the members of the cluster, save and
 // restore a store.
 
-#include <pwd.h>
 #include <spawn.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -15,6 +14,7 @@
 #include <optional>
 #include <thread>
 
+#include "tools/starling/daemon.h"
 #include "tools/starling/fields.h"
 #include "tools/starling/files.h"
 #include "tools/starling/invocation.h"
@@ -96,14 +96,6 @@ Outcome<Json> await_status(const Access& access, Milliseconds patience, const ch
   return trouble(otherwise, "starling status, and the log of starlingd");
 }
 
-// A host on which the package is installed, but nothing else has been done.
-bool is_unconfigured(const Access& access) {
-  std::error_code error;
-  return access.address.socket == standard_address && geteuid() == 0 &&
-         getpwnam("starling") != nullptr &&
-         !std::filesystem::exists("/etc/starling/starling.toml", error);
-}
-
 Outcome<void> start_service(Context context) {
   std::array<char, 65> host{};
   if (gethostname(host.data(), host.size() - 1) != 0) return trouble("this host has no name");
@@ -152,12 +144,24 @@ Outcome<Exit> run(const Invite& command, Context context) {
 }
 
 Outcome<Exit> run(const Join& command, Context context) {
-  if (is_unconfigured(context.access)) {
+  if (context.access.address.socket == standard_address && geteuid() == 0 && is_unconfigured()) {
+    const auto checked = run_program(
+        {daemon_program(), "check-config", "--name=new", "--peers-join=" + command.invitation});
+    if (checked.exit_code != 0 || command.invitation.empty()) {
+      return trouble("this is no complete invitation; nothing has changed",
+                     "starling invite on a member, and copy the whole line");
+    }
     if (auto started = start_service(context); !started) return std::unexpected(started.error());
   }
   std::vector<std::string> words{"STARLING", "JOIN", command.invitation};
   if (command.keeps_data) words.emplace_back("KEEPDATA");
-  if (const auto reply = ask(context.access, words); !reply) return std::unexpected(reply.error());
+  const auto reply = ask(context.access, words);
+  if (!reply) return std::unexpected(reply.error());
+  const bool was_member = reply->text.ends_with("already");
+  if (was_member && !context.output.is_json()) {
+    context.output.line(escaped(reply->text) + "; nothing has changed");
+    return Exit::yes;
+  }
   const auto status =
       await_status(context.access, member_patience, "this node has not become a member within 30 s",
                    [](const Json& now) {
@@ -174,6 +178,7 @@ Outcome<Exit> run(const Join& command, Context context) {
     Json result{{"type", "join"}, {"id", (*status)["id"]}, {"others", others}};
     result["equal"] = has_data;
     result["set_aside"] = rescued;
+    result["changed"] = !was_member;
     context.output.line(result.dump());
     return Exit::yes;
   }

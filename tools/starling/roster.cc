@@ -36,7 +36,8 @@ Member member_of(const Json& row) {
           .differs = is_true(row, "differs"),
           .heard_ago_ms = number_in<std::uint64_t>(row, "heard_ago_ms"),
           .equal_at = number_in<std::uint64_t>(row, "equal_at"),
-          .offset_ms = number_in<std::int64_t>(row, "offset_ms")};
+          .offset_ms = number_in<std::int64_t>(row, "offset_ms"),
+          .release = text_field(row, "release")};
 }
 
 // Why `member` does not count as equal at `cut`; empty if it does.

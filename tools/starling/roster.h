@@ -31,6 +31,7 @@ struct Member {
   std::optional<std::uint64_t> equal_at{};  // A cut, in seconds since the epoch.
   std::uint64_t clock_lead_ms = 0;          // How far cuts are ahead of the wall clock.
   std::optional<std::int64_t> offset_ms{};
+  std::string release{};  // Of its program; empty without a link.
 
   bool is_called(std::string_view text) const {
     return text == name || text == id || text == address;

@@ -62,7 +62,7 @@ void show_checks(const Json& checks, Output& output) {
   output.table({"CHECK", "RESULT", "EVIDENCE", "FOR"}, rows);
 }
 
-Outcome<Exit> list(Context context) {
+Outcome<Exit> list_specifications(Context context) {
   const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
   if (!rules) return std::unexpected(rules.error());
   if (context.output.is_json()) {
@@ -256,7 +256,7 @@ Outcome<Exit> remove(const Spec& command, Context context) {
 Outcome<Exit> run(const Spec& command, Context context) {
   switch (command.action) {
     case Spec::Action::list:
-      return list(context);
+      return list_specifications(context);
     case Spec::Action::checks:
       return checks(context);
     case Spec::Action::show:

@@ -134,14 +134,16 @@ TEST_CASE("empty sections and variables of other programs are accepted") {
 TEST_CASE("an error names the file that cannot be read") {
   const auto orders = load({{"--config", "/nonexistent.toml"}, {}, "1"});
   REQUIRE_FALSE(orders);
-  CHECK(orders.error().detail == "cannot read /nonexistent.toml: No such file or directory");
+  CHECK(orders.error().detail ==
+        "cannot read /nonexistent.toml: No such file or directory; starling init creates a "
+        "configuration");
 }
 
 TEST_CASE("serving clients beyond loopback needs password and TLS, or insecure_clients") {
   const auto exposed = named + "[resp]\nlisten = [\"127.0.0.1:1\", \"10.0.0.1:7379\"]\n";
   CHECK(error_of(exposed) ==
         "starling.toml:3: [resp] listen: 10.0.0.1:7379 is not loopback: set password_file "
-        "and tls = true, or insecure_clients = true");
+        "and tls = true, or insecure_clients = true; starling expose does all that is needed");
   CHECK(warns_of(load_with(exposed + "insecure_clients = true\n"), "10.0.0.1:7379"));
 
   const TemporaryFile password{"open sesame\n"};

@@ -103,6 +103,23 @@ TEST_CASE("messages of another protocol version are refused as such, whatever el
   CHECK(decode_frame(bytes, cluster).error().code == Errc::format_unknown);
 }
 
+TEST_CASE("a node speaks with the release before and after its own, and with no other") {
+  const auto heard_by = [](Versions ours, Versions theirs) {
+    auto hello = golden::hello();
+    hello.versions = theirs;
+    const auto decoded = decode_hello(encode_hello(hello, cluster), cluster, ours);
+    return decoded ? ours.common_with(decoded->versions) : 0;
+  };
+  CHECK(heard_by({10, 1}, {8, 1}) == 0);
+  CHECK(heard_by({10, 1}, {9, 1}) == 10);
+  CHECK(heard_by({10, 1}, {10, 1}) == 11);
+  CHECK(heard_by({10, 1}, {11, 1}) == 11);
+  CHECK(heard_by({10, 1}, {12, 1}) == 0);
+  const auto frame = encode_link_frame(golden::frames().front().message, cluster, 11);
+  CHECK(decode_link_frame(frame, cluster, 11));
+  CHECK(decode_link_frame(frame, cluster, 10).error().code == Errc::format_unknown);
+}
+
 TEST_CASE("a hello cannot carry a reason in words of its sender") {
   auto hello = golden::hello();
   hello.refusal = node::LinkRefusal::forgotten;

@@ -1,0 +1,31 @@
+#pragma once
+// The daemon of this host: its program, its configuration, and the service of the package.
+
+#include <map>
+#include <string>
+#include <vector>
+
+namespace starling::cli {
+
+inline constexpr const char* standard_config = "/etc/starling/starling.toml";
+
+// The starlingd that belongs to this program, or else the installed one.
+std::string daemon_program();
+
+struct Ran {
+  int exit_code = -1;  // 127: there is no such program.
+  std::string output;  // Of stdout and stderr.
+};
+Ran run_program(const std::vector<std::string>& words);
+
+// "data_dir", "resp.listen" and so on, as starlingd --print-config shows them.
+using Settings = std::map<std::string, std::string>;
+// Without "name" if the configuration is not valid.
+Settings settings_in(const std::string& config);
+// "[\"127.0.0.1:7379\", \"10.0.0.1:7379\"]" → its addresses
+std::vector<std::string> addresses_in(const std::string& list);
+
+// The package is installed, but nothing else has been done.
+bool is_unconfigured();
+
+}

@@ -1,0 +1,226 @@
+#include "tools/starling/redis_source.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdio>
+#include <ranges>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+// Read in one transaction. Other clients of the server wait meanwhile, and their values are in the
+// memory of both sides.
+constexpr std::size_t keys_at_once = 100;
+// With more changed keys than this, the scan waits until they are read.
+constexpr std::size_t changed_keys_max = 200'000;
+
+bool read_number(std::string_view digits, unsigned& number, int base) {
+  const auto [end, error] = std::from_chars(digits.begin(), digits.end(), number, base);
+  return error == std::errc{} && end == digits.end();
+}
+
+std::string percent_decoded(std::string_view text) {
+  std::string decoded;
+  while (!text.empty()) {
+    unsigned byte = 0;
+    const bool is_escape =
+        text.size() >= 3 && text[0] == '%' && read_number(text.substr(1, 2), byte, 16);
+    decoded += is_escape ? static_cast<char>(byte) : text[0];
+    text.remove_prefix(is_escape ? 3 : 1);
+  }
+  return decoded;
+}
+
+std::unexpected<Trouble> server_is_lost(const Trouble& why) {
+  return trouble(why.what, "check the Redis server, then the same command with --overwrite");
+}
+std::unexpected<Trouble> server_is_odd() {
+  return trouble("the server does not answer as Redis does");
+}
+
+// Sends commands together, and returns the reply to the last one.
+Outcome<Reply> ask_server(Client& client, const std::vector<std::vector<std::string>>& commands) {
+  for (const auto& words : commands) {
+    if (auto sent = client.send(words); !sent) return server_is_lost(sent.error());
+  }
+  Outcome<Reply> reply;
+  for (const auto& words : commands) {
+    reply = client.receive();
+    if (!reply) return server_is_lost(reply.error());
+    if (reply->kind != Reply::Kind::error) continue;
+    const bool is_login = reply->text.starts_with("NOAUTH") || words[0] == "AUTH";
+    return trouble("the Redis server has refused " + words[0] + ": " + shortened(reply->text, 200),
+                   is_login ? "REDISCLI_AUTH=PASSWORD starling import redis://[USER@]HOST:PORT"
+                            : "check that it is Redis 6 or newer, and that this user may read all "
+                              "keys and use INFO, MULTI, SUBSCRIBE and CLIENT");
+  }
+  return reply;
+}
+
+Outcome<Client> log_in(const RedisUrl& url, const Access& access) {
+  auto client = Client::connect(access);
+  if (!client)
+    return trouble(client.error().what,
+                   "check the address of the Redis server; with rediss://, also --source-cacert");
+  if (url.password.empty()) return client;
+  const auto done =
+      ask_server(*client, {{"AUTH", url.user.empty() ? "default" : url.user, url.password}});
+  if (!done) return std::unexpected(done.error());
+  return client;
+}
+
+}
+
+bool is_redis_url(std::string_view text) {
+  return text.starts_with("redis://") || text.starts_with("rediss://");
+}
+
+Outcome<RedisUrl> parse_redis_url(std::string_view text) {
+  const auto wrong = trouble("this is no address of a Redis server",
+                             "starling import redis://[USER@]HOST[:PORT][/DATABASE]");
+  RedisUrl url{.has_tls = text.starts_with("rediss")};
+  text.remove_prefix(text.find("//") + 2);
+  if (const auto at = text.rfind('@'); at != text.npos) {
+    const auto colon = std::min(text.find(':'), at);
+    url.user = percent_decoded(text.substr(0, colon));
+    if (colon < at) url.password = percent_decoded(text.substr(colon + 1, at - colon - 1));
+    text.remove_prefix(at + 1);
+  }
+  std::string host{text.substr(0, text.find('/'))};
+  if (host.size() + 1 < text.size() &&
+      !read_number(text.substr(host.size() + 1), url.database.emplace(), 10))
+    return wrong;
+  if (!host.contains(':') || host.ends_with(']')) host += ":6379";
+  const auto address = parse_address(host);
+  if (!address) return wrong;
+  url.address = *address;
+  return url;
+}
+
+Outcome<RedisSource> RedisSource::connect(const RedisUrl& url, const std::string& certificate_file,
+                                          Milliseconds timeout) {
+  const Access access{url.address, "", url.has_tls ? certificate_file : "", {}, timeout};
+  auto reader = log_in(url, access);
+  if (!reader) return std::unexpected(reader.error());
+  auto listener = log_in(url, access);
+  if (!listener) return std::unexpected(listener.error());
+  RedisSource source{*std::move(reader), *std::move(listener), url.database};
+  if (auto begun = source.begin_tracking(); !begun) return std::unexpected(begun.error());
+  if (auto seen = source.look_at_databases(); !seen) return std::unexpected(seen.error());
+  return source;
+}
+
+Outcome<void> RedisSource::begin_tracking() {
+  const auto info = ask_server(reader_, {{"INFO"}});
+  if (!info) return std::unexpected(info.error());
+  if (info->text.contains("cluster_enabled:1")) {
+    return trouble("this server is a part of a Redis Cluster, and holds only some of the keys",
+                   "start a redis-server without cluster on the RDB file of each part, and import "
+                   "these with --overwrite");
+  }
+  const auto id = ask_server(listener_, {{"CLIENT", "ID"}});
+  if (!id) return std::unexpected(id.error());
+  auto done = ask_server(listener_, {{"SUBSCRIBE", "__redis__:invalidate"}});
+  if (done)
+    done = ask_server(
+        reader_, {{"CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", std::to_string(id->integer)}});
+  if (!done) return std::unexpected(done.error());
+  return {};
+}
+
+Outcome<void> RedisSource::look_at_databases() {
+  const auto info = ask_server(reader_, {{"INFO", "keyspace"}});
+  if (!info) return std::unexpected(info.error());
+  keys_ = 0;
+  for (const auto piece : std::views::split(info->text, '\n')) {
+    const std::string line{std::string_view{piece}};
+    unsigned database = 0;
+    unsigned long long keys = 0;
+    if (std::sscanf(line.c_str(), "db%u:keys=%llu", &database, &keys) != 2 ||
+        only_.value_or(database) != database)
+      continue;
+    databases_.insert(database);
+    keys_ += keys;
+  }
+  return {};
+}
+
+// The server tells of a change before it answers the client that made it. So the answer to this
+// PING follows all changes that were answered so far.
+Outcome<void> RedisSource::hear_changes() {
+  if (auto sent = listener_.send({"PING"}); !sent) return server_is_lost(sent.error());
+  for (;;) {
+    auto message = listener_.receive();
+    if (!message) return server_is_lost(message.error());
+    if (message->elements.empty()) return server_is_odd();
+    if (message->elements.front().text == "pong") return {};
+    auto& keys = message->elements.back();
+    if (keys.kind == Reply::Kind::nothing) {
+      return trouble("a database of the Redis server was emptied meanwhile",
+                     "delete the imported keys, and import again");
+    }
+    for (auto& key : keys.elements) changed_.insert(std::move(key.text));
+  }
+}
+
+Outcome<void> RedisSource::read(unsigned database, const std::vector<std::string>& keys,
+                                const Take& take) {
+  for (const auto some : keys | std::views::chunk(keys_at_once)) {
+    std::vector<std::vector<std::string>> commands{
+        {"SELECT", std::to_string(database)}, {"MULTI"}, {"MGET"}};
+    for (const auto& key : some) {
+      commands[2].push_back(key);
+      commands.push_back({"TYPE", key});
+      commands.push_back({"PTTL", key});
+    }
+    commands.push_back({"EXEC"});
+    auto reply = ask_server(reader_, commands);
+    if (!reply) return std::unexpected(reply.error());
+    auto& replies = reply->elements;
+    if (replies.size() != 1 + 2 * some.size() || replies[0].elements.size() != some.size())
+      return server_is_odd();
+    for (std::size_t at = 0; const auto& key : some) {
+      SourceKey found{database, key, replies[1 + 2 * at].text,
+                      std::move(replies[0].elements[at].text)};
+      if (const auto ms = replies[2 + 2 * at].integer; ms >= 0) found.life_time = Milliseconds{ms};
+      if (auto taken = take(std::move(found)); !taken) return taken;
+      ++at;
+    }
+    // A server disconnects a listener that leaves too much unread.
+    if (auto heard = hear_changes(); !heard) return heard;
+  }
+  return {};
+}
+
+Outcome<void> RedisSource::read_all(const Take& take) {
+  for (const auto database : std::set{databases_}) {
+    std::string cursor = "0";
+    do {
+      auto page = ask_server(
+          reader_, {{"SELECT", std::to_string(database)}, {"SCAN", cursor, "COUNT", "1000"}});
+      if (!page) return std::unexpected(page.error());
+      if (page->elements.size() != 2) return server_is_odd();
+      cursor = page->elements[0].text;
+      std::vector<std::string> keys;
+      for (auto& key : page->elements[1].elements) keys.push_back(std::move(key.text));
+      if (auto done = read(database, keys, take); !done) return done;
+      if (changed_.size() <= changed_keys_max) continue;
+      if (auto done = read_changed(take); !done) return std::unexpected(done.error());
+    } while (cursor != "0");
+  }
+  return {};
+}
+
+Outcome<std::size_t> RedisSource::read_changed(const Take& take) {
+  if (auto heard = hear_changes(); !heard) return std::unexpected(heard.error());
+  if (auto seen = look_at_databases(); !seen) return std::unexpected(seen.error());
+  const std::vector<std::string> keys{changed_.begin(), changed_.end()};
+  changed_.clear();
+  for (const auto database : databases_) {
+    if (auto done = read(database, keys, take); !done) return std::unexpected(done.error());
+  }
+  return keys.size();
+}
+
+}
