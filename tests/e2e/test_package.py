@@ -15,7 +15,7 @@ import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import wait_until  # noqa: E402
+from cluster import TOP, wait_until  # noqa: E402
 
 BUILD = pathlib.Path(os.environ["STARLING_BIN"]).parent
 checks = Checks()
@@ -51,10 +51,10 @@ def exec_start(root):
 
 
 def main(folder):
-    run("cpack", "--config", BUILD / "CPackConfig.cmake", "-B", folder)
+    run(sys.executable, TOP / "tools/release/pack.py", BUILD, folder)
     package = next(pathlib.Path(folder).glob("*.deb"))
-    with checks.case("the package names the libraries that it needs, and has man pages and shell completion"):
-        contains(run("dpkg-deb", "--field", package, "Depends"), "libuv1", "libhiredis", "libc6")
+    with checks.case("the package brings its libraries, and has man pages and shell completion"):
+        equal(run("dpkg-deb", "--field", package, "Depends"), "passwd\n")
         contains(run("dpkg-deb", "--contents", package), "man1/starling.1.gz", "man8/starlingd.8.gz",
                  "system/starlingd.service", "completions/starling")
 
@@ -70,13 +70,19 @@ def main(folder):
         return run("chroot", root, *words, **options)
 
     with checks.case("install, init, start as the unit does, set a key, stop"):
-        inside("dpkg", "--install", kept)
+        contains(inside("dpkg", "--install", kept), "starling init", "starling join")
+        for words, advice in ((["starling", "status"], "starling init"), (exec_start(root), "starling init"),
+                              (["starling", "join", "s1cut@10.0.0.1:7"], "no complete invitation")):
+            contains(subprocess.run(["chroot", root, *words], capture_output=True, text=True).stderr, advice)
+        assert not (root / "etc/starling").exists()
         contains(inside("starling", "init"), "next: systemctl enable --now starlingd")
         inside("starlingd", "check-config", "--config", "/etc/starling/starling.toml")
         daemon = subprocess.Popen(["chroot", "--userspec=starling:starling", root, *exec_start(root)])
         try:
             ready = ["chroot", root, "starling", "health"]
             wait_until(lambda: subprocess.run(ready, capture_output=True).returncode == 0, 60, "the node is ready")
+            loaded = [line for line in pathlib.Path(f"/proc/{daemon.pid}/maps").read_text().splitlines() if ".so" in line]
+            assert loaded and all("/usr/lib/starling/lib/" in line for line in loaded), loaded
             inside("starling", "set", "greeting", "hello")
             equal(inside("starling", "get", "greeting").strip(), "hello")
             inside("starling", "backup", "/root/monday")  # The daemon may not write there.
@@ -106,6 +112,9 @@ def main(folder):
     kept.unlink()
 
 
+if not shutil.which("patchelf"):
+    print("skipped: the package patchelf is missing")
+    sys.exit(77)
 with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
     main(scratch)
     subprocess.run(["umount", "-l", scratch], capture_output=True)

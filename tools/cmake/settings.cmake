@@ -11,6 +11,7 @@ set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1")
 
 option(STARLING_JEMALLOC "Link the daemon with jemalloc; off for sanitizers" ON)
 option(STARLING_GUARDS "Let tests leave out one guard of the protocol (core/guards.h)" OFF)
+option(STARLING_FOR_RELEASE "Link libraries of which little is used into the programs (tools/release)" OFF)
 set(STARLING_SANITIZE "" CACHE STRING "Sanitizers, comma separated")
 
 find_program(CCACHE ccache)
@@ -28,6 +29,9 @@ add_compile_options(-Wno-subobject-linkage)
 # similar ones). The sanitizer build finds real errors of this kind.
 add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Werror -Wno-maybe-uninitialized
                     -fno-omit-frame-pointer)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64) # As on amd64, where the tests run.
+  add_compile_options(-fsigned-char)
+endif()
 add_compile_definitions(_GLIBCXX_ASSERTIONS)
 if(STARLING_GUARDS)
   add_compile_definitions(STARLING_GUARDS_CAN_BE_LEFT_OUT)
@@ -63,6 +67,10 @@ foreach(pair xxhash:libxxhash capnp:capnp rocksdb:rocksdb libuv:libuv openssl:op
   list(GET pair 1 package)
   pkg_check_modules(${name} REQUIRED IMPORTED_TARGET ${package})
 endforeach()
+if(STARLING_FOR_RELEASE)
+  set_target_properties(PkgConfig::capnp PROPERTIES INTERFACE_LINK_LIBRARIES "-l:libcapnp.a;-l:libkj.a")
+  set_target_properties(PkgConfig::systemd PROPERTIES INTERFACE_LINK_LIBRARIES "-l:libsystemd.a;cap")
+endif()
 # Lua as C++: its errors are exceptions, so they run the destructors of our functions. Static, because its libraries
 # would load the Lua that is C.
 foreach(pair lua:c++ lua_bitop:bitop lua_cjson:cjson lua_cmsgpack:cmsgpack lua_struct:struct)

@@ -33,13 +33,13 @@ need_debootstrap() {
   [ -e /usr/share/debootstrap/scripts/trixie ] && touch "$top/build/installed-debootstrap"
 }
 
-# make_tree DIR: makes a minimal Debian 13 in DIR. Needs root.
+# make_tree DIR [SUITE]: makes a minimal Debian in DIR, by default 13. Needs root.
 make_tree() {
   keys=/usr/share/keyrings/debian-archive-keyring.gpg
   proxy=${http_proxy:-$(apt_proxy)}
-  slowly "making a Debian 13 base (about half a minute)" "$top/build/log/debootstrap.log" \
+  slowly "making a Debian base (about half a minute)" "$top/build/log/debootstrap.log" \
     env ${proxy:+"http_proxy=$proxy"} debootstrap --variant=minbase \
-    $([ ! -e "$keys" ] || echo --keyring="$keys") trixie "$1" \
+    $([ ! -e "$keys" ] || echo --keyring="$keys") "${2:-trixie}" "$1" \
     "${MIRROR:-$(debian_mirror | grep . || echo http://deb.debian.org/debian)}" &&
     rm -rf "$1"/var/cache/apt/archives/*.deb "$1"/var/lib/apt/lists/* "$1"/usr/share/doc/*
 }
@@ -59,9 +59,14 @@ base_image() {
   need_debootstrap && [ "$(id -u)" = 0 ] ||
     give_up "no image to build on: $image cannot be pulled" \
       "load it (docker load), or run once as root with debootstrap installed (apt-get install debootstrap)"
-  tree=$(mktemp -d) && chmod 755 "$tree" && make_tree "$tree" &&
-    tar -C "$tree" -c . | docker import -c 'CMD ["bash"]' - starling/base:trixie > /dev/null &&
-    echo starling/base:trixie
+  import_tree trixie
+}
+
+# import_tree SUITE: makes an image of a minimal Debian, and prints its name.
+import_tree() {
+  tree=$(mktemp -d) && chmod 755 "$tree" && make_tree "$tree" "$1" &&
+    tar -C "$tree" -c . | docker import -c 'CMD ["bash"]' - "starling/base:$1" > /dev/null &&
+    echo "starling/base:$1"
   made=$?
   rm -rf --one-file-system "$tree"
   return $made

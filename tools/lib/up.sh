@@ -164,7 +164,7 @@ verb_clean() {
   esac
   verb_down
   [ "${1:-}" = --all ] || {
-    rm -rf "$top/build/release" "$top/build/debug" "$top/build/log"
+    rm -rf "$top/build/release" "$top/build/debug" "$top/build/dist-work" "$top/build/log"
     say "build products are removed; the toolchain and caches stay (--all removes them as well)"
     return
   }
@@ -178,7 +178,7 @@ verb_clean() {
 
 remove_images() {
   # The base comes last: the others were built on it.
-  for id in $(unnamed programs; unnamed runtime; for name in starling starling/toolchain starling/base; do
+  for id in $(unnamed programs; unnamed runtime; for name in starling starling/toolchain starling/builder starling/host starling/base; do
     docker image ls -q "$name"
   done); do
     docker image rm -f "$id" > /dev/null 2>&1 || true # One image may have several names.

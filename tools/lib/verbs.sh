@@ -8,10 +8,14 @@ tools/dev VERB [ARGUMENTS]
                             (STARLING_CLUSTER=namespaces: always as processes)
   down                      remove the cluster of "up" and its data
   image                     build the runtime image, starling:dev
-  package                   build the Debian package, and print its path
+  package                   build a Debian package for this machine's architecture, and print its path
+  release [--packages LIST] make all files of a release, for amd64 and arm64, in build/dist; with the list
+                            build-packages.txt of an earlier one: the same bytes again
   test                      build and run all tests: about 20 minutes on two cores
   test unit [FOLDER...]     run the unit tests of all or some folders of src/, with sanitizers
   test clients              run libraries that applications use with Redis, which it gets from PyPI
+  test valkey [UNIT...]     run tests of Valkey, such as pubsub, against a node and against redis-server
+  test release [PART...]    try the files of "release" on fresh hosts: install, image, arm64, fleet
   build [TARGET...]         build the release preset, or some targets of it
   shell [-- COMMAND...]     build, then run a shell or a command with starlingd and starling on PATH
   run -- COMMAND...         run a command in the same way, without building first
@@ -76,9 +80,18 @@ build_stage() {
 
 verb_package() {
   build_stage "building daemon and client" release starlingd starling
-  (cd "$top" && slowly "packaging" "$top/build/log/package.log" \
-    locked release cpack --config build/release/CPackConfig.cmake -B build/package) || return
-  ls "$top"/build/package/*.deb
+  need_packages patchelf
+  python3 "$top/tools/release/pack.py" "$top/build/release" "$top/build/package"
+}
+
+# need_packages NAME...: installs what only some verbs need, if this is a Debian of our own.
+need_packages() {
+  [ "$STARLING_INSIDE" != native ] || return 0
+  # shellcheck disable=SC2086  # A list of words.
+  {
+    apt-get ${STARLING_APT_OPTIONS:-} -q update &&
+      DEBIAN_FRONTEND=noninteractive apt-get ${STARLING_APT_OPTIONS:-} -q -y install --no-install-recommends "$@"
+  } > "$top/build/log/packages.log" 2>&1 || say "could not install $*: see build/log/packages.log"
 }
 
 verb_shell() {
@@ -107,7 +120,12 @@ verb_test() {
       test_clients
       return
       ;;
-    *) give_up "unknown test '$1'; type: tools/dev test, tools/dev test unit [FOLDER...], or tools/dev test clients" ;;
+    valkey)
+      shift
+      test_valkey "$@"
+      return
+      ;;
+    *) give_up "unknown test '$1'; type tools/dev test, or add one of: unit, clients, valkey, release" ;;
   esac
   rm -f build/log/test-*.log build/log/failed
   if test_all; then
@@ -123,21 +141,12 @@ verb_test() {
 
 # A browser and Prometheus are large, and only a few tests need them. In a container they are installed while the
 # compiler works. Where they are missing, these tests are skipped.
-test_packages="chromium-headless-shell prometheus python3-yaml"
-
-add_test_packages() {
-  [ "$STARLING_INSIDE" = container ] || return 0
-  # shellcheck disable=SC2086  # Lists of words.
-  {
-    apt-get ${STARLING_APT_OPTIONS:-} -q update &&
-      DEBIAN_FRONTEND=noninteractive apt-get ${STARLING_APT_OPTIONS:-} -q -y install --no-install-recommends $test_packages
-  } > "$top/build/log/test-packages.log" 2>&1 ||
-    say "a browser and Prometheus could not be installed, so some tests are skipped: build/log/test-packages.log"
-}
+test_packages="chromium-headless-shell nftables patchelf prometheus python3-django-redis python3-yaml"
 
 test_all() {
   slowly "rules for sources" "$top/build/log/tidy.log" python3 tools/tidy/tidy.py || return
-  add_test_packages &
+  # shellcheck disable=SC2086  # A list of words.
+  need_packages $test_packages &
   adding=$!
   build_stage "release build" release all benchmarks || return
   fetch
@@ -177,11 +186,24 @@ test_clients() {
   isolated "$libraries/bin/python" tests/e2e/clients/libraries.py
 }
 
+test_valkey() {
+  build_stage "building daemon and client" release starlingd starling || return
+  need_packages tcl
+  [ -d build/valkey/tests ] || slowly "getting the source of Valkey" "$top/build/log/valkey.log" get_valkey || return
+  isolated python3 tests/e2e/clients/valkey_suite.py build/valkey "$@"
+}
+
+get_valkey() {
+  mkdir -p build/valkey/lists/partial && cd build/valkey || return
+  apt-get indextargets --format 'deb-src $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' | sort -u > sources.list
+  # shellcheck disable=SC2086  # A list of words.
+  set -- ${STARLING_APT_OPTIONS:-} -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=/dev/null \
+    -o Dir::State::Lists="$PWD/lists"
+  apt-get "$@" update && apt-get "$@" source --tar-only --download-only valkey && tar -x --strip-components=1 -f valkey_*.orig.tar.*
+}
+
 install_libraries() {
-  [ "$STARLING_INSIDE" != container ] || {
-    apt-get ${STARLING_APT_OPTIONS:-} -q update &&
-      DEBIAN_FRONTEND=noninteractive apt-get ${STARLING_APT_OPTIONS:-} -q -y install --no-install-recommends python3-venv
-  } || return
+  need_packages python3-venv
   [ ! -e "$certificates" ] || export PIP_CERT="$certificates"
   python3 -m venv --clear "$libraries" && "$libraries/bin/pip" install -r "$wanted"
 }
@@ -297,9 +319,7 @@ bench_against() {
   [ -d "$other" ] || git worktree add --force --detach "$other" "$commit" > /dev/null || exit
   verb_build starlingd
   (cd "$other" && cmake --preset release > /dev/null && cmake --build --preset release --target starlingd) || exit
-  command -v valgrind > /dev/null || [ "$STARLING_INSIDE" != container ] || {
-    apt-get ${STARLING_APT_OPTIONS:-} -q update && apt-get ${STARLING_APT_OPTIONS:-} -q -y install valgrind
-  } > build/log/valgrind.log 2>&1 || say "valgrind could not be installed: build/log/valgrind.log"
+  need_packages valgrind
   isolated python3 tools/bench/against.py "$other/build/release/bin" "$@"
 }
 

@@ -1,0 +1,6 @@
+- name: Look for the installed release
+  ansible.builtin.command: dpkg-query --show --showformat '${db:Status-Status} ${Version}' starling
+  register: starling_installed
+  changed_when: false
+  failed_when: false
+  check_mode: false

@@ -1,0 +1,15 @@
+- name: Ask for the architecture
+  ansible.builtin.command: dpkg --print-architecture
+  register: starling_architecture
+  changed_when: false
+  check_mode: false
+
+- name: Copy the package
+  ansible.builtin.copy:
+    src: "{{ starling_release_folder }}/starling_{{ starling_version }}_{{ starling_architecture.stdout }}.deb"
+    dest: /var/cache/starling.deb
+    mode: "0644"
+
+- name: Install the package, which restarts a running node
+  ansible.builtin.apt:
+    deb: /var/cache/starling.deb

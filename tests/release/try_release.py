@@ -1,0 +1,206 @@
+"""Tries the files of a release as their users do, in containers without a compiler: tools/dev test release [PART...]
+
+install: the package on Debian 12 and 13 with systemd, the first day; the archive.   image: the README's first minute.
+arm64: package and archive under qemu-user.   fleet: nine hosts with Ansible, an upgrade under load; cloud-init.
+"""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+sys.path += [str(TOP / "tools/harness"), str(TOP / "tests/e2e")]
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import wait_until  # noqa: E402
+
+DIST = TOP / "build/dist"
+VERSION = next(DIST.glob("*_amd64.deb")).name.split("_")[1]
+NAME = f"starling-release-{os.getpid()}"
+SYSTEMD = "systemd systemd-sysv dbus"
+# Writes numbered keys, and notes those that were acknowledged.
+WRITER = """
+import socket, time
+number = 0
+while True:
+    try:
+        with socket.create_connection(("127.0.0.1", 7379)) as node:
+            while True:
+                number += 1
+                key = f"{socket.gethostname()}:{number}"
+                node.sendall(f"*3\\r\\n$3\\r\\nSET\\r\\n${len(key)}\\r\\n{key}\\r\\n$1\\r\\nv\\r\\n".encode())
+                if node.recv(999) == b"+OK\\r\\n":
+                    print(key, flush=True)
+                time.sleep(0.05)
+    except OSError:
+        time.sleep(0.05)
+"""
+checks = Checks()
+
+
+def run(*words, code=0, stdin="", **options):
+    """What the command prints. `code` None: any exit code."""
+    done = subprocess.run(list(map(str, words)), input=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          timeout=900, **options)
+    assert code in (None, done.returncode), f"{words}: exit {done.returncode}\n{done.stdout[-4000:]}"
+    return done.stdout
+
+
+def image_with(suite, packages):
+    apt, tag = f"apt-get -q {os.environ.get('STARLING_APT_OPTIONS', '')}", f"starling/host:{suite}-{packages.split()[-1]}"
+    run("docker", "build", "-t", tag, "-", stdin=f"FROM starling/base:{suite}\nENV DEBIAN_FRONTEND=noninteractive LANG=C.UTF-8\n"
+                                                 f"RUN {apt} update && {apt} -y install --no-install-recommends {packages}")
+    return tag
+
+
+class Host:
+    """Call it with a script for its shell."""
+
+    def __init__(self, name, image, has_systemd=True):
+        self.name, self.container = name, f"{NAME}-{name}"
+        run("docker", "run", "-d", "--name", self.container, "--hostname", name, "--network", NAME, "--network-alias", name,
+            "--label", NAME, "--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined", "--tmpfs", "/run", "--tmpfs", "/run/lock",
+            "-e", "container=docker", "-v", f"{TOP}:/project:ro", "-w", "/project/build/dist", image,
+            *(["/sbin/init"] if has_systemd else ["sleep", "infinity"]))
+        if has_systemd:
+            wait_until(lambda: self("systemctl is-system-running", code=None).strip() in ("running", "degraded"), 120, "systemd", 0.3)
+
+    def __call__(self, script, **options):
+        return run("docker", "exec", "-i", self.container, "sh", "-ec", script, **options)
+
+    def status(self):
+        return json.loads(self("starling status --json"))
+
+
+@contextlib.contextmanager
+def network():
+    run("docker", "network", "create", "--internal", NAME)
+    try:
+        yield
+    finally:
+        for container in run("docker", "ps", "-aq", "--filter", f"label={NAME}").split():
+            run("docker", "rm", "-fv", container)
+        run("docker", "network", "rm", NAME)
+
+
+def install():
+    with checks.case("the checksums are right; a package has at most 8 MB"):
+        run("sha256sum", "-c", "SHA256SUMS", cwd=DIST)
+        equal([(one.name, one.stat().st_size) for one in DIST.glob("*.deb") if one.stat().st_size > 8_000_000], [])
+    for suite in ("bookworm", "trixie"):
+        image = image_with(suite, SYSTEMD)
+        first_day(suite, Host(f"{suite}-a", image), Host(f"{suite}-b", image))
+
+
+def first_day(suite, a, b):
+    with checks.case(f"{suite}: from apt install to two equal nodes"):
+        for host in (a, b):
+            contains(host("apt-get -y install ./starling_*_amd64.deb"), "starling init")
+        a("starling init && systemctl enable --now starlingd && starling set greeting hello")
+        line = a("starling invite -q").strip()
+        b(f"starling join {line} && starling check --all")
+        equal(b("starling get greeting").strip(), "hello")
+    with checks.case(f"{suite}: the same steps again change nothing; the journal has no error"):
+        contains(a("starling init"), "nothing has changed")
+        contains(b(f"starling join {line}"), "nothing has changed")
+        assert "level=" not in b("journalctl -u starlingd -p err")
+    with checks.case(f"{suite}: one command lets other hosts connect; if the node cannot start so, it runs as before"):
+        contains(a("starling expose 0.0.0.0:7381 --yes", code=2), "runs as before")
+        a("starling expose --yes")
+        b("cat > /tmp/password", stdin=a("cat /etc/starling/resp.password"))
+        b("cat > /tmp/trusted", stdin=a("cat /var/lib/starling/clients.crt"))
+        b(f"starling --addr {a.name}:7379 --cacert /tmp/trusted --password-file /tmp/password get greeting")
+    with checks.case(f"{suite}: a reload, with its warning as such in the journal; a start after SIGKILL"):
+        a("sed -i '1a scrub_days = 3' /etc/starling/starling.toml; systemctl reload starlingd")
+        wait_until(lambda: "scrub_days" in a("journalctl -u starlingd -p warning"), 20, "the warning", 0.3)
+        a("kill -9 $(systemctl show -p MainPID --value starlingd)")
+        wait_until(lambda: a("starling get greeting", code=None).strip() == "hello", 30, "the node again", 0.3)
+    with checks.case(f"{suite}: a purge keeps the data; then the archive works for a user without rights"):
+        a("apt-get -y purge starling && test -e /var/lib/starling/CURRENT")
+        a("tar -xf starling_*_amd64.tar.gz -C /opt && cd / && runuser -u nobody /opt/starling-*/self-test")
+
+
+def image():
+    with checks.case("the first minute of the README, word for word; the image has at most 40 MB"):
+        script = re.search(r"```sh\n(docker load.*?)```", (TOP / "README.md").read_text(), re.DOTALL)[1]
+        contains(run("sh", "-ec", script, cwd=DIST), "edge-b is a member", "hello")
+        size = int(run("docker", "image", "inspect", "--format", "{{.Size}}", f"starling:{VERSION}-amd64"))
+        print(f"      {size / 1e6:.1f} MB")
+        assert size <= 40_000_000
+    with checks.case("the image for arm64 loads"):
+        run("docker", "load", "-i", next(DIST.glob("*_arm64.image.tar.gz")))
+        equal(run("docker", "image", "inspect", "--format", "{{.Architecture}}", f"starling:{VERSION}-arm64"), "arm64\n")
+
+
+def arm64():
+    host = Host("arm", image_with("trixie", "qemu-user"), has_systemd=False)
+    # The daemon restarts itself, so the kernel must know the emulator. Since Linux 6.7 a user namespace has its own list.
+    emulated = "unshare -Urm sh -ec 'mount -t binfmt_misc none /mnt; cat /usr/share/qemu/binfmt.d/qemu-aarch64.conf > /mnt/register; $0' "
+    with checks.case("arm64, the archive: two nodes join, differ, and are equal again"):
+        contains(host(f"tar -xf starling_*_arm64.tar.gz -C /opt; {emulated} /opt/starling-*/self-test"), "works on this host")
+    with checks.case("arm64, the package: the same"):
+        host("dpkg --add-architecture arm64; dpkg -i starling_*_arm64.deb; cp /opt/starling-*/self-test /tmp")
+        contains(host(f"{emulated} /tmp/self-test"), "works on this host")
+    with checks.case("arm64: the dpkg of Debian 12 reads the package"):
+        Host("old", "starling/base:bookworm", has_systemd=False)("dpkg-deb -x starling_*_arm64.deb /tmp")
+
+
+def fleet():
+    with_ssh = image_with("bookworm", f"{SYSTEMD} python3-apt openssh-server")
+    hosts = [Host(f"edge-{number}", with_ssh) for number in range(1, 10)]
+    operator = Host("operator", image_with("trixie", "openssh-client ansible-core"), has_systemd=False)
+    key = operator("ssh-keygen -q -N '' -f /root/.ssh/id_ed25519; cat /root/.ssh/id_ed25519.pub")
+    operator("cat > /root/hosts", stdin="[starling]\nedge-[1:9]\n[starling:vars]\nansible_python_interpreter=/usr/bin/python3\n")
+    for host in hosts:
+        host("mkdir -p /root/.ssh; cat > /root/.ssh/authorized_keys", stdin=key)
+    following = f"{VERSION}-next"
+
+    def play(book, variables, **options):
+        return operator("ANSIBLE_HOST_KEY_CHECKING=0 ANSIBLE_PIPELINING=1 ansible-playbook -i /root/hosts "
+                        f"/project/deploy/ansible/{book}.yml -e '{variables}'", **options)
+
+    def upgrade(**options):
+        play("upgrade", f"starling_version={following} starling_release_folder=/project/build/package-next starling_equal_within=20s",
+             **options)
+        return [host.status()["version"] for host in hosts]
+
+    with checks.case("the role makes one cluster of nine hosts, and a second run changes nothing"):
+        play("install", f"starling_version={VERSION}")
+        contains(hosts[8]("starling check --all --within 60s"), "9 of 9")
+        equal(re.findall(r"changed=(\d+)", play("install", f"starling_version={VERSION}")), ["0"] * 9)
+    for host in hosts:
+        host("cat > /root/writer.py; systemd-run -u writer -p StandardOutput=file:/root/written python3 /root/writer.py", stdin=WRITER)
+    with checks.case("an upgrade under load stops at the fourth host, which replicates no more after its restart"):
+        hosts[3]("mkdir /run/systemd/system/starlingd.service.d; cat > /run/systemd/system/starlingd.service.d/fault.conf",
+                 stdin="[Service]\nExecStartPost=starling freeze\n")
+        equal(upgrade(code=2), [following] * 4 + [VERSION] * 5)
+    with checks.case("then it goes on, skips no host, and every host has every acknowledged write"):
+        hosts[3]("starling thaw")
+        equal(upgrade(), [following] * 9)
+        written = {key for host in hosts for key in host("systemctl stop writer; cat /root/written").split()}
+        hosts[0]("starling check --all --within 60s")
+        print(f"      {len(written):,} writes")
+        assert len(written) > 1000
+        for host in hosts:
+            equal(written - set(host("starling scan -q").split()), set(), f"missing on {host.name}")
+    with checks.case("a tenth host joins by cloud-init"):
+        hosts[0]("systemd-run python3 -m http.server -d /project/build/dist")
+        package = f"starling_{VERSION}_amd64.deb"
+        text = (TOP / "deploy/cloud-init.yaml").read_text().replace("https://files.example/starling.deb", f"http://edge-1:8000/{package}")
+        text = text.replace("CHECKSUM", run("sha256sum", DIST / package).split()[0]).replace("INVITATION", hosts[0]("starling invite -q").strip())
+        new = Host("edge-10", image_with("trixie", f"{SYSTEMD} curl cloud-init"))
+        new("cat > /etc/cloud/cloud.cfg.d/starling.cfg; cloud-init schema -c /etc/cloud/cloud.cfg.d/starling.cfg", stdin=text)
+        new("echo 'datasource_list: [None]' > /etc/cloud/cloud.cfg.d/zz.cfg; cloud-init init || true;"
+            "cloud-init single --name runcmd; cloud-init single --name scripts_user")
+        contains(new("starling check --all --within 60s"), "10 of 10")
+
+
+PARTS = {part.__name__: part for part in (install, image, arm64, fleet)}
+if set(sys.argv[1:]) - set(PARTS):
+    sys.exit(__doc__)
+for chosen in sys.argv[1:] or PARTS:
+    with network():
+        PARTS[chosen]()
+checks.end()

@@ -1,0 +1,81 @@
+# tools/dev release: makes all files of a release in build/dist. See tools/release/README.md.
+
+verb_release() {
+  pinned=/dev/null
+  if [ $# -gt 0 ]; then
+    [ $# = 2 ] && [ "$1" = --packages ] || give_up "type: tools/dev release, or tools/dev release --packages LIST"
+    grep -qs '^amd64 ' "$2" && grep -qs '^arm64 ' "$2" || give_up "$2 is not the file build-packages.txt of a release"
+    pinned=$2
+  fi
+  pinned=$(cat "$pinned") # It may lie in the folder that is emptied below.
+  engine_answers || give_up "a release is built in containers; start an engine, so that \"docker version\" works"
+  [ -z "$(git -C "$top" status --porcelain)" ] || say "changes that are not committed are not part of the release"
+  work=$top/build/dist-work out=$top/build/dist
+  rm -rf "$out" "$work/sources" "$work/manuals"
+  mkdir -p "$out" "$work/sources" "$work/manuals"
+  git -C "$top" archive HEAD | tar -x -C "$work/sources"
+  write_release_notes
+  base=$(base_image) || exit
+  architectures="amd64 arm64" # That of this machine first.
+  [ "$(docker version --format '{{.Server.Arch}}')" != arm64 ] || architectures="arm64 amd64"
+  for architecture in $architectures; do
+    make_builder
+    build_release
+  done
+  (cd "$out" && sums=$(sha256sum -- *) && echo "$sums" | LC_ALL=C sort -k 2 > SHA256SUMS && du -h --apparent-size -- *)
+  tell_stages
+  say "release $version is in $out; to try it: tools/dev test release"
+}
+
+write_release_notes() {
+  version=$(sed -n 's/^project(.* VERSION \(.*\))$/\1/p' "$work/sources/CMakeLists.txt")
+  changes=$(awk -v version="$version" '/^## / { is_it = $2 == version; next } is_it' "$work/sources/CHANGELOG.md")
+  [ -n "$changes" ] || give_up "CHANGELOG.md has no section \"## $version\""
+  {
+    printf '# Starling %s\n%s\n\n' "$version" "$changes"
+    sed "s/VERSION/$version/g; s/COMMIT/$(git -C "$top" rev-parse HEAD)/" "$work/sources/tools/release/notes.md"
+  } > "$out/RELEASE-NOTES.md"
+}
+
+make_builder() {
+  builder=starling/builder:$architecture
+  rm -rf "$work/builder"
+  cp -r "$work/sources/tools/release" "$work/builder"
+  cp "$work/sources/deploy/toolchain/rocksdb" "$work/builder"
+  echo "$pinned" | sed -n "s/^$architecture //p" > "$work/builder/pinned"
+  slowly "$architecture: packages and RocksDB" "$top/build/log/builder-$architecture.log" \
+    docker build --force-rm -t "$builder" --build-arg BASE="$base" --build-arg ARCHITECTURE="$architecture" --build-arg DAY="$(date +%F)" \
+    --build-arg MIRROR="${MIRROR:-$(debian_mirror)}" --build-arg APT_OPTIONS="$(apt_options)" \
+    --build-arg http_proxy="${http_proxy:-$(apt_proxy)}" "$work/builder"
+  docker run --rm "$builder" sed "s/^/$architecture /" /release/pinned >> "$out/build-packages.txt"
+}
+
+build_release() {
+  rm -rf "${work:?}/$architecture"
+  mkdir "$work/$architecture"
+  slowly "$architecture: programs and their packages" "$top/build/log/release-$architecture.log" \
+    docker run --rm --init --network none -e OWNER="$(id -u):$(id -g)" -e SOURCE_DATE_EPOCH="$(git -C "$top" log -1 --format=%ct)" \
+    -v "$work/sources:/starling:ro" -v "$work/$architecture:/build" -v "$work/manuals:/manuals" -v "$out:/out" \
+    "$builder" sh /starling/tools/release/build
+}
+
+# Tries the files in build/dist on hosts that have never seen a compiler.
+test_release() {
+  [ -e "$top/build/dist/SHA256SUMS" ] || give_up "there is no release in build/dist; type: tools/dev release"
+  need_debootstrap && [ "$(id -u)" = 0 ] || give_up "this test makes Debian roots: run it as root, with debootstrap installed"
+  for suite in bookworm trixie; do
+    docker image inspect "starling/base:$suite" > /dev/null 2>&1 || import_tree "$suite" > /dev/null
+  done
+  choose_way
+  enter "$top/tools/dev" step next_package
+  python3 -B "$top/tests/release/try_release.py" "$@"
+}
+
+step_next_package() {
+  build_stage "building the next version" release starlingd_next starling
+  need_packages patchelf
+  next=$top/build/release/bin/next
+  rm -rf "$top/build/package-next"
+  python3 "$top/tools/release/pack.py" "$top/build/release" "$top/build/package-next" --programs "$next" \
+    --version "$("$next/starlingd" --version | cut -d ' ' -f 2)" > /dev/null
+}
