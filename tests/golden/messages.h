@@ -127,7 +127,9 @@ inline wire::Hello hello() {
           .pass = "pass",
           .link = 10,
           .continues = 11,
-          .received = 12};
+          .received = 12,
+          .versions = {.oldest = 8, .newer = 1},
+          .release = "0.1.0"};
 }
 
 inline wire::Welcome welcome() {

@@ -465,7 +465,8 @@ void World::fill_disks() {
   for (const auto& host : hosts_) host->set_room(Host::room_for(used));
 }
 
-// The operator deletes large values on one host. That must be enough for all.
+// The operator deletes large values on one host. That must be enough for all, except for values for
+// which that host had no room: these are deleted where they are.
 void World::make_room() {
   if (!std::ranges::contains(plan_.faults, FaultKind::full_disks, &Fault::kind)) return;
   const auto is_any_full = [this] {
@@ -473,9 +474,14 @@ void World::make_room() {
   };
   const auto patience = timeline_.time() + space_comes_within;
   while (is_any_full() && timeline_.time() < patience) {
-    const auto host = home().value_or(0);
-    for (const auto& [key, record] : without_siblings(contents_of(host))) {
-      if (record.value.size() >= large_value_bytes) clients_.erase(host, key);
+    const auto first = home().value_or(0);
+    const auto known = contents_of(first);
+    for (std::size_t host = 0; host < hosts_.size(); ++host) {
+      for (const auto& [key, record] : without_siblings(contents_of(host))) {
+        if (record.value.size() < large_value_bytes || !hosts_[host]->is_up()) continue;
+        const bool is_known = known.contains(key) && known.at(key).head >= record.head;
+        if (host == first || !is_known) clients_.erase(host, key);
+      }
     }
     timeline_.run_until(timeline_.time() + 2s);
   }
