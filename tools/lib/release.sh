@@ -13,7 +13,7 @@ verb_release() {
   work=$top/build/dist-work out=$top/build/dist
   rm -rf "$out" "$work/sources" "$work/manuals"
   mkdir -p "$out" "$work/sources" "$work/manuals"
-  git -C "$top" archive HEAD | tar -x -C "$work/sources"
+  git -C "$top" -c tar.umask=022 archive HEAD | tar -x -C "$work/sources"
   write_release_notes
   base=$(base_image) || exit
   architectures="amd64 arm64" # That of this machine first.
