@@ -18,25 +18,23 @@ Group connection_rows, client_rows, string_rows, key_rows, scan_rows, transactio
 void container_help(Caller caller, const Request& request, Reply& reply);
 
 // Frequent flags and positions of keys.
-namespace columns {
-inline constexpr unsigned reads = flag_readonly | flag_fast;
-inline constexpr unsigned writes = flag_write | flag_denyoom;
-inline constexpr unsigned decides = flag_write | flag_denyoom | flag_per_node;
-inline constexpr unsigned amends = flag_write | flag_fast | flag_per_node | flag_rewrites;
-inline constexpr unsigned anytime = flag_loading | flag_fast;
-inline constexpr unsigned greets = flag_loading | flag_fast | flag_no_auth | flag_no_multi;
-inline constexpr unsigned frames = flag_loading | flag_fast | flag_at_once;
-inline constexpr unsigned tells = flag_loading | flag_readonly;
-inline constexpr unsigned steps = flag_no_multi;
-inline constexpr unsigned listens = flag_loading | flag_no_multi | flag_listens;
-inline constexpr unsigned publishes = flag_fast | flag_heads;
-inline constexpr unsigned scripts = flag_script | flag_per_node;
+inline constexpr unsigned flags_reads = flag_readonly | flag_fast;
+inline constexpr unsigned flags_writes = flag_write | flag_denyoom;
+inline constexpr unsigned flags_decides = flag_write | flag_denyoom | flag_per_node;
+inline constexpr unsigned flags_amends = flag_write | flag_fast | flag_per_node | flag_rewrites;
+inline constexpr unsigned flags_anytime = flag_loading | flag_fast;
+inline constexpr unsigned flags_greets = flag_loading | flag_fast | flag_no_auth | flag_no_multi;
+inline constexpr unsigned flags_frames = flag_loading | flag_fast | flag_at_once;
+inline constexpr unsigned flags_tells = flag_loading | flag_readonly;
+inline constexpr unsigned flags_steps = flag_no_multi;
+inline constexpr unsigned flags_listens = flag_loading | flag_no_multi | flag_listens;
+inline constexpr unsigned flags_publishes = flag_fast | flag_heads;
+inline constexpr unsigned flags_scripts = flag_script | flag_per_node;
 
 inline constexpr KeyPositions no_keys{};
 inline constexpr KeyPositions one_key{1, 1, 1};
 inline constexpr KeyPositions only_keys{1, -1, 1};
 inline constexpr KeyPositions keys_and_values{1, -1, 2};
 inline constexpr KeyPositions after_subcommand{2, 2, 1};
-}
 
 }

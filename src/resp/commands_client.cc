@@ -118,28 +118,27 @@ void client_switch(Caller, const Request& request, Reply& reply) {
 }
 
 Rows client_rows() {
-  using namespace columns;
   return {
       {"client", -2, flag_container, no_keys, "connection", "2.4.0", "Commands about connections."},
-      {"client|id", 2, anytime, no_keys, "connection", "5.0.0",
+      {"client|id", 2, flags_anytime, no_keys, "connection", "5.0.0",
        "Returns the id of this connection.", client_id},
-      {"client|setname", 3, anytime, no_keys, "connection", "2.6.9",
+      {"client|setname", 3, flags_anytime, no_keys, "connection", "2.6.9",
        "Sets the name of this connection.", client_setname},
-      {"client|getname", 2, anytime, no_keys, "connection", "2.6.9",
+      {"client|getname", 2, flags_anytime, no_keys, "connection", "2.6.9",
        "Returns the name of this connection.", client_getname},
-      {"client|setinfo", 4, anytime, no_keys, "connection", "7.2.0",
+      {"client|setinfo", 4, flags_anytime, no_keys, "connection", "7.2.0",
        "Sets LIB-NAME or LIB-VER of the client library.", client_setinfo},
-      {"client|info", 2, anytime, no_keys, "connection", "6.2.0",
+      {"client|info", 2, flags_anytime, no_keys, "connection", "6.2.0",
        "Returns one line about this connection.", client_info},
       {"client|list", -2, flag_admin | flag_loading, no_keys, "connection", "2.4.0",
        "Returns one line for each connection.", client_list},
-      {"client|reply", 3, anytime | flag_no_multi, no_keys, "connection", "3.2.0",
+      {"client|reply", 3, flags_anytime | flag_no_multi, no_keys, "connection", "3.2.0",
        "Turns replies ON or OFF, or SKIPs the next one.", client_reply},
-      {"client|no-evict", 3, anytime, no_keys, "connection", "7.0.0", "Has no effect.",
+      {"client|no-evict", 3, flags_anytime, no_keys, "connection", "7.0.0", "Has no effect.",
        client_switch},
-      {"client|no-touch", 3, anytime, no_keys, "connection", "7.2.0",
+      {"client|no-touch", 3, flags_anytime, no_keys, "connection", "7.2.0",
        "Has no effect: access times are not tracked.", client_switch},
-      {"client|help", 2, anytime, no_keys, "connection", "5.0.0", "Lists the subcommands.",
+      {"client|help", 2, flags_anytime, no_keys, "connection", "5.0.0", "Lists the subcommands.",
        container_help},
   };
 }

@@ -242,9 +242,8 @@ std::unique_ptr<Operation> starling_conflicts(Caller caller, Request& request, R
 }
 
 Rows conflicts_rows() {
-  using namespace columns;
   return {
-      {"starling|conflicts", -3, flag_admin | steps, no_keys, "starling", "0.1.0",
+      {"starling|conflicts", -3, flag_admin | flags_steps, no_keys, "starling", "0.1.0",
        "Writes lost to concurrent writes: LIST [PREFIX p] [SINCE ms] [COUNT n] [AFTER c], SHOW "
        "key, RESTORE key [VALUE v], TEST precedent.",
        starling_conflicts},

@@ -207,21 +207,20 @@ void reset(Caller caller, const Request&, Reply& reply) {
 }
 
 Rows connection_rows() {
-  using namespace columns;
   return {
-      {"ping", -1, anytime | flag_listens, no_keys, "connection", "1.0.0",
+      {"ping", -1, flags_anytime | flag_listens, no_keys, "connection", "1.0.0",
        "Returns PONG, or its argument.", ping},
-      {"echo", 2, anytime, no_keys, "connection", "1.0.0", "Returns its argument.", echo},
-      {"hello", -1, greets, no_keys, "connection", "6.0.0",
+      {"echo", 2, flags_anytime, no_keys, "connection", "1.0.0", "Returns its argument.", echo},
+      {"hello", -1, flags_greets, no_keys, "connection", "6.0.0",
        "Chooses RESP2 or RESP3. Options: AUTH, SETNAME.", hello},
-      {"auth", -2, greets, no_keys, "connection", "1.0.0", "Authenticates with a password.", auth},
-      {"select", 2, anytime, no_keys, "connection", "1.0.0",
+      {"auth", -2, flags_greets, no_keys, "connection", "1.0.0", "Authenticates with a password.", auth},
+      {"select", 2, flags_anytime, no_keys, "connection", "1.0.0",
        "Chooses one of the databases 0 to 15 for this connection.", select},
-      {"quit", -1, greets | flag_at_once | flag_listens, no_keys, "connection", "1.0.0",
+      {"quit", -1, flags_greets | flag_at_once | flag_listens, no_keys, "connection", "1.0.0",
        "Closes the connection.", quit},
-      {"reset", 1, greets | flag_at_once | flag_listens, no_keys, "connection", "6.2.0",
+      {"reset", 1, flags_greets | flag_at_once | flag_listens, no_keys, "connection", "6.2.0",
        "Resets the state of the connection.", reset},
-      {"wait", 3, steps, no_keys, "generic", "3.0.0",
+      {"wait", 3, flags_steps, no_keys, "generic", "3.0.0",
        "Waits until N members hold the last write of this connection, at most TIMEOUT ms.", wait},
   };
 }

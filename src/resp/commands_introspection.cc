@@ -183,21 +183,20 @@ void container_help(Caller, const Request& request, Reply& reply) {
 }
 
 Rows introspection_rows() {
-  using namespace columns;
   return {
-      {"command", -1, tells | flag_container, no_keys, "server", "2.8.13",
+      {"command", -1, flags_tells | flag_container, no_keys, "server", "2.8.13",
        "Describes all commands.", command},
-      {"command|count", 2, tells, no_keys, "server", "2.8.13", "Returns the number of commands.",
+      {"command|count", 2, flags_tells, no_keys, "server", "2.8.13", "Returns the number of commands.",
        command_count},
-      {"command|list", -2, tells, no_keys, "server", "7.0.0",
+      {"command|list", -2, flags_tells, no_keys, "server", "7.0.0",
        "Returns the names of commands. Option: FILTERBY.", command_list},
-      {"command|info", -2, tells, no_keys, "server", "2.8.13",
+      {"command|info", -2, flags_tells, no_keys, "server", "2.8.13",
        "Returns arity, flags and keys of commands.", command_info},
-      {"command|docs", -2, tells, no_keys, "server", "7.0.0", "Returns a description of commands.",
+      {"command|docs", -2, flags_tells, no_keys, "server", "7.0.0", "Returns a description of commands.",
        command_docs},
-      {"command|getkeys", -3, tells, no_keys, "server", "2.8.13",
+      {"command|getkeys", -3, flags_tells, no_keys, "server", "2.8.13",
        "Returns the keys in a given command with its arguments.", command_getkeys},
-      {"command|help", 2, anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
+      {"command|help", 2, flags_anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
        container_help},
   };
 }

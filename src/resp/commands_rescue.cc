@@ -181,9 +181,8 @@ std::unique_ptr<Operation> starling_rescue(Caller caller, Request& request, Repl
 }
 
 Rows rescue_rows() {
-  using namespace columns;
   return {
-      {"starling|rescue", -3, flag_admin | flag_operator | steps, no_keys, "starling", "0.1.0",
+      {"starling|rescue", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
        "Records set aside: LIST [AFTER next] [COUNT n], APPLY or DISCARD (ALL | keys).",
        starling_rescue},
   };

@@ -256,16 +256,15 @@ std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply) 
 }
 
 Rows scan_rows() {
-  using namespace columns;
   return {
-      {"scan", -2, flag_readonly | steps, no_keys, "generic", "2.8.0",
+      {"scan", -2, flag_readonly | flags_steps, no_keys, "generic", "2.8.0",
        "Returns some keys and a cursor for the next call. Options: MATCH COUNT TYPE.", scan},
-      {"keys", 2, flag_readonly | steps, no_keys, "generic", "1.0.0",
+      {"keys", 2, flag_readonly | flags_steps, no_keys, "generic", "1.0.0",
        "Returns all keys that match a pattern; fails if there are too many keys.", keys},
-      {"flushall", -1, flag_write | steps, no_keys, "server", "1.0.0",
+      {"flushall", -1, flag_write | flags_steps, no_keys, "server", "1.0.0",
        "Deletes every key of all databases on all nodes, if the setting allow_flush permits it.",
        flush},
-      {"flushdb", -1, flag_write | steps, no_keys, "server", "1.0.0",
+      {"flushdb", -1, flag_write | flags_steps, no_keys, "server", "1.0.0",
        "Deletes every key of this database on all nodes, if the setting allow_flush permits it.",
        flush},
   };

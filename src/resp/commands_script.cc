@@ -186,11 +186,10 @@ void script_kill(Caller, const Request&, Reply& reply) {
 }
 
 Rows script_rows() {
-  using namespace columns;
   return {
-      {"eval", -3, flag_write | scripts, no_keys, "scripting", "2.6.0",
+      {"eval", -3, flag_write | flags_scripts, no_keys, "scripting", "2.6.0",
        "Runs a script in Lua, atomically on this node: SCRIPT NUMKEYS KEY... ARGUMENT...", eval},
-      {"evalsha", -3, flag_write | scripts, no_keys, "scripting", "2.6.0",
+      {"evalsha", -3, flag_write | flags_scripts, no_keys, "scripting", "2.6.0",
        "Runs a script that this node knows by its SHA-1.", evalsha},
       {"eval_ro", -3, flag_readonly | flag_script, no_keys, "scripting", "7.0.0",
        "Runs a script that does not write.", eval},
@@ -202,9 +201,9 @@ Rows script_rows() {
       {"script|exists", -3, 0, no_keys, "scripting", "2.6.0",
        "Returns for each SHA-1 whether this node knows the script.", script_exists},
       {"script|flush", -2, 0, no_keys, "scripting", "2.6.0", "Forgets all scripts.", script_flush},
-      {"script|kill", 2, anytime, no_keys, "scripting", "2.6.0",
+      {"script|kill", 2, flags_anytime, no_keys, "scripting", "2.6.0",
        "Fails: a script that runs for too long ends by itself.", script_kill},
-      {"script|help", 2, anytime, no_keys, "scripting", "5.0.0", "Lists the subcommands.",
+      {"script|help", 2, flags_anytime, no_keys, "scripting", "5.0.0", "Lists the subcommands.",
        container_help},
   };
 }

@@ -111,19 +111,18 @@ void always_empty_list(Caller, const Request&, Reply& reply) { reply.array(0); }
 void always_empty_map(Caller, const Request&, Reply& reply) { reply.map(0); }
 
 Rows server_rows() {
-  using namespace columns;
   return {
       {"function", -2, flag_container, no_keys, "scripting", "7.0.0", "There are no functions."},
-      {"function|list", -2, anytime, no_keys, "scripting", "7.0.0", "Returns an empty list.",
+      {"function|list", -2, flags_anytime, no_keys, "scripting", "7.0.0", "Returns an empty list.",
        always_empty_list},
-      {"function|flush", -2, anytime, no_keys, "scripting", "7.0.0", "Has no effect.", always_ok},
-      {"function|help", 2, anytime, no_keys, "scripting", "7.0.0", "Lists the subcommands.",
+      {"function|flush", -2, flags_anytime, no_keys, "scripting", "7.0.0", "Has no effect.", always_ok},
+      {"function|help", 2, flags_anytime, no_keys, "scripting", "7.0.0", "Lists the subcommands.",
        container_help},
-      {"info", -1, tells, no_keys, "server", "1.0.0",
+      {"info", -1, flags_tells, no_keys, "server", "1.0.0",
        "Returns information about the server, by section.", info},
-      {"dbsize", 1, reads | flag_loading, no_keys, "server", "1.0.0",
+      {"dbsize", 1, flags_reads | flag_loading, no_keys, "server", "1.0.0",
        "Returns the number of keys of this database.", dbsize},
-      {"time", 1, anytime, no_keys, "server", "2.6.0", "Returns the time of this host.", time},
+      {"time", 1, flags_anytime, no_keys, "server", "2.6.0", "Returns the time of this host.", time},
       {"config", -2, flag_container, no_keys, "server", "2.0.0",
        "The configuration, under the names of Redis."},
       {"config|get", -3, flag_admin | flag_loading, no_keys, "server", "2.0.0",
@@ -134,7 +133,7 @@ Rows server_rows() {
        config_set},
       {"config|resetstat", 2, flag_admin | flag_loading, no_keys, "server", "2.0.0",
        "Resets the statistics.", config_resetstat},
-      {"config|help", 2, anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
+      {"config|help", 2, flags_anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
        container_help},
       {"slowlog", -2, flag_container, no_keys, "server", "2.2.12",
        "Slow commands are not recorded; INFO commandstats has the time by command."},
@@ -144,7 +143,7 @@ Rows server_rows() {
        always_zero},
       {"slowlog|reset", 2, flag_admin | flag_loading, no_keys, "server", "2.2.12", "Has no effect.",
        always_ok},
-      {"slowlog|help", 2, anytime, no_keys, "server", "6.2.0", "Lists the subcommands.",
+      {"slowlog|help", 2, flags_anytime, no_keys, "server", "6.2.0", "Lists the subcommands.",
        container_help},
       {"latency", -2, flag_container, no_keys, "server", "2.8.13",
        "Latency events are not recorded; the metrics page has the longest turn of the loop."},
@@ -156,12 +155,12 @@ Rows server_rows() {
        "Returns an empty map.", always_empty_map},
       {"latency|reset", -2, flag_admin | flag_loading, no_keys, "server", "2.8.13", "Returns 0.",
        always_zero},
-      {"latency|help", 2, anytime, no_keys, "server", "2.8.13", "Lists the subcommands.",
+      {"latency|help", 2, flags_anytime, no_keys, "server", "2.8.13", "Lists the subcommands.",
        container_help},
       {"module", -2, flag_container, no_keys, "server", "4.0.0", "Modules are not supported."},
       {"module|list", 2, flag_admin, no_keys, "server", "4.0.0", "Returns an empty list.",
        always_empty_list},
-      {"module|help", 2, anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
+      {"module|help", 2, flags_anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
        container_help},
   };
 }

@@ -221,16 +221,15 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
 }
 
 Rows transaction_rows() {
-  using namespace columns;
   return {
-      {"multi", 1, frames, no_keys, "transactions", "1.2.0", "Starts a transaction.", multi},
+      {"multi", 1, flags_frames, no_keys, "transactions", "1.2.0", "Starts a transaction.", multi},
       {"exec", 1, flag_at_once, no_keys, "transactions", "1.2.0",
        "Runs the queued commands, atomically on this node.", exec},
-      {"discard", 1, frames, no_keys, "transactions", "2.0.0", "Discards the transaction.",
+      {"discard", 1, flags_frames, no_keys, "transactions", "2.0.0", "Discards the transaction.",
        discard},
       {"watch", -2, flag_fast | flag_at_once | flag_heads, only_keys, "transactions", "2.2.0",
        "Lets EXEC fail if a key changes, also by a write on another node.", watch},
-      {"unwatch", 1, anytime, no_keys, "transactions", "2.2.0", "Ends the watching of all keys.",
+      {"unwatch", 1, flags_anytime, no_keys, "transactions", "2.2.0", "Ends the watching of all keys.",
        unwatch},
   };
 }

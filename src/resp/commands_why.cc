@@ -40,9 +40,8 @@ std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& 
 }
 
 Rows why_rows() {
-  using namespace columns;
   return {
-      {"starling|why", 3, flag_readonly | steps, after_subcommand, "starling", "0.1.0",
+      {"starling|why", 3, flag_readonly | flags_steps, after_subcommand, "starling", "0.1.0",
        "Returns what every member holds for a key, which record wins and why, as JSON.",
        starling_why},
   };
