@@ -371,9 +371,15 @@ void Assembly::Inside::join(const node::Asker& asker, const identity::Invitation
   if (is_return && node->is_linked_to(invitation.key)) {
     return asker.answer(node::Said{true, "this node is a member of that cluster already"});
   }
-  const auto live = node->status(loop.now()).live_records;
+  const auto status = node->status(loop.now());
+  const auto& live = status.live_records;
   const auto records = std::accumulate(live.begin(), live.end(), std::uint64_t{0});
   if (records > 0 && !keeps_data) {
+    // Or that member is only down, and a script repeats the command.
+    if (is_return && std::ranges::none_of(status.refused_peers, &node::RefusedPeer::was_dialled)) {
+      return asker.answer(
+          node::Said{true, "as far as it knows, this node is a member of that cluster already"});
+    }
     return refuse("this node holds data (" + std::to_string(records) +
                   " keys): to take it into the cluster, type starling join --keep-data INVITATION; "
                   "otherwise start with an empty data directory");

@@ -145,12 +145,12 @@ void pubsub_numpat(Caller caller, const Request&, Reply& reply) {
 
 Rows pubsub_rows() {
   return {
-      {"subscribe", -2, flags_listens, no_keys, "pubsub", "2.0.0", "Listens to messages on channels.",
-       subscribe},
+      {"subscribe", -2, flags_listens, no_keys, "pubsub", "2.0.0",
+       "Listens to messages on channels.", subscribe},
       {"psubscribe", -2, flags_listens, no_keys, "pubsub", "2.0.0",
        "Listens to messages on all channels that match a pattern.", subscribe},
-      {"ssubscribe", -2, flags_listens, no_keys, "pubsub", "7.0.0", "Listens to messages of SPUBLISH.",
-       subscribe},
+      {"ssubscribe", -2, flags_listens, no_keys, "pubsub", "7.0.0",
+       "Listens to messages of SPUBLISH.", subscribe},
       {"unsubscribe", -1, flags_listens, no_keys, "pubsub", "2.0.0",
        "Listens no more to these channels, or to any.", unsubscribe},
       {"punsubscribe", -1, flags_listens, no_keys, "pubsub", "2.0.0",
@@ -168,12 +168,12 @@ Rows pubsub_rows() {
        "Returns the channels that have subscribers, and match a pattern.", pubsub_channels},
       {"pubsub|numsub", -2, flags_anytime, no_keys, "pubsub", "2.8.0",
        "Returns the number of subscribers of each channel.", pubsub_numsub},
-      {"pubsub|numpat", 2, flags_anytime, no_keys, "pubsub", "2.8.0", "Returns the number of patterns.",
-       pubsub_numpat},
+      {"pubsub|numpat", 2, flags_anytime, no_keys, "pubsub", "2.8.0",
+       "Returns the number of patterns.", pubsub_numpat},
       {"pubsub|shardchannels", -2, flags_anytime, no_keys, "pubsub", "7.0.0",
        "As CHANNELS, for SSUBSCRIBE.", pubsub_channels},
-      {"pubsub|shardnumsub", -2, flags_anytime, no_keys, "pubsub", "7.0.0", "As NUMSUB, for SSUBSCRIBE.",
-       pubsub_numsub},
+      {"pubsub|shardnumsub", -2, flags_anytime, no_keys, "pubsub", "7.0.0",
+       "As NUMSUB, for SSUBSCRIBE.", pubsub_numsub},
       {"pubsub|help", 2, flags_anytime, no_keys, "pubsub", "6.2.0", "Lists the subcommands.",
        container_help},
   };

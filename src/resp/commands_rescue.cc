@@ -182,8 +182,8 @@ std::unique_ptr<Operation> starling_rescue(Caller caller, Request& request, Repl
 
 Rows rescue_rows() {
   return {
-      {"starling|rescue", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
-       "Records set aside: LIST [AFTER next] [COUNT n], APPLY or DISCARD (ALL | keys).",
+      {"starling|rescue", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
+       "0.1.0", "Records set aside: LIST [AFTER next] [COUNT n], APPLY or DISCARD (ALL | keys).",
        starling_rescue},
   };
 }

@@ -229,8 +229,8 @@ Rows transaction_rows() {
        discard},
       {"watch", -2, flag_fast | flag_at_once | flag_heads, only_keys, "transactions", "2.2.0",
        "Lets EXEC fail if a key changes, also by a write on another node.", watch},
-      {"unwatch", 1, flags_anytime, no_keys, "transactions", "2.2.0", "Ends the watching of all keys.",
-       unwatch},
+      {"unwatch", 1, flags_anytime, no_keys, "transactions", "2.2.0",
+       "Ends the watching of all keys.", unwatch},
   };
 }
 

@@ -380,9 +380,9 @@ std::size_t measure(lua_State* lua, int depth, bool is_packed) {
   std::size_t bytes = 5;
   lua_pushnil(lua);
   while (lua_next(lua, -2) != 0) {
-    bytes += lua_type(lua, -2) == LUA_TSTRING ? measure_text(lua, -2, is_packed) + 2 : 2;
-    bytes += measure(lua, depth + 1, is_packed);
+    bytes += 2 + measure(lua, depth + 1, is_packed);
     lua_pop(lua, 1);
+    if (lua_type(lua, -1) != LUA_TNUMBER) bytes += measure(lua, depth + 1, is_packed);  // The key.
   }
   return bytes;
 }
@@ -953,6 +953,7 @@ void write_table(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
 }
 
 void write_value(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
+  if (reply.is_cut()) return;  // A table may contain one long text many times.
   switch (lua_type(lua, -1)) {
     case LUA_TSTRING:
       return reply.bulk(view_of(lua, -1));

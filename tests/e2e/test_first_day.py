@@ -51,6 +51,10 @@ def run(a, b):
         for changes in (True, False):
             equal(json.loads(says("expose", "--config", config, "--yes", "--json"))["changed"], changes)
         contains(config.read_text(), "# mine", "127.0.0.1:7400")
+        narrow = config.with_name("narrow.toml")
+        narrow.write_text(config.read_text())
+        says("expose", "10.1.2.3:7379", "--config", narrow, "--yes")
+        contains(narrow.read_text(), '"127.0.0.1:7379","10.1.2.3:7379"')
         equal(stat.S_IMODE(password[1].stat().st_mode), 0o600)
         a.stop()
         a.start().redis("SET", "k", "v")

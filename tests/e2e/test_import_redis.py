@@ -90,6 +90,14 @@ def run(node, port, server, keys):
             node.cli("import", f"{url}/7", "--overwrite", check=True)
             equal(client.command("MGET", "both", "own"), [b"theirs", b"ours"])
             assert 900 < client.command("TTL", "both") <= 1000
+    with checks.case("a key that the node refuses is named, and stops no other"):
+        server.pipeline([("SELECT", 8), ("SET", "ageless", "v", "EX", 10**15), ("SET", "plain", "v")])
+        contains(node.cli("import", f"{url}/8").stdout, "left out ageless", "1 key written")
+    with checks.case("a replica without its master is refused"):
+        server.command("REPLICAOF", "127.0.0.1", 1)
+        contains(node.cli("import", f"{url}/7", "--overwrite").stderr, "REPLICAOF NO ONE")
+        server.command("REPLICAOF", "NO", "ONE")
+        node.cli("import", f"{url}/7", "--overwrite", check=True)
     with checks.case("a password comes from the URL or the environment, and is never shown"):
         server.command("CONFIG", "SET", "requirepass", "se@me")
         contains(node.cli("import", url).stderr, "REDISCLI_AUTH")

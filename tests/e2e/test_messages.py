@@ -175,6 +175,24 @@ def check_interrupted_watch(cluster, folder):
         running.wait()
 
 
+def check_restart_during_a_run(cluster, folder):
+    """The command may read a value that comes and goes while the watcher hears nothing."""
+    node = cluster["edge-a"]
+    runs, go = folder / "runs", folder / "go"
+    node.redis("SET", "unheard:key", "first")
+    watch = subprocess.Popen([cluster.binary("starling"), "--addr", node.socket_path, "watch", "unheard:", "--initial", "--exec",
+                              f"echo run >> {runs}; until test -e {go}; do sleep 0.1; done"], stderr=subprocess.DEVNULL)
+    try:
+        wait_until(runs.exists, 10, "the command runs")
+        node.stop()
+        node.start().wait_ready()
+        go.touch()
+        wait_until(lambda: runs.read_text().count("run") == 2, 20, "the command runs again")
+    finally:
+        watch.terminate()
+        watch.wait()
+
+
 def check_new_disk(cluster, folder):
     """A node with a new disk has no keys yet. Nobody has deleted them."""
     here, there = cluster["edge-a"], cluster["edge-b"]
@@ -213,6 +231,8 @@ def main():
             check_watch(cluster, folder)
             check_interrupted_watch(cluster, folder)
             check_new_disk(cluster, folder)
+        with checks.case("starling watch runs the command again if its node restarts meanwhile"):
+            check_restart_during_a_run(cluster, folder)
 
 
 if __name__ == "__main__":

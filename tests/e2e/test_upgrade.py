@@ -63,6 +63,9 @@ def upgrade(cluster):
         cluster.wait_linked()
         contains(check()[1], "do not upgrade", "frozen")
         b.cli("thaw", check=True)
+    with checks.case("no release is skipped"):
+        contains(check("--to", "9.0.0")[1], "skip a release")
+        equal(check("--to", "newest")[0], 2)
     cluster.bin_folder /= "next"
     with checks.case("each link uses the newest protocol of both ends, and carries repairs and writes"):
         for node in (a, b):

@@ -477,10 +477,10 @@ void World::make_room() {
     const auto first = home().value_or(0);
     const auto known = contents_of(first);
     for (std::size_t host = 0; host < hosts_.size(); ++host) {
-      for (const auto& [key, record] : without_siblings(contents_of(host))) {
+      for (const auto& [key, record] : contents_of(host)) {
         if (record.value.size() < large_value_bytes || !hosts_[host]->is_up()) continue;
         const bool is_known = known.contains(key) && known.at(key).head >= record.head;
-        if (host == first || !is_known) clients_.erase(host, key);
+        if (host == first || !is_known) clients_.erase(host, core::Bytes{core::key_for_users(key)});
       }
     }
     timeline_.run_until(timeline_.time() + 2s);

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdio>
 #include <map>
 #include <thread>
 
@@ -108,6 +109,18 @@ Releases releases_of(const Checked& checked) {
   return releases;
 }
 
+// Whether a release lies between the two. Those that differ in the third number count as one.
+bool skips_a_release(const std::string& from, const std::string& to) {
+  const auto numbers = [](const std::string& release) {
+    std::pair<unsigned, unsigned> read;
+    std::sscanf(release.c_str(), "%u.%u", &read.first, &read.second);
+    return read;
+  };
+  const auto [older, newer] = std::minmax({numbers(from), numbers(to)});
+  return newer > std::pair{older.first, older.second + 1} &&
+         newer != std::pair{older.first + 1, 0U};
+}
+
 // A release speaks with the one before it. So a cluster must never have three.
 std::vector<Verdict::Doubt> obstacles_to(const Upgrade& command, const Checked& checked) {
   auto obstacles = checked.verdict.doubts;
@@ -128,6 +141,11 @@ std::vector<Verdict::Doubt> obstacles_to(const Upgrade& command, const Checked& 
     obstacles.push_back({"the cluster", "an earlier upgrade is not finished",
                          "starling upgrade --check --to RELEASE, with the newest one above, and "
                          "finish that upgrade"});
+  } else if (!others.empty() && !command.to.empty() &&
+             skips_a_release(others.begin()->first, command.to)) {
+    obstacles.push_back(
+        {"the cluster", "it would skip a release",
+         "starling upgrade --check --to RELEASE, with the next one in CHANGELOG.md"});
   }
   return obstacles;
 }
@@ -146,6 +164,10 @@ Outcome<Exit> run(const Check& command, Context context) {
 }
 
 Outcome<Exit> run(const Upgrade& command, Context context) {
+  if (unsigned last = 0;
+      !command.to.empty() && std::sscanf(command.to.c_str(), "%*u.%*u.%u", &last) != 1) {
+    return trouble(escaped(command.to) + " is no release", "starling upgrade --check --to 0.2.0");
+  }
   const auto checked = await_equality({.is_whole_roster = true, .within = command.within}, context);
   if (!checked) return std::unexpected(checked.error());
   auto& output = context.output;

@@ -52,9 +52,12 @@ std::vector<std::string> with_address(std::vector<std::string> listened,
   };
   if (std::ranges::contains(listened, address)) return listened;
   const auto port = address.substr(std::min(address.rfind(':'), address.size()));
-  std::erase_if(listened, [&](const auto& one) {
+  const auto replaced = std::erase_if(listened, [&](const auto& one) {
     return one.ends_with(port) && (is_any(one) || is_any(address));
   });
+  // Programs of this host keep their address.
+  if (const auto own = "127.0.0.1" + port; replaced > 0 && !is_any(address) && address != own)
+    listened.push_back(own);
   listened.push_back(address);
   return listened;
 }

@@ -30,6 +30,9 @@ constexpr std::size_t left_out_shown_max = 20;  // For people; --json and --plai
 
 Outcome<int> open_file(const std::string& path) {
   if (path == "-") return STDIN_FILENO;
+  // It may contain a password.
+  if (path.contains("://"))
+    return trouble("this kind of URL is not known", "starling import redis://HOST:PORT");
   const int file = open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) {
     return trouble("cannot open " + path + ": " + std::strerror(errno), "ls -l " + path);
@@ -186,12 +189,13 @@ class Importer {
   // Whether the node would refuse this write again, and may accept all others.
   static bool concerns_this_key(const std::string& error) {
     return error.contains("exceeds maximum allowed size") ||
-           error.starts_with("ERR the stored record ");
+           error.contains("invalid expire time") || error.starts_with("ERR the stored record ");
   }
 
   static Trouble refusal_of(const std::string& key, const std::string& error) {
     return {"cannot write " + escaped(key) + ": " + trouble_of_error(error).what,
-            "starling status, then the same command again: it can be repeated safely"};
+            "starling status, then the same command again: it can be repeated safely (from a "
+            "server: with --overwrite)"};
   }
 
   const bool overwrites_;

@@ -160,6 +160,7 @@ Outcome<Exit> run(const Join& command, Context context) {
   const bool was_member = reply->text.ends_with("already");
   if (was_member && !context.output.is_json()) {
     context.output.line(escaped(reply->text) + "; nothing has changed");
+    context.output.next("starling status");
     return Exit::yes;
   }
   const auto status =

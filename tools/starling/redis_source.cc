@@ -119,6 +119,11 @@ Outcome<void> RedisSource::begin_tracking() {
                    "start a redis-server without cluster on the RDB file of each part, and import "
                    "these with --overwrite");
   }
+  if (info->text.contains("master_link_status:down")) {
+    return trouble(
+        "this server is a replica without a link to its master, so it may lack keys",
+        "import from the master; if that is gone, send REPLICAOF NO ONE to this one first");
+  }
   const auto id = ask_server(listener_, {{"CLIENT", "ID"}});
   if (!id) return std::unexpected(id.error());
   auto done = ask_server(listener_, {{"SUBSCRIBE", "__redis__:invalidate"}});

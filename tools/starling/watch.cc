@@ -158,6 +158,7 @@ class Watcher {
     if (auto compared = compare(*data); !compared) return compared.error();
     has_begun_ = true;
     if (std::exchange(is_away_, false)) output_.note("the node is back");
+    must_run_ |= is_run_in_doubt_;
     handle_changes();
     while (true) {
       auto keys = next_burst(*events, channel.size());
@@ -172,7 +173,10 @@ class Watcher {
   // Keys, and how often each has got another value or none. Empty: it is time to try a command
   // again.
   using Burst = std::map<std::string, std::size_t>;
-  Outcome<Burst> next_burst(Client& events, std::size_t prefix) const {
+  Outcome<Burst> next_burst(Client& events, std::size_t prefix) {
+    // Its answer follows the events of all that the command may have read.
+    const auto mark = std::to_string(++bursts_);
+    if (auto sent = events.send({"PING", mark}); !sent) return std::unexpected(sent.error());
     Burst keys;
     const bool must_retry = watched_.has_changes() || must_run_;
     auto begin = Clock::now();
@@ -189,6 +193,7 @@ class Watcher {
       }
       // "pmessage", pattern, channel, event.
       const auto& words = (*message)->elements;
+      if (words.size() == 2 && words[1].text == mark && keys.empty()) is_run_in_doubt_ = false;
       if (words.size() != 4) continue;
       if (keys.empty()) begin = Clock::now();
       const auto& event = words[3].text;
@@ -332,6 +337,7 @@ class Watcher {
     retry_after_ = {};
     retry_at_ = {};
     must_run_ = false;
+    is_run_in_doubt_ = !command_.program.empty();
     watched_.forget_changes();
     save();
   }
@@ -458,6 +464,9 @@ class Watcher {
   bool is_away_ = false;   // The node, after has_begun_.
   bool must_run_ = false;  // The command, even without a change.
   std::string ended_;      // How the last run of the command ended.
+  // The last run may have read a value that was changed back. Only events can show that.
+  bool is_run_in_doubt_ = false;
+  std::uint64_t bursts_ = 0;
   // In the state file: the version, and whether there were changes.
   std::optional<std::pair<std::uint64_t, bool>> saved_;
   Milliseconds retry_after_{};

@@ -149,6 +149,9 @@ TEST_CASE("no function of a library escapes the limits") {
            "table.sort(t)",
            "return string.find(string.rep('a', 1e5), '[' .. string.rep('b', 1e5) .. ']')",
            "while true do cmsgpack.pack(string.rep('x', 3e6)) end",
+           "local t = {} t[t] = string.rep('x', 1e6) t[{t}] = 1 return #cmsgpack.pack(t)",
+           "local t = {{ok = string.rep('x', 1e6)}} for i = 2, 5e4 do t[i] = t[1] end return t",
+           "local t = {{err = string.rep('x', 1e6)}} for i = 2, 5e4 do t[i] = t[1] end return t",
        }) {
     CAPTURE(harm);
     CHECK(eval(server, harm).starts_with("-"));
