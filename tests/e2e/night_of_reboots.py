@@ -19,7 +19,7 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from hosts import NETWORK, Site  # noqa: E402
+from network_hosts import NETWORK, Site  # noqa: E402
 
 PAUSE = 120  # Seconds between two reboots.
 

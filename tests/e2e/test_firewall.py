@@ -18,7 +18,7 @@ sys.path.append(str(TOP / "tools/harness"))
 from capture import peer_frames  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import wait_until  # noqa: E402
-from hosts import BEHIND_NAT, NETWORK, Site  # noqa: E402
+from network_hosts import BEHIND_NAT, NETWORK, Site  # noqa: E402
 
 PATIENCE = 60
 Packet = collections.namedtuple("Packet", "at source destination is_tcp is_syn is_fragment size payload")

@@ -12,7 +12,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import wait_until  # noqa: E402
-from hosts import BIN, NETWORK, Site  # noqa: E402
+from network_hosts import BIN, NETWORK, Site  # noqa: E402
 
 checks = Checks()
 

@@ -231,7 +231,6 @@ def main():
             check_watch(cluster, folder)
             check_interrupted_watch(cluster, folder)
             check_new_disk(cluster, folder)
-        with checks.case("starling watch runs the command again if its node restarts meanwhile"):
             check_restart_during_a_run(cluster, folder)
 
 

@@ -63,6 +63,13 @@ def upgrade(cluster):
         cluster.wait_linked()
         contains(check()[1], "do not upgrade", "frozen")
         b.cli("thaw", check=True)
+    with checks.case("a script may repeat its join while the inviting member is down"):
+        invitation = a.cli("invite", check=True).stdout.split()[0]
+        b.redis("SET", "held", "v")
+        a.stop()
+        contains(b.cli("join", invitation, check=True).stdout, "nothing has changed")
+        a.start().wait_ready()
+        cluster.wait_linked()
     with checks.case("no release is skipped"):
         contains(check("--to", "9.0.0")[1], "skip a release")
         equal(check("--to", "newest")[0], 2)

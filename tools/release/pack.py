@@ -68,7 +68,8 @@ def tar_of(folder, name=".", private=()):
         is_private = entry.name.removeprefix("./") in private
         owner = USER if is_private else 0
         mode = 0o750 if is_private else 0o755 if entry.mode & 0o100 else 0o644
-        return entry.replace(mtime=TIME, uid=owner, gid=owner, uname="", gname="", mode=0o1777 if entry.name == "./tmp" else mode)
+        return entry.replace(deep=False, mtime=TIME, uid=owner, gid=owner, uname="", gname="",
+                             mode=0o1777 if entry.name == "./tmp" else mode)
 
     content = io.BytesIO()
     with tarfile.open(fileobj=content, mode="w", format=tarfile.GNU_FORMAT) as archive:
