@@ -43,7 +43,8 @@ void add(Sum& sum, const Outcome& outcome) {
   all.keys_changed += one.keys_changed;
   all.conflicts += one.conflicts;
   // A copy of a disk writes under the same id, so nobody can know what its writer had seen.
-  if (!std::ranges::contains(outcome.plan.faults, FaultKind::clone, &Fault::kind)) {
+  if (!std::ranges::contains(outcome.plan.faults, FaultKind::clone, &Fault::kind) &&
+      !std::ranges::contains(outcome.plan.faults, FaultKind::put_back, &Fault::kind)) {
     sum.judged_conflicts += one.conflicts;
     all.false_conflicts += one.false_conflicts;
   }
