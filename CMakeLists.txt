@@ -29,6 +29,9 @@ owns(observe PkgConfig::prometheus PkgConfig::spdlog)
 owns(app PkgConfig::systemd)
 
 optimise_less(starling_config)  # It reads options and files, once.
+if(STARLING_FOR_RELEASE)  # No read or write of a record passes through these.
+  optimise_less(starling_admin starling_figures starling_identity starling_observe starling_policy)
+endif()
 
 # The page that the admin port shows in a browser.
 set(dygraphs /usr/share/javascript/dygraphs)

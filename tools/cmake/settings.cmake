@@ -46,10 +46,10 @@ if(STARLING_SANITIZE) # -Og, because without any optimisation much more code is 
   add_link_options(-fsanitize=${STARLING_SANITIZE})
 endif()
 
-# optimise_less(TARGET...): for code that runs rarely or briefly. It compiles in half the time.
+# optimise_less(TARGET...): for code that runs rarely or briefly. It compiles in half the time; in a release it is small instead.
 function(optimise_less)
   foreach(target IN LISTS ARGN)
-    target_compile_options(${target} PRIVATE -Og)
+    target_compile_options(${target} PRIVATE $<IF:$<BOOL:${STARLING_FOR_RELEASE}>,-Os,-Og>)
   endforeach()
 endfunction()
 
@@ -68,8 +68,14 @@ foreach(pair xxhash:libxxhash capnp:capnp rocksdb:rocksdb libuv:libuv openssl:op
   pkg_check_modules(${name} REQUIRED IMPORTED_TARGET ${package})
 endforeach()
 if(STARLING_FOR_RELEASE)
-  set_target_properties(PkgConfig::capnp PROPERTIES INTERFACE_LINK_LIBRARIES "-l:libcapnp.a;-l:libkj.a")
-  set_target_properties(PkgConfig::systemd PROPERTIES INTERFACE_LINK_LIBRARIES "-l:libsystemd.a;cap")
+  foreach(archives capnp:capnp:kj systemd:systemd:cap libuv:uv xxhash:xxhash hiredis:hiredis hiredis_ssl:hiredis_ssl:hiredis)
+    string(REPLACE ":" ";" archives ${archives})
+    list(POP_FRONT archives name)
+    list(TRANSFORM archives REPLACE ".+" "-l:lib\\0.a")
+    set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES "${archives}")
+  endforeach()
+  set_target_properties(PkgConfig::spdlog PROPERTIES INTERFACE_LINK_LIBRARIES ""
+                        INTERFACE_COMPILE_OPTIONS "-DSPDLOG_FMT_EXTERNAL;-DFMT_HEADER_ONLY")
 endif()
 # Lua as C++: its errors are exceptions, so they run the destructors of our functions. Static, because its libraries
 # would load the Lua that is C.
@@ -92,7 +98,7 @@ endif()
 # build that deploy/toolchain/rocksdb made. Both have the same version, and so the same headers.
 set(release_rocksdb /opt/rocksdb/librocksdb.a)
 if(EXISTS ${release_rocksdb} AND NOT STARLING_SANITIZE)
-  set_target_properties(PkgConfig::rocksdb PROPERTIES INTERFACE_LINK_LIBRARIES "${release_rocksdb};lz4")
+  set_target_properties(PkgConfig::rocksdb PROPERTIES INTERFACE_LINK_LIBRARIES "${release_rocksdb};$<IF:$<BOOL:${STARLING_FOR_RELEASE}>,-l:liblz4.a,lz4>")
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${release_rocksdb})  # It may go away.
 else()
   target_compile_definitions(PkgConfig::rocksdb INTERFACE STARLING_ROCKSDB_IS_DEBUG_BUILD)

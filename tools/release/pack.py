@@ -29,9 +29,9 @@ DOCUMENTS = "usr/share/doc/starling"
 USER = 10001  # In the image.
 ARCHITECTURES = {62: ("amd64", "x86_64-linux-gnu"), 183: ("arm64", "aarch64-linux-gnu")}  # By e_machine of ELF.
 # Packages whose code is inside the programs themselves.
-COMPILED_IN = ("libcapnp-dev", "libcli11-dev", "libjs-dygraphs", "liblua5.1-0-dev", "librocksdb-dev", "libsystemd-dev",
-               "libtoml11-dev", "libxxhash-dev", "lua-bitop-dev", "lua-cjson-dev", "lua-cmsgpack-dev", "lua-struct-dev",
-               "nlohmann-json3-dev")
+COMPILED_IN = ("libcap-dev", "libcapnp-dev", "libcli11-dev", "libfmt-dev", "libhiredis-dev", "libjs-dygraphs", "liblua5.1-0-dev",
+               "librocksdb-dev", "libspdlog-dev", "libsystemd-dev", "libtoml11-dev", "libuv1-dev", "libxxhash-dev", "lua-bitop-dev",
+               "libftxui-dev", "liblz4-dev", "lua-cjson-dev", "lua-cmsgpack-dev", "lua-struct-dev", "nlohmann-json3-dev")
 # A program names its loader by an absolute path. From the archive it is started through the loader instead.
 LAUNCHER = """#!/bin/sh
 bin=$(dirname "$(readlink -f "$0")")
@@ -128,10 +128,12 @@ class Contents:
 
     def add_licences(self):
         folder = self.root / DOCUMENTS / "licences"
-        shutil.copytree("/usr/share/common-licenses", folder / "common-licenses", symlinks=True)
         for source, (_, text) in self.sources().items():
             if text:
                 put(folder / source, text)
+            for common in pathlib.Path("/usr/share/common-licenses").iterdir():
+                if f"common-licenses/{common.name}" in (text or ""):
+                    put(folder / "common-licenses" / common.name, common.read_bytes())
 
 
 def package(contents, preset):
