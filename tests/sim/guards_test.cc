@@ -69,13 +69,13 @@ std::string found_without(core::Guard guard, Plan (*plan)(std::uint64_t), std::u
 }
 
 TEST_CASE("without the horizon check for rumours, a promise is broken") {
-  CHECK(found_without(core::Guard::rumour_horizon, drawn, 285) != "");
+  CHECK(found_without(core::Guard::rumour_horizon, drawn, 50) != "");
 }
 TEST_CASE("if a node that is behind sends old records, a promise is broken") {
-  CHECK(found_without(core::Guard::behind_gives_none, drawn, 41) != "");
+  CHECK(found_without(core::Guard::behind_gives_none, drawn, 53) != "");
 }
 TEST_CASE("if a node that is behind keeps all its records, a promise is broken") {
-  CHECK(found_without(core::Guard::behind_lets_go, drawn, 41) != "");
+  CHECK(found_without(core::Guard::behind_lets_go, drawn, 53) != "");
 }
 // Open: no known plan shows this violation. The model in tests/model shows it.
 TEST_CASE("if a session continues under another horizon, a promise is broken" *
@@ -150,7 +150,7 @@ Plan with_distant_copy(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if two processes of one member may live at the same time, a promise is broken") {
-  CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 1) != "");
+  CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 3) != "");
 }
 
 constexpr std::int64_t hour_ms = 3'600'000;

@@ -63,17 +63,22 @@ TEST_CASE("a member that is alive is only forgotten if the operator says that th
 TEST_CASE("a suspect that was silent for as long as a link may be is not alive") {
   FakeTrio trio;
   trio.start();
+  // In a cluster of five, a suspicion waits for witnesses.
+  membership::Part part;
+  part.updates = {{{4}, membership::MemberState::alive, 1, "host-4:1", "n4", {}},
+                  {{5}, membership::MemberState::alive, 1, "host-5:1", "n5", {}}};
+  trio.a.deliver(DatagramReceived{"host-2:1", {{2}, 1, {}, std::move(part), {}}});
   trio.away = {&trio.b, &trio.c};
   trio.cut(trio.a, trio.b);
   trio.cut(trio.a, trio.c);
-  trio.pass(10s);
+  trio.pass(14s);
   const auto state_of_b = [&] {
     const auto status = trio.a.node.status(trio.a.now);
     return std::ranges::find(status.members, core::NodeId{2}, &MemberStatus::id)->state;
   };
   REQUIRE(state_of_b() == membership::MemberState::suspect);
   CHECK(said(trio.a, "n2", false).contains("is alive"));
-  trio.pass(6s);
+  trio.pass(2s);
   REQUIRE(state_of_b() == membership::MemberState::suspect);
   CHECK(said(trio.a, "n2", false).contains("is forgotten"));
 }

@@ -45,7 +45,7 @@ TEST_CASE("a repair fetches newer records, pushes newer records, and compares th
   const auto merge = only<Merge>(one.effects).at(0);
   CHECK(sent<Probe>(one.effects).empty());  // The record is not in the store yet.
   one.effects.clear();
-  merge.done(noon, one.effects);
+  merge.done(noon, one.effects, 0);
   CHECK(sent<Probe>(one.effects).size() == 1);
   CHECK(one.session.state() == Session::State::verifying);
   one.answer_probe(Verdict::equal);
@@ -90,7 +90,7 @@ TEST_CASE("a node that is behind pushes records above the horizon and offers tho
   const auto merge = only<Merge>(one.effects).at(0);
   CHECK(merge.terms.is_peer_current);
   one.effects.clear();
-  merge.done(noon, one.effects);
+  merge.done(noon, one.effects, 0);
   CHECK(one.session.state() == Session::State::verifying);
   one.answer_probe(Verdict::equal);
   CHECK(one.ended().outcome == Outcome::repaired);

@@ -62,7 +62,7 @@ TEST_CASE("what happens to two records of one key") {
       {"a copy of this store", written(peer, 300, {{{250}, us}}), held, {true, true, false, true}},
       {"a rule, newer", written(peer, 300, {rule_mark}), held, {true, true, true, true}},
       {"a rule, older", older, ruled, {false, true, true, true}},
-      {"a rule, below the horizon", written(peer, 50), ruled, {false, true, false, true}},
+      {"a rule, below the horizon", written(peer, 50), ruled, {}},
   };
   stability::MembershipHistory members;
   for (const auto id : {us, peer}) members.add({.id = id});

@@ -85,7 +85,7 @@ std::optional<Bytes> as_frame(BytesView bytes) {
 }
 
 std::optional<Bytes> as_hello(BytesView bytes) {
-  const auto decoded = measured(decode_hello, bytes);
+  const auto decoded = measured([](auto... input) { return decode_hello(input...); }, bytes);
   if (!decoded) return {};
   return encode_hello(*decoded, cluster);
 }

@@ -70,7 +70,8 @@ TEST_CASE("a packed frame that is cut short, or claims many zeros, is refused") 
 
 TEST_CASE("every hello decodes to the original") {
   const auto law = [] {
-    const auto hello = any_message<Hello>();
+    auto hello = any_message<Hello>();
+    hello.versions = {.newer = *rc::gen::inRange<std::uint16_t>(0, 3)};  // Others are refused.
     const auto decoded = decode_hello(encode_hello(hello, cluster), cluster);
     RC_ASSERT(decoded.has_value());
     RC_ASSERT(*decoded == hello);
