@@ -62,7 +62,9 @@ def joins(a, b, c):
         b.start().wait_ready()
         line = invitation(a)
         began = time.monotonic()
-        contains(b.cli("join", line, check=True).stdout, "edge-b is a member, with 1 other node")
+        a.redis("SET", "greeting", "just before")
+        contains(b.cli("join", line, check=True).stdout, "edge-b is a member, with 1 other node, and holds the same data")
+        equal(b.redis("GET", "greeting"), b"just before")
         assert time.monotonic() - began < 10
         a.redis("SET", "greeting", "hello")
         wait_until(lambda: b.redis("GET", "greeting") == b"hello", 10, "the key on the new member")

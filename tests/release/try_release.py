@@ -20,6 +20,8 @@ DIST = TOP / "build/dist"
 VERSION = next(DIST.glob("*_amd64.deb")).name.split("_")[1]
 NAME = f"starling-release-{os.getpid()}"
 SYSTEMD = "systemd systemd-sysv dbus"
+# systemd needs control groups that it can write to: those below the container's own.
+BOOT = "umount -R /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup; exec /sbin/init"
 # Writes numbered keys, and notes those that were acknowledged.
 WRITER = """
 import socket, time
@@ -61,9 +63,9 @@ class Host:
     def __init__(self, name, image, has_systemd=True):
         self.name, self.container = name, f"{NAME}-{name}"
         run("docker", "run", "-d", "--name", self.container, "--hostname", name, "--network", NAME, "--network-alias", name,
-            "--label", NAME, "--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined", "--tmpfs", "/run", "--tmpfs", "/run/lock",
+            "--cgroupns", "private", "--label", NAME, "--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined", "--tmpfs", "/run", "--tmpfs", "/run/lock",
             "-e", "container=docker", "-v", f"{TOP}:/project:ro", "-w", "/project/build/dist", image,
-            *(["/sbin/init"] if has_systemd else ["sleep", "infinity"]))
+            *(["sh", "-ec", BOOT] if has_systemd else ["sleep", "infinity"]))
         if has_systemd:
             wait_until(lambda: self("systemctl is-system-running", code=None).strip() in ("running", "degraded"), 120, "systemd", 0.3)
 

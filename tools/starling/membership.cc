@@ -18,6 +18,7 @@
 #include "tools/starling/fields.h"
 #include "tools/starling/files.h"
 #include "tools/starling/invocation.h"
+#include "tools/starling/roster.h"
 #include "tools/starling/text.h"
 
 namespace starling::cli {
@@ -96,6 +97,14 @@ Outcome<Json> await_status(const Access& access, Milliseconds patience, const ch
   return trouble(otherwise, "starling status, and the log of starlingd");
 }
 
+bool has_equal_member(const Access& access, std::uint64_t cut) {
+  auto client = Client::connect(access);
+  // While somebody asks, the node asks the others for their roots.
+  if (!client || !client->ask({"STARLING", "CHECK"})) return false;
+  const auto roster = ask_roster(*client);
+  return roster && judge(*roster, cut, false).equal > 1;
+}
+
 Outcome<void> start_service(Context context) {
   std::array<char, 65> host{};
   if (gethostname(host.data(), host.size() - 1) != 0) return trouble("this host has no name");
@@ -170,8 +179,10 @@ Outcome<Exit> run(const Join& command, Context context) {
                    });
   if (!status) return std::unexpected(status.error());
   const auto others = number_field(*status, "roster_members") - 1;
-  const auto after = await_status(context.access, data_patience, "", [](const Json& now) {
-    return number_field(now, "members_equal") > 0;
+  // Roots of an earlier cut do not show what was written just before.
+  const auto cut = cut_after(milliseconds_of_stamp(text_field(*status, "hlc")).value_or(0));
+  const auto after = await_status(context.access, data_patience, "", [&](const Json&) {
+    return has_equal_member(context.access, cut);
   });
   const bool has_data = after.has_value();
   const auto rescued = has_data ? number_field(*after, "rescued_records") : 0;
