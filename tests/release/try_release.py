@@ -154,7 +154,7 @@ def fleet():
     hosts = [Host(f"edge-{number}", with_ssh) for number in range(1, 10)]
     operator = Host("operator", image_with("trixie", "openssh-client ansible-core"), has_systemd=False)
     key = operator("ssh-keygen -q -N '' -f /root/.ssh/id_ed25519; cat /root/.ssh/id_ed25519.pub")
-    operator("cat > /root/hosts", stdin="[starling]\nedge-[1:9]\n[starling:vars]\nansible_python_interpreter=/usr/bin/python3\n")
+    operator("cat > /root/hosts", stdin="[starling]\nedge-[1:9]\n[starling:vars]\nansible_user=root\nansible_python_interpreter=/usr/bin/python3\n")
     for host in hosts:
         host("mkdir -p /root/.ssh; cat > /root/.ssh/authorized_keys", stdin=key)
     following = f"{VERSION}-next"
