@@ -375,7 +375,7 @@ void Assembly::Inside::join(const node::Asker& asker, const identity::Invitation
   const auto& live = status.live_records;
   const auto records = std::accumulate(live.begin(), live.end(), std::uint64_t{0});
   if (records > 0 && !keeps_data) {
-    // Or that member is only down, and a script repeats the command.
+    // No member refuses this node, so the inviting member is probably just down.
     if (is_return && std::ranges::none_of(status.refused_peers, &node::RefusedPeer::was_dialled)) {
       return asker.answer(
           node::Said{true, "as far as it knows, this node is a member of that cluster already"});

@@ -49,8 +49,8 @@ std::size_t raise_descriptor_limit() {
   return static_cast<std::size_t>(limit.rlim_cur);
 }
 
-// If the program was started through its loader, /proc/self/exe is the loader. Then main() has not
-// got all arguments that this needs.
+// If the program was started through its loader, /proc/self/exe is the loader. The loader removes
+// its own arguments from argv, so this reads the complete command line from the kernel.
 int execute_again() {
   constexpr std::size_t bytes_max = 1024 * 1024;
   auto line = config::read_file("/proc/self/cmdline", bytes_max, config::Privacy::any);

@@ -70,7 +70,7 @@ core::Result<Flags> parse_flags(std::vector<std::string> arguments) {
   try {
     app.parse(std::move(arguments));
   } catch (const CLI::CallForHelp&) {
-    flags.act = Task::help;
+    flags.task = Task::help;
     flags.help = app.help();
     return flags;
   } catch (const CLI::Error& problem) {
@@ -79,9 +79,9 @@ core::Result<Flags> parse_flags(std::vector<std::string> arguments) {
   if (const auto extras = app.remaining(true); !extras.empty()) {
     return std::unexpected(unknown(extras.front()));
   }
-  if (print_config) flags.act = Task::print_config;
-  if (check->parsed()) flags.act = Task::check_config;
-  if (version) flags.act = Task::version;
+  if (print_config) flags.task = Task::print_config;
+  if (check->parsed()) flags.task = Task::check_config;
+  if (version) flags.task = Task::version;
   for (const auto& [setting, words, option] : all) {
     if (option->count() == 0) continue;
     flags.assignments.push_back({std::string{setting->section}, std::string{setting->key},

@@ -15,10 +15,10 @@ namespace starling::config {
 enum class Task : std::uint8_t { run, print_config, check_config, help, version };
 
 struct Flags {
-  Task act = Task::run;
+  Task task = Task::run;
   std::optional<std::string> config_file;
   std::vector<Assignment> assignments;
-  std::string help;  // The text to print when `act` is help.
+  std::string help;  // The text to print when `task` is help.
 };
 
 // `arguments` do not include the program's name.

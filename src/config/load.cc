@@ -177,8 +177,8 @@ Surroundings surroundings_of(int argc, const char* const* argv, const char* cons
 core::Result<Orders> load(const Surroundings& surroundings) {
   const auto flags = parse_flags(surroundings.arguments);
   if (!flags) return std::unexpected(flags.error());
-  if (flags->act == Task::help) return Orders{flags->help, {}, {}, {}};
-  if (flags->act == Task::version)
+  if (flags->task == Task::help) return Orders{flags->help, {}, {}, {}};
+  if (flags->task == Task::version)
     return Orders{"starlingd " + surroundings.version + "\n", {}, {}, {}};
 
   auto effective = gather(*flags, surroundings.environment);
@@ -189,8 +189,8 @@ core::Result<Orders> load(const Surroundings& surroundings) {
   if (!warnings) return std::unexpected(warnings.error());
 
   Orders orders{{}, *std::move(settings), *std::move(warnings), *std::move(effective)};
-  if (flags->act == Task::print_config) orders.to_print = printed(orders.assignments);
-  if (flags->act == Task::check_config) {
+  if (flags->task == Task::print_config) orders.to_print = printed(orders.assignments);
+  if (flags->task == Task::check_config) {
     orders.to_print = checked(orders.assignments, orders.warnings);
   }
   return orders;

@@ -36,7 +36,7 @@ struct Daemon {
   Named rejected;  // Commands, connections and messages, by reason.
   std::uint64_t http_refused = 0;
   std::optional<core::WallTime> certificate_ends;  // Of that for clients; none: they have none.
-  std::string uncertified_address;  // Of this host, if the certificate that it made is for others.
+  std::string uncertified_address;  // An address that the node's own certificate does not name.
 
   Traffic peer_bytes;                                  // Over TCP and UDP.
   std::uint64_t link_queue_bytes = 0;                  // Gauge.
@@ -73,7 +73,7 @@ struct Measurements {
   node::Status node;
   Daemon daemon;
 
-  // For checks. They refer to this object.
+  // The input of policy::judge. The result refers to this object, which must outlive it.
   policy::Facts facts(core::WallTime now) const {
     return {.node = node,
             .now = now,

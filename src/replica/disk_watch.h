@@ -40,8 +40,8 @@ class DiskWatch {
   bool is_full() const { return state_ == State::full; }
   // The disk has refused changes that the store still holds.
   bool is_out_of_room() const { return is_out_of_room_; }
-  // Records of peers that are no deletes still have room, if so many bytes come on top of what was
-  // measured. Half of the reserve is left for deletes.
+  // Whether the disk can take `bytes` of values from peers, counted from the last measurement.
+  // Half of the reserve is left for deletes.
   bool has_room_for_peers(std::uint64_t bytes = 0) const {
     return !is_out_of_room_ && (total_ == 0 || free_ >= reserve_ / 2 + bytes);
   }

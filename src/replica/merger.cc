@@ -133,7 +133,7 @@ void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
   const bool is_found = stored.presence == ports::Presence::found;
   const auto places = records.siblings().of(key);
   const auto siblings = siblings_at(records, places);
-  const auto [wins, is_new_conflict, stays, needs_stored_value] = decide_merge(
+  const auto [wins, journals_loser, keeps_loser, needs_stored_value] = decide_merge(
       {.incoming = record,
        .stored = stored,
        .siblings = siblings,
@@ -147,7 +147,7 @@ void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
     work.records.push_back(std::move(incoming));
     return;
   }
-  const auto copies_of_loser = std::size_t{is_new_conflict} + std::size_t{stays};
+  const auto copies_of_loser = std::size_t{journals_loser} + std::size_t{keeps_loser};
   const auto bytes =
       (wins ? bytes_to_store(record, stored) : 0) + copies_of_loser * loser.value.size();
   if (!replica_.has_room_for(record.head, bytes)) {
@@ -157,7 +157,7 @@ void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
   if (is_found && wins && stored.record.head.stamp.origin == replica_.options.id) {
     keep_context(key, stored.record);
   }
-  if (is_new_conflict) {
+  if (journals_loser) {
     ports::Conflict conflict{key, loser, winner, replica_.life_time(), loser.value.size()};
     if (!is_found) conflict.loser.is_bare = true;
     if ((wins ? record.value.size() : stored.value_bytes()) >
@@ -166,13 +166,13 @@ void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
       conflict.winner.is_bare = true;
     }
     records.journal(std::move(conflict));
-    ++(stays ? replica_.counters.conflicts_combined : replica_.counters.conflicts);
+    ++(keeps_loser ? replica_.counters.conflicts_combined : replica_.counters.conflicts);
   }
   if (record.is_bare && wins) {
     record.value = stored.record.value;
     record.is_bare = false;
   }
-  if (stays) keep_as_sibling(key, loser);
+  if (keeps_loser) keep_as_sibling(key, loser);
   remove_replaced(record, places);
   if (stored.presence == ports::Presence::corrupt) replica_.note_corrupt(key, stored.record.head);
   const bool is_gain = was_lost(work, record.head, stored);

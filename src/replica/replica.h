@@ -126,8 +126,8 @@ class Replica {
   bool on(const DiskMeasured& measured);
   // Writes have used DiskWatch::allowance(), or so many times as much.
   bool is_disk_used_up(std::uint64_t times = 1) const;
-  // The disk has room for a change of a peer that writes values of so many bytes, after all that it
-  // has got since it was measured. A delete writes the value that it has not seen into the journal.
+  // Whether the disk has room for a peer's change. Counts all writes since the last measurement.
+  // `bytes`: the values that the change stores, including a loser in the journal or as a sibling.
   bool has_room_for(const core::RecordHead& change, std::size_t bytes) const;
 
   // ---- reading ----------------------------------------------------------------------------------

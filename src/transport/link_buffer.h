@@ -34,7 +34,7 @@ class LinkBuffer {
  public:
   // Shared with the links to other peers that get the same message.
   using Message = std::shared_ptr<const core::Bytes>;
-  enum class Priority { kept, urgent };
+  enum class Priority { normal, urgent };
 
   // `number` names the link at both ends.
   LinkBuffer(std::uint64_t number, LinkQueueLimits limits) : number_{number}, limits_{limits} {}

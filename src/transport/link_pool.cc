@@ -71,8 +71,9 @@ LinkBuffer::Priority priority_of(const node::StreamBody& body, std::size_t bytes
     may_overtake = !std::holds_alternative<reconcile::Push>(*message) &&
                    !std::holds_alternative<reconcile::PullReply>(*message);
   }
-  return may_overtake && bytes <= core::limits::link_urgent_bytes_max ? LinkBuffer::Priority::urgent
-                                                                      : LinkBuffer::Priority::kept;
+  return may_overtake && bytes <= core::limits::link_urgent_bytes_max
+             ? LinkBuffer::Priority::urgent
+             : LinkBuffer::Priority::normal;
 }
 
 struct LinkPool::Inside final : LinkOwner {

@@ -69,7 +69,7 @@ bool is_ours(const auto& from, Head head, Intake& intake) {
 // Encodes a message with `Schema` at its root; packed if it has at most `packed_max` words.
 template <typename Schema, std::size_t packed_max = 0>
 core::Bytes encode(const auto& message, Head head, const auto&... rules) {
-  // The root's pointer, version, {cluster}, and fields that only some kinds of a datagram have.
+  // The root's pointer, version, cluster, and fields that only some kinds of a datagram have.
   constexpr std::size_t other_words = 8;
   Measure measure;
   fields(measure, message, rules...);

@@ -545,9 +545,9 @@ void World::on_send(std::size_t host, node::SendFrame&& effect) {
   const auto peer = links_[host].find(effect.peer);
   if (peer == links_[host].end()) return;
   auto bytes = wire::encode_frame(effect.frame, at(host).cluster());
-  const auto order = transport::priority_of(effect.frame.body, bytes.size());
+  const auto priority = transport::priority_of(effect.frame.body, bytes.size());
   network_.send_frame(host, peer->second, std::move(bytes),
-                      order == transport::LinkBuffer::Priority::urgent);
+                      priority == transport::LinkBuffer::Priority::urgent);
 }
 
 void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) {

@@ -129,10 +129,11 @@ class Contents:
     def add_licences(self):
         folder = self.root / DOCUMENTS / "licences"
         for source, (_, text) in self.sources().items():
-            if text:
-                put(folder / source, text)
+            if not text:
+                continue
+            put(folder / source, text)
             for common in pathlib.Path("/usr/share/common-licenses").iterdir():
-                if f"common-licenses/{common.name}" in (text or ""):
+                if f"common-licenses/{common.name}" in text:
                     put(folder / "common-licenses" / common.name, common.read_bytes())
 
 
@@ -142,7 +143,7 @@ def package(contents, preset):
         put(control / script.name, script.read_bytes(), 0o755)
     data = tar_of(contents.root)
     put(control / "control", CONTROL.format(version=contents.version, architecture=contents.architecture, kib=len(data) // 1024))
-    # dpkg-deb cannot use the filters of xz for machine code, which save a twentieth. Every dpkg since 2023 reads them.
+    # dpkg-deb cannot use the filters of xz for machine code, which make the package smaller. Debian 12 reads them.
     packed = subprocess.run(["xz", "-T1", "--x86" if contents.architecture == "amd64" else "--arm64", f"--lzma2={preset}"],
                             input=data, stdout=subprocess.PIPE, check=True).stdout
     parts = {"debian-binary": "2.0\n", "control.tar.xz": lzma.compress(tar_of(control)), "data.tar.xz": packed}

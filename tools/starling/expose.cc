@@ -43,8 +43,8 @@ std::string with_settings(const std::string& text, const Json& settings) {
   return added.empty() ? changed : changed + "\n[resp]\n" + added;
 }
 
-// The addresses so far and the new one. One that stands for all leaves no room for another one with
-// its port.
+// Adds `address` to the list. A wildcard address cannot share its port with another address, so the
+// new address replaces those that it conflicts with.
 std::vector<std::string> with_address(std::vector<std::string> listened,
                                       const std::string& address) {
   const auto is_any = [](const std::string& one) {

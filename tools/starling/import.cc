@@ -30,7 +30,7 @@ constexpr std::size_t left_out_shown_max = 20;  // For people; --json and --plai
 
 Outcome<int> open_file(const std::string& path) {
   if (path == "-") return STDIN_FILENO;
-  // It may contain a password.
+  // A URL may contain a password, so the error must not repeat it.
   if (path.contains("://"))
     return trouble("this kind of URL is not known", "starling import redis://HOST:PORT");
   const int file = open(path.c_str(), O_RDONLY | O_CLOEXEC);

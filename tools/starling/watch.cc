@@ -174,7 +174,7 @@ class Watcher {
   // again.
   using Burst = std::map<std::string, std::size_t>;
   Outcome<Burst> next_burst(Client& events, std::size_t prefix) {
-    // Its answer follows the events of all that the command may have read.
+    // The node answers this PING after the events of all changes that the last run could read.
     const auto mark = std::to_string(++bursts_);
     if (auto sent = events.send({"PING", mark}); !sent) return std::unexpected(sent.error());
     Burst keys;

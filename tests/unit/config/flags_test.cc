@@ -15,7 +15,7 @@ std::string error_of(std::vector<std::string> arguments) {
 TEST_CASE("without arguments the daemon runs without a configuration file") {
   const auto flags = parse_flags({});
   REQUIRE(flags);
-  CHECK(flags->act == Task::run);
+  CHECK(flags->task == Task::run);
   CHECK_FALSE(flags->config_file);
   CHECK(flags->assignments.empty());
 }
@@ -44,18 +44,18 @@ TEST_CASE("a flag with an empty value sets the empty value") {
 }
 
 TEST_CASE("the requested action is recognised") {
-  CHECK(parse_flags({"--print-config"})->act == Task::print_config);
-  CHECK(parse_flags({"check-config"})->act == Task::check_config);
-  CHECK(parse_flags({"--version"})->act == Task::version);
+  CHECK(parse_flags({"--print-config"})->task == Task::print_config);
+  CHECK(parse_flags({"check-config"})->task == Task::check_config);
+  CHECK(parse_flags({"--version"})->task == Task::version);
   const auto checking = parse_flags({"check-config", "--config", "f.toml"});
-  CHECK(checking->act == Task::check_config);
+  CHECK(checking->task == Task::check_config);
   CHECK(checking->config_file == "f.toml");
 }
 
 TEST_CASE("help names every kind of flag") {
   const auto flags = parse_flags({"--help"});
   REQUIRE(flags);
-  CHECK(flags->act == Task::help);
+  CHECK(flags->task == Task::help);
   for (const auto* word : {"--config", "check-config", "--resp-ack", "--peers-advertise"}) {
     CAPTURE(word);
     CHECK(flags->help.contains(word));

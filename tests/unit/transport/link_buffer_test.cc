@@ -37,10 +37,10 @@ struct End {
 TEST_CASE("a small urgent message passes between the parts of a large one") {
   End a;
   End b;
-  CHECK(a.buffer.push(message(std::string(10, 'x')), Priority::kept));
+  CHECK(a.buffer.push(message(std::string(10, 'x')), Priority::normal));
   b.read(*a.buffer.take_frame(4));
   CHECK(a.buffer.push(message("ack"), Priority::urgent));
-  CHECK(a.buffer.push(message("next"), Priority::kept));
+  CHECK(a.buffer.push(message("next"), Priority::normal));
   while (const auto frame = a.buffer.take_frame(4)) b.read(*frame);
   CHECK(b.heard == std::vector<std::string>{"ack", std::string(10, 'x'), "next"});
   CHECK(a.buffer.unsent_bytes() == 0);
@@ -53,30 +53,30 @@ TEST_CASE("messages wait without a copy for each link") {
   const auto large = message(std::string(1000, 'x'));
   LinkBuffer one{1, {}};
   LinkBuffer other{2, {}};
-  CHECK(one.push(large, Priority::kept));
-  CHECK(other.push(large, Priority::kept));
+  CHECK(one.push(large, Priority::normal));
+  CHECK(other.push(large, Priority::normal));
   CHECK(one.take_frame(100)->size() == 100 + frame_header_bytes);
   CHECK(large.use_count() == 4);
 }
 
 TEST_CASE("a full queue refuses messages, and one that is not full takes any size") {
   LinkBuffer buffer{1, {.bytes_max = 100, .messages_max = 2}};
-  CHECK(buffer.push(message(std::string(500, 'x')), Priority::kept));
-  CHECK_FALSE(buffer.push(message("x"), Priority::kept));
+  CHECK(buffer.push(message(std::string(500, 'x')), Priority::normal));
+  CHECK_FALSE(buffer.push(message("x"), Priority::normal));
   CHECK(buffer.push(message(std::string(13, 'x')), Priority::urgent));
   CHECK_FALSE(buffer.push(message("x"), Priority::urgent));  // The reserve is used up.
   while (buffer.take_frame(100)) continue;
   CHECK(buffer.is_full());  // What the peer has not received may have to be sent again.
   CHECK(buffer.on_confirmed(6));
   CHECK(buffer.is_below_half());
-  CHECK(buffer.push(message(""), Priority::kept));
-  CHECK(buffer.push(message(""), Priority::kept));
-  CHECK_FALSE(buffer.push(message(""), Priority::kept));
+  CHECK(buffer.push(message(""), Priority::normal));
+  CHECK(buffer.push(message(""), Priority::normal));
+  CHECK_FALSE(buffer.push(message(""), Priority::normal));
 }
 
 TEST_CASE("counts that cannot be true are refused") {
   LinkBuffer buffer{1, {}};
-  CHECK(buffer.push(message("x"), Priority::kept));
+  CHECK(buffer.push(message("x"), Priority::normal));
   CHECK_FALSE(buffer.on_confirmed(1));
   CHECK(buffer.take_frame(10));
   CHECK_FALSE(buffer.on_confirmed(2));
@@ -99,7 +99,7 @@ TEST_CASE("frames that a broken connection was to repeat are not awaited on the 
   End a;
   End b;
   for (const auto* const text : {"1", "2"}) {
-    CHECK(a.buffer.push(message(text), Priority::kept));
+    CHECK(a.buffer.push(message(text), Priority::normal));
     b.read(*a.buffer.take_frame(10));
   }
   // b has dialled, and its hello was out of date. Then that connection breaks, and a dials.
@@ -107,7 +107,7 @@ TEST_CASE("frames that a broken connection was to repeat are not awaited on the 
   REQUIRE(b.buffer.receive_from(*a.buffer.send_again_from(0)));
   REQUIRE(b.buffer.send_again_from(0));
   REQUIRE(a.buffer.send_again_from(b.buffer.received()));
-  CHECK(a.buffer.push(message("3"), Priority::kept));
+  CHECK(a.buffer.push(message("3"), Priority::normal));
   b.read(*a.buffer.take_frame(10));
   CHECK(b.heard == std::vector<std::string>{"1", "2", "3"});
 }
@@ -131,7 +131,7 @@ TEST_CASE("every message arrives once and in order, however often the connection
         if (frames_left > 0 && prng.chance(1, 3)) {
           --frames_left;
           sent.emplace_back(prng.below(50), static_cast<char>('a' + sent.size() % 26));
-          REQUIRE(a.buffer.push(message(sent.back()), Priority::kept));
+          REQUIRE(a.buffer.push(message(sent.back()), Priority::normal));
         }
         const auto frame = a.buffer.take_frame(1 + prng.below(20));
         if (!frame) continue;
