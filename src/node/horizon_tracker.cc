@@ -154,19 +154,16 @@ void HorizonTracker::persist_completeness() {
 
 void HorizonTracker::raise_horizon(core::Hlc horizon) {
   if (replica_.is_renewing()) return;
-  if (horizon <= std::max(replica_.stability.horizon(), next_horizon_.value_or(core::Hlc{})))
-    return;
+  if (horizon <= horizon_to_be()) return;
   next_horizon_ = horizon;
   replica_.records.write_meta(ports::Meta::horizon, core::little_endian(horizon.value));
   out_.after_synced([this, horizon] {
     if (next_horizon_ == horizon) next_horizon_.reset();
-    replica_.stability.set_horizon(horizon);
-    apply();
+    apply(horizon);
   });
 }
 
-void HorizonTracker::apply() {
-  const auto horizon = replica_.stability.horizon();
+void HorizonTracker::apply(core::Hlc horizon) {
   replica_.set_horizon(horizon, stability::purge_bound(horizon, durable_completeness_));
 }
 

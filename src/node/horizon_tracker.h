@@ -80,7 +80,9 @@ class HorizonTracker {
   // Nothing above it may be acknowledged.
   core::Cut last_durable_cut() const;
   void persist_completeness();
-  void apply();
+  // Puts this durable horizon in force, with the purge bound that follows from it.
+  void apply(core::Hlc horizon);
+  void apply() { apply(replica_.stability.horizon()); }
 
   replica::Replica& replica_;
   Outgoing& out_;

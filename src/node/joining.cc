@@ -340,7 +340,7 @@ void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
     if (!has_past() && !roster_.contains(peer)) unanswered_.insert(peer);
   }
   Introduction ours{.self = members_.self(),
-                    .horizon = horizon(),
+                    .horizon = replica_.stability.horizon(),
                     .reach = tracker_.reach(),
                     .roster = roster_as_met(),
                     .seen = replica_.origins.newest(peer),

@@ -77,7 +77,6 @@ class Joining {
 
   const membership::Roster& roster() const { return roster_; }
   std::uint32_t hash_of_keys() const { return hash_of_keys_; }
-  core::Hlc horizon() const { return replica_.stability.horizon(); }
   // Where a node with a new id looks for its cluster; empty as soon as they share a roster.
   const std::set<membership::Address>& rejoin_addresses() const { return rejoin_addresses_; }
   // Whether the node `id`, which has proved to own the key with this hash, may have a link. Zero

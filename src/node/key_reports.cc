@@ -32,10 +32,11 @@ void KeyReports::on_why(LocalWhy call) {
   if (open_.size() >= limits::key_reports_max) return refuse(Refusal::overloaded);
 
   const auto number = ++numbers_;
+  const auto horizon = replica_.stability.horizon();
   const auto at = open_
                       .emplace(number, KeyReport{call.asker,
                                                  replica_.present().instant,
-                                                 {call.key, joining_.horizon(), rows_of_members()}})
+                                                 {call.key, horizon, rows_of_members()}})
                       .first;
   for (auto& row : at->second.report.rows) ask(number, call.key, row);
   close(at);
@@ -203,7 +204,7 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
 }
 
 KeyFinding KeyReports::finding_of(const ports::ReadResult& stored) const {
-  KeyFinding finding{.is_frozen = shared_.is_frozen, .is_current = replica_.stability.is_current()};
+  KeyFinding finding{.is_frozen = shared_.is_frozen(), .is_current = replica_.stability.is_current()};
   const auto& record = stored.record;
   switch (stored.presence) {
     case ports::Presence::found:

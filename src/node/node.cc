@@ -32,9 +32,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       publications_{shared_, rumours_},
       local_calls_{shared_},
       clock_watch_{options.clock_ahead_ms_max},
-      conflict_watch_{options.conflict_alarm} {
-  shared_.is_frozen = persisted.frozen;
-}
+      conflict_watch_{options.conflict_alarm} {}
 
 void Node::start(core::Now now) {
   replica_.set_now(now);
@@ -64,7 +62,7 @@ Effects Node::end_turn(core::Now now) {
   // First: the parts below depend on the newest cut, and it may make room in a full index.
   on_new_cut();
   // After on_new_cut(): whether this node is ready for repairs depends on the newest cut.
-  update_local_state();
+  sessions_.update_local_state(may_tell_roots());
   // After on_new_cut(), which compares roots: an equal root shows which writes a peer holds.
   rumours_.end_turn(joining_.roster());
   // Paused writes run now, so that they are in the batch of this turn.
@@ -386,10 +384,10 @@ void Node::on(LocalCancel&& event) {
 void Node::on(LocalAdmin&& event) {
   switch (event.act) {
     case LocalAdmin::Act::freeze:
-      set_frozen(true);
+      shared_.set_frozen(true);
       break;
     case LocalAdmin::Act::thaw:
-      set_frozen(false);
+      shared_.set_frozen(false);
       break;
     case LocalAdmin::Act::adopt: {
       joining_.on_adopted();
@@ -576,7 +574,7 @@ void Node::judge(core::NodeId peer, const gossip::Heartbeat& heartbeat,
     tracker_.on_equal(peer, heartbeat.cut, std::move(frontier));
     rumours_.on_equal(peer, heartbeat.cut);
   }
-  const bool may_repair = !shared_.is_frozen && !heartbeat.frozen && shared_.links.is_up(peer);
+  const bool may_repair = !shared_.is_frozen() && !heartbeat.frozen && shared_.links.is_up(peer);
   if (comparison != gossip::RootVerdict::differs || !may_repair) return;
   rumours_.on_differs(peer);
   // Under a conflict rule, a write moves earlier ones to or from their places as siblings, in all
@@ -609,12 +607,12 @@ gossip::Heartbeat Node::heartbeat_at(core::Cut cut) const {
   gossip::Heartbeat heartbeat;
   heartbeat.cut = cut;
   if (replica_.index.is_kept(cut)) heartbeat.root = replica_.index.root(cut);
-  heartbeat.horizon = joining_.horizon();
+  heartbeat.horizon = replica_.stability.horizon();
   heartbeat.roster_hash = replica_.stability.roster_hash();
   heartbeat.keys_hash = joining_.hash_of_keys();
   heartbeat.acknowledgement = core::end_of(tracker_.acknowledgement());
   heartbeat.digest_version = merkle::digest_version;
-  heartbeat.frozen = shared_.is_frozen;
+  heartbeat.frozen = shared_.is_frozen();
   heartbeat.catching_up = rumours_.is_catching_up();
   return heartbeat;
 }
@@ -690,29 +688,6 @@ void Node::tell_all(core::NodeId peer, bool wants_answer) {
         {replica_.hlc(), gossip::FullHeartbeat{heartbeat, replica_.stability.frontier(),
                                                tracker_.acknowledgements(), wants_answer}}});
   });
-}
-
-void Node::set_frozen(bool frozen) {
-  if (frozen == shared_.is_frozen) return;
-  shared_.is_frozen = frozen;
-  replica_.records.write_meta(ports::Meta::frozen, core::Bytes(1, frozen ? '\1' : '\0'));
-  out_.notice(core::Severity::info, "freeze",
-              frozen ? "frozen: no repair and no rumours until `starling thaw`" : "thawed");
-}
-
-void Node::update_local_state() {
-  const reconcile::LocalState local_state{
-      .is_ready = may_tell_roots(),
-      .is_frozen = shared_.is_frozen,
-      .has_room = !replica_.disk.is_tight(),
-      .horizon = replica_.stability.horizon(),
-      .roster_hash = replica_.stability.roster_hash(),
-      .is_current = replica_.stability.is_current(),
-      .self = options_.id,
-      .membership_history = &replica_.stability.membership_history()};
-  if (local_state == local_state_) return;
-  local_state_ = local_state;
-  sessions_.set_local_state(local_state);
 }
 
 }

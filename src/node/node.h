@@ -166,8 +166,6 @@ class Node {
   void tell_root(core::Cut cut);
   void tell_root_to(core::NodeId peer);
   void tell_all(core::NodeId peer, bool wants_answer);
-  void set_frozen(bool frozen);
-  void update_local_state();
 
   bool may_repair_now(core::NodeId peer, bool is_peer_catching_up) const;
   bool is_unlinked_member(core::NodeId peer) const;
@@ -207,7 +205,6 @@ class Node {
   core::Cut told_;  // The newest cut for which on_new_cut() has started to send the root.
   // When a cut is applied after its end: later if the writes of a member arrive later.
   std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
-  reconcile::LocalState local_state_;
   core::Instant started_at_;
 };
 

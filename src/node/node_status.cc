@@ -47,7 +47,7 @@ Status Node::status(core::Now now) {
   const auto refusal = replica_.refusal();
   status.is_ready = replica_.has_begun() && replica_.life() != replica::Life::stopping;
   status.records_loaded = replica_.records_loaded();
-  status.is_frozen = shared_.is_frozen;
+  status.is_frozen = shared_.is_frozen();
   if (refusal) status.refuses_writes = reason_of(*refusal);
   status.is_disk_tight = replica_.disk.is_tight();
   status.is_disk_full = replica_.disk.is_full();
@@ -126,7 +126,7 @@ void Node::add_members(Status& status) {
                             .address = members_.self().address,
                             .is_self = true,
                             .is_in_roster = roster.contains(status.id),
-                            .is_frozen = shared_.is_frozen,
+                            .is_frozen = shared_.is_frozen(),
                             .inviter = options_.inviter});
   if (const auto* const contact = roster.find(status.id)) {
     status.members.front().key = contact->key;
@@ -219,7 +219,7 @@ void Node::watch_horizon() {
   HorizonWatch::Observation observation{.self = options_.id,
                                         .is_waited_for = replica_.purger().has_purgeable_at(
                                             core::end_of(replica_.index.newest_cut())),
-                                        .is_frozen = shared_.is_frozen,
+                                        .is_frozen = shared_.is_frozen(),
                                         .newest = replica_.index.newest_cut(),
                                         .members = {}};
   const auto frontier = stability.frontier();

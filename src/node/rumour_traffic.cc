@@ -48,7 +48,7 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
   const bool has_no_room = replica_.is_disk_used_up() || replica_.index.is_full() ||
                            replica_.outbox.is_congested(replica_.present().instant) ||
                            replica_.are_pending_reads_full();
-  if (is_frozen_ || has_no_room) {
+  if (shared_.is_frozen() || has_no_room) {
     counters.rumours_refused += count;
     intake_.on_kept(arrival->receipt, count);
     return {};
@@ -147,7 +147,7 @@ void RumourTraffic::on_time() {
 
 void RumourTraffic::end_turn(const membership::Roster& roster) {
   update_peers(roster);
-  if (!is_frozen_) push();
+  if (!shared_.is_frozen()) push();
   acknowledge();
   if (std::exchange(has_news_, false)) waits_.review();
 }

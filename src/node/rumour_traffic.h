@@ -22,11 +22,11 @@ namespace starling::node {
 class RumourTraffic {
  public:
   explicit RumourTraffic(Shared& shared)
-      : replica_{shared.replica},
+      : shared_{shared},
+        replica_{shared.replica},
         out_{shared.out},
         counters_{shared.counters},
         options_{shared.options},
-        is_frozen_{shared.is_frozen},
         log_{shared.rumours},
         waits_{shared} {}
 
@@ -77,11 +77,11 @@ class RumourTraffic {
   void acknowledge();
   bool is_late(core::Hlc stamp) const;
 
+  Shared& shared_;
   replica::Replica& replica_;
   Outgoing& out_;
   Counters& counters_;
   const NodeOptions& options_;
-  const bool& is_frozen_;
   gossip::RumourLog& log_;
   Waits waits_;
   gossip::RumourIntake intake_;

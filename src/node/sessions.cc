@@ -19,7 +19,8 @@ constexpr core::Duration told_again = std::chrono::minutes{1};
 }
 
 Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, core::Prng prng)
-    : replica_{shared.replica},
+    : shared_{shared},
+      replica_{shared.replica},
       out_{shared.out},
       counters_{shared.counters},
       options_{shared.options},
@@ -46,7 +47,17 @@ void Sessions::repair_now(core::NodeId peer) {
   perform(std::move(effects));
 }
 
-void Sessions::set_local_state(const reconcile::LocalState& local_state) {
+void Sessions::update_local_state(bool is_ready) {
+  const auto& stability = replica_.stability;
+  const reconcile::LocalState local_state{.is_ready = is_ready,
+                                          .is_frozen = shared_.is_frozen(),
+                                          .has_room = !replica_.disk.is_tight(),
+                                          .horizon = stability.horizon(),
+                                          .roster_hash = stability.roster_hash(),
+                                          .is_current = stability.is_current(),
+                                          .self = options_.id,
+                                          .membership_history = &stability.membership_history()};
+  if (local_state == reconcile_.local_state()) return;
   reconcile::Effects effects;
   reconcile_.set_local_state(local_state, replica_.present().instant, effects);
   perform(std::move(effects));

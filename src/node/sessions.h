@@ -21,8 +21,9 @@ class Sessions {
  public:
   Sessions(Shared& shared, gossip::Heartbeats& heartbeats, core::Prng prng);
 
-  // Sets the roster, horizon and readiness of this node. A change ends all open repairs.
-  void set_local_state(const reconcile::LocalState& local_state);
+  // Ends all open repairs if the roster, the horizon or the readiness of this node has changed.
+  // `is_ready`: its roots may be compared.
+  void update_local_state(bool is_ready);
   void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root);
   core::Result<void> on_message(core::NodeId from, reconcile::Message message);
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
@@ -82,6 +83,7 @@ class Sessions {
   void end_repair(const reconcile::Ended& ended);
   void tell_repair(const reconcile::Ended& ended);
 
+  Shared& shared_;
   replica::Replica& replica_;
   Outgoing& out_;
   Counters& counters_;

@@ -36,10 +36,20 @@ struct Shared {
              .on_written_here = [this](ports::KeyedRecord&& one) { rumours.add(std::move(one)); },
              .on_changed = [this](const core::Bytes& key, const auto& before,
                                   const auto& after) { note_change(key, before, after); },
-             .on_expired = [this](const core::Bytes& key) { note_expired(key); }}} {}
+             .on_expired = [this](const core::Bytes& key) { note_expired(key); }}},
+        is_frozen_{persisted.frozen} {}
   // The members refer to each other.
   Shared(const Shared&) = delete;
   Shared& operator=(const Shared&) = delete;
+
+  // By the operator: no records come or go. A change is persisted with this turn's batch.
+  bool is_frozen() const { return is_frozen_; }
+  void set_frozen(bool frozen) {
+    if (std::exchange(is_frozen_, frozen) == frozen) return;
+    replica.records.write_meta(ports::Meta::frozen, core::Bytes(1, frozen ? '\1' : '\0'));
+    out.notice(core::Severity::info, "freeze",
+               frozen ? "frozen: no repair and no rumours until `starling thaw`" : "thawed");
+  }
 
   // Answers a call of a client with the reason why it is refused.
   void refuse(const Asker& asker, Refusal why) {
@@ -88,7 +98,6 @@ struct Shared {
   }
 
   const NodeOptions options;
-  bool is_frozen = false;     // By the operator: no records come or go.
   KeysChanged changed;        // In this turn.
   gossip::RumourLog rumours;  // Own writes, until every peer has acknowledged or declined them.
   Counters counters;
@@ -120,6 +129,8 @@ struct Shared {
     }
     if (last.second == key) changed.changes.push_back({record, KeysChanged::How::expired});
   }
+
+  bool is_frozen_;
 };
 
 }

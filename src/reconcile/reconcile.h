@@ -42,6 +42,7 @@ class Reconcile {
   // Sets the conditions under which roots are compared and records may move. Every change ends the
   // open repairs.
   void set_local_state(const LocalState& local_state, core::Instant now, Effects& effects);
+  const LocalState& local_state() const { return local_state_; }
 
   // A heartbeat of `peer` carried a different root for a cut that this node keeps, under the same
   // horizon, roster and digest version. Neither side is frozen. Call it for every such heartbeat.

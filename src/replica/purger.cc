@@ -18,14 +18,14 @@ constexpr core::Duration look_again = 10ms;
 
 }
 
-Purger::Purger(Replica& replica, core::Hlc horizon)
-    : replica_{replica}, horizon_{horizon}, stepped_{horizon} {
-  replica_.index.start_after(core::PurgePoint::end_of(horizon));
+Purger::Purger(Replica& replica) : replica_{replica}, stepped_{horizon()} {
+  replica_.index.start_after(core::PurgePoint::end_of(stepped_));
 }
 
-void Purger::set_horizon(core::Hlc horizon, core::Hlc purge_bound) {
-  STARLING_ASSERT(horizon_ <= horizon && purge_bound <= horizon);
-  horizon_ = horizon;
+core::Hlc Purger::horizon() const { return replica_.stability.horizon(); }
+
+void Purger::set_purge_bound(core::Hlc purge_bound) {
+  STARLING_ASSERT(purge_bound <= horizon());
   if (purge_bound == purge_bound_) return;
   purge_bound_ = purge_bound;
   // Start over: an earlier walk may have skipped records, and others may have arrived late.
@@ -48,7 +48,7 @@ void Purger::end_turn() {
   if (!replica_.may_list_purgeable()) return;
   look_for_late_ones();
   if (is_stepping()) {
-    if (replica_.index.prepare_passing(horizon_)) ask_for_step();
+    if (replica_.index.prepare_passing(horizon())) ask_for_step();
   } else if (!is_purged_) {
     renew_quota();
     if (quota_ > 0 && !must_wait()) ask_for_purge();
@@ -75,8 +75,8 @@ bool Purger::must_wait() const {
 // ---- the tree -----------------------------------------------------------------------------------
 
 void Purger::ask_for_step() {
-  replica_.list_purgeable(replica_.index.passed(), horizon_, core::limits::horizon_part_entries,
-                          [this, up_to = horizon_](ports::PurgeListing listing) {
+  replica_.list_purgeable(replica_.index.passed(), horizon(), core::limits::horizon_part_entries,
+                          [this, up_to = horizon()](ports::PurgeListing listing) {
                             on_step_listed(up_to, std::move(listing));
                           });
 }
@@ -138,7 +138,7 @@ void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::Pur
                        std::ranges::none_of(*touched, is_late);
   if (has_all) replica_.records.note_purged(span);
   quota_ -= std::min<std::uint64_t>(quota_, listing.records.size());
-  if (up_to != purge_bound_) return;  // set_horizon() has restarted the walk.
+  if (up_to != purge_bound_) return;  // set_purge_bound() has restarted the walk.
   purge_after_ = std::move(listing.covered);
   if (!listing.is_complete) return;
   purge_after_ = {};

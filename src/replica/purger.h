@@ -3,7 +3,7 @@
 // tree, in several parts; no root is sent until the last part is done. Then they leave the store,
 // as far as this node is complete, a bounded number each second.
 //
-//   set_horizon ─▶ preparing ─▶ passing part by part ─▶ stepped ─▶ purging pass by pass ─▶ idle
+//   new horizon ─▶ preparing ─▶ passing part by part ─▶ stepped ─▶ purging pass by pass ─▶ idle
 //                  └────────── is_stepping ─────────┘
 //
 // The store lists the records (ListPurgeable). A record that has changed since the listing is
@@ -23,14 +23,14 @@ class Replica;
 class Purger {
  public:
   // Must be constructed before the index is loaded, because loading leaves out the records that the
-  // persisted `horizon` has passed.
-  Purger(Replica& replica, core::Hlc horizon);
+  // persisted horizon has passed.
+  explicit Purger(Replica& replica);
 
-  // The horizon never falls. `purge_bound` is min(horizon, completeness), up to which the store may
-  // purge; it may fall. The caller has persisted both.
-  void set_horizon(core::Hlc horizon, core::Hlc purge_bound);
+  // min(horizon, completeness), up to which the store may purge; it may fall. The caller has
+  // persisted both.
+  void set_purge_bound(core::Hlc purge_bound);
   // The tree is between two horizons: no root may be sent or compared.
-  bool is_stepping() const { return stepped_ < horizon_; }
+  bool is_stepping() const { return stepped_ < horizon(); }
   // Whether a step to `horizon` would remove a record from the tree. May be true wrongly, if the
   // oldest purgeable record has been overwritten; the next step corrects that.
   bool has_purgeable_at(core::Hlc horizon) const;
@@ -45,6 +45,7 @@ class Purger {
   std::uint64_t expired_total() const { return expired_; }
 
  private:
+  core::Hlc horizon() const;
   bool must_wait() const;
   void ask_for_step();
   void on_step_listed(core::Hlc up_to, ports::PurgeListing listing);
@@ -56,7 +57,6 @@ class Purger {
   void on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::PurgeListing listing);
 
   Replica& replica_;
-  core::Hlc horizon_;
   core::Hlc stepped_;  // The horizon of the tree.
   core::Hlc purge_bound_;
   core::PurgePoint purge_after_;  // The store is purged up to here.

@@ -32,7 +32,7 @@ Replica::Replica(const Options& options_, const Persisted& persisted, const port
       shared_since_{persisted.shared_since},
       durable_below_{persisted.clock_lease},
       merger_{*this},
-      purger_{*this, persisted.horizon},
+      purger_{*this},
       expiry_watch_{*this, std::move(seams.on_expired)},
       loader_{*this},
       leaf_saver_{*this, persisted},

@@ -219,7 +219,8 @@ class Replica {
   // ---- horizon ----------------------------------------------------------------------------------
   // `purge_bound`: the store may purge records up to here. The caller has persisted both.
   void set_horizon(core::Hlc horizon, core::Hlc purge_bound) {
-    purger_.set_horizon(horizon, purge_bound);
+    stability.set_horizon(horizon);
+    purger_.set_purge_bound(purge_bound);
   }
   const Purger& purger() const { return purger_; }
   const ExpiryWatch& expiry_watch() const { return expiry_watch_; }
