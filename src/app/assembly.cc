@@ -21,7 +21,6 @@
 #include "app/monitor.h"
 #include "app/process.h"
 #include "app/secure_peers.h"
-#include "app/supervisor.h"
 #include "core/limits.h"
 #include "figures/report_json.h"
 #include "figures/rules_json.h"

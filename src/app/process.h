@@ -1,8 +1,9 @@
 #pragma once
-// Queries and restarts this process.
+// Queries and restarts this process, and tells systemd about it.
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 namespace starling::app {
 
@@ -31,5 +32,18 @@ int execute_again();
 
 // Whether standard error goes to the journal of systemd.
 bool is_stderr_journal();
+
+// Notifies systemd of the state of the daemon. Without systemd every call does nothing.
+class Supervisor {
+ public:
+  void ready() const;
+  void stopping() const;
+  void status(const std::string& line) const;
+  void alive() const;
+  // The daemon reads its configuration again; ready() ends this.
+  void reloading() const;
+  // The start is making progress: systemd allows it another minute.
+  void still_starting(const std::string& line) const;
+};
 
 }
