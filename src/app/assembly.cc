@@ -450,12 +450,12 @@ core::Result<void> Assembly::Inside::open_peers() {
   if (auto listening = links->listen(settings.peers.listen); !listening) {
     return std::unexpected(listening.error());
   }
-  auto bound = transport::Datagrams::bind(loop, settings.peers.listen, secure_peers->cluster(),
+  auto bound = transport::Datagrams::bind(loop, settings.peers.listen,
                                           [this](node::DatagramReceived event) {
                                             links->on_datagram(event.datagram.sender);
                                             driver->deliver(std::move(event));
                                           },
-                                          {identity.id, &secure_peers->channels()});
+                                          {identity.id, secure_peers->channels()});
   if (!bound) return std::unexpected(bound.error());
   datagrams = std::move(*bound);
   datagrams->use_beacons(secure_peers->credentials().secret,

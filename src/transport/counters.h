@@ -28,7 +28,7 @@ struct LinkCounters : identity::StreamTraffic {
 struct DatagramCounters {
   std::uint64_t bytes_in = 0;
   std::uint64_t bytes_out = 0;
-  std::uint64_t foreign = 0;    // Another cluster or protocol version.
+  std::uint64_t foreign = 0;    // Sealed for no channel of this node.
   std::uint64_t malformed = 0;  // Includes datagrams that are too large.
 };
 

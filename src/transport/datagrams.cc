@@ -7,20 +7,19 @@
 
 namespace starling::transport {
 
-Datagrams::Datagrams(net::EventLoop& loop, NameCacheOptions names, core::ClusterId cluster,
+Datagrams::Datagrams(net::EventLoop& loop, NameCacheOptions names,
                      std::move_only_function<void(node::DatagramReceived)> sink, Sealing sealing)
     : loop_{loop},
-      cluster_{cluster},
       sink_{std::move(sink)},
       names_{loop, names},
       self_{sealing.self},
       channels_{sealing.channels} {}
 
 core::Result<std::unique_ptr<Datagrams>> Datagrams::bind(
-    net::EventLoop& loop, const net::SocketAddress& address, core::ClusterId cluster,
+    net::EventLoop& loop, const net::SocketAddress& address,
     std::move_only_function<void(node::DatagramReceived)> sink, Sealing sealing) {
   auto datagrams = std::make_unique<Datagrams>(
-      loop, NameCacheOptions{.ipv4_only = address.is_ipv4()}, cluster, std::move(sink), sealing);
+      loop, NameCacheOptions{.ipv4_only = address.is_ipv4()}, std::move(sink), sealing);
   auto socket = net::UdpSocket::bind(
       loop, address, [self = datagrams.get()](const auto& from, core::BytesView bytes) {
         self->on_receive(from, bytes);
@@ -31,17 +30,11 @@ core::Result<std::unique_ptr<Datagrams>> Datagrams::bind(
 }
 
 void Datagrams::send(const node::SendDatagram& effect) {
-  auto bytes = channels_ == nullptr ? wire::encode_datagram(effect.datagram, cluster_)
-                                    : wire::encode_sealed_datagram(effect.datagram, effect.peer);
+  const auto bytes = wire::encode_sealed_datagram(effect.datagram, effect.peer);
   if (!bytes) return;  // Too large.
   const auto address = names_.find(effect.to);
   if (!address) return;
-  if (channels_ != nullptr) {
-    auto sealed = channels_->seal(effect.peer, *bytes);
-    if (!sealed) return;
-    *bytes = *std::move(sealed);
-  }
-  socket_->send(*address, *bytes);
+  if (const auto sealed = channels_.seal(effect.peer, *bytes)) socket_->send(*address, *sealed);
 }
 
 void Datagrams::use_beacons(core::BytesView cluster_secret,
@@ -61,8 +54,7 @@ void Datagrams::send_beacon() {
 }
 
 core::Result<node::Datagram> Datagrams::read(core::BytesView bytes) {
-  if (channels_ == nullptr) return wire::decode_datagram(bytes, cluster_);
-  const auto opened = channels_->unseal(bytes, loop_.now().instant);
+  const auto opened = channels_.unseal(bytes, loop_.now().instant);
   if (!opened) return std::unexpected(opened.error());
   return wire::decode_sealed_datagram(opened->plain, opened->sender, self_);
 }

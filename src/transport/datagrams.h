@@ -1,7 +1,7 @@
 #pragma once
-// Datagrams between nodes: performs SendDatagram and reports DatagramReceived. Datagrams of another
-// cluster or protocol version, or malformed ones, are dropped and counted, and their sender's
-// address is not passed on. They are sealed (sealed_channels.h).
+// Datagrams between nodes: performs SendDatagram and reports DatagramReceived. All are sealed
+// (sealed_channels.h). Those for no channel of this node, and malformed ones, are dropped and
+// counted, and their sender's address is not passed on.
 
 #include <functional>
 #include <memory>
@@ -20,18 +20,17 @@
 
 namespace starling::transport {
 
-// How datagrams are sealed. Without channels they are sent and accepted in clear.
 struct Sealing {
-  core::NodeId self;                   // The id of this node.
-  SealedChannels* channels = nullptr;  // Outlives the datagrams.
+  core::NodeId self;         // The id of this node.
+  SealedChannels& channels;  // Outlives the datagrams.
 };
 
 class Datagrams {
  public:
   // The error is a sentence for people. `sink` is called only from the loop.
   static core::Result<std::unique_ptr<Datagrams>> bind(
-      net::EventLoop& loop, const net::SocketAddress& address, core::ClusterId cluster,
-      std::move_only_function<void(node::DatagramReceived)> sink, Sealing sealing = {});
+      net::EventLoop& loop, const net::SocketAddress& address,
+      std::move_only_function<void(node::DatagramReceived)> sink, Sealing sealing);
 
   // Never waits. The datagram is lost if the address of the name is not known yet, or if there was
   // no link to the peer since this process started.
@@ -47,7 +46,7 @@ class Datagrams {
   DatagramCounters counters() const;
 
   // For bind().
-  Datagrams(net::EventLoop& loop, NameCacheOptions names, core::ClusterId cluster,
+  Datagrams(net::EventLoop& loop, NameCacheOptions names,
             std::move_only_function<void(node::DatagramReceived)> sink, Sealing sealing);
 
  private:
@@ -55,11 +54,10 @@ class Datagrams {
   core::Result<node::Datagram> read(core::BytesView bytes);
 
   net::EventLoop& loop_;
-  core::ClusterId cluster_;
   std::move_only_function<void(node::DatagramReceived)> sink_;
   NameCache names_;
   core::NodeId self_;
-  SealedChannels* channels_;
+  SealedChannels& channels_;
   std::optional<Beacons> beacons_;
   std::move_only_function<void(node::BeaconReceived)> beacon_sink_;
   std::set<net::SocketAddress> beacons_from_;  // Where this node has sent the last ones.
