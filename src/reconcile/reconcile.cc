@@ -18,13 +18,6 @@ bool is_answer(const Message& message) {
          std::holds_alternative<OfferReply>(message);
 }
 
-std::optional<core::Instant> earlier(std::optional<core::Instant> a,
-                                     std::optional<core::Instant> b) {
-  if (!a) return b;
-  if (!b) return a;
-  return std::min(*a, *b);
-}
-
 bool ends_repairs(LocalState before, const LocalState& after) {
   if (!core::holds(core::Guard::session_horizon)) {
     before.horizon = after.horizon;
@@ -234,8 +227,9 @@ void Reconcile::on_time(core::Instant now, Effects& effects) {
 }
 
 std::optional<core::Instant> Reconcile::next_deadline() const {
-  auto next = earlier(opening_.next_deadline(), answerer_.next_deadline());
-  for (const auto& [id, session] : sessions_) next = earlier(next, session->next_deadline());
+  auto next = opening_.next_deadline();
+  core::take_earlier(next, answerer_.next_deadline());
+  for (const auto& [id, session] : sessions_) core::take_earlier(next, session->next_deadline());
   return next;
 }
 
