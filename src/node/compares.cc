@@ -91,8 +91,7 @@ void Compares::on_client_gone(ClientId client) {
     const auto* application = std::get_if<Asker>(&asker);
     return application != nullptr && application->client == client;
   });
-  std::erase_if(forwarded_, [&](const auto& entry) {
-    const auto& [number, forwarded] = entry;
+  forwarded_.close_if([&](std::uint64_t number, const Forwarded& forwarded) {
     if (forwarded.asker.client != client) return false;
     cancel_forwarded(number, forwarded);
     return true;
@@ -209,23 +208,17 @@ void Compares::on_cancel(core::NodeId peer, const CompareCancel& cancel) {
 
 // ---- comparisons that another node drives -------------------------------------------------------
 
-void Compares::forward(const LocalCompare& call, Side from, Side peer) {
-  const auto number = ++numbers_;
+void Compares::forward(const LocalCompare& call, const Side& from, const Side& peer) {
+  const auto number =
+      forwarded_.open({call.asker, from, peer, call.range}, {from.id}, replica_.present().instant);
   out_.at_once(SendFrame{from.id, {replica_.hlc(), CompareRequest{number, peer.id, call.range}}});
-  forwarded_.emplace(number, Forwarded{.asker = call.asker,
-                                       .from = std::move(from),
-                                       .peer = std::move(peer),
-                                       .range = call.range,
-                                       .heard_at = replica_.present().instant});
 }
 
 core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
-  const auto at = forwarded_.find(reply.number);
-  if (at == forwarded_.end()) return {};  // Cancelled before this reply arrived.
-  auto& forwarded = at->second;
-  if (forwarded.from.id != peer) {
-    return core::fail(core::Errc::unexpected, "a reply to a comparison that another node runs");
-  }
+  const auto purpose = forwarded_.purpose_of(reply.number, peer);
+  if (!purpose) return std::unexpected{purpose.error()};
+  if (*purpose == nullptr) return {};  // Cancelled before this reply arrived.
+  auto& forwarded = **purpose;
   for (const auto& entry : reply.entries) {
     if (!forwarded.range.contains(entry.key)) {
       return core::fail(core::Errc::unexpected, "a difference outside the compared range");
@@ -233,7 +226,7 @@ core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
   }
 
   // Every check has passed. From here on nothing can fail.
-  forwarded.heard_at = replica_.present().instant;
+  forwarded_.on_progress(reply.number, replica_.present().instant);
   forwarded.entries += reply.entries.size();
   for (auto& entry : reply.entries) tell(forwarded.asker, std::move(entry));
   if (!reply.summary) return {};
@@ -245,7 +238,7 @@ core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
     summary.trouble = "some differences that " + forwarded.from.name + " found did not arrive";
   }
   tell(forwarded.asker, std::move(summary));
-  forwarded_.erase(at);
+  forwarded_.on_answered(reply.number, peer);
   return {};
 }
 
@@ -270,11 +263,8 @@ void Compares::on_link_down(core::NodeId peer) {
     const auto* other = std::get_if<Peer>(&asker);
     return other != nullptr && other->id == peer;
   });
-  std::erase_if(forwarded_, [&](const auto& entry) {
-    const auto& forwarded = entry.second;
-    if (forwarded.from.id != peer) return false;
+  forwarded_.on_link_down(peer, [&](const Forwarded& forwarded) {
     abandon(forwarded, "the link to " + forwarded.from.name + " went down");
-    return true;
   });
 }
 
@@ -286,23 +276,17 @@ void Compares::on_time() {
       send_gathered(walk, {});
     }
   }
-  std::erase_if(forwarded_, [&](const auto& entry) {
-    const auto& [number, forwarded] = entry;
-    if (now < forwarded.heard_at + limits::session_patience) return false;
+  forwarded_.on_time(now, [&](std::uint64_t number, const Forwarded& forwarded, core::NodeId) {
     cancel_forwarded(number, forwarded);
     abandon(forwarded, forwarded.from.name + " has gone silent");
-    return true;
   });
 }
 
 std::optional<core::Instant> Compares::next_deadline() const {
-  std::optional<core::Instant> earliest;
-  const auto take = [&](core::Instant at) { earliest = std::min(earliest.value_or(at), at); };
+  auto earliest = forwarded_.next_deadline();
   for (const auto& [number, walk] : walks_) {
-    if (std::holds_alternative<Peer>(walk.asker)) take(walk.told_at + limits::compare_sign_of_life);
-  }
-  for (const auto& [number, forwarded] : forwarded_) {
-    take(forwarded.heard_at + limits::session_patience);
+    if (!std::holds_alternative<Peer>(walk.asker)) continue;
+    core::take_earlier(earliest, std::optional{walk.told_at + limits::compare_sign_of_life});
   }
   return earliest;
 }

@@ -15,8 +15,10 @@
 #include <variant>
 #include <vector>
 
+#include "core/limits.h"
 #include "membership/membership.h"
 #include "node/event.h"
+#include "node/questions.h"
 #include "node/sessions.h"
 #include "node/shared.h"
 
@@ -67,7 +69,6 @@ class Compares {
     Side from;
     Side peer;
     core::Range range;
-    core::Instant heard_at{};
     std::uint64_t entries = 0;
   };
 
@@ -79,7 +80,7 @@ class Compares {
   std::string why_not_reach(const Side& side) const;
 
   void walk(std::variant<Asker, Peer> asker, const Side& peer, const core::Range& range);
-  void forward(const LocalCompare& call, Side from, Side peer);
+  void forward(const LocalCompare& call, const Side& from, const Side& peer);
   template <typename Predicate>
   void stop_walks(Predicate is_meant);
   void cancel_forwarded(std::uint64_t number, const Forwarded& forwarded);
@@ -96,9 +97,9 @@ class Compares {
   const Links& links_;
   const membership::Membership& members_;
   Sessions& sessions_;
-  std::uint64_t numbers_ = 0;
+  std::uint64_t numbers_ = 0;  // Of walks.
   std::map<std::uint64_t, Walk> walks_;
-  std::map<std::uint64_t, Forwarded> forwarded_;
+  Questions<Forwarded> forwarded_{core::limits::session_patience};
 };
 
 }

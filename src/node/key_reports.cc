@@ -1,9 +1,11 @@
 #include "node/key_reports.h"
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/limits.h"
 
 namespace starling::node {
@@ -11,11 +13,6 @@ namespace {
 
 namespace limits = core::limits;
 using Contact = WhyRow::Contact;
-
-WhyRow* row_of(WhyReport& report, core::NodeId id) {
-  const auto found = std::ranges::find(report.rows, id, &WhyRow::id);
-  return found == report.rows.end() ? nullptr : &*found;
-}
 
 bool is_complete(const WhyReport& report) {
   return std::ranges::none_of(report.rows,
@@ -29,17 +26,12 @@ bool is_complete(const WhyReport& report) {
 void KeyReports::on_why(LocalWhy call) {
   const auto refuse = [&](Refusal why) { shared_.refuse(call.asker, why); };
   if (!replica_.is_loaded() || !replica_.has_begun()) return refuse(Refusal::loading);
-  if (open_.size() >= limits::key_reports_max) return refuse(Refusal::overloaded);
+  if (reports_.size() >= limits::key_reports_max) return refuse(Refusal::overloaded);
 
-  const auto number = ++numbers_;
-  const auto horizon = replica_.stability.horizon();
-  const auto at = open_
-                      .emplace(number, KeyReport{call.asker,
-                                                 replica_.present().instant,
-                                                 {call.key, horizon, rows_of_members()}})
-                      .first;
-  for (auto& row : at->second.report.rows) ask(number, call.key, row);
-  close(at);
+  const auto serial = ++serials_;
+  reports_.emplace(
+      serial, KeyReport{call.asker, {call.key, replica_.stability.horizon(), rows_of_members()}});
+  ask_members(serial, reports_.at(serial).report);
 }
 
 // The roster: this node first, the others by name.
@@ -57,26 +49,28 @@ std::vector<WhyRow> KeyReports::rows_of_members() const {
   return rows;
 }
 
-void KeyReports::ask(std::uint64_t number, const core::Bytes& key, WhyRow& row) {
-  if (row.is_self) {
-    return look_up(key, [this, number, id = row.id](KeyFinding finding) {
-      const auto at = open_.find(number);
-      if (at == open_.end()) return;
-      auto* own = row_of(at->second.report, id);
-      own->contact = Contact::answered;
-      own->finding = std::move(finding);
-      close(at);
-    });
+// One question goes to this node and to all linked members. Each other member needs its own.
+void KeyReports::ask_members(std::uint64_t serial, WhyReport& report) {
+  const auto now = replica_.present().instant;
+  std::set<core::NodeId> direct{options_.id};
+  for (const auto& row : report.rows) {
+    if (shared_.links.is_up(row.id)) direct.insert(row.id);
   }
-  if (shared_.links.is_up(row.id)) {
-    out_.at_once(SendFrame{row.id, {replica_.hlc(), WhyRequest{number, key}}});
-  } else if (const auto through = way_to(row.id)) {
-    const auto detour = ++numbers_;
-    detours_.emplace(detour, Detour{number, row.id, through});
-    out_.at_once(SendFrame{through, {replica_.hlc(), WhyRequest{detour, key, row.id}}});
-  } else {
-    row.contact = Contact::unlinked;
+  const auto number = questions_.open({serial}, direct, now);
+  for (auto& row : report.rows) {
+    if (row.is_self) continue;
+    if (direct.contains(row.id)) {
+      send(row.id, WhyRequest{number, report.key});
+    } else if (const auto through = way_to(row.id)) {
+      const auto detour = questions_.open({serial, row.id}, {through}, now);
+      send(through, WhyRequest{detour, report.key, row.id});
+    } else {
+      row.contact = Contact::unlinked;
+    }
   }
+  look_up(report.key, [this, number](KeyFinding finding) {
+    static_cast<void>(on_reply(options_.id, {number, std::move(finding)}));  // It was asked.
+  });
 }
 
 core::NodeId KeyReports::way_to(core::NodeId id) const {
@@ -90,91 +84,80 @@ core::NodeId KeyReports::way_to(core::NodeId id) const {
 }
 
 core::Result<void> KeyReports::on_reply(core::NodeId peer, const WhyReply& reply) {
-  auto at = open_.find(reply.number);
-  auto member = peer;
-  if (const auto detour = detours_.find(reply.number); detour != detours_.end()) {
-    if (detour->second.through != peer) {
-      return core::fail(core::Errc::unexpected, "an answer from a node that was not asked");
-    }
-    at = open_.find(detour->second.report);
-    member = detour->second.member;
-    detours_.erase(detour);
-  }
-  if (at == open_.end()) return pass_back(peer, reply);
-  auto* row = row_of(at->second.report, member);
-  if (row == nullptr || row->is_self) {
-    return core::fail(core::Errc::unexpected, "an answer from a node that was not asked");
-  }
-  if (row->contact != Contact::asked) return {};  // The link was down in between.
-  row->contact = Contact::answered;
-  row->finding = reply.finding;
-  close(at);
+  const auto purpose = questions_.purpose_of(reply.number, peer);
+  if (!purpose) return std::unexpected{purpose.error()};
+  if (*purpose == nullptr) return {};
+  settle(**purpose, peer, Contact::answered, reply.finding);
+  questions_.on_answered(reply.number, peer);
   return {};
 }
 
-// The report may have been finished or cancelled before.
-core::Result<void> KeyReports::pass_back(core::NodeId peer, const WhyReply& reply) {
-  const auto asked = asked_.find(reply.number);
-  if (asked == asked_.end() || asked->second.passed_to != peer) return {};
-  answer(asked_.extract(asked).mapped(), reply.finding);
-  return {};
-}
-
-KeyReports::OpenReport::iterator KeyReports::close(OpenReport::iterator key_report) {
-  auto& [asker, asked_at, report] = key_report->second;
-  if (!is_complete(report)) return std::next(key_report);
+void KeyReports::settle(const Purpose& purpose, core::NodeId peer, Contact contact,
+                        const KeyFinding& finding) {
+  const auto at = reports_.find(purpose.serial);
+  if (at == reports_.end()) {
+    // Without an answer to pass back, the peer gives up by itself.
+    if (contact == Contact::answered) answer(purpose.serial, finding);
+    requests_.erase(purpose.serial);
+    return;
+  }
+  auto& [asker, report] = at->second;
+  const auto row =
+      std::ranges::find(report.rows, purpose.member ? purpose.member : peer, &WhyRow::id);
+  STARLING_ASSERT(row != report.rows.end());
+  row->contact = contact;
+  row->finding = finding;
+  if (!is_complete(report)) return;
   out_.at_once(Reply{asker.answer, std::move(report)});
-  std::erase_if(detours_, [number = key_report->first](const auto& one) {
-    return one.second.report == number;
-  });
-  return open_.erase(key_report);
+  reports_.erase(at);
 }
 
 void KeyReports::on_client_gone(ClientId client) {
-  std::erase_if(open_, [client](const auto& one) { return one.second.asker.client == client; });
-  std::erase_if(detours_, [this](const auto& one) { return !open_.contains(one.second.report); });
+  std::erase_if(reports_, [client](const auto& one) { return one.second.asker.client == client; });
+  close_needless_questions();
+}
+
+void KeyReports::close_needless_questions() {
+  questions_.close_if([this](std::uint64_t, const Purpose& purpose) {
+    return !reports_.contains(purpose.serial) && !requests_.contains(purpose.serial);
+  });
 }
 
 // ---- requests of peers --------------------------------------------------------------------------
 
 core::Result<void> KeyReports::on_request(core::NodeId peer, WhyRequest request) {
-  const auto now = replica_.present().instant;
-  std::erase_if(asked_, [now](const auto& one) {
-    return one.second.passed_to && now >= one.second.passed_at + limits::key_report_patience;
-  });
   std::size_t of_peer = 0;
-  for (const auto& [serial, asked] : asked_) {
-    if (asked.peer != peer) continue;
-    if (asked.number == request.number) {
+  for (const auto& [serial, other] : requests_) {
+    if (other.peer != peer) continue;
+    if (other.number == request.number) {
       return core::fail(core::Errc::unexpected, "a second request with the same number");
     }
     ++of_peer;
   }
-  Asked asker{peer, request.number};
   if (of_peer >= limits::key_reports_max) {
-    answer(asker, {.holding = Holding::busy});
+    send(peer, WhyReply{request.number, {.holding = Holding::busy}});
     return {};
   }
-  const auto serial = ++numbers_;
-  if (request.member && request.member != options_.id) {
-    if (!shared_.links.is_up(request.member)) return {};
-    asker.passed_to = request.member;
-    asker.passed_at = now;
-    asked_.emplace(serial, asker);
-    const WhyRequest passed{serial, std::move(request.key)};
-    out_.at_once(SendFrame{request.member, {replica_.hlc(), passed}});
-    return {};
+  const bool is_for_other = request.member && request.member != options_.id;
+  if (is_for_other && !shared_.links.is_up(request.member)) return {};
+  const auto serial = ++serials_;
+  requests_.emplace(serial, Request{peer, request.number});
+  if (is_for_other) {
+    const auto number = questions_.open({serial}, {request.member}, replica_.present().instant);
+    send(request.member, WhyRequest{number, std::move(request.key)});
+  } else {
+    look_up(std::move(request.key), [this, serial](KeyFinding found) { answer(serial, found); });
   }
-  asked_.emplace(serial, asker);
-  look_up(std::move(request.key), [this, serial](KeyFinding finding) {
-    const auto asked = asked_.extract(serial);
-    if (!asked.empty()) answer(asked.mapped(), std::move(finding));
-  });
   return {};
 }
 
-void KeyReports::answer(const Asked& asked, KeyFinding finding) {
-  out_.at_once(SendFrame{asked.peer, {replica_.hlc(), WhyReply{asked.number, std::move(finding)}}});
+void KeyReports::answer(std::uint64_t serial, const KeyFinding& finding) {
+  const auto request = requests_.extract(serial);
+  if (!request.empty()) send(request.mapped().peer, WhyReply{request.mapped().number, finding});
+}
+
+void KeyReports::send(core::NodeId peer, StreamBody body) {
+  out_.at_once(SendFrame{peer, {replica_.hlc(), std::move(body)}});
 }
 
 // ---- looking up a key ---------------------------------------------------------------------------
@@ -204,7 +187,8 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
 }
 
 KeyFinding KeyReports::finding_of(const ports::ReadResult& stored) const {
-  KeyFinding finding{.is_frozen = shared_.is_frozen(), .is_current = replica_.stability.is_current()};
+  KeyFinding finding{.is_frozen = shared_.is_frozen(),
+                     .is_current = replica_.stability.is_current()};
   const auto& record = stored.record;
   switch (stored.presence) {
     case ports::Presence::found:
@@ -226,39 +210,18 @@ KeyFinding KeyReports::finding_of(const ports::ReadResult& stored) const {
 // ---- links and time -----------------------------------------------------------------------------
 
 void KeyReports::on_link_down(core::NodeId peer) {
-  std::erase_if(asked_, [peer](const auto& one) {
-    return one.second.peer == peer || one.second.passed_to == peer;
-  });
-  std::erase_if(detours_, [&](const auto& one) {
-    const auto& [number, member, through] = one.second;
-    if (through != peer) return false;
-    row_of(open_.at(number).report, member)->contact = Contact::unlinked;
-    return true;
-  });
-  for (auto at = open_.begin(); at != open_.end();) {
-    auto* row = row_of(at->second.report, peer);
-    if (row != nullptr && row->contact == Contact::asked) row->contact = Contact::unlinked;
-    at = close(at);
-  }
+  std::erase_if(requests_, [peer](const auto& one) { return one.second.peer == peer; });
+  close_needless_questions();
+  questions_.on_link_down(
+      peer, [&](const Purpose& purpose) { settle(purpose, peer, Contact::unlinked); });
 }
 
 void KeyReports::on_time() {
-  const auto now = replica_.present().instant;
-  for (auto at = open_.begin(); at != open_.end();) {
-    if (now >= at->second.asked_at + limits::key_report_patience) {
-      for (auto& row : at->second.report.rows) {
-        if (row.contact != Contact::asked) continue;
-        row.contact = shared_.links.is_up(row.id) ? Contact::silent : Contact::unlinked;
-      }
-    }
-    at = close(at);
-  }
-}
-
-std::optional<core::Instant> KeyReports::next_deadline() const {
-  if (open_.empty()) return std::nullopt;
-  // The reports are numbered in order of their start, so the first one is the oldest.
-  return open_.begin()->second.asked_at + limits::key_report_patience;
+  const auto give_up = [this](std::uint64_t, const Purpose& purpose, core::NodeId peer) {
+    const bool is_linked = shared_.links.is_up(purpose.member ? purpose.member : peer);
+    settle(purpose, peer, is_linked ? Contact::silent : Contact::unlinked);
+  };
+  questions_.on_time(replica_.present().instant, give_up);
 }
 
 }

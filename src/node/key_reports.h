@@ -8,16 +8,17 @@
 //
 // A member without a link to this node is asked through another one, which passes both on.
 
-#include <compare>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
 
+#include "core/limits.h"
 #include "membership/membership.h"
 #include "node/event.h"
 #include "node/joining.h"
 #include "node/key_report.h"
+#include "node/questions.h"
 #include "node/rescue.h"
 #include "node/shared.h"
 
@@ -46,41 +47,37 @@ class KeyReports {
   void on_link_down(core::NodeId peer);
 
   void on_time();
-  std::optional<core::Instant> next_deadline() const;
+  std::optional<core::Instant> next_deadline() const { return questions_.next_deadline(); }
 
  private:
   struct KeyReport {
     Asker asker;
-    core::Instant asked_at;
     WhyReport report;
   };
   // A request of a peer, while the key is read, or while another member is asked.
-  struct Asked {
+  struct Request {
     core::NodeId peer;
-    std::uint64_t number;      // WhyRequest::number.
-    core::NodeId passed_to{};  // Zero: this node answers itself.
-    core::Instant passed_at{};
+    std::uint64_t number;  // WhyRequest::number.
   };
-  // A row whose member is asked through another one.
-  struct Detour {
-    std::uint64_t report;
-    core::NodeId member;
-    core::NodeId through;
+  // What a reply is for: a row of a report, or the request of a peer.
+  struct Purpose {
+    std::uint64_t serial;   // In `reports_` or in `requests_`; never in both.
+    core::NodeId member{};  // The row, if its member is asked through another one.
   };
-  using OpenReport = std::map<std::uint64_t, KeyReport>;
 
   std::vector<WhyRow> rows_of_members() const;
-  void ask(std::uint64_t number, const core::Bytes& key, WhyRow& row);
+  void ask_members(std::uint64_t serial, WhyReport& report);
   // A member that may reach this one, to which there is no link; zero: none.
   core::NodeId way_to(core::NodeId member) const;
-  // An answer for the peer that has asked this node for it.
-  core::Result<void> pass_back(core::NodeId peer, const WhyReply& reply);
+  // `peer` has answered, or will not. A report that is complete then goes to the application.
+  void settle(const Purpose& purpose, core::NodeId peer, WhyRow::Contact contact,
+              const KeyFinding& finding = {});
+  void close_needless_questions();
+  // Does nothing if the link of the peer has gone down since its request.
+  void answer(std::uint64_t serial, const KeyFinding& finding);
+  void send(core::NodeId peer, StreamBody body);
   void look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done);
   KeyFinding finding_of(const ports::ReadResult& stored) const;
-  void answer(const Asked& asked, KeyFinding finding);
-  // If every row is complete, answers the application and removes the report. Returns the position
-  // after `key_report`.
-  OpenReport::iterator close(OpenReport::iterator key_report);
 
   Shared& shared_;
   replica::Replica& replica_;
@@ -89,10 +86,10 @@ class KeyReports {
   const membership::Membership& members_;
   const Joining& joining_;
   Rescue& rescue_;
-  std::uint64_t numbers_ = 0;
-  OpenReport open_;
-  std::map<std::uint64_t, Asked> asked_;
-  std::map<std::uint64_t, Detour> detours_;
+  std::uint64_t serials_ = 0;
+  std::map<std::uint64_t, KeyReport> reports_;
+  std::map<std::uint64_t, Request> requests_;
+  Questions<Purpose> questions_{core::limits::key_report_patience};
 };
 
 }
