@@ -19,6 +19,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <span>
 
@@ -67,6 +68,8 @@ class RumourLog {
   // The peer durably holds all writes of this node at or below `bound`, or newer records.
   void on_equal(core::NodeId peer, core::Hlc bound);
 
+  // The ids of set_peers(), in order.
+  auto peers() const { return std::views::keys(peers_); }
   // The number of peers that hold `stamp`.
   std::size_t held_by(core::Hlc stamp) const;
   // The peer has not acknowledged some record stamped at or below `bound`.

@@ -93,7 +93,7 @@ void RumourTraffic::on_merged(std::uint64_t arrival) {
 void RumourTraffic::on_wait(const LocalWait& wait) {
   waits_.on_wait(wait);
   if (waits_.size() == 0) return;
-  for (const auto peer : peers_) {
+  for (const auto peer : log_.peers()) {
     if (auto rumours = log_.hurry(peer)) {
       out_.at_once(SendFrame{peer, {replica_.hlc(), StreamBody{*std::move(rumours)}}});
     }
@@ -173,9 +173,9 @@ void RumourTraffic::update_peers(const membership::Roster& roster) {
   const auto roster_hash = replica_.stability.roster_hash();
   if (roster_hash == roster_hash_) return;
   roster_hash_ = roster_hash;
-  peers_ = roster.ids();
-  std::erase(peers_, options_.id);
-  log_.set_peers(peers_);
+  auto peers = roster.ids();
+  std::erase(peers, options_.id);
+  log_.set_peers(peers);
   has_news_ = may_push_ = true;
 }
 
@@ -186,7 +186,7 @@ void RumourTraffic::push() {
   if (!std::exchange(may_push_, false) && !has_more) return;
   pushed_below_ = bound;
   pushed_end_ = log_.end();
-  for (const auto peer : peers_) {
+  for (const auto peer : log_.peers()) {
     while (auto rumours = log_.take(peer, bound, replica_.present().instant)) {
       rumours->is_awaited = waits_.size() > 0;
       out_.at_once(SendFrame{peer, {replica_.hlc(), StreamBody{*std::move(rumours)}}});

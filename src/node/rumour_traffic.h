@@ -91,10 +91,9 @@ class RumourTraffic {
   std::uint64_t arrivals_ = 0;
   std::set<std::uint64_t> merging_;
   std::deque<std::pair<std::uint64_t, Outgoing::Continuation>> after_arrived_;
-  std::uint64_t roster_hash_ = 0;
-  std::vector<core::NodeId> peers_;  // The members other than this node.
-  bool has_news_ = false;            // Peers may hold more than before: waits must be reviewed.
-  bool may_push_ = false;            // A link or a window has opened since rumours were last sent.
+  std::uint64_t roster_hash_ = 0;  // Of the roster whose members the log has as its peers.
+  bool has_news_ = false;          // Peers may hold more than before: waits must be reviewed.
+  bool may_push_ = false;          // A link or a window has opened since rumours were last sent.
   core::Hlc pushed_below_;
   std::uint64_t pushed_end_ = 0;  // RumourLog::end() then.
 };
