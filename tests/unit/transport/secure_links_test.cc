@@ -246,9 +246,11 @@ TEST_CASE("whatever a stranger claims, the node only says from which address it 
                               say({.node = id,
                                    .name = "edge-b",
                                    .address = member.address,
+                                   .digest_version = 77,
                                    .run = run,
                                    .voucher = core::Bytes(10'000, 'v'),
-                                   .wants_voucher = true})};
+                                   .wants_voucher = true,
+                                   .release = "9.9.9"})};
         REQUIRE(run_until(loop, [&] { return !a.refusals.empty() && stranger.is_closed; }));
         CHECK(a.refusals[0].address == "127.0.0.1");
         CHECK(a.refusals[0].peer == core::NodeId{});
@@ -270,6 +272,34 @@ TEST_CASE("whatever a stranger claims, the node only says from which address it 
   }
   CHECK(a.answered.empty());
   CHECK(a.copies_found == 0);
+  CHECK(a.story.empty());
+}
+
+TEST_CASE("a stranger cannot continue the link of a member, even if it knows all its numbers") {
+  net::EventLoop loop;
+  Node a{loop, 0};
+  const auto id = key_of(1).id();
+  a.members[id] = key_of(1).hash();
+  const Talker member{loop, 1, a.address, say({.node = id, .run = 101, .link = 7})};
+  REQUIRE(run_until(loop, [&] { return a.is_linked(); }));
+
+  const auto continuation = say({.node = id, .run = 101, .link = 8, .continues = 7});
+  const Talker stranger{loop, 2, a.address, continuation};
+  REQUIRE(run_until(loop, [&] { return stranger.is_closed; }));
+  CHECK(a.story == "up ");
+  CHECK_FALSE(member.is_closed);
+
+  const Talker again{loop, 1, a.address, continuation};
+  REQUIRE(run_until(loop, [&] { return a.story == "up down up "; }));
+}
+
+TEST_CASE("a stranger that sends another frame instead of its hello is closed without a line") {
+  net::EventLoop loop;
+  Node a{loop, 0};
+  const Talker stranger{loop, 2, a.address, make_frame("a part", FrameKind::part)};
+  REQUIRE(run_until(loop, [&] { return stranger.is_closed; }));
+  CHECK(a.pool.counters().foreign_malformed == 1);
+  CHECK(a.refusals.empty());
   CHECK(a.story.empty());
 }
 
