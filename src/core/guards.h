@@ -18,6 +18,7 @@ enum class Guard : std::uint8_t {
   behind_lets_go,     // It removes such a record from its tree if a current member lacks it.
   rescue_unheard,     // It keeps that record on the rescue list if perhaps no other node has it.
   rescue_shared,      // So does a store for which a copy may have acknowledged that record.
+  invited_is_shared,  // A store that returns by invitation assumes that there was such a copy.
   hidden_tombstones,  // It drops a passed tombstone if a current member has an older record.
   joiner_fence,       // Records that a joiner wrote before it joined are judged the same way.
   // ---- what is known to be complete
@@ -37,9 +38,12 @@ enum class Guard : std::uint8_t {
   stamps_ahead,    // What a node stamped by a clock far ahead is set aside when the clock is right.
   forgotten_stay,  // A node that takes a new id still knows which ids were forgotten.
   newest_key,      // Whoever knows a newer key of a member refuses the older ones.
-  other_key_refused,  // A node that greets with another key than that of its id gets no link.
-  forgotten_refused,  // Nor does a forgotten node.
-  overlap_is_copy,    // Two processes of one member that live at the same time use copies.
+  other_key_refused,     // A node that greets with another key than that of its id gets no link.
+  forgotten_refused,     // Nor does a forgotten node.
+  forgotten_unheard,     // Its datagrams and its clock do not count either.
+  overlap_is_copy,       // Two processes of one member that live at the same time use copies.
+  only_overlap_is_copy,  // A process that follows another one is a restart.
+  own_key_is_copy,       // Another process with the key of this node uses a copy.
   ahead_alone,  // A node goes on from such stamps only if most members have stamped as far ahead.
   ahead_together,   // If they have, no member sets anything aside.
   unexpired_stays,  // The horizon passes no record that the wall clock has not expired.

@@ -53,7 +53,8 @@ Verdict Greetings::judge(const Greeting& theirs, core::Instant now) {
   }
   // From here on the key is that of a member, or of this node.
   if (theirs.id == self_) {
-    if (theirs.run == run_) return {.act = Verdict::Reaction::hang_up};
+    const bool is_this_process = core::meets(core::Guard::own_key_is_copy, theirs.run == run_);
+    if (is_this_process) return {.act = Verdict::Reaction::hang_up};
     return refuse(LinkRefusal::copied);
   }
   const bool is_copy = has_overlap(theirs, now) && core::holds(core::Guard::overlap_is_copy);
@@ -77,8 +78,10 @@ bool Greetings::has_overlap(const Greeting& theirs, core::Instant now) {
   runs.push_back(present);
   if (runs.size() > core::limits::runs_remembered_max) runs.erase(runs.begin());
   return std::ranges::any_of(runs, [&](const Run& other) {
-    return other.number != present.number && present.seen_by < other.alive_after &&
-           other.seen_by < present.alive_after;
+    const bool overlaps =
+        present.seen_by < other.alive_after && other.seen_by < present.alive_after;
+    return other.number != present.number &&
+           core::meets(core::Guard::only_overlap_is_copy, overlaps);
   });
 }
 

@@ -43,6 +43,7 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
       key_{options_.key},
       lease_at_start_{persisted.clock_lease},
       former_origin_{persisted.former_origin},
+      shared_origin_{persisted.shared_since.origin},
       roster_{self()},
       next_roster_{roster_},
       host_expected_{persisted.host_expected},
@@ -290,7 +291,7 @@ void Joining::drop_old_keys() {
 }
 
 bool Joining::hears(core::NodeId id) const {
-  if (roster_.contains(id)) return !is_forgotten(id);
+  if (roster_.membership_history().find(id) != nullptr) return !is_forgotten(id);
   return links_.is_up(id) && !is_forgotten(id) && is_joiner();
 }
 

@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "core/guards.h"
 #include "core/prng.h"
 #include "membership/membership.h"
 #include "membership/roster.h"
@@ -89,7 +90,8 @@ class Joining {
   core::Result<void> may_rotate_key() const;
   // Nothing that a forgotten node says counts.
   bool is_forgotten(core::NodeId id) const {
-    return next_roster_.membership_history().is_forgotten(id);
+    return next_roster_.membership_history().is_forgotten(id) &&
+           core::holds(core::Guard::forgotten_unheard);
   }
   // Whether `id` has a say about this node's clock: a member, or for a joiner the nodes that it
   // joins.
@@ -178,10 +180,11 @@ class Joining {
   core::Bytes key_;  // The hash of our key.
   const core::Hlc lease_at_start_;
   const core::NodeId former_origin_;
-  membership::Roster roster_;       // In force: durable, and sent to other nodes.
-  std::uint32_t hash_of_keys_ = 0;  // In `roster_`.
-  membership::Roster next_roster_;  // The newest one; it may not be durable yet.
-  core::Bytes persisted_;           // The roster as last written to the store.
+  const core::NodeId shared_origin_;  // See Persisted::shared_since.
+  membership::Roster roster_;         // In force: durable, and sent to other nodes.
+  std::uint32_t hash_of_keys_ = 0;    // In `roster_`.
+  membership::Roster next_roster_;    // The newest one; it may not be durable yet.
+  core::Bytes persisted_;             // The roster as last written to the store.
   std::map<core::NodeId, core::Instant> asked_;
   // Peers that owe an answer to an introduction that we sent while we had no past. They may have
   // admitted us as a joiner already.

@@ -8,6 +8,7 @@
 #include "core/little_endian.h"
 #include "membership/key_line.h"
 #include "node/joining.h"
+#include "stability/rules.h"
 
 namespace starling::node {
 namespace {
@@ -171,6 +172,12 @@ void Joining::on_welcomed(Welcomed&& event) {
   auto facts = facts_of_new_id(known_id(), event.id, replica_.clock_lease(),
                                rejoin_addresses_of(event.introducers, event.address),
                                forgotten.with(membership::Roster::of_forgotten(there)));
+  const auto shared = stability::shared_after_invitation(shared_origin_, known_id(),
+                                                         replica_.stability.is_current());
+  if (shared != shared_origin_) {
+    facts.emplace_back(ports::Meta::shared_origin, core::little_endian(shared.value));
+    facts.emplace_back(ports::Meta::shared_since, core::little_endian(0));  // No copy is proven.
+  }
   facts.emplace_back(ports::Meta::key, std::move(event.key));
   facts.emplace_back(ports::Meta::introducers, std::move(event.introducers));
   facts.emplace_back(ports::Meta::voucher, std::move(event.voucher));

@@ -83,7 +83,7 @@ enum class Meta : std::uint8_t {
   frozen,            // 1 byte: 0 or 1.
   former_origin,     // 8 bytes: the node id that this store had before `origin`.
   shared_since,      // 8 bytes: a copy of this store was in use under `shared_origin` from here on.
-  shared_origin,     // 8 bytes: a former node id of this store, which a copy of it used, too.
+  shared_origin,     // 8 bytes: a former node id of this store, which a copy may have used, too.
   acknowledged,      // 8 bytes: the largest acknowledgement given, under any id: stability.h.
   rejoin_addresses,  // Where to ask for admission under a new node id.
   tree,              // What the saved leaves belong to: replica/leaf_saver.h.

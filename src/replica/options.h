@@ -55,7 +55,7 @@ struct Persisted {
   ports::PurgeCount purgeable;
   SiblingPlaces siblings;
   core::Hlc acknowledged{};  // See Stability::acknowledged.
-  // A former id of this store under which another process wrote, too, with a copy of it; zero:
+  // A former id of this store under which another process may have written with a copy of it; zero:
   // there was none. Certain for stamps since then; an hlc of zero: for no stamp.
   core::Stamp shared_since{};
 };

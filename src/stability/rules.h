@@ -72,6 +72,15 @@ constexpr bool is_unheard(const core::Stamp& stamp, core::NodeId shared, core::H
          core::holds(core::Guard::rescue_shared);
 }
 
+// The id to use as `shared` after an invitation. The store gives up the id `known`. It has had no
+// link to the members, so it cannot have noticed a copy among them, and assumes one. It keeps an
+// earlier `shared` id while it is behind: those records have not been judged yet.
+constexpr core::NodeId shared_after_invitation(core::NodeId shared, core::NodeId known,
+                                               bool is_current) {
+  const bool keeps_earlier = shared && !is_current;
+  return keeps_earlier || !core::holds(core::Guard::invited_is_shared) ? shared : known;
+}
+
 // The reading up to which the store may purge tombstones. A node that is behind still needs its
 // tombstones to reject old records.
 constexpr core::Hlc purge_bound(core::Hlc horizon, core::Hlc completeness) {

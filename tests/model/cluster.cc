@@ -224,7 +224,14 @@ bool Cluster::is_shared(const Host& host) const {
   });
 }
 
+bool Cluster::is_of_one_copy(int version) const {
+  return version != no_version && head_of(version).made().origin.value == copied_id_ &&
+         !is_in(copied_, version);
+}
+
 void Cluster::clone(const Host& host, Host& copy) {
+  copied_id_ = host.id;
+  copied_ = host.seen;
   copy = host;
   copy.held = host.durable;
   power_loss(copy);
@@ -402,7 +409,7 @@ void Cluster::move_horizon(Host& host) {
       // back. A version that its writer lost may still be on its way, and no member waits for it.
       const bool was_lost = used(Action::Kind::notice_loss) > 0 || is_in(lost_, version);
       // One of two copies may have acknowledged what only the other one holds.
-      if (is_shared(giver) || is_shared(taker)) continue;
+      if (is_shared(giver) || is_shared(taker) || is_of_one_copy(version)) continue;
       if (!host.membership_history().contains({taker.id}) || !is_new || was_lost) continue;
       if (is_newer(version, newest(taker.held | taker.durable))) {
         break_promise("the horizon passes a record that a member does not hold");

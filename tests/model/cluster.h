@@ -75,7 +75,7 @@ struct Host {
   Mask rescued = 0;
   Mask seen = 0;            // Versions that were ever durable in this store.
   bool is_cut_off = false;  // No message reaches it or leaves it.
-  std::uint8_t shared = 0;  // The former id, if a copy of this store was in use under it.
+  std::uint8_t shared = 0;  // The former id, if a copy may have been in use under it.
   stability::Stability stability{{}, {}, {}};
 
   const stability::MembershipHistory& membership_history() const {
@@ -225,6 +225,8 @@ class Cluster {
   Host* twin_of(const Host& host);
   // Whether another host runs under the same id, or did.
   bool is_shared(const Host& host) const;
+  // Whether one of two copies wrote this version. The other copy may acknowledge without it.
+  bool is_of_one_copy(int version) const;
   void find_copy(Host& host);
   void renew_shared(Host& host);
   // Whether the host may take this horizon; if not, it takes a new id.
@@ -293,10 +295,12 @@ class Cluster {
   Copy copy_;
   std::array<std::uint8_t, action_kinds> used_{};  // How often each kind of action was taken.
   std::uint8_t next_id_ = 1;
-  Mask acknowledged_ = 0;  // Versions acknowledged to a client as durable.
-  Mask effective_ = 0;     // Versions that were durable on some host.
-  Mask lost_ = 0;          // Versions that were lost before they were durable.
-  Mask excused_ = 0;       // Versions of which every copy was destroyed.
+  Mask acknowledged_ = 0;       // Versions acknowledged to a client as durable.
+  Mask effective_ = 0;          // Versions that were durable on some host.
+  Mask lost_ = 0;               // Versions that were lost before they were durable.
+  Mask excused_ = 0;            // Versions of which every copy was destroyed.
+  std::uint8_t copied_id_ = 0;  // The id of a disk that was copied.
+  Mask copied_ = 0;             // Versions that were ever durable on that disk before the copy.
   const char* broken_ = nullptr;
 };
 

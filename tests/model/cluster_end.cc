@@ -24,7 +24,7 @@ void Cluster::compare_current() {
       if (is_above(a) || is_above(b)) continue;
       // A version whose copies were destroyed may still arrive in a delayed message.
       const int newer = is_newer(in_tree(a), in_tree(b)) ? in_tree(a) : in_tree(b);
-      if (in_tree(a) != in_tree(b) && !is_in(excused_, newer)) {
+      if (in_tree(a) != in_tree(b) && !is_in(excused_, newer) && !is_of_one_copy(newer)) {
         break_promise("two current members disagree");
       }
     }

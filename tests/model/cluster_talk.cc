@@ -158,7 +158,8 @@ void Cluster::on_record(Host& host, const Message& message) {
   }
   if (head.stamp.hlc <= horizon) {
     if (head.made().hlc <= horizon && host.stability.is_current() && message.is_giver_current &&
-        is_newer(message.version, stored) && !is_in(excused_, message.version)) {
+        is_newer(message.version, stored) && !is_in(excused_, message.version) &&
+        !is_of_one_copy(message.version)) {
       break_promise("a current member lacked a record that another one had");
     }
     // The tombstone `stored` has left the tree, but it would still reject the older version of the
@@ -233,7 +234,9 @@ Message Cluster::standing_of(const Host& host) const {
 
 void Cluster::on_standing(Host& host, const Message& message) {
   if (message.from == host.id) return;
-  if (is_too_far(host, message.horizon) || is_too_far(host, message.since)) return;
+  // A node learns from a hello that it was forgotten, whatever the clocks read.
+  const bool is_ahead = is_too_far(host, message.horizon) || is_too_far(host, message.since);
+  if (is_ahead && !message.membership_history.is_forgotten({host.id})) return;
   const auto ours = standing_of(host);
   const auto standing = [](const Message& one) {
     return stability::Position{
@@ -245,6 +248,9 @@ void Cluster::on_standing(Host& host, const Message& message) {
     // The sender counts as one that it is to meet, so this host acknowledges nothing until they
     // have met.
     if (by >= 0) host.unmet |= static_cast<std::uint8_t>(bit(by));
+    const auto shared =
+        stability::shared_after_invitation({host.shared}, {host.id}, host.stability.is_current());
+    host.shared = static_cast<std::uint8_t>(shared.value);
     return renew(host);
   }
   if (met.relation != stability::Relation::one) return;

@@ -116,6 +116,8 @@ class Coder {
     number(cluster.effective_);
     number(cluster.lost_);
     number(cluster.excused_);
+    number(cluster.copied_id_);
+    number(cluster.copied_);
   }
 
  private:

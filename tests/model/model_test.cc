@@ -41,6 +41,44 @@ TEST_CASE("no small history breaks a promise") {
   }
 }
 
+// Host 1 is right, and the other members take new ids and go on far ahead. It hears none of them.
+TEST_CASE("a member whose fellow members all have new ids and are ahead returns by invitation") {
+  using enum Action::Kind;
+  const Bounds bounds{.hosts = 4};
+  const std::vector<Action> way{{forget, 1, 3},         {write_ahead, 2}, {tick, 2},
+                                {meet, 1, 2},           {set_right, 2},   {move_horizon, 2},
+                                {ahead_together, 0, 1}, {meet, 2, 3}};
+  CHECK_MESSAGE(replay(bounds, way).empty(), tell(bounds, way));
+}
+
+// Host 3 is the copy of host 2. It has acknowledged the cut of the write when the rumour arrives.
+TEST_CASE(
+    "a write of one copy that reaches a member after the other copy's acknowledgement stays") {
+  using enum Action::Kind;
+  const Bounds bounds{.hosts = 4};
+  const std::vector<Action> way{
+      {forget, 2, 2}, {meet, 0, 2},      {tick, 1},    {tick, 1},      {clone, 2, 3}, {tick, 3},
+      {come_back, 2}, {tick, 1},         {tick, 0},    {talk},         {meet, 1, 3},  {tick, 3},
+      {tick, 0},      {meet, 1, 3},      {meet, 0, 1}, {tick, 3},      {talk},        {write, 2},
+      {tick, 0},      {heartbeat, 3, 0}, {sync, 2},    {rumour, 0, 0}, {talk}};
+  CHECK_MESSAGE(replay(bounds, way).empty(), tell(bounds, way));
+}
+
+// A known limit: see "Open" in README.md. Host 0 deletes the value. Its copy, host 3, acknowledges
+// without the delete, which then reaches host 1 only.
+TEST_CASE("a delete of one copy that is purged before it has spread is undone") {
+  using enum Action::Kind;
+  const Bounds bounds{.hosts = 4};
+  const std::vector<Action> way{
+      {write, 1},        {sync, 1},         {repair, 0, 1},    {repair, 1, 2},
+      {sync, 0},         {sync, 2},         {tick_all},        {talk},
+      {clone, 0, 3},     {erase, 0},        {sync, 0},         {tick_all},
+      {heartbeat, 3, 1}, {heartbeat, 2, 1}, {heartbeat, 1, 2}, {heartbeat, 1, 3},
+      {heartbeat, 3, 1}, {heartbeat, 2, 1}, {come_back, 0},    {rumour, 1, 1},
+      {sync, 1},         {move_horizon, 1}, {purge, 1}};
+  CHECK(replay(bounds, way) == "a current member lacked a record that another one had");
+}
+
 TEST_CASE("no long history breaks a promise") {
   const char* wanted = std::getenv("STARLING_MODEL_WALKS");
   const auto walks = wanted == nullptr ? walks_default : std::stoull(wanted);

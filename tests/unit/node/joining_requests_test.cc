@@ -354,6 +354,20 @@ TEST_CASE_FIXTURE(Keyed, "a node that changes its id twice on its way remembers 
   CHECK(former_id(again) == 1);  // No member has met node 9.
 }
 
+TEST_CASE_FIXTURE(Keyed, "a node that returns by invitation assumes a copy under its former id") {
+  host.start();
+  const auto there = membership::Roster::from({{1}, {keyed_entry(1), keyed_entry(2)}, {}});
+  host.deliver(Welcomed{.asker = host.asker(1),
+                        .id = {9},
+                        .key = key(9),
+                        .voucher = {},
+                        .introducers = there->encode(),
+                        .address = "host-2:1",
+                        .is_return = true});
+  CHECK(decode_meta_number(host.store.meta.at(ports::Meta::shared_origin)) == 1);
+  CHECK(decode_meta_number(host.store.meta.at(ports::Meta::shared_since)) == 0);
+}
+
 TEST_CASE_FIXTURE(Keyed, "a link to a member that is silent does not count as one") {
   host.start();
   hear(host,

@@ -47,6 +47,15 @@ TEST_CASE("after the last acknowledgement, a copy may have acknowledged what onl
   CHECK(!is_unheard({above, {}}, {}, horizon));
 }
 
+TEST_CASE("an invited store treats its former id as shared, unless an earlier one still matters") {
+  constexpr core::NodeId earlier{7};
+  constexpr core::NodeId known{8};
+  CHECK(shared_after_invitation({}, known, true) == known);
+  CHECK(shared_after_invitation({}, known, false) == known);
+  CHECK(shared_after_invitation(earlier, known, true) == known);
+  CHECK(shared_after_invitation(earlier, known, false) == earlier);
+}
+
 TEST_CASE("a node that is behind keeps its tombstones") {
   CHECK(purge_bound({100}, {40}) == core::Hlc{40});
   CHECK(purge_bound({100}, {400}) == core::Hlc{100});
