@@ -233,6 +233,15 @@ TEST_CASE("one stamp for two records is found, on one host or across hosts") {
   CHECK(broken(book.violations()) == Names{"stamps unique"});
 }
 
+TEST_CASE("a rumour that leaves before the sync of its batch is found") {
+  StampBook book;
+  book.on_batch(0, node_a, 2, batch_of(key, value_at(at(5), 1)));
+  book.on_rumour(0, at(5), 2);
+  CHECK(book.violations().empty());
+  book.on_rumour(0, at(5), 1);
+  CHECK(broken(book.violations()) == Names{"rumours are durable"});
+}
+
 TEST_CASE("a stamp that does not rise is found, also over a restart") {
   StampBook book;
   book.on_batch(0, node_a, 1, batch_of(key, value_at(at(5), 1)));

@@ -82,8 +82,8 @@ TEST_CASE("if a session continues under another horizon, a promise is broken" *
           doctest::should_fail()) {
   CHECK(found_without(core::Guard::session_horizon, drawn, 45, plans_without_hope) != "");
 }
-// Open: no known plan shows this violation since horizons are sent with their roster only. The
-// model in tests/model shows it.
+// Open: about one in a hundred drawn plans with a new host shows this violation, and no plan shows
+// it reliably. The model in tests/model shows it.
 TEST_CASE("if frontiers survive a change of the roster, a promise is broken" *
           doctest::should_fail()) {
   CHECK(found_without(core::Guard::roster_restart, drawn, 217, plans_without_hope) != "");
@@ -91,11 +91,8 @@ TEST_CASE("if frontiers survive a change of the roster, a promise is broken" *
 TEST_CASE("without the check of value hashes, a promise is broken") {
   CHECK(found_without(core::Guard::value_hash, drawn, 65) != "");
 }
-// Open: no known plan shows this violation since a restarted member waits with its first write for
-// a peer. By then its clock is past the stamps that it has lost. The model in tests/model shows it.
-TEST_CASE("if a record is sent before it is durable on its writer, a promise is broken" *
-          doctest::should_fail()) {
-  CHECK(found_without(core::Guard::durable_first, with_power_losses, 1, plans_without_hope) != "");
+TEST_CASE("if a record is sent before it is durable on its writer, a promise is broken") {
+  CHECK(found_without(core::Guard::durable_first, with_power_losses, 1) != "");
 }
 
 // The disk of a host is copied, and its key changes.
@@ -153,7 +150,47 @@ TEST_CASE("if two processes of one member may live at the same time, a promise i
   CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 3) != "");
 }
 
+// No other member runs, so the two copies look for members and find each other.
+Plan with_copies_alone(std::uint64_t seed) {
+  return quiet_but(seed, {{FaultKind::away, 6s, 20s, {0}},
+                          {FaultKind::away, 6s, 20s, {1}},
+                          {FaultKind::clone, 8s, 10s, {2, 3}}});
+}
+TEST_CASE("if a node takes a copy of its disk for itself, a promise is broken") {
+  CHECK(found_without(core::Guard::own_key_is_copy, with_copies_alone, 1) != "");
+}
+
+Plan with_restart(std::uint64_t seed) { return quiet_but(seed, {{FaultKind::kill, 8s, 2s, {2}}}); }
+TEST_CASE("if each new process of a member counts as a copy, a promise is broken") {
+  CHECK(found_without(core::Guard::only_overlap_is_copy, with_restart, 1) != "");
+}
+
+// A disk is copied, and the only other member is forgotten. Both copies run alone until one invites
+// the other.
+Plan with_lone_copies(std::uint64_t seed) {
+  auto plan = quiet_but(seed, {{FaultKind::isolation, 6s, 22s, {0}},
+                               {FaultKind::clone, 7s, 10s, {0, 2}},
+                               {FaultKind::wipe, 10s, 16s, {1}}});
+  plan.hosts = 2;
+  return plan;
+}
+TEST_CASE("if an invited store assumes that it has no copy, a promise is broken") {
+  CHECK(found_without(core::Guard::invited_is_shared, with_lone_copies, 1) != "");
+}
+
 constexpr std::int64_t hour_ms = 3'600'000;
+
+// Three clocks are enough to outvote the last member.
+Plan with_three_expelled(std::uint64_t seed) {
+  auto plan = quiet_but(seed, {});
+  plan.hosts = 4;
+  for (const std::size_t host : {1, 2, 3})
+    plan.faults.push_back({FaultKind::expel, 8s, 8s, {host}, 8'000});
+  return plan;
+}
+TEST_CASE("if the clocks of forgotten members count, a promise is broken") {
+  CHECK(found_without(core::Guard::forgotten_unheard, with_three_expelled, 1) != "");
+}
 
 Plan with_all_ahead(std::uint64_t seed) {
   return quiet_but(seed, {{FaultKind::clocks_ahead, 8s, 12s, {0, 1, 2}, hour_ms}});

@@ -8,6 +8,7 @@
 
 #include "app/identity.h"
 #include "core/assert.h"
+#include "core/guards.h"
 #include "core/key.h"
 #include "identity/invitation.h"
 #include "store/fetch_many.h"
@@ -207,9 +208,11 @@ void Host::open_channel(const Host& peer, core::BytesView secret, bool has_diall
 // A channel outlives its link, unless the peer was forgotten.
 void Host::on_link_closed(core::NodeId peer) {
   if (!is_up()) return;
-  if (process_->node.standing_of(peer, {}) == node::Standing::forgotten) {
-    process_->channels.close(peer);
-  }
+  if (process_->node.standing_of(peer, {}) == node::Standing::forgotten) close_channel(peer);
+}
+
+void Host::close_channel(core::NodeId peer) {
+  if (core::holds(core::Guard::forgotten_unheard)) process_->channels.close(peer);
 }
 
 core::Result<std::optional<core::Bytes>> Host::pack(const node::SendDatagram& effect) {
@@ -418,7 +421,7 @@ void Host::perform(node::FetchRecords&& effect) {
 }
 
 void Host::perform(node::DropLink&& effect) {
-  if (effect.is_forgotten) process_->channels.close(effect.peer);
+  if (effect.is_forgotten) close_channel(effect.peer);
   around_.on_drop_link(options_.index, effect.peer, effect.reason);
 }
 

@@ -169,6 +169,7 @@ class Host {
   };
 
   core::Now now() const { return {timeline_.time(), wall()}; }
+  void close_channel(core::NodeId peer);
   void arrange_turn();
   void take_turn();
   // As resp/connection does. False: the call must wait.

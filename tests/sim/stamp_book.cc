@@ -65,6 +65,14 @@ void StampBook::check_content(const core::Stamp& stamp, const core::Bytes& conte
   }
 }
 
+void StampBook::on_rumour(std::size_t host, const core::Stamp& stamp, std::uint64_t batches) {
+  const auto may_be_lost = [&](const Issued& issued) {
+    return issued.stamp == stamp && issued.batch > batches;
+  };
+  if (std::ranges::none_of(unsynced_[host], may_be_lost)) return;
+  violations_.push_back({"rumours are durable", stamp_text(stamp) + " was sent before its sync"});
+}
+
 void StampBook::on_synced(std::size_t host, std::uint64_t batches) {
   auto& unsynced = unsynced_[host];
   while (!unsynced.empty() && unsynced.front().batch <= batches) {

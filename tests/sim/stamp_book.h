@@ -1,7 +1,8 @@
 #pragma once
-// Records every stamp and the record it was issued for, and checks two rules: a stamp belongs to
-// one record only, and the stamps of one node always increase. Exception: if a record was lost with
-// an unsynced batch and no other host ever sees it, its stamp may be issued again.
+// Records every stamp and the record it was issued for, and checks three rules: a stamp belongs to
+// one record only, the stamps of one node always increase, and a rumour is durable on its writer.
+// Exception: if a record was lost with an unsynced batch and no other host ever sees it, its stamp
+// may be issued again.
 
 #include <cstdint>
 #include <deque>
@@ -17,6 +18,8 @@ class StampBook {
   // `batch` is the number that store::Disk gives it.
   void on_batch(std::size_t host, core::NodeId id, std::uint64_t batch,
                 const ports::Batch& changes);
+  // The host sends a rumour with this stamp, and its first `batches` batches are durable.
+  void on_rumour(std::size_t host, const core::Stamp& stamp, std::uint64_t batches);
   // The first `batches` batches are durable from now on.
   void on_synced(std::size_t host, std::uint64_t batches);
   // The first `batches_left` batches are on the disk. After a power loss they are also durable.

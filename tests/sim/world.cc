@@ -542,6 +542,11 @@ void World::on_send(std::size_t host, node::SendFrame&& effect) {
     });
     if (!is_rotten) add(check_gives(*status, given));
   }
+  if (const auto* rumours = std::get_if<gossip::Rumours>(&effect.frame.body)) {
+    for (const auto& [key, record] : *rumours->records) {
+      stamps_.on_rumour(host, record.head.made(), at(host).batches_synced());
+    }
+  }
   const auto peer = links_[host].find(effect.peer);
   if (peer == links_[host].end()) return;
   auto bytes = wire::encode_frame(effect.frame, at(host).cluster());
@@ -589,6 +594,7 @@ bool World::is_link_admitted(std::size_t one, std::size_t other) {
     auto reason = node::LinkRefusal::other_cluster;
     if (hear_hello(host, peer)) {
       const auto verdict = at(host).judge(at(peer));
+      check_verdict_on_copies(host, peer, verdict);
       if (verdict.act == node::Verdict::Reaction::link) {
         check_link_to_outsider(host, peer);
         continue;

@@ -142,6 +142,8 @@ class World final : private Receiver, private Surroundings {
   void compare_rosters();
   void note_who_knows();
   void check_link_to_outsider(std::size_t host, std::size_t peer);
+  void check_verdict_on_copies(std::size_t host, std::size_t peer, node::Verdict verdict);
+  void check_outsiders_unheard();
   void check_still_forgotten(std::size_t host, const membership::Roster& before);
   // world_operator.cc
   bool is_ready(std::size_t host) const;

@@ -49,6 +49,7 @@ void World::begin_attack(const Fault& fault) {
 
 void World::end_attack(const Fault& fault) {
   if (fault.kind == FaultKind::stranger) return;
+  if (fault.kind == FaultKind::expel) check_outsiders_unheard();
   const auto outsider = fault.hosts.back();
   std::erase_if(outsiders_, [&](const Outsider& each) { return each.host == outsider; });
   leaks_.on_let_in(outsider);
@@ -150,6 +151,32 @@ void World::check_link_to_outsider(std::size_t host, std::size_t peer) {
   if (!expelled_.contains(peer)) return;
   if (!at(host).roster().membership_history().is_forgotten(at(peer).id())) return;
   add({{"forgotten members get no link", std::format("but host {} accepts host {}", host, peer)}});
+}
+
+// `host` has judged the hello of `peer`, which is another host.
+void World::check_verdict_on_copies(std::size_t host, std::size_t peer, node::Verdict verdict) {
+  if (verdict.act == node::Verdict::Reaction::hang_up) {
+    add({{"a copy of the own disk is noticed", std::format("but not by host {}", host)}});
+  }
+  const bool may_be_copy = had_twins_ || plan_.thieves > 0;
+  if (verdict.reason == node::LinkRefusal::copied && !may_be_copy) {
+    add({{"a restart is no copy", std::format("but host {} refuses host {}", host, peer)}});
+  }
+}
+
+// Only in plans without other faults, which could make a member refuse writes, too.
+void World::check_outsiders_unheard() {
+  const auto is_expulsion = [](const Fault& fault) { return fault.kind == FaultKind::expel; };
+  if (!std::ranges::all_of(plan_.faults, is_expulsion)) return;
+  for (const auto& host : hosts_) {
+    if (expelled_.contains(host->index()) || !is_ready(host->index())) continue;
+    const auto is_forgotten = [&](std::size_t outsider) {
+      return host->roster().membership_history().is_forgotten(hosts_[outsider]->id());
+    };
+    const auto reason = host->status()->refuses_writes;
+    if (reason.empty() || !std::ranges::all_of(expelled_, is_forgotten)) continue;
+    add({{"forgotten members stop no writes", std::format("host {}: {}", host->index(), reason)}});
+  }
 }
 
 // `host` has started. `before`: the roster that its disk had, perhaps under another id.
