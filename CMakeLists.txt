@@ -7,6 +7,7 @@ include(tools/cmake/layers.cmake)
 # The layers of src/, lowest first. A folder includes lower layers only, never a neighbour.
 layer(core)
 layer(merkle pacing ports stability)
+layer(types)
 layer(replica membership gossip reconcile)
 layer(node)
 layer(policy)

@@ -532,10 +532,7 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this]() -> const policy::Book& { return rules->book(); },
           [this](const node::OnReply& answer, std::size_t minutes) { report(answer, minutes); },
           [this](core::BytesView key) { node->expect(key); },
-          [this](std::span<const core::Bytes> keys, const node::CallTerms& terms,
-                 const node::NowBody& body) {
-            return node->run_now(keys, terms, body, loop.now());
-          }});
+          [this](node::LocalCall& call) { return node->run(call, loop.now()); }});
   if (auto made = open_client_tls(); !made) return made;
   for (const auto& address : settings.resp.listen) {
     std::optional<resp::Encryption> encryption;

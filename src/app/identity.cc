@@ -61,19 +61,28 @@ core::Result<void> set_aside_what_was_ahead(ports::Store& store) {
   return write_durably(store, batch);
 }
 
-core::Result<replica::SiblingPlaces> siblings_in(const ports::Store& store) {
+// Gives `visit` each key of the range and its value, which is empty if it is corrupt or not wanted.
+core::Result<void> visit_all(const ports::Store& store, core::Range rest, ports::Want want,
+                             const std::function<void(core::BytesView, core::BytesView)>& visit) {
   constexpr std::size_t part_records = 4096;
-  replica::SiblingPlaces places;
   const auto snapshot = store.snapshot();
-  for (auto rest = core::range_of_prefix({}, core::siblings); !rest.is_empty();) {
-    auto part =
-        snapshot->list(rest, {ports::Want::heads, part_records, core::limits::listing_bytes_max});
+  while (!rest.is_empty()) {
+    auto part = snapshot->list(rest, {want, part_records, core::limits::listing_bytes_max});
     if (!part) return std::unexpected(part.error());
-    for (const auto& listed : part->records) places.add(listed.key);
-    for (const auto& key : part->corrupt) places.add(key);
+    for (const auto& listed : part->records) visit(listed.key, listed.record.value);
+    for (const auto& key : part->corrupt) visit(key, {});
     rest.begin = std::move(part->covered.end);
   }
-  return places;
+  return {};
+}
+
+// Notes which keys have siblings or elements.
+core::Result<void> recall_places(const ports::Store& store, replica::Persisted& persisted) {
+  auto done = visit_all(store, core::range_of_prefix({}, core::siblings), ports::Want::heads,
+                        [&](auto key, auto) { persisted.siblings.add(key); });
+  if (!done) return done;
+  return visit_all(store, core::directory_of(core::all_databases()), ports::Want::values,
+                   [&](auto key, auto value) { persisted.note_entry(key, value); });
 }
 
 }
@@ -106,7 +115,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.leaves = facts.take(store.read_leaves());
   persisted.live_records = core::decode_by_space(facts.bytes(ports::Meta::live_records));
   persisted.purgeable = facts.take(store.count_purgeable(persisted.horizon, passed_keys_max));
-  persisted.siblings = facts.take(siblings_in(store));
+  if (auto done = recall_places(store, persisted); !done) return std::unexpected(done.error());
   persisted.incarnation = facts.number(ports::Meta::incarnation);
   persisted.roster = facts.take(store.read_meta(ports::Meta::roster));
   persisted.frozen = facts.bytes(ports::Meta::frozen) == core::Bytes(1, '\1');

@@ -7,24 +7,26 @@
 
 namespace starling::core {
 
+void add_to(Context& context, const Stamp& stamp) {
+  const auto at = std::ranges::lower_bound(context, stamp.origin, {}, &Stamp::origin);
+  if (at == context.end() || at->origin != stamp.origin) {
+    context.insert(at, stamp);
+  } else {
+    *at = std::max(*at, stamp);
+  }
+}
+
 Context join(const Record& record, Context other) {
-  const auto add = [&other](const Stamp& stamp) {
-    const auto at = std::ranges::lower_bound(other, stamp.origin, {}, &Stamp::origin);
-    if (at == other.end() || at->origin != stamp.origin) {
-      other.insert(at, stamp);
-    } else {
-      *at = std::max(*at, stamp);
-    }
-  };
-  for (const auto& seen : record.context) add(seen);
-  add(record.head.stamp);
+  for (const auto& seen : record.context) add_to(other, seen);
+  add_to(other, record.head.stamp);
   return other;
 }
 
 void shorten(Context& context, NodeId writer,
              const std::function<bool(const Stamp&)>& is_known_to_all) {
   std::erase_if(context, [&](const Stamp& seen) {
-    return !seen.origin || seen.origin == writer || is_known_to_all(seen);
+    return !seen.origin || is_reserved(seen.origin) || seen.origin == writer ||
+           is_known_to_all(seen);
   });
   while (context.size() > limits::context_entries_max) {
     context.erase(std::ranges::min_element(context));

@@ -26,6 +26,8 @@ struct Record;
 // limits::ruled_context_entries_max.
 using Context = std::vector<Stamp>;
 
+// Keeps the newer one of `stamp` and the entry of its origin.
+void add_to(Context& context, const Stamp& stamp);
 // Adds to `other` the write of `record` and what its writer had seen.
 Context join(const Record& record, Context other);
 // Removes the entries that a record of `writer` does not need. `is_known_to_all`: every member

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 
 #include "core/assert.h"
 #include "core/limits.h"
@@ -13,17 +14,60 @@ namespace {
 constexpr char zero_escaped = '\xFF';
 constexpr char terminator = '\x01';
 constexpr std::size_t origin_bytes = 8;
+constexpr std::size_t share_bytes = origin_bytes + 8;
+constexpr BytesView end_mark{"\0\1", 2};
+
+void append_escaped(Bytes& encoded, BytesView text) {
+  for (auto zero = text.find('\0'); zero != BytesView::npos; zero = text.find('\0')) {
+    encoded.append(text.substr(0, zero + 1)).push_back(zero_escaped);
+    text.remove_prefix(zero + 1);
+  }
+  encoded.append(text);
+}
 
 void encode_begin(BytesView user_key, Space space, Bytes& encoded) {
   STARLING_ASSERT(space < spaces);
   encoded.clear();
   encoded.reserve(user_key.size() + 4);
   encoded.push_back(static_cast<char>(first_space + space));
-  for (auto zero = user_key.find('\0'); zero != BytesView::npos; zero = user_key.find('\0')) {
-    encoded.append(user_key.substr(0, zero + 1)).push_back(zero_escaped);
-    user_key.remove_prefix(zero + 1);
+  append_escaped(encoded, user_key);
+}
+
+// Takes an escaped text and its end mark from the front of `bytes`. None: there is no such text.
+std::optional<Bytes> take_text(BytesView& bytes) {
+  const auto end = bytes.find(end_mark);
+  if (end == BytesView::npos) return std::nullopt;
+  const auto escaped = bytes.substr(0, end);
+  for (auto zero = escaped.find('\0'); zero != BytesView::npos;
+       zero = escaped.find('\0', zero + 1)) {
+    if (bytes[zero + 1] != zero_escaped) return std::nullopt;
   }
-  encoded.append(user_key);
+  bytes.remove_prefix(end + end_mark.size());
+  return unescape(escaped);
+}
+
+// The root with which these bytes begin.
+BytesView root_at(BytesView bytes) {
+  return bytes.substr(0, bytes.find(end_mark) + end_mark.size() + 1);
+}
+
+// `rest`: what follows the root in the key of an element.
+bool names_element(BytesView rest) {
+  if (rest.empty()) return false;
+  const Kind kind{rest.front()};
+  rest.remove_prefix(1);
+  const auto sub_key = take_text(rest);
+  if (!sub_key || sub_key->size() > limits::sub_key_bytes_max) return false;
+  switch (kind) {
+    case Kind::number:
+      return sub_key->empty() && rest.size() == share_bytes;
+    case Kind::member:
+      return rest.empty();
+    case Kind::field:
+    case Kind::scored:
+      return rest.empty() || rest.size() == share_bytes;
+  }
+  return false;
 }
 
 }
@@ -72,7 +116,62 @@ BytesView record_of_sibling(BytesView sibling) {
 }
 
 BytesView key_for_users(BytesView encoded) {
+  if (is_element(encoded)) return root_at(encoded.substr(1));
   return space_of(encoded) == siblings ? record_of_sibling(encoded) : encoded;
+}
+
+Bytes begin_of_elements(BytesView root) {
+  return Bytes(1, static_cast<char>(first_space + elements)).append(root);
+}
+
+Bytes begin_of_elements(BytesView root, Kind kind) {
+  return begin_of_elements(root) + static_cast<char>(kind);
+}
+
+Bytes encode_element(BytesView root, Kind kind, BytesView sub_key) {
+  STARLING_ASSERT(sub_key.size() <= limits::sub_key_bytes_max);
+  Bytes key;
+  key.reserve(root.size() + sub_key.size() + 4);
+  key.push_back(static_cast<char>(first_space + elements));
+  key.append(root).push_back(static_cast<char>(kind));
+  append_escaped(key, sub_key);
+  key.append(end_mark);
+  return key;
+}
+
+Bytes encode_share(BytesView element, NodeId origin, std::uint64_t series) {
+  Bytes key;
+  key.reserve(element.size() + share_bytes);
+  key.append(element);
+  append_little_endian(key, origin.value, origin_bytes);
+  append_little_endian(key, series, share_bytes - origin_bytes);
+  return key;
+}
+
+ElementKey split_element(BytesView encoded) {
+  STARLING_ASSERT(is_element(encoded));
+  const auto root = root_at(encoded.substr(1));
+  const auto begin = root.size() + 2;
+  const auto end = encoded.find(end_mark, begin);
+  STARLING_ASSERT(end != BytesView::npos);
+  const auto element = encoded.substr(0, end + end_mark.size());
+  return {root, Kind{encoded[begin - 1]}, encoded.substr(begin, end - begin), element,
+          element.size() < encoded.size()};
+}
+
+Bytes unescape(BytesView escaped) {
+  Bytes text;
+  for (auto zero = escaped.find('\0'); zero != BytesView::npos; zero = escaped.find('\0')) {
+    text.append(escaped.substr(0, zero + 1));
+    escaped.remove_prefix(zero + 2);
+  }
+  text.append(escaped);
+  return text;
+}
+
+BytesView root_of_derived(BytesView derived) {
+  STARLING_ASSERT(is_derived(derived));
+  return root_at(derived.substr(directory_prefix.size()));
 }
 
 Result<Bytes> decode_key(BytesView encoded) {
@@ -80,31 +179,25 @@ Result<Bytes> decode_key(BytesView encoded) {
   if (space_of(encoded) == siblings) {
     const bool is_whole = encoded.size() > 1 + origin_bytes;
     const auto record = is_whole ? record_of_sibling(encoded) : BytesView{};
-    if (!is_in_a_space(record) || space_of(record) == siblings) {
+    if (!is_in_a_space(record) || space_of(record) >= siblings) {
       return fail(Errc::malformed, "a sibling without its record's key");
     }
     return decode_key(record);
   }
-  Bytes user_key;
-  for (std::size_t i = 1; i < encoded.size(); ++i) {
-    if (encoded[i] != '\0') {
-      user_key.push_back(encoded[i]);
-      continue;
-    }
-    if (i + 1 == encoded.size()) break;
-    const char after = encoded[++i];
-    if (after == zero_escaped) {
-      user_key.push_back('\0');
-      continue;
-    }
-    // A string has no sub-key, and no other kind exists yet.
-    if (after != terminator || i + 2 != encoded.size() || encoded[i + 1] != kind_string) break;
-    if (user_key.size() > limits::key_bytes_max) {
-      return fail(Errc::over_limit, "key longer than 4 KiB");
-    }
-    return user_key;
+  const bool has_element = is_element(encoded);
+  auto rest = encoded.substr(has_element ? 1 : 0);
+  if (has_element && (!is_in_a_space(rest) || space_of(rest) >= databases)) {
+    return fail(Errc::malformed, "an element that belongs to no database");
   }
-  return fail(Errc::malformed, "key without its terminator and kind");
+  rest.remove_prefix(1);
+  auto user_key = take_text(rest);
+  const bool is_whole = user_key && rest.starts_with(kind_string) &&
+                        (has_element ? names_element(rest.substr(1)) : rest.size() == 1);
+  if (!is_whole) return fail(Errc::malformed, "key without its terminator and kind");
+  if (user_key->size() > limits::key_bytes_max) {
+    return fail(Errc::over_limit, "key longer than 4 KiB");
+  }
+  return *std::move(user_key);
 }
 
 bool is_encoded_key(BytesView bytes) { return decode_key(bytes).has_value(); }

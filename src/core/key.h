@@ -1,9 +1,11 @@
 #pragma once
 // The encoded key identifies a record in the pure layers, in the store and on the wire: one byte of
-// key space, the user's key (escaped so that order is preserved and its end is recognised), one
-// byte of kind, then a sub-key (empty for strings).
+// key space, the user's key (escaped so that order is preserved and its end is recognised), then
+// 's'. This record is the root of the key. The elements of a key (types/README.md) follow its root:
 //
-//   'u' + space  user key, 0x00 as 0x00 0xFF  0x00 0x01  's'  sub-key
+//   root      'u' + database  user key, 0x00 as 0x00 0xFF  0x00 0x01  's'
+//   element   'u' + elements  root  kind  sub-key, escaped likewise  0x00 0x01
+//   share     the key of its element, then 8 bytes for its node and 8 for its series
 //
 // Within a space, encoded keys sort like user keys, so ranges, scans and diffs are in user-key
 // order.
@@ -25,7 +27,9 @@ inline constexpr Space databases = 16;
 inline constexpr Space documents = databases;
 // Writes that the newest write of their key had not seen: core/siblings.h.
 inline constexpr Space siblings = documents + 1;
-inline constexpr std::size_t spaces = siblings + 1;
+// Fields of hashes, members of sets, and shares of numbers.
+inline constexpr Space elements = siblings + 1;
+inline constexpr std::size_t spaces = elements + 1;
 
 // The first byte of a record's key in database 0. Smaller bytes are free for entries that the store
 // keeps beside the records.
@@ -43,9 +47,35 @@ void encode_key(BytesView user_key, Space space, Bytes& encoded);
 Bytes encode_sibling(BytesView encoded, NodeId origin);
 // The encoded key of the record. Requires that space_of(sibling) is `siblings`.
 BytesView record_of_sibling(BytesView sibling);
-// The encoded key under which users know a record: that of the record itself, or of the one whose
-// sibling it is.
+// The encoded key under which users know a record: that of the record itself, of the one whose
+// sibling it is, or of its root.
 BytesView key_for_users(BytesView encoded);
+
+enum class Kind : char {
+  field = 'h',   // Of a hash.
+  number = 'n',  // The key itself, as a counter. It has shares only, and an empty sub-key.
+  member = 's',  // Of a set.
+  scored = 'z',  // A member of a sorted set.
+};
+
+// What the keys of all elements of a root begin with; of those of one kind.
+Bytes begin_of_elements(BytesView root);
+Bytes begin_of_elements(BytesView root, Kind kind);
+// Requires: `sub_key` is at most limits::sub_key_bytes_max long.
+Bytes encode_element(BytesView root, Kind kind, BytesView sub_key);
+Bytes encode_share(BytesView element, NodeId origin, std::uint64_t series);
+
+// The parts of a key in the space `elements`. They refer to its bytes.
+struct ElementKey {
+  BytesView root;
+  Kind kind;
+  BytesView escaped;  // The sub-key as it is encoded: see unescape().
+  BytesView element;  // The whole key, without what a share adds.
+  bool is_share;
+};
+// Requires that is_encoded_key() holds for the key, and that it is in the space `elements`.
+ElementKey split_element(BytesView encoded);
+Bytes unescape(BytesView escaped);
 
 // The user's key of an encoded key. Fails with `malformed` for bytes that encode_key cannot have
 // made, with `over_limit` if the user's key is too long.
@@ -59,6 +89,23 @@ inline Space space_of(BytesView encoded) {
   STARLING_ASSERT(is_in_a_space(encoded));
   return static_cast<Space>(encoded[0] - first_space);
 }
+constexpr bool is_element(BytesView bytes) {
+  return bytes.starts_with(static_cast<char>(first_space + elements));
+}
+inline bool is_share(BytesView encoded) {
+  return is_element(encoded) && split_element(encoded).is_share;
+}
+
+// A node derives some entries from its records, and stores them like records. They lie outside the
+// tree and never leave the node: the directory, and the orders of elements (types/README.md).
+inline constexpr BytesView directory_prefix = "sd";
+inline constexpr BytesView order_prefix = "sz";
+constexpr bool is_derived(BytesView bytes) {
+  return bytes.starts_with(directory_prefix) || bytes.starts_with(order_prefix);
+}
+inline Bytes directory_key(BytesView root) { return Bytes{directory_prefix}.append(root); }
+// The root of the key that a derived entry belongs to.
+BytesView root_of_derived(BytesView derived);
 
 // The smallest encoded key of any user key at or above `user_key`: the begin of a range of user
 // keys. All user keys with prefix P are in [begin_of_user_keys(P),
@@ -67,7 +114,7 @@ Bytes begin_of_user_keys(BytesView user_key, Space space = 0);
 
 // All spaces, [begin, end). The tree covers nothing else.
 inline constexpr BytesView keys_begin = "u";
-inline constexpr BytesView keys_end = "\x87";
+inline constexpr BytesView keys_end = "\x88";
 static_assert(keys_begin[0] == first_space);
 static_assert(keys_end[0] == static_cast<char>(first_space + spaces));
 

@@ -13,9 +13,12 @@ using namespace std::chrono_literals;
 // ---- data -------------------------------------------------------------------------------------
 // Ranges and listings carry whole keys, so keys must be small.
 inline constexpr std::size_t key_bytes_max = 4 * 1024;
-// Escaping doubles a key of zero bytes. Key space, terminator and kind add four. The key of a
-// sibling (core/key.h) has nine more.
-inline constexpr std::size_t encoded_key_bytes_max = 2 * key_bytes_max + 13;
+// A longer name of a field or member stands in the value. Its sub-key has so many of its bytes, and
+// 16 of a hash.
+inline constexpr std::size_t short_name_bytes_max = 1024;
+inline constexpr std::size_t sub_key_bytes_max = short_name_bytes_max + 16;
+// Escaping doubles a key of zero bytes. The key of a share (core/key.h) has 24 more.
+inline constexpr std::size_t encoded_key_bytes_max = 2 * (key_bytes_max + sub_key_bytes_max) + 24;
 // The end of a range may be the successor of the longest key, which is one byte longer.
 inline constexpr std::size_t range_end_bytes_max = encoded_key_bytes_max + 1;
 // One record must fit into one frame.
@@ -25,6 +28,31 @@ inline constexpr std::size_t value_bytes_max = 16 * 1024 * 1024;
 inline constexpr std::uint64_t expiry_ms_max = (std::uint64_t{1} << 48) - 1;
 inline constexpr std::size_t node_name_bytes_max = 64;
 inline constexpr std::size_t address_bytes_max = 256;  // Room for the longest DNS name, 253 bytes.
+
+// ---- elements ---------------------------------------------------------------------------------
+// Records and derived entries that one call may change, or wait for. Each takes some 700 bytes
+// until the store has it, and the call holds up all other clients for 3 µs each.
+inline constexpr std::size_t call_records_max = 32 * 1024;
+// Elements that one run of a call may look at: some 50 ms.
+inline constexpr std::size_t call_rows_max = 2'000'000;
+// Elements are cached in runs of about this length. A change moves half of a run in memory.
+inline constexpr std::size_t run_rows = 128;
+// One listing of elements. A call that reads many gets longer ones, see replica/range_loader.h.
+inline constexpr std::size_t run_bytes = 64 * 1024;
+// A call lists so many runs from the memory of the store, 30 µs each. Then a worker goes on.
+inline constexpr std::size_t runs_at_once_max = 32;
+// A call that waits may keep so many bytes of elements in memory. Only one call may keep more.
+inline constexpr std::size_t held_rows_bytes_free = 16 * 1024;
+// That call may keep half of the record cache, but at least this.
+inline constexpr std::size_t held_rows_bytes_least = 4 * 1024 * 1024;
+// Elements that are counted or removed in the background in one turn: some milliseconds.
+inline constexpr std::size_t sweep_rows_per_turn = 512;
+// Keys that wait for that. At half of it clients and purges pause. Beyond it the directory is read
+// again to find them.
+inline constexpr std::size_t sweeps_max = 8 * 1024;
+// The roots of nodes differ until both have removed the elements of a deleted key. If that takes
+// longer than this, a node sends no roots meanwhile: a repair would list all these elements.
+inline constexpr auto sweep_patience = 500ms;
 
 // ---- clock ------------------------------------------------------------------------------------
 // How far a peer's clock may be ahead of ours. Hosts with NTP stay within tens of milliseconds.

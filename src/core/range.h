@@ -33,11 +33,26 @@ inline Range siblings_of(const Range& range) {
   return {space + range.begin, space + range.end};
 }
 
+enum class Direction : std::uint8_t { forwards, backwards };
+
+// All keys that begin with these bytes.
+inline Range range_beginning(Bytes prefix) {
+  auto end = end_of_prefix(prefix);
+  return {std::move(prefix), std::move(end)};
+}
+
+// The elements of the keys in `range`, and their entries of the directory. The range begins and
+// ends between user keys.
+inline Range elements_of(const Range& range) {
+  return {begin_of_elements(range.begin), begin_of_elements(range.end)};
+}
+inline Range directory_of(const Range& range) {
+  return {directory_key(range.begin), directory_key(range.end)};
+}
+
 // All records of one space whose user key starts with `prefix`.
 inline Range range_of_prefix(BytesView prefix, Space space = 0) {
-  auto begin = begin_of_user_keys(prefix, space);
-  auto end = end_of_prefix(begin);
-  return {std::move(begin), std::move(end)};
+  return range_beginning(begin_of_user_keys(prefix, space));
 }
 
 }

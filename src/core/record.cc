@@ -88,7 +88,7 @@ Result<RecordHeader> decode_record_header(BytesView bytes) {
     header.head.amended = stamp_at(bytes, header.bytes);
     header.bytes += stamp_bytes;
     const bool is_later = header.head.amended.hlc > header.head.stamp.hlc;
-    if (!header.head.is_amended() || !is_later || header.head.tombstone) {
+    if (!header.head.is_amended() || !is_later) {
       return fail(Errc::malformed, "an impossible amendment");
     }
   }

@@ -21,8 +21,17 @@
 
 namespace starling::core {
 
+// The root of a key with elements may have a stamp that no node has issued: types/floors.h. Such a
+// root is an amended tombstone, and its stamp has one of these origins. They are small, so that the
+// root loses against a write with the same reading. Ids of nodes are 64 random bits.
+inline constexpr NodeId origin_without_floor{0x51A0};
+inline constexpr NodeId origin_of_expiry{0x51A1};
+constexpr bool is_reserved(NodeId origin) {
+  return origin == origin_without_floor || origin == origin_of_expiry;
+}
+
 struct RecordHead {
-  Stamp stamp;                   // Of the write or delete.
+  Stamp stamp{};                 // Of the write or delete.
   std::uint64_t value_hash = 0;  // XXH3-64 of the value; 0 for a tombstone.
   bool tombstone = false;
   std::uint64_t expiry_ms = 0;  // Milliseconds since 1970; 0: never.

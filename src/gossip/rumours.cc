@@ -47,7 +47,8 @@ void RumourLog::add(ports::KeyedRecord record) {
     gone_ = record.record.head.made().hlc;
     return;
   }
-  if (record.record.head.is_amended() && record.record.value.size() > limits::value_resent_max) {
+  if (record.record.head.is_amended() && record.record.value.size() > limits::value_resent_max &&
+      !core::is_share(record.key)) {
     record.record.value = {};
     record.record.is_bare = true;
   }

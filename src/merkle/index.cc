@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <tuple>
 #include <utility>
 
 #include "core/assert.h"
@@ -198,7 +199,9 @@ void Index::finish_passing() { inside_->settling.pass(inside_->passed); }
 
 void Index::on_change(BytesView key, const std::optional<RecordHead>& before,
                       const RecordHead& after) {
-  STARLING_ASSERT(!before || *before < after);
+  // The join of two versions of a share has the stamps of one of them.
+  STARLING_ASSERT(!before ||
+                  std::tie(before->stamp, before->amended) <= std::tie(after.stamp, after.amended));
   auto& in = *inside_;
   in.largest_hlc = std::max(in.largest_hlc, after.made().hlc);
   const auto* old = before && !has_passed(key, *before) ? &*before : nullptr;

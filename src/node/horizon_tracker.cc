@@ -96,8 +96,10 @@ void HorizonTracker::end_turn() {
     // horizon that it moved itself.
     const auto complete = std::min(replica_.stability.next_horizon(),
                                    replica_.stability.step_below(durable_completeness_));
+    const auto settled =
+        settling_.on_reached(complete, replica_.hlc(), replica_.stability.roster_hash());
     const auto reached = replica_.stability.step_below(
-        stability::passable(complete, wall_of_members(), replica_.records.has_expiring()));
+        stability::passable(settled, wall_of_members(), replica_.records.has_expiring()));
     const bool may_move = replica_.purger().has_purgeable_at(reached);
     wants_history_id_ = may_move && !replica_.stability.membership_history().history_id();
     if (may_move && !wants_history_id_) raise_horizon(reached);

@@ -18,6 +18,7 @@
 
 #include "gossip/messages.h"
 #include "node/shared.h"
+#include "stability/settling.h"
 
 namespace starling::node {
 
@@ -68,8 +69,10 @@ class HorizonTracker {
   bool has_found_copy() const { return has_found_copy_; }
   // The horizon could move for the first time, but the membership history has no history id yet.
   bool wants_history_id() const { return wants_history_id_; }
-  // Tombstones are leaving the tree, so its roots cannot be compared.
-  bool is_stepping() const { return replica_.purger().is_stepping(); }
+  // Tombstones or dead elements are leaving the tree, so its roots cannot be compared.
+  bool is_stepping() const {
+    return replica_.purger().is_stepping() || replica_.sweeper.is_behind();
+  }
   // Our acknowledgement lags so far that a full heartbeat should ask a peer for its frontier.
   bool wants_frontiers() const;
 
@@ -96,6 +99,7 @@ class HorizonTracker {
   bool has_found_copy_ = false;
   bool wants_history_id_ = false;
   std::uint64_t lead_ms_ = 0;
+  stability::Settling settling_;
   std::optional<core::Hlc> next_horizon_;  // Written, but not durable yet.
 };
 

@@ -1,12 +1,12 @@
 #pragma once
 // The calls of applications to their own node, and the replies. `resp/` parses commands and formats
 // replies. What a command does to records is a function, its body. The node runs the body when all
-// keys that the call names are in memory. A body is atomic: nothing happens between its reads and
+// records that it needs are in memory. A body is atomic: nothing happens between its reads and
 // its writes.
 
 #include <cstdint>
-#include <expected>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -23,6 +23,8 @@
 #include "node/comparison.h"
 #include "node/key_report.h"
 #include "ports/store.h"
+#include "replica/collection.h"
+#include "replica/range_loader.h"
 #include "replica/refusal.h"
 #include "replica/scrub.h"
 
@@ -54,9 +56,13 @@ struct Answer {
 struct Holders {
   std::size_t peers = 0;  // Members other than this node that durably hold the writes.
 };
+struct ScannedKey {
+  core::Bytes key;  // Encoded.
+  types::Type type = types::Type::string;
+};
 struct Scanned {
-  std::vector<merkle::KeyHead> live;  // Neither deleted nor expired.
-  core::Range rest;                   // Still to be scanned; empty at the end of the range.
+  std::vector<ScannedKey> live;  // Neither deleted nor expired.
+  core::Range rest;              // Still to be scanned; empty at the end of the range.
   // Names the begin of `rest` for any node; 0 if that is the end, or lies within a leaf.
   std::uint64_t cursor = 0;
   std::size_t looked_at = 0;  // Records read, deleted ones included.
@@ -109,45 +115,66 @@ struct Asker {
 
 // ---- calls --------------------------------------------------------------------------------------
 
-// A body's access to records. Keys are encoded, and only keys that the call named, or the body has
-// added, may be used. The body sees its own changes. They take effect together when it has ended,
-// each key with its last one, or not at all.
+using replica::Collection;
+using replica::KeyState;
+
+// A body's access to records. Keys are encoded. The body sees its own changes. They take effect
+// together when it has ended, each record with its last one, or not at all.
+//
+// A body may use any key. If a record is not in memory, it reads as absent and lacks_records()
+// turns true. The body then runs again when the record has been read, and only its last run counts.
 class RecordAccess {
  public:
   virtual ~RecordAccess() = default;
 
-  // Lets the body use one more key. False: its record must be read from disk first. Then the body
-  // should end. It runs again when that is done, and only its last run counts.
+  // Tells ahead that the body will use this key. False: lacks_records().
   virtual bool add_key(core::BytesView key) = 0;
-  // add_key() has returned false in this run.
   virtual bool lacks_records() const = 0;
+  // The body will not run again, if it uses only the keys that the call has named, and these only
+  // as strings. So it may consume its input.
+  virtual bool runs_once() const = 0;
+  // This run does not count, and the body runs again when the call has waited for its turn.
+  virtual void postpone() = 0;
 
-  // The live record, or null when absent, deleted or expired. Valid until the next call of get, and
-  // until the next change. It may lack its value when the call asked for heads only.
-  virtual const core::Record* get(core::BytesView key) = 0;
-  // The stamp of the live record, or of the delete that is stored instead; zero: there is neither.
-  // Changes of the body do not count.
+  // ---- keys of any type
+  virtual KeyState describe(core::BytesView key) = 0;
+  // The key has neither elements nor shares. This is cheap, and may be false wrongly.
+  virtual bool is_plain(core::BytesView key) const = 0;
+  // Differs after each change of the key, also after it has expired. Changes of the body may not
+  // count.
   virtual core::Stamp last_change(core::BytesView key) = 0;
-  // The value of the live record, which must be there, for a put() that changes a part of it.
+  // Changes only the life time of the key. A write of the key on another node wins over that,
+  // whether this node had seen it or not. False, and nothing is written, if the key is absent.
+  virtual bool amend(core::BytesView key, std::uint64_t expiry_ms) = 0;
+  // Writes a tombstone. False, and nothing is written, if the key is absent or expired.
+  virtual bool erase(core::BytesView key) = 0;
+
+  // ---- strings
+  // The live string, increments included. Null if the key is absent, deleted, expired or of another
+  // type. Valid until the next call. It may lack its value when the call asked for heads only.
+  virtual const core::Record* get(core::BytesView key) = 0;
+  // The value of the live string, which must be there, for a put() that changes a part of it.
   // Copies it only if the body has not changed it yet.
   virtual core::Bytes take_value(core::BytesView key) = 0;
-  // Stamps and writes a record. `expiry_ms` 0: it never expires. If the expiry has passed already,
-  // the record is written as given and reads as absent on all nodes.
+  // Replaces the key, whatever its type. `expiry_ms` 0: it never expires. If the expiry has passed
+  // already, the record is written as given and reads as absent on all nodes.
   virtual void put(core::BytesView key, core::Bytes value, std::uint64_t expiry_ms) = 0;
-  // Changes only the life time of the live record. A write of the key on another node wins over
-  // that, whether this node had seen it or not. False, and nothing is written, if there is no live
-  // record.
-  virtual bool amend(core::BytesView key, std::uint64_t expiry_ms) = 0;
-  // Writes a tombstone. False, and nothing is written, if the record is absent or expired.
-  virtual bool erase(core::BytesView key) = 0;
+
+  // ---- hashes, sets, sorted sets, increments
+  // Valid until the body ends. The key is in one of the databases.
+  virtual Collection& collection(core::BytesView key) = 0;
+
+  // ---- the call as a whole
   // Why a change would be refused now; none: it would not. For the body of a call that asks itself
-  // (`asks_first`). `needs_room`: as in LocalCall.
+  // (`asks_first`). `needs_room`: as in CallTerms.
   virtual std::optional<Refused> refusal(bool needs_room) const = 0;
   // Nothing that the body changes takes effect, neither before nor after this.
   virtual void drop() = 0;
   // Keys and values that the changes so far will write.
   virtual std::size_t bytes_to_write() const = 0;
-  // How many records a database has, expired ones included until they are purged.
+  // Elements that the body has looked at or changed: a measure of its work.
+  virtual std::uint64_t rows_used() const = 0;
+  // How many keys a database has. Expired ones count until they are purged.
   virtual std::uint64_t live_records(core::Space database) const = 0;
   // The time in HLC milliseconds with which an expiry is compared.
   virtual std::uint64_t now_ms() const = 0;
@@ -160,33 +187,17 @@ struct CallTerms {
   bool needs_room = true;
   // The body asks before each change whether it would be refused. So the call runs in any case.
   bool asks_first = false;
+  // The body never consumes its input, and its answer may be larger than its keys' values.
+  bool may_run_again = false;
   Ack ack = Ack::fast;
-  ports::Want want = ports::Want::values;  // Heads: the body looks at no value.
+  ports::Want want = ports::Want::values;  // Heads: the body looks at no value of a string.
 };
 
-// The result of Node::run_now(). The body has run, but its answer may leave only when the records
-// that it saw or wrote are safe: see AnswersDue.
-struct Ran {
-  core::Hlc written;   // The newest stamp; zero: the body wrote nothing.
-  std::uint64_t turn;  // Wait for AnswersDue of this turn; zero: the answer may leave at once.
-};
-// Why a call has not run now. A LocalCall waits for this. If the body has run nevertheless, that
-// run does not count.
-enum class NotRun : std::uint8_t { paused, not_in_memory };
-using RanNow = std::expected<Ran, NotRun>;
-using NowBody = std::function<void(RecordAccess&)>;
-
-// The answers of all calls that have run now, up to this turn, may leave if they asked for this
-// `ack`.
-struct AnswersDue {
-  Ack ack;
-  std::uint64_t turn;
-};
-
-// Runs `body` once, as soon as its keys are in memory; again if it has added keys that were not.
-// Answered by Answer with its result.
+// What Node::run() takes. The body runs when its records are in memory and the node accepts it.
+// Answered by Answer with the result of the body, or by Refused.
 struct LocalCall : CallTerms {
   Asker asker;
+  // These are read before the body runs. A call that only reads need not name any.
   std::vector<core::Bytes> keys{};
   // Keys that the client will need next. Their records, without large values, are read from disk at
   // the same time, so that its next calls find them in memory.
@@ -196,6 +207,28 @@ struct LocalCall : CallTerms {
   // always has.
   std::function<bool(std::size_t bytes)> may_hold{};
   std::move_only_function<core::Bytes(RecordAccess&)> body{};
+
+  // Most calls run at once. Their body may refer to the caller's memory, and Node::run() returns
+  // their answer, so nothing is allocated for them. For that, set this function. It is called only
+  // if the call must wait, and makes it a call that owns its body and has an asker.
+  // `lacks_records`: that is why it waits.
+  std::move_only_function<void(LocalCall&, bool lacks_records)> before_waiting{};
+  bool must_wait = false;  // The caller has a reason of its own not to run it at once.
+
+  std::shared_ptr<replica::HeldRuns> held{};  // By the node, while the call waits.
+};
+
+// The body of a call with `before_waiting` has run at once. Its answer may leave only when the
+// records that it saw or wrote are safe: see AnswersDue.
+struct Ran : Answer {
+  std::uint64_t turn = 0;  // Wait for AnswersDue of this turn; zero: the answer may leave at once.
+};
+
+// The answers of all calls that have run at once, up to this turn, may leave if they asked for this
+// `ack`.
+struct AnswersDue {
+  Ack ack;
+  std::uint64_t turn;
 };
 
 // Lists the live records of a range in key order: about `records` of them, up to the end of a leaf

@@ -1,47 +1,32 @@
 #pragma once
-// Runs the calls and scans of applications. A call waits while its records are read from disk; a
-// write also waits while the disk is behind. A call that cannot run is refused.
+// Runs the calls and scans of applications. Every body runs in run_body(). If it lacks records, its
+// run is dropped, and it runs again when they are in memory. A write also waits while the disk is
+// behind. A call that cannot run is refused.
+//
+//   run ──▶ run_body ──▶ answer
+//            ▲   └─lacks records─▶ supply ─▶ paused, or waits for memory, keys, ranges or a count
+//            └──────────────────────────────────────────────────────────────────────────────┘
 
 #include <cstdint>
 #include <deque>
 #include <optional>
-#include <set>
 #include <span>
 #include <utility>
 #include <vector>
 
+#include "node/call_access.h"
 #include "node/event.h"
 #include "node/shared.h"
 
 namespace starling::node {
 
-// What a running body has changed so far of one key.
-struct PendingChange {
-  enum class Kind : std::uint8_t { put, amend, erase };
-
-  replica::RecordTable::Pin pin;
-  Kind kind;
-  // Of an amendment only the expiry, until the body reads the record again.
-  core::Record record{};
-  bool has_record = false;
-  std::size_t bytes = 0;  // That it will write.
-};
-
-// Why changes would be refused now; for a body that asks itself.
-struct Refusals {
-  std::optional<Refusal> with_room;  // Of changes that need room on the disk.
-  std::optional<Refusal> without_room;
-};
-
 class LocalCalls {
  public:
   explicit LocalCalls(Shared& shared)
-      : shared_{shared}, replica_{shared.replica}, out_{shared.out} {}
+      : shared_{shared}, replica_{shared.replica}, out_{shared.out}, access_{replica_} {}
 
-  void on_call(LocalCall call);
-  // Runs `body` now if its records are in memory and nothing must wait. Otherwise use a LocalCall,
-  // which waits, or is refused with a reason. A call that only reads need not name its keys.
-  RanNow run_now(std::span<const core::Bytes> keys, const CallTerms& terms, const NowBody& body);
+  // See Node::run.
+  std::optional<Ran> run(LocalCall& call);
   void on_scan(LocalScan scan);
   void on_conflicts(LocalConflicts call);
   // One check of the store runs at a time. Others are refused.
@@ -58,10 +43,29 @@ class LocalCalls {
   std::uint64_t last_turn() const { return turn_ - 1; }
 
  private:
-  void list(LocalScan scan);
+  // A scan, and what it has found beside the strings of its range.
+  struct Scan {
+    LocalScan call;
+    core::Range range;
+    std::vector<ScannedKey> found{};  // These replace what the roots say.
+    std::uint64_t cursor_of_end = 0;  // Of `range`, if it ends where a leaf of elements begins.
+  };
+  enum class Outcome : std::uint8_t { has_run, lacks_records, must_wait };
+
   void begin_scan(LocalScan scan);
-  // `revived`: keys that exist because of a sibling, although their newest write was a delete.
-  void list(LocalScan scan, core::Range range, std::vector<merkle::KeyHead> revived);
+  Scan next_part(LocalScan call) const;
+  void list_directory(Scan scan);
+  void list_siblings(Scan scan);
+  void list_roots(Scan scan);
+  Scanned result_of(Scan scan, ports::Listing roots) const;
+
+  Outcome run_at_once(LocalCall& call, Ran& ran);
+  bool hold_keys(const LocalCall& call);
+  // Requires that the transaction has begun, and ends it. If the run does not count, `lacks` says
+  // why. `value_bytes`: as below.
+  Outcome run_body(LocalCall& call, std::size_t value_bytes, Answer& answer, replica::Lacks* lacks);
+  void admit(LocalCall call);
+  void supply(LocalCall call, replica::Lacks lacks);
   // `value_bytes`: size of the large values that the call may read now. Zero: only heads and small
   // values are read, which shows how much the call needs.
   void run_when_readable(LocalCall call, std::size_t value_bytes = 0);
@@ -78,13 +82,12 @@ class LocalCalls {
   // Why a call must be refused now; none: it may run or pause.
   std::optional<Refusal> refusal_of(bool is_write, bool needs_room,
                                     std::span<const core::Bytes> keys) const;
-  RanNow read_now(ports::Want want, const NowBody& body);
-  Refusals refusals_of(bool asks_first) const;
   void refuse(const LocalCall& call, Refusal why) { shared_.refuse(call.asker, why); }
 
   Shared& shared_;
   replica::Replica& replica_;
   Outgoing& out_;
+  CallAccess access_;
   std::size_t scans_ = 0;          // Of records or of the conflict journal, waiting for the store.
   std::size_t scans_running_ = 0;  // Of records.
   std::deque<LocalScan> scans_paused_;  // Their results would take too much memory together.
@@ -98,11 +101,8 @@ class LocalCalls {
   std::size_t values_used_ = 0;  // Of these, for calls that have run.
   std::deque<std::pair<LocalCall, std::size_t>> for_values_;  // With the bytes that they need.
   std::uint64_t turn_ = 1;
-  bool has_run_now_ = false;                     // In this turn, by run_now().
-  bool has_run_durable_ = false;                 // Of these, one that asked for Ack::durable.
-  std::vector<replica::RecordTable::Pin> pins_;  // Of the running run_now().
-  std::vector<PendingChange> changes_;           // Of the running body.
-  ports::ReadResult read_;                       // By ReadAccess: its memory is used again.
+  bool has_run_at_once_ = false;  // In this turn, with an answer that must wait.
+  bool has_run_durable_ = false;  // Of these, one that asked for Ack::durable.
 };
 
 }

@@ -51,10 +51,9 @@ void Node::handle(Event event, core::Now now) {
   std::visit([this](auto&& one) { on(std::move(one)); }, std::move(event));
 }
 
-RanNow Node::run_now(std::span<const core::Bytes> keys, const CallTerms& terms, const NowBody& body,
-                     core::Now now) {
+std::optional<Ran> Node::run(LocalCall& call, core::Now now) {
   replica_.set_now(now);
-  return local_calls_.run_now(keys, terms, body);
+  return local_calls_.run(call);
 }
 
 Effects Node::end_turn(core::Now now) {

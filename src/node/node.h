@@ -66,9 +66,9 @@ class Node {
   std::size_t place_of(core::BytesView key, std::size_t parts) const;
   // A call on this key will follow, see RecentRecords::expect.
   void expect(core::BytesView key) { replica_.records.expect(key); }
-  // See LocalCalls::run_now.
-  RanNow run_now(std::span<const core::Bytes> keys, const CallTerms& terms, const NowBody& body,
-                 core::Now now);
+  // The one way to run a call. None: the node has taken the call over, and its asker gets the
+  // answer. See LocalCall::before_waiting.
+  std::optional<Ran> run(LocalCall& call, core::Now now);
   // See LocalCalls::last_turn.
   std::uint64_t last_turn() const { return local_calls_.last_turn(); }
 
@@ -98,7 +98,7 @@ class Node {
   void on(Synced&& event) { replica_.on(event); }
   void on(StoreRead&& event) { event.take(); }
   void on(DiskMeasured&& event);
-  void on(LocalCall&& event) { local_calls_.on_call(std::move(event)); }
+  void on(LocalCall&& event) { local_calls_.run(event); }
   void on(LocalScan&& event) { local_calls_.on_scan(std::move(event)); }
   void on(LocalConflicts&& event) { local_calls_.on_conflicts(std::move(event)); }
   void on(LocalCompare&& event) { compares_.on_compare(std::move(event)); }

@@ -29,6 +29,7 @@ const char* reason_of(Refusal refusal) {
     case Refusal::record_ahead:
     case Refusal::corrupt:
     case Refusal::too_large:
+    case Refusal::too_many_elements:
     case Refusal::overloaded:
       break;  // These refuse single calls, not all writes.
   }

@@ -128,9 +128,8 @@ RescueOutcome Rescue::apply(RescueEntry& entry, const ports::ReadResult& stored,
   if (stored.presence == ports::Presence::corrupt) {
     replica_.note_corrupt(entry.key, stored.record.head);
   }
-  const auto siblings = replica_.records.pins_of_siblings(entry.key);
   // Gives the record a new stamp.
-  replica_.write(replica_.records.pin_of(entry.key), std::move(rescued), *siblings);
+  replica_.write(replica_.records.pin_of(entry.key), std::move(rescued));
   replica_.records.drop_rescued(entry.key);
   return RescueOutcome::written;
 }

@@ -15,6 +15,7 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   } else {
     log_.on_link_up(peer);
     intake_.on_link_up(peer);
+    replica_.on_rumours_missed(peer);
   }
   catch_up_.on_sign(replica_.present().instant);
 }
@@ -34,6 +35,7 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
   if (!arrival) return std::unexpected{arrival.error()};
   auto& counters = counters_;
   counters.rumours_missed += arrival->missed;
+  if (arrival->missed > 0) replica_.on_rumours_missed(peer);
   const auto count = rumours.records->size();
   if (count == 0) {
     replica_.outbox.sync_soon();
@@ -50,19 +52,24 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
                            replica_.are_pending_reads_full();
   if (shared_.is_frozen() || has_no_room) {
     counters.rumours_refused += count;
+    replica_.on_rumours_missed(peer);
     intake_.on_kept(arrival->receipt, count);
     return {};
   }
   const auto now = replica_.present().instant;
   const auto common_ms = core::hlc_of(replica_.common()).ms();
+  core::Hlc newest;
   for (const auto& [key, record] : *rumours.records) {
+    newest = std::max(newest, record.head.made().hlc);
     lag_.add(common_ms - std::min(common_ms, record.head.made().hlc.ms()), now);
   }
   merging_.insert(++arrivals_);
   replica_.merge_rumours(
-      std::move(rumours.records).take(), [this, receipt = arrival->receipt, count,
+      std::move(rumours.records).take(), [this, receipt = arrival->receipt, count, newest,
                                           number = arrivals_](replica::Replica::Merged merged) {
         on_merged(number);
+        merged.refused > 0 ? replica_.on_rumours_missed(receipt.peer)
+                           : replica_.on_rumours_taken(receipt.peer, newest);
         counters_.rumours_taken += merged.taken;
         counters_.rumours_refused += merged.refused;
         counters_.rumours_known += count - merged.taken - merged.refused;

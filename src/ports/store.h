@@ -1,6 +1,6 @@
 #pragma once
 // What a replica needs of its disk. The calls form three groups, by who may make them:
-//   the loop: read (memory only), write, snapshot; none of them blocks
+//   the loop: read and list_in_memory, write, snapshot; none of them blocks
 //   a worker: fetch, list, sync, write, write_patiently; all but `write` may wait for the disk
 //   at start: read_meta, count_rescued, read_leaves, count_purgeable
 // There are two implementations; tests/contract/store_contract_test.cc runs on both.
@@ -72,6 +72,13 @@ struct Removal {
   core::RecordHead before;
 };
 
+// Sets or removes an entry that the node has derived from its records (core/key.h). It is read and
+// listed like a record without a stamp.
+struct DerivedChange {
+  core::Bytes key;
+  std::optional<core::Bytes> value;
+};
+
 // Facts about the node itself, persisted beside the records.
 enum class Meta : std::uint8_t {
   origin,            // 8 bytes: the node id.
@@ -126,6 +133,7 @@ struct Batch {
   // can remove this part of its purge index at once.
   std::optional<core::PurgeSpan> purged;
   std::vector<RecordChange> records;
+  std::vector<DerivedChange> derived;  // Applied in order.
   // The rescue list: records set aside, which are not replicated. One record for each key, the last
   // one written. Drops are applied first.
   std::vector<core::Bytes> rescues_dropped;
@@ -139,14 +147,14 @@ struct Batch {
   std::size_t bytes = 0;  // Total size of keys and values, for accounting.
 
   bool is_empty() const {
-    return removals.empty() && records.empty() && rescues_dropped.empty() && rescues.empty() &&
-           conflicts.empty() && meta.empty() && !drops_all_leaves && leaves.empty() &&
-           leaves_dropped.empty();
+    return removals.empty() && records.empty() && derived.empty() && rescues_dropped.empty() &&
+           rescues.empty() && conflicts.empty() && meta.empty() && !drops_all_leaves &&
+           leaves.empty() && leaves_dropped.empty();
   }
   // It only saves leaves. If power loss takes it, the next start counts these leaves again.
   bool may_be_lost() const {
-    return removals.empty() && records.empty() && rescues_dropped.empty() && rescues.empty() &&
-           conflicts.empty() && !drops_all_leaves && leaves_dropped.empty() &&
+    return removals.empty() && records.empty() && derived.empty() && rescues_dropped.empty() &&
+           rescues.empty() && conflicts.empty() && !drops_all_leaves && leaves_dropped.empty() &&
            std::ranges::all_of(meta, [](const auto& fact) { return fact.first == Meta::tree; });
   }
 };
@@ -160,6 +168,8 @@ struct ListOptions {
   Want want = Want::heads;
   std::size_t records_max;  // At least one record is listed, whatever the limits are.
   std::size_t bytes_max;
+  core::Direction direction = core::Direction::forwards;  // From which end of the range.
+  bool fills_cache = false;  // Else a scan would evict what the loop reads.
 };
 
 struct Listed {
@@ -171,7 +181,7 @@ struct Listed {
 struct Listing {
   std::vector<Listed> records;       // In key order.
   std::vector<core::Bytes> corrupt;  // Keys whose stored bytes do not decode or fail their check.
-  core::Range covered;               // The range that was read; ends early if a limit was reached.
+  core::Range covered;               // The range that was read; shorter if a limit was reached.
 };
 
 struct ConflictListing {
@@ -197,7 +207,7 @@ struct PurgeListing {
 
 // The contents of the purge index, counted without reading any record.
 struct PurgeCount {
-  core::BySpace expiring{};  // Records with an expiry that are not tombstones.
+  core::BySpace expiring{};  // Records with an expiry.
   std::uint64_t tombstones = 0;
   std::uint64_t tombstone_key_bytes = 0;
   std::uint64_t passed = 0;  // Records that the horizon has passed.
@@ -211,7 +221,8 @@ class Snapshot {
  public:
   virtual ~Snapshot() = default;
 
-  // Blocks. The records of `range` as of the snapshot.
+  // Blocks. The records of `range` as of the snapshot; or its derived entries, if it begins and
+  // ends among those.
   virtual core::Result<Listing> list(const core::Range& range, ListOptions options) const = 0;
   // Blocks. Records strictly after `after` that may be purged once the horizon is at or above
   // `up_to`, with their heads as of the snapshot. Reads at most `entries_max` entries of the purge
@@ -233,6 +244,9 @@ class StoreView {
 
   // Never blocks.
   virtual ReadResult read(core::BytesView key, Want want) const = 0;
+  // Never blocks. As Snapshot::list; none if that needs the disk.
+  virtual std::optional<Listing> list_in_memory(const core::Range& range,
+                                                ListOptions options) const = 0;
 };
 
 class Store : public StoreView {

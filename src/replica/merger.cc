@@ -48,6 +48,14 @@ std::size_t bytes_to_store(const core::Record& record, const ports::ReadResult& 
   return record.is_bare ? stored.value_bytes() : record.value.size();
 }
 
+bool is_sound(const ports::KeyedRecord& whole) {
+  const auto& [key, record] = whole;
+  const auto& head = record.head;
+  if (!head.tombstone && merkle::value_hash(record.value) != head.value_hash) return false;
+  if (core::is_element(key)) return types::is_well_formed(core::split_element(key), record);
+  return !core::is_reserved(head.stamp.origin) || (head.tombstone && head.is_amended());
+}
+
 // The memory of a lost context.
 std::size_t cost_of(const std::pair<const core::Bytes, core::Context>& lost) {
   return sizeof lost + lost.first.size() + lost.second.size() * sizeof(core::Stamp);
@@ -76,7 +84,7 @@ std::uint64_t Merger::sift(std::vector<ports::KeyedRecord>& records) {
   auto& counters = replica_.counters;
   return std::erase_if(records, [&](ports::KeyedRecord& record) {
     const auto& [head, value, is_bare, context] = record.record;
-    if (!head.tombstone && !is_bare && merkle::value_hash(value) != head.value_hash) {
+    if (!is_bare && !is_sound(record)) {
       ++counters.corrupt_received;
       return true;
     }
@@ -91,47 +99,155 @@ std::uint64_t Merger::sift(std::vector<ports::KeyedRecord>& records) {
 }
 
 void Merger::merge_when_readable(Work work, ports::Want want) {
-  std::vector<core::Bytes> keys;
+  const auto& records = replica_.records;
+  work.keys.insert(work.keys.end(), work.lacks.keys.begin(), work.lacks.keys.end());
+  auto keys = work.keys;
   std::size_t bytes = 0;
   for (const auto& [key, record] : work.records) {
     keys.push_back(key);
     const auto of_users = core::key_for_users(key);
-    std::ranges::move(replica_.records.siblings().of(of_users), std::back_inserter(keys));
+    std::ranges::move(records.siblings().of(of_users), std::back_inserter(keys));
     if (of_users.size() != key.size()) keys.emplace_back(of_users);
+    if (records.directory().may_have(of_users)) keys.push_back(core::directory_key(of_users));
     bytes += key.size() + record.value.size();
   }
-  replica_.when_readable(std::move(keys), want, bytes, [this, work = std::move(work)]() mutable {
-    for (auto& record : std::exchange(work.records, {})) take(work, std::move(record));
-    if (!work.records.empty()) return merge_when_readable(std::move(work), ports::Want::values);
-    if (work.next == work.later.size()) return finish(std::move(work));
-    sliced_.push_back(std::move(work));
-  });
+  auto ranges = std::exchange(work.lacks, {}).ranges;
+  if (!ranges.empty() && !work.held) work.held = std::make_shared<HeldRuns>();
+  auto held = work.held;
+  auto take_all = [this, work = std::move(work)]() mutable { take_slice(std::move(work)); };
+  if (want == ports::Want::heads) {
+    return replica_.when_readable(std::move(keys), want, bytes, std::move(take_all));
+  }
+  replica_.when_supplied(std::move(keys), std::move(ranges), std::move(held), std::move(take_all));
+}
+
+void Merger::take_slice(Work work) {
+  for (auto& record : std::exchange(work.records, {})) take(work, std::move(record));
+  if (!work.records.empty()) return merge_when_readable(std::move(work), ports::Want::values);
+  work.keys.clear();
+  work.held.reset();
+  if (work.next == work.later.size()) return finish(std::move(work));
+  sliced_.push_back(std::move(work));
 }
 
 void Merger::take(Work& work, ports::KeyedRecord incoming) {
   const auto& records = replica_.records;
   const auto is_pinned = [&](const core::Bytes& key) { return records.is_pinned(key); };
-  // A sibling may have appeared since the keys were listed.
-  if (!std::ranges::all_of(records.siblings().of(core::key_for_users(incoming.key)), is_pinned)) {
+  const auto of_users = core::key_for_users(incoming.key);
+  // A sibling may have appeared since the keys were listed. Records of one key keep their order.
+  const auto is_of_same_key = [&](const auto& one) {
+    return core::key_for_users(one.key) == of_users;
+  };
+  if (!std::ranges::all_of(records.siblings().of(of_users), is_pinned) ||
+      std::ranges::any_of(work.records, is_of_same_key)) {
     work.records.push_back(std::move(incoming));
     return;
   }
   replica_.origins.note(incoming.record.head);
-  if (!may_take(work, incoming.record, records.pinned(incoming.key))) {
+  const auto& stored = records.pinned(incoming.key);
+  if (!may_take(work, incoming, stored)) {
     ++work.merged.refused;
   } else if (core::space_of(incoming.key) == core::siblings) {
     take_sibling(work, std::move(incoming));
-  } else {
+  } else if (!core::is_element(incoming.key) && !records.directory().may_have(incoming.key)) {
     take_record(work, std::move(incoming));
+  } else {
+    if (stored.presence == ports::Presence::corrupt) {
+      replica_.note_corrupt(incoming.key, stored.record.head);
+    }
+    replica_.transaction.begin(Transaction::Role::upkeep);
+    core::is_element(incoming.key) ? take_element(work, std::move(incoming))
+                                   : take_root(work, std::move(incoming));
   }
 }
 
-void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
+// ---- keys with elements: each of these ends the transaction -------------------------------------
+
+void Merger::take_again(Work& work, ports::KeyedRecord incoming) {
+  replica_.transaction.drop(&work.lacks);
+  work.records.push_back(std::move(incoming));
+}
+
+void Merger::take_root(Work& work, ports::KeyedRecord incoming) {
+  auto& transaction = replica_.transaction;
+  auto& collection = transaction.collection(incoming.key);
+  const auto& stored = replica_.records.pinned(incoming.key);
+  if (stored.presence != ports::Presence::found || incoming.record.head > stored.record.head) {
+    collection.foresee(incoming.key, incoming.record);
+  }
+  if (!transaction.finish()) return take_again(work, std::move(incoming));
+  take_record(work, std::move(incoming)) ? void(transaction.commit()) : transaction.drop();
+}
+
+void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
+  auto& [key, record] = incoming;
+  auto& transaction = replica_.transaction;
+  const auto split = core::split_element(key);
+  auto& collection = transaction.collection(split.root);
+  const auto* const stored = transaction.hold(key, ports::Want::values);
+  if (transaction.lacks_records()) return take_again(work, std::move(incoming));
+  if (collection.is_dead(split, record.head)) return refuse_dead(work, incoming, collection);
+  const bool is_found = stored->presence == ports::Presence::found;
+  const auto& ours = stored->record;
+  if (is_found && split.is_share && ours.head.stamp == record.head.stamp) {
+    record = types::join_shares(split, ours, record);
+  } else if (record.is_bare && amends(record.head, *stored)) {
+    record.value = ours.value;
+    record.is_bare = false;
+  }
+  const bool is_joined = is_found && split.is_share && ours.head.stamp == record.head.stamp;
+  const bool wins = !is_found || (is_joined ? record.head != ours.head : record.head > ours.head);
+  const bool is_stored_dead = is_found && wins && collection.is_covered(split, ours.head);
+  if (wins) collection.foresee(key, record);
+  if (!transaction.finish()) return take_again(work, std::move(incoming));
+  const bool is_stored = split.is_share ? wins && take_share(work, std::move(incoming))
+                                        : take_record(work, std::move(incoming), is_stored_dead);
+  is_stored ? void(transaction.commit()) : transaction.drop();
+}
+
+void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection) {
+  auto& transaction = replica_.transaction;
+  if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record);
+  if (!transaction.finish()) return take_again(work, incoming);
+  transaction.commit();
+  // A root that the horizon has passed is hidden from the peer. If the current members hold an
+  // element that it ends, they have dropped it, or never knew it. The next session brings the
+  // element.
+  const core::Bytes root{core::key_for_users(incoming.key)};
+  const auto& stored = replica_.records.pinned(root);
+  if (stored.presence != ports::Presence::found || !knows_better(work) ||
+      !replica_.index.has_passed(root, stored.record.head)) {
+    return;
+  }
+  if (stored.bytes_left_out > 0) return work.records.push_back(incoming);
+  replica_.leave_unknown(root, core::RecordHead{stored.record.head}, replica_.stability.horizon());
+}
+
+// Versions of a share are no conflict: they join, or the later one has begun the share again.
+bool Merger::take_share(Work& work, ports::KeyedRecord incoming) {
+  auto& [key, record] = incoming;
+  if (!replica_.has_room_for(record.head, record.value.size())) {
+    ++work.merged.refused;
+    return false;
+  }
+  ++work.merged.taken;
+  if (replica_.records.pinned(key).presence == ports::Presence::found) {
+    replica_.records.write_joined(key, std::move(record));
+  } else {
+    replica_.records.merge_in(key, std::move(record));
+  }
+  return true;
+}
+
+// ---- single records -----------------------------------------------------------------------------
+
+bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored_dead) {
   auto& [key, record] = incoming;
   auto& records = replica_.records;
   const auto& stored = records.pinned(key);
   const bool is_found = stored.presence == ports::Presence::found;
-  const auto places = records.siblings().of(key);
+  const auto places =
+      core::is_element(key) ? std::vector<core::Bytes>{} : records.siblings().of(key);
   const auto siblings = siblings_at(records, places);
   const auto [wins, journals_loser, keeps_loser, needs_stored_value] = decide_merge(
       {.incoming = record,
@@ -140,19 +256,20 @@ void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
        .stability = replica_.stability,
        .has_passed = [&](const auto& head) { return replica_.index.has_passed(key, head); },
        .has_written_stored = replica_.has_written(stored.record.head.stamp),
-       .now_ms = replica_.life_time().ms()});
+       .now_ms = replica_.life_time().ms(),
+       .is_stored_dead = is_stored_dead});
   const auto& winner = wins ? record : stored.record;
   const auto& loser = wins ? stored.record : record;
   if (needs_stored_value && stored.bytes_left_out > 0) {
     work.records.push_back(std::move(incoming));
-    return;
+    return false;
   }
   const auto copies_of_loser = std::size_t{journals_loser} + std::size_t{keeps_loser};
   const auto bytes =
       (wins ? bytes_to_store(record, stored) : 0) + copies_of_loser * loser.value.size();
   if (!replica_.has_room_for(record.head, bytes)) {
     ++work.merged.refused;  // Repair brings it when there is space again.
-    return;
+    return false;
   }
   if (is_found && wins && stored.record.head.stamp.origin == replica_.options.id) {
     keep_context(key, stored.record);
@@ -179,6 +296,7 @@ void Merger::take_record(Work& work, ports::KeyedRecord incoming) {
   const auto taken_before = work.merged.taken;
   merge_in(work, key, std::move(record));
   if (is_gain && work.merged.taken > taken_before) ++work.gained;
+  return true;
 }
 
 // A sibling of a peer. This node may hold a write that has replaced it.
@@ -194,11 +312,7 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord incoming) {
     // A record that the horizon has passed is hidden from the peer.
     const bool is_hidden = newest.presence == ports::Presence::found &&
                            replica_.index.has_passed(of_users, newest.record.head);
-    const bool is_peer_current = work.terms && terms_now(*work.terms).is_peer_current;
-    if (!is_hidden || !is_peer_current || replica_.stability.is_current() ||
-        !core::holds(core::Guard::hidden_tombstones)) {
-      return;
-    }
+    if (!is_hidden || !knows_better(work)) return;
     if (newest.bytes_left_out > 0) {
       work.records.push_back(std::move(incoming));
     } else {
@@ -252,16 +366,26 @@ void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
 void Merger::remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings) {
   auto& records = replica_.records;
   for (const auto& key : siblings) {
-    if (core::replaces(record, records.pinned(key).record.head.stamp)) records.remove_sibling(key);
+    if (core::replaces(record, records.pinned(key).record.head.stamp)) records.remove_pinned(key);
   }
 }
 
-bool Merger::may_take(const Work& work, const core::Record& record,
+// The records come from a current member, and this node is behind.
+bool Merger::knows_better(const Work& work) const {
+  return work.terms && terms_now(*work.terms).is_peer_current && !replica_.stability.is_current() &&
+         core::holds(core::Guard::hidden_tombstones);
+}
+
+bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
                       const ports::ReadResult& stored) const {
+  const auto& record = incoming.record;
   const auto& head = record.head;
   const auto& stability = replica_.stability;
-  const bool amends_ours = amends(head, stored) || is_late(head, stored);
-  if (record.is_bare && !amends_ours) return false;
+  const bool is_share = core::is_share(incoming.key);
+  const bool joins_ours = is_share && stored.presence == ports::Presence::found &&
+                          stored.record.head.stamp == head.stamp;
+  const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
+  if (record.is_bare && (!amends_ours || is_share)) return false;
   if (stored.presence == ports::Presence::corrupt) {
     // Any member may bring back the very version that is unreadable here. If no member has it any
     // more, a newer one takes its place. That was not deleted: the delete would be here.
@@ -270,6 +394,7 @@ bool Merger::may_take(const Work& work, const core::Record& record,
     if (ours == head || is_newer) return true;
   }
   if (!work.terms) {
+    if (types::is_beyond(head, stability.horizon())) return false;
     const auto is_covered = [&](const core::Stamp& stamp) {
       return stability.membership_history().covers(stamp.origin, stamp.hlc);
     };

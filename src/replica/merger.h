@@ -2,7 +2,8 @@
 // Merges records from peers. The rules for deletes decide which of them may be taken, at the moment
 // of the merge, since horizon and roster may change while records wait for the disk. Where two
 // writes meet that had not seen each other, the loser goes into the conflict journal. If they were
-// made under a conflict rule, it also stays as a sibling: see core/siblings.h.
+// made under a conflict rule, it also stays as a sibling: see core/siblings.h. Elements, and roots
+// that have some, are merged together with their directory entry.
 
 #include <cstddef>
 #include <cstdint>
@@ -15,6 +16,7 @@
 #include "core/time.h"
 #include "ports/store.h"
 #include "replica/future_records.h"
+#include "replica/transaction.h"
 #include "stability/repair_terms.h"
 
 namespace starling::replica {
@@ -57,7 +59,10 @@ class Merger {
     std::optional<stability::RepairTerms> terms;
     OnMerged done;
     Merged merged{};
-    std::uint64_t gained = 0;  // Taken from below the horizon by a current node.
+    std::uint64_t gained = 0;         // Taken from below the horizon by a current node.
+    Lacks lacks{};                    // Of the records that must be taken again.
+    std::vector<core::Bytes> keys{};  // That earlier tries of this slice have lacked.
+    std::shared_ptr<HeldRuns> held{};
   };
 
   // Removes records that cannot be merged now. Returns how many.
@@ -67,14 +72,22 @@ class Merger {
   // that.
   void merge_when_readable(Work work, ports::Want want);
   void take(Work& work, ports::KeyedRecord incoming);
-  void take_record(Work& work, ports::KeyedRecord incoming);
+  // False: nothing was stored. `is_stored_dead`: the stored record is no conflict for this one.
+  bool take_record(Work& work, ports::KeyedRecord incoming, bool is_stored_dead = false);
+  void take_root(Work& work, ports::KeyedRecord incoming);
+  void take_element(Work& work, ports::KeyedRecord incoming);
+  void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection);
+  bool take_share(Work& work, ports::KeyedRecord incoming);
+  void take_again(Work& work, ports::KeyedRecord incoming);
+  void take_slice(Work work);
   void take_sibling(Work& work, ports::KeyedRecord incoming);
   void merge_in(Work& work, const core::Bytes& key, core::Record record);
   void keep_as_sibling(const core::Bytes& key, core::Record record);
   void remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings);
-  bool may_take(const Work& work, const core::Record& record,
+  bool may_take(const Work& work, const ports::KeyedRecord& incoming,
                 const ports::ReadResult& stored) const;
   stability::RepairTerms terms_now(stability::RepairTerms terms) const;
+  bool knows_better(const Work& work) const;
   bool was_lost(const Work& work, const core::RecordHead& head,
                 const ports::ReadResult& stored) const;
   void finish(Work work);

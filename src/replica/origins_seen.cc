@@ -7,6 +7,7 @@
 namespace starling::replica {
 
 void OriginsSeen::note(const core::Stamp& stamp) {
+  if (core::is_reserved(stamp.origin)) return;
   auto found = newest_.find(stamp.origin);
   if (found == newest_.end()) {
     // Room for all members and as many forgotten ones.

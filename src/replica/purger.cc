@@ -48,7 +48,7 @@ void Purger::end_turn() {
   if (!replica_.may_list_purgeable()) return;
   look_for_late_ones();
   if (is_stepping()) {
-    if (replica_.index.prepare_passing(horizon())) ask_for_step();
+    if (!replica_.sweeper.is_busy() && replica_.index.prepare_passing(horizon())) ask_for_step();
   } else if (!is_purged_) {
     renew_quota();
     if (quota_ > 0 && !must_wait()) ask_for_purge();
@@ -59,7 +59,7 @@ std::optional<core::Instant> Purger::next_deadline() const {
   // If nothing may be asked, an answer of the store comes first and ends a turn.
   if (!replica_.may_list_purgeable()) return std::nullopt;
   const auto now = replica_.present().instant;
-  if (is_stepping()) return now;
+  if (is_stepping()) return replica_.sweeper.is_busy() ? now + look_again : now;
   if (is_purged_) return std::nullopt;
   if (quota_ == 0) return std::max(now, next_pass_);
   return must_wait() ? now + look_again : now;
@@ -69,6 +69,7 @@ std::optional<core::Instant> Purger::next_deadline() const {
 // much as the deletes of clients. Freeing space is worth the most when all of them are there.
 bool Purger::must_wait() const {
   return replica_.outbox.is_congested(replica_.present().instant) || replica_.is_disk_used_up(2) ||
+         replica_.sweeper.is_busy() ||
          (replica_.expiry_watch().is_behind() && !replica_.disk.is_tight());
 }
 
@@ -83,6 +84,12 @@ void Purger::ask_for_step() {
 
 void Purger::on_step_listed(core::Hlc up_to, ports::PurgeListing listing) {
   const auto point = listing.is_complete ? core::PurgePoint::end_of(up_to) : listing.covered;
+  for (const auto& [key, head] : listing.records) {
+    const bool ends_elements = head.expiry_ms != 0 && core::space_of(key) < core::databases;
+    if (ends_elements && replica_.records.directory().may_have(key)) {
+      replica_.sweeper.visit(key, true);
+    }
+  }
   const bool is_taken = replica_.records.pass(point, std::move(listing.records));
   if (!is_taken || !listing.is_complete) return;  // end_turn() requests the next part.
   replica_.records.finish_passing(listing.next);
@@ -120,7 +127,10 @@ void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::Pur
     const bool is_free = !touched->contains(key) && !replica_.is_waited_for(key);
     if (is_free && replica_.records.remove(key, head)) {
       ++removed;
-      if (!head.tombstone) ++expired_;
+      if (head.expiry_ms != 0 && !core::is_element(key)) ++expired_;
+      // Its directory entry may have nothing to tell any more.
+      const auto root = core::key_for_users(key);
+      if (replica_.records.directory().may_have(root)) replica_.sweeper.visit(root);
     } else {
       has_left_some_ = true;
     }

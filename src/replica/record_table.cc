@@ -6,12 +6,22 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "core/limits.h"
 
 namespace starling::replica {
 namespace {
 
 constexpr auto minus_one = ~std::uint64_t{0};  // Added to an unsigned number.
 constexpr std::uint64_t stamp_bytes = sizeof(core::Hlc) + sizeof(core::NodeId);
+
+bool holds_value(const ports::ReadResult& stored) {
+  return stored.presence == ports::Presence::found && !stored.record.head.tombstone;
+}
+
+std::optional<CachedRow> row_of(core::BytesView key, const ports::ReadResult& stored) {
+  if (!holds_value(stored)) return std::nullopt;
+  return CachedRow{key, stored.record};
+}
 
 void add_live(core::BySpace& live, core::BytesView key, const core::RecordHead& head,
               std::uint64_t change) {
@@ -26,6 +36,7 @@ RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
       index_{index},
       recent_{recent_bytes_max},
       siblings_{persisted.siblings},
+      directory_{persisted.directory},
       live_{persisted.live_records},
       live_saved_{persisted.live_records},
       expiring_{persisted.purgeable.expiring},
@@ -108,7 +119,8 @@ void RecordTable::release(BusyRecord at) {
   const auto& [place, busy] = *at;
   if (busy.pins > 0 || busy.moves > 0 || busy.batch > written_) return;
   const bool is_removed = busy.batch > 0 && busy.stored.presence == ports::Presence::absent;
-  if (is_removed) {
+  if (busy.is_in_ranges) changed_in_ranges_.erase(place.key);
+  if (is_removed || place.key.starts_with(core::order_prefix)) {
     recent_.forget({place.hash, place.key});  // Probably nobody asks for it.
   } else if (busy.stored.bytes_left_out == 0) {
     // If only the head was read, the cache may have the whole record.
@@ -166,6 +178,33 @@ void RecordTable::write_local(Pin pin, core::Record record) {
   change(pin, before, std::move(record), true);
 }
 
+void RecordTable::write_joined(const core::Bytes& key, core::Record record) {
+  const auto pin = pin_of(key);
+  change(pin, core::RecordHead{pin.stored().record.head}, std::move(record), false);
+}
+
+void RecordTable::write_derived(Pin pin, ports::ReadResult after) {
+  const auto& key = pin.key();
+  auto& busy = pin.at_->second;
+  const auto value_of = [](const ports::ReadResult& entry) -> std::optional<core::BytesView> {
+    if (entry.presence == ports::Presence::absent) return std::nullopt;
+    return entry.record.value;
+  };
+  const bool is_order = key.starts_with(core::order_prefix);
+  if (!is_order) {
+    directory_.on_change(core::root_of_derived(key), value_of(busy.stored), value_of(after));
+  }
+  if (!missing_.empty()) missing_.erase(key);
+  const bool was_there = holds_value(busy.stored);
+  busy.stored = std::move(after);
+  if (is_order) note_in_ranges(pin.at_, was_there);
+  // However often it changes, the batch gets it once: see take_batch().
+  if (std::exchange(busy.batch, open_batch_) == open_batch_) return;
+  batch_.bytes += key.size() + busy.stored.record.value.size() + core::record_header_bytes_max;
+  derived_.push_back(pin.at_);
+  add_move(pin.at_, std::nullopt, std::nullopt, false);
+}
+
 void RecordTable::write_meta(ports::Meta meta, core::Bytes value) {
   batch_.bytes += value.size() + 1;
   batch_.meta.emplace_back(meta, std::move(value));
@@ -173,6 +212,7 @@ void RecordTable::write_meta(ports::Meta meta, core::Bytes value) {
 
 bool RecordTable::on_corrupt(const core::Bytes& key, const core::RecordHead& head) {
   if (!missing_.insert(key).second) return false;
+  ranges_.forget(key);
   // A record with an unreadable head was never in the index.
   if (head.stamp.origin) {
     watch_.on_change(key, std::nullopt);
@@ -213,6 +253,7 @@ void RecordTable::take_out(BusyRecord at, const core::RecordHead& head) {
   batch_.removals.push_back({key, head});
   busy.stored = {};
   busy.batch = open_batch_;
+  if (core::is_element(key)) note_in_ranges(at, !is_missing && !head.tombstone);
 }
 
 std::optional<std::vector<RecordTable::Pin>> RecordTable::pins_of_siblings(core::BytesView key) {
@@ -226,7 +267,7 @@ std::optional<std::vector<RecordTable::Pin>> RecordTable::pins_of_siblings(core:
 
 // The store applies the removals of a batch before its writes, so a write of this turn is taken
 // back.
-void RecordTable::remove_sibling(const core::Bytes& key) {
+void RecordTable::remove_pinned(const core::Bytes& key) {
   const auto pin = pin_of(key);
   const auto head = pin.stored().record.head;
   // An unreadable head has an unknown place in the purge index.
@@ -295,9 +336,58 @@ void RecordTable::change(Pin pin, const std::optional<core::RecordHead>& before,
   if (!is_corrupt) replaced_bytes = busy.stored.value_bytes();
   busy.stored = {ports::Presence::found, after};
   busy.batch = open_batch_;
+  if (core::is_element(key)) note_in_ranges(pin.at_, before && !before->tombstone);
   batch_.records.push_back(
       {key, replaced, std::move(after), replaced_bytes, is_unreadable, is_ours});
 }
+
+// ---- ranges of elements ------------------------------------------------------------------------
+
+void RecordTable::note_in_ranges(BusyRecord at, bool was_there) {
+  const auto& key = at->first.key;
+  auto& busy = at->second;
+  if (!std::exchange(busy.is_in_ranges, true)) changed_in_ranges_.emplace(key, at);
+  ranges_.on_change(key, was_there, holds_value(busy.stored) ? &busy.stored.record : nullptr);
+  for (auto& [range, changes] : range_watches_) {
+    if (range.contains(key)) changes.insert_or_assign(key, row_of(key, busy.stored));
+  }
+}
+
+RangeCache::Changes RecordTable::unwritten_in(const core::Range& range) const {
+  RangeCache::Changes changes;
+  for (auto at = changed_in_ranges_.lower_bound(range.begin);
+       at != changed_in_ranges_.end() && at->first < range.end; ++at) {
+    changes.emplace_hint(changes.end(), at->first, row_of(at->first, at->second->second.stored));
+  }
+  return changes;
+}
+
+bool RecordTable::list_now(const core::Range& gap, core::Direction direction) {
+  const auto listing = store_.list_in_memory(
+      gap, {ports::Want::values, core::limits::run_rows, core::limits::run_bytes, direction, true});
+  if (!listing || is_missing_in(listing->covered)) return false;
+  ranges_.fill(*listing, unwritten_in(listing->covered));
+  return true;
+}
+
+std::list<RecordTable::RangeWatch>::iterator RecordTable::watch_range(const core::Range& range) {
+  return range_watches_.insert(range_watches_.end(), {range, unwritten_in(range)});
+}
+
+RangeCache::Runs RecordTable::fill_range(std::list<RangeWatch>::iterator watch,
+                                         const ports::Listing& listing) {
+  auto runs = ranges_.fill(listing, watch->changes);
+  range_watches_.erase(watch);
+  return runs;
+}
+
+// Runs that calls hold cannot be evicted. The other cache makes room for them.
+void RecordTable::limit_cache(std::size_t bytes_max) {
+  ranges_.limit(bytes_max / 2);
+  recent_.limit(bytes_max - std::min(bytes_max, ranges_.bytes()));
+}
+
+// ---- batches -----------------------------------------------------------------------------------
 
 void RecordTable::save_leaves(const std::vector<merkle::SavedLeaf>& leaves) {
   for (const auto& leaf : leaves) {
@@ -313,6 +403,12 @@ bool RecordTable::is_missing_in(const core::Range& range) const {
 ports::Batch RecordTable::take_batch(std::uint64_t batch) {
   for (const auto& removal : batch_.removals) index_.on_touch(removal.key);
   for (const auto& change : batch_.records) index_.on_touch(change.key);
+  for (const auto at : derived_) {
+    const auto& stored = at->second.stored;
+    batch_.derived.push_back(
+        {at->first.key, holds_value(stored) ? std::optional{stored.record.value} : std::nullopt});
+  }
+  derived_.clear();
   save_live_records();
   batch_.leaves_dropped = index_.take_outdated();
   auto taken = std::exchange(batch_, {});
@@ -345,6 +441,7 @@ bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
 void RecordTable::move_index(const IndexMove& move) {
   const auto& [batch, at, before, after, is_loser] = move;
   const auto& key = at->first.key;
+  if (core::is_derived(key)) return;
   if (is_loser) {
     index_.on_loser(key, *before, *after);
     return;
@@ -426,9 +523,8 @@ void RecordTable::count(core::BytesView key, const core::RecordHead& head, bool 
   if (head.tombstone) {
     tombstones_ += one;
     tombstone_bytes_ += one * (key.size() + stamp_bytes);
-  } else if (head.expiry_ms != 0) {
-    expiring_[space] += one;
   }
+  if (head.expiry_ms != 0) expiring_[space] += one;
   if (index_.has_passed(key, head)) {
     passed_ += one;
   } else if (added) {

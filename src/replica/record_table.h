@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -17,6 +18,7 @@
 #include "merkle/watch.h"
 #include "ports/store.h"
 #include "replica/options.h"
+#include "replica/range_cache.h"
 #include "replica/recent_records.h"
 #include "replica/sibling_places.h"
 
@@ -32,7 +34,8 @@ class RecordTable {
     ports::ReadResult stored;  // Changes included.
     std::uint64_t batch = 0;   // The newest batch that changes the record.
     std::uint32_t pins = 0;
-    std::uint32_t moves = 0;  // Changes of the index that wait for their batch.
+    std::uint32_t moves = 0;    // Changes of the index that wait for their batch.
+    bool is_in_ranges = false;  // It is in `changed_in_ranges_`.
   };
   // In the order of their hashes: comparing keys that begin alike takes longer.
   struct ByHash {
@@ -87,6 +90,10 @@ class RecordTable {
   MergeOutcome merge_in(const core::Bytes& key, core::Record record);
   // The record was written by this node, and is stamped above the stored one.
   void write_local(Pin pin, core::Record record);
+  // The record is the join of the stored version of a share and that of a peer.
+  void write_joined(const core::Bytes& key, core::Record record);
+  // Sets a derived entry (core/key.h), or removes it if `after` is absent.
+  void write_derived(Pin pin, ports::ReadResult after);
   void write_meta(ports::Meta meta, core::Bytes value);
   // Removes the record from the store and from every cut, if it is still exactly `head`. The caller
   // knows this from the pinned copy, or from a listing whose watch shows no change of the key.
@@ -100,9 +107,11 @@ class RecordTable {
   const SiblingPlaces& siblings() const { return siblings_; }
   // Of all places where the record `key` may have siblings. None: one of them is not pinned.
   std::optional<std::vector<Pin>> pins_of_siblings(core::BytesView key);
-  // Removes a sibling that another write has replaced, even one that was written in this turn. If a
-  // corrupt sibling is still needed, a peer will send its copy. Requires that the key is pinned.
-  void remove_sibling(const core::Bytes& key);
+  const Directory& directory() const { return directory_; }
+  // Removes a sibling or an element that another write has replaced, even one that was written in
+  // this turn. If a corrupt one is still needed, a peer will send its copy. Requires that the key
+  // is pinned.
+  void remove_pinned(const core::Bytes& key);
   // The rescue list holds records that were set aside. It is local and never replicated.
   void rescue(const core::Bytes& key, core::Record record);
   void drop_rescued(const core::Bytes& key);
@@ -113,12 +122,27 @@ class RecordTable {
   bool on_corrupt(const core::Bytes& key, const core::RecordHead& head);
   // The newest change of this key is not in the store yet.
   bool is_unwritten(core::BytesView key) const;
+  bool is_unwritten(Pin pin) const { return pin.at_->second.batch > written_; }
   // Drops the cached copy, so that the next read goes to the store.
   void forget(core::BytesView key) { recent_.forget(hashed(key)); }
-  std::size_t cached_bytes() const { return recent_.bytes(); }
-  void limit_cache(std::size_t bytes_max) { recent_.limit(bytes_max); }
+  std::size_t cached_bytes() const { return recent_.bytes() + ranges_.bytes(); }
+  // For both caches together.
+  void limit_cache(std::size_t bytes_max);
   // The stored record is unreadable and has not been replaced yet.
   bool is_missing(core::BytesView key) const { return missing_.contains(key); }
+
+  // Ranges of elements, and of their orders, with all changes so far.
+  RangeCache& ranges() { return ranges_; }
+  // Puts the first records of this gap into the cache. False: they must be read from disk.
+  bool list_now(const core::Range& gap, core::Direction direction);
+  // Collects the changes that a listing of this range may lack, if that is requested now.
+  struct RangeWatch {
+    core::Range range;
+    RangeCache::Changes changes;
+  };
+  std::list<RangeWatch>::iterator watch_range(const core::Range& range);
+  // Ends the watch, and puts the listing into the cache.
+  RangeCache::Runs fill_range(std::list<RangeWatch>::iterator watch, const ports::Listing& listing);
 
   // Returns the changes of the turn. The index takes them over in on_written(batch).
   ports::Batch take_batch(std::uint64_t batch);
@@ -152,7 +176,7 @@ class RecordTable {
   // Without tombstones, with all changes so far. In database 0, only records that the index has
   // counted.
   core::BySpace live_records() const;
-  // Of these, records with an expiry. They count until they are purged.
+  // Records with an expiry, also roots that are tombstones. They count until they are purged.
   const core::BySpace& expiring_records() const { return expiring_; }
   bool has_expiring() const { return expiring_ != core::BySpace{}; }
   // How often the system's documents have changed since the start.
@@ -192,6 +216,8 @@ class RecordTable {
               bool is_ours);
   void add_move(BusyRecord at, const std::optional<core::RecordHead>& before,
                 const std::optional<core::RecordHead>& after, bool is_loser);
+  void note_in_ranges(BusyRecord at, bool was_there);
+  RangeCache::Changes unwritten_in(const core::Range& range) const;
   void move_index(const IndexMove& move);
   void count(core::BytesView key, const core::RecordHead& head, bool added);
   void save_live_records();
@@ -207,6 +233,11 @@ class RecordTable {
   std::set<core::Bytes, std::less<>> missing_;  // Corrupt in the store, absent from the index.
   merkle::Watch watch_;
   SiblingPlaces siblings_;  // With all changes so far.
+  Directory directory_;     // Likewise.
+  RangeCache ranges_;
+  std::list<RangeWatch> range_watches_;
+  std::map<core::BytesView, BusyRecord> changed_in_ranges_;  // Of `busy_`, in key order.
+  std::vector<BusyRecord> derived_;                          // Changed in the open batch.
   std::uint64_t bytes_written_ = 0;
   core::BySpace live_;           // Those of database 0 are not counted, see live_records().
   core::BySpace live_moving_{};  // What the waiting changes will add.

@@ -10,6 +10,7 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
+#include "merkle/hash.h"
 #include "stability/rules.h"
 
 namespace starling::replica {
@@ -25,6 +26,9 @@ Replica::Replica(const Options& options_, const Persisted& persisted, const port
       stability{options.id, persisted.horizon, persisted.completeness,
                 options.horizon_step_seconds},
       disk{options.disk},
+      transaction{*this},
+      range_loader{*this},
+      sweeper{*this, persisted.needs_sweeps},
       clock_{{options.clock_ahead_ms_max, core::limits::clock_lease_ms}, persisted.clock_lease},
       on_written_here_{std::move(seams.on_written_here)},
       on_changed_{std::move(seams.on_changed)},
@@ -47,6 +51,7 @@ void Replica::set_now(core::Now now) {
   common_ = common_clock_.read(now);
   clock_.read(common_);
   if (!open_since_ms_) open_since_ms_ = life_time().ms();
+  if (!started_at_) started_at_ = hlc();
 }
 
 void Replica::move_common_clock(std::int64_t by_ms) {
@@ -81,6 +86,7 @@ Requests Replica::end_turn() {
     return {};
   }
   limit_cache();
+  range_loader.end_turn();
   in_flight_since_ms_ = std::exchange(open_since_ms_, std::nullopt).value_or(life_time().ms());
   expiry_watch_.end_turn(in_flight_since_ms_);
   purger_.end_turn();
@@ -144,14 +150,16 @@ void Replica::on_time() {
   if (written_) settle_written();
   outbox.on_time(now_.instant);
   merger_.on_time();
+  sweeper.on_time();
   if (open_since_ms_) expiry_watch_.on_time(*open_since_ms_);
 }
 
 std::optional<core::Instant> Replica::next_deadline() const {
   std::optional<core::Instant> first;
   if (written_) first = next_turn();
-  for (const auto& one : {outbox.next_deadline(), purger_.next_deadline(),
-                          expiry_watch_.next_deadline(), merger_.next_deadline()}) {
+  for (const auto& one :
+       {outbox.next_deadline(), purger_.next_deadline(), expiry_watch_.next_deadline(),
+        merger_.next_deadline(), sweeper.next_deadline()}) {
     core::take_earlier(first, one);
   }
   return first;
@@ -201,6 +209,22 @@ void Replica::list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
 void Replica::when_readable(std::vector<core::Bytes> keys, ports::Want want, std::size_t bytes,
                             PendingReads::Operation done) {
   fetch(pending_reads_.admit(std::move(keys), want, bytes, std::move(done)), want);
+}
+
+void Replica::when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
+                            std::shared_ptr<HeldRuns> held, PendingReads::Operation done) {
+  auto run = [this, keys, done = std::move(done)]() mutable {
+    for (const auto& key : keys) {
+      const auto& stored = records.pinned(key);
+      if (stored.presence == ports::Presence::corrupt) note_corrupt(key, stored.record.head);
+    }
+    done();
+  };
+  range_loader.load(std::move(ranges), std::move(held),
+                    [this, keys = std::move(keys), run = std::move(run)]() mutable {
+                      const auto bytes = keys.size() * core::limits::read_key_bytes;
+                      when_readable(std::move(keys), ports::Want::values, bytes, std::move(run));
+                    });
 }
 
 void Replica::fetch(std::vector<core::Bytes> keys, ports::Want want) {
@@ -253,7 +277,7 @@ bool Replica::must_pause() const {
       outbox.is_writing() ? core::limits::next_batch_bytes_max : core::limits::turn_bytes_max;
   return is_clock_unjudged_ || index.is_full() || outbox.is_stalled(now_.instant) ||
          outbox.is_congested(now_.instant) || records.batch_bytes() >= bytes_max ||
-         is_disk_used_up();
+         is_disk_used_up() || sweeper.is_busy();
 }
 
 bool Replica::is_disk_used_up(std::uint64_t times) const {
@@ -295,37 +319,99 @@ bool Replica::has_written(const core::Stamp& stamp) const {
   return since != core::Hlc{} && stamp.origin == shared_since_.origin && stamp.hlc >= since;
 }
 
-core::Stamp Replica::issue_above(core::Hlc floor) {
+std::optional<core::Stamp> Replica::issue_above(core::Hlc floor) {
   const auto hlc = clock_.issue(common_, floor);
-  STARLING_ASSERT(hlc.has_value());
+  if (!hlc) return std::nullopt;
   if (!first_stamp_) first_stamp_ = hlc;
-  ++counters.local_writes;
-  written_here_ = hlc;
-  if (!oldest_in_batch_) oldest_in_batch_ = hlc;
-  return {*hlc, options.id};
+  return core::Stamp{*hlc, options.id};
 }
 
-core::Hlc Replica::write(RecordTable::Pin pin, core::Record record,
-                         std::span<const RecordTable::Pin> siblings) {
-  seen_.clear();
-  core::Hlc floor;
-  const auto see = [&](const ports::ReadResult& stored) {
-    if (stored.presence != ports::Presence::found) return;
-    floor = std::max(floor, stored.record.head.made().hlc);
-    seen_.push_back(&stored.record);
-  };
-  see(pin.stored());
-  for (const auto& sibling : siblings) see(sibling.stored());
-  const auto stamp = issue_above(floor);
-  record.head.stamp = stamp;
-  record.context = context_of(pin, seen_);
-  for (const auto& sibling : siblings) records.remove_sibling(sibling.key());
+void Replica::store_own(RecordTable::Pin pin, core::Record record, bool is_write) {
+  const auto& key = pin.key();
+  ++counters.local_writes;
+  written_here_ = record.head.made().hlc;
+  if (!oldest_in_batch_) oldest_in_batch_ = written_here_;
+  // An amendment keeps its value, but that of a share changes.
+  if (!record.head.tombstone && (is_write || core::is_element(key))) {
+    record.head.value_hash = merkle::value_hash(record.value);
+  }
+  const bool may_replace = is_write || core::is_reserved(record.head.stamp.origin);
+  const auto places = may_replace && !core::is_element(key) ? records.siblings().of(key)
+                                                            : std::vector<core::Bytes>{};
+  if (is_write) {
+    seen_.clear();
+    const auto see = [&](const ports::ReadResult& stored) {
+      if (stored.presence == ports::Presence::found) seen_.push_back(&stored.record);
+    };
+    see(pin.stored());
+    for (const auto& place : places) see(records.pinned(place));
+    record.context = context_of(pin, seen_, record.context);
+  }
+  for (const auto& place : places) {
+    const bool is_replaced =
+        is_write || (records.is_pinned(place) &&
+                     core::replaces(record, records.pinned(place).record.head.stamp));
+    if (is_replaced) records.remove_pinned(place);
+  }
   records.write_local(pin, std::move(record));
-  return stamp.hlc;
+}
+
+void Replica::write(RecordTable::Pin pin, core::Record record) {
+  const auto key = pin.key();
+  transaction.begin(Transaction::Role::upkeep);
+  record.head.amended = {};
+  record.context.clear();
+  transaction.write(key, std::move(record));
+  STARLING_ASSERT(transaction.finish());
+  transaction.commit();
+  doubt(core::key_for_users(key));
+}
+
+std::uint64_t Replica::series() {
+  is_confirmed_ |= core::end_of(stability.acknowledgement()) >= *started_at_;
+  return is_confirmed_ ? 0 : started_at_->value;
+}
+
+void Replica::doubt(core::BytesView root) {
+  if (!records.directory().may_have(root)) return;
+  const auto key = core::directory_key(root);
+  when_readable({key}, ports::Want::values, key.size(), [this, key] {
+    const auto pin = records.pin_of(key);
+    if (pin.stored().presence == ports::Presence::absent) return;
+    // An empty entry knows nothing.
+    records.write_derived(pin, {ports::Presence::found, {}});
+    sweeper.visit(core::root_of_derived(key));
+  });
+}
+
+core::BySpace Replica::keys() const {
+  auto keys = records.live_records();
+  std::ranges::transform(keys, records.directory().keys(), keys.begin(), std::plus{});
+  return keys;
+}
+
+void Replica::on_rumours_missed(core::NodeId peer) {
+  if (stability.membership_history().contains(peer)) heard_.insert_or_assign(peer, Heard{hlc()});
+}
+
+void Replica::on_rumours_taken(core::NodeId peer, core::Hlc newest) {
+  if (!stability.membership_history().contains(peer)) return;
+  auto& heard = heard_.try_emplace(peer, Heard{hlc()}).first->second;
+  heard.newest = std::max(heard.newest, newest);
+}
+
+core::Hlc Replica::heard_up_to(core::NodeId origin) const {
+  const auto frontier = stability.frontier_of(origin);
+  if (!frontier || origin == options.id) return {~std::uint64_t{0}};
+  const auto held = std::max(core::end_of(*frontier), stability.completeness());
+  const auto heard = heard_.find(origin);
+  if (heard == heard_.end() || held < heard->second.gap_at) return held;
+  return std::max(held, heard->second.newest);
 }
 
 core::Context Replica::context_of(const RecordTable::Pin& pin,
-                                  std::span<const core::Record* const> seen) {
+                                  std::span<const core::Record* const> seen,
+                                  const core::Context& beside) {
   auto context = merger_.take_lost_context(pin.key());
   if (conflict_rules_->rule_for(pin.key()) != nullptr) {
     const auto held = stability.is_current() ? stability.horizon() : core::Hlc{};
@@ -334,7 +420,8 @@ core::Context Replica::context_of(const RecordTable::Pin& pin,
   const bool has_others = std::ranges::any_of(seen, [this](const core::Record* before) {
     return before->head.stamp.origin != options.id || !before->context.empty();
   });
-  if (!has_others) return context;
+  if (!has_others && beside.empty()) return context;
+  for (const auto& stamp : beside) core::add_to(context, stamp);
   for (const auto* before : seen) context = core::join(*before, std::move(context));
   const auto& members = stability.membership_history();
   core::shorten(context, options.id, [&](const core::Stamp& one) {
@@ -343,13 +430,12 @@ core::Context Replica::context_of(const RecordTable::Pin& pin,
   return context;
 }
 
-core::Hlc Replica::amend(RecordTable::Pin pin, std::uint64_t expiry_ms) {
-  const auto stamp = issue_above(pin.stored().record.head.made().hlc);
-  auto record = pin.stored().record;
-  record.head.amended = stamp;
-  record.head.expiry_ms = expiry_ms;
-  records.write_local(pin, std::move(record));
-  return stamp.hlc;
+// This node gave the key a life time while it was behind, so the root is as old as what it held
+// then. Now a current member has shown that there is no delete which that root had not seen.
+void Replica::keep_life_time(const core::Bytes& key, core::RecordHead root) {
+  root.stamp = types::stamp_without_floor(stability.horizon());
+  root.amended = *issue_above(root.amended.hlc);
+  store_own(records.pin_of(key), {root}, false);
 }
 
 void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head,
@@ -360,14 +446,23 @@ void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head
   if (stored.presence != ports::Presence::found || stored.record.head != head) return;
   // Without its value the record cannot go to the rescue list; a later session asks again.
   if (stored.bytes_left_out > 0) return;
-  const bool is_covered = stability.membership_history().covers(head.stamp.origin, head.stamp.hlc);
+  // A share holds the increments up to its amendment.
+  const auto& written = core::is_share(key) ? head.made() : head.stamp;
+  const bool is_covered = stability.membership_history().covers(written.origin, written.hlc);
   const auto fence = stability::fence_for(stability.horizon(), stability.since(), is_covered);
   const bool is_unheard =
-      stability::is_unheard(head.stamp, shared_since_.origin, stability.acknowledged());
+      stability::is_unheard(written, shared_since_.origin, stability.acknowledged());
   const auto fate = stability::fate_of(fence, head.stamp.hlc, is_covered && !is_unheard);
   if (fate == stability::Fate::stays) return;
+  const bool is_new_life_time = head.stamp.origin == core::origin_without_floor &&
+                                head.stamp.hlc <= horizon && head.made().hlc > horizon &&
+                                head.made().origin == options.id;
+  if (is_new_life_time && !refusal({.needs_room = false}) && can_be_overwritten(head)) {
+    return keep_life_time(key, head);
+  }
   auto record = stored.record;
   if (!records.remove(key, head)) return;
+  if (core::space_of(key) != core::siblings) doubt(core::key_for_users(key));
   if (fate != stability::Fate::rescued) return;
   // The rescue list has one record for each key, so a sibling goes into the journal.
   if (core::space_of(key) == core::siblings) {
@@ -407,7 +502,12 @@ void Replica::look_again(const core::Bytes& key) {
 }
 
 void Replica::note_corrupt(const core::Bytes& key, const core::RecordHead& head) {
+  if (core::is_derived(key)) {
+    if (records.on_corrupt(key, {})) doubt(core::root_of_derived(key));
+    return;
+  }
   if (!records.on_corrupt(key, head)) return;
+  if (core::is_encoded_key(key)) doubt(core::key_for_users(key));
   ++counters.corrupt_records;
   has_lost_ = true;
   const auto user_key = core::decode_key(key);

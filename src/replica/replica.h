@@ -1,8 +1,8 @@
 #pragma once
 // The storage engine of one node: records and their Merkle index, steps that wait for the disk,
 // pending reads, background scans, the clock lease and the state of the disk. It knows no peer.
-// Records change through write() (this node's own writes) and merge() or merge_rumours() (records
-// from peers).
+// Records change through `transaction` (this node's own writes) and merge() or merge_rumours()
+// (records from peers).
 //
 //   starting ──roster in force──▶ serving ──▶ stopping     an operator stops the node
 //      └────────────────────────────┴───────▶ renewing     the process will restart, see renewing
@@ -39,6 +39,8 @@
 #include "replica/request.h"
 #include "replica/scrub.h"
 #include "replica/sketch_filler.h"
+#include "replica/sweeper.h"
+#include "replica/transaction.h"
 #include "stability/repair_terms.h"
 #include "stability/stability.h"
 
@@ -153,6 +155,10 @@ class Replica {
   // while `done` runs. `bytes`: memory that is held while the operation waits.
   void when_readable(std::vector<core::Bytes> keys, ports::Want want, std::size_t bytes,
                      PendingReads::Operation done);
+  // Runs `done` when a run of `transaction` will find what an earlier one has lacked. `keys`: those
+  // of all runs so far. Notes the corrupt ones among them.
+  void when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
+                     std::shared_ptr<HeldRuns> held, PendingReads::Operation done);
   // Reads what the store holds of these keys, on a worker. This suits records to be sent: `done`
   // must not change them, because writes may have come meanwhile. Corrupt records are absent, or
   // marked.
@@ -173,14 +179,21 @@ class Replica {
   // Writes must wait because the disk is behind or has to free space first, because the index must
   // drop an old cut, or because the clock is unjudged.
   bool must_pause() const;
-  // Stamps and writes the record; returns the stamp. `siblings`: all places where the key may have
-  // some; the record replaces them. Requires that can_be_overwritten() holds for all that is
-  // stored.
-  core::Hlc write(RecordTable::Pin pin, core::Record record,
-                  std::span<const RecordTable::Pin> siblings = {});
-  // As write(), but changes only the life time of the stored record, which has its value. Zero: it
-  // never expires.
-  core::Hlc amend(RecordTable::Pin pin, std::uint64_t expiry_ms);
+  // For Transaction. None: `floor` is too far ahead.
+  std::optional<core::Stamp> issue_above(core::Hlc floor);
+  // For Transaction: stores a record whose newest stamp this node has just issued. `is_write`: it
+  // is no amendment, and replaces all siblings, which are pinned.
+  void store_own(RecordTable::Pin pin, core::Record record, bool is_write);
+  // Stamps and writes a string or tombstone. Requires that can_be_overwritten() holds for all that
+  // is stored, and that the siblings are pinned.
+  void write(RecordTable::Pin pin, core::Record record);
+  // The series in which this node's shares count now (types/README.md).
+  std::uint64_t series();
+  // Has the elements of this key counted again, because they have changed without its entry.
+  void doubt(core::BytesView root);
+  // For each database, its strings and its keys with elements. Expired ones count until they are
+  // purged.
+  core::BySpace keys() const;
   bool can_be_overwritten(const core::RecordHead& stored) const;
   // The rules decide how keys with siblings are read, and which keys get new ones. Never null.
   void set_conflict_rules(std::shared_ptr<const core::ConflictRules> rules) {
@@ -197,6 +210,12 @@ class Replica {
   void merge_rumours(std::vector<ports::KeyedRecord> incoming, Merger::OnMerged done) {
     merger_.merge(std::move(incoming), std::nullopt, std::move(done));
   }
+
+  // This node has taken all rumours of `peer` since the last gap, up to this reading.
+  void on_rumours_taken(core::NodeId peer, core::Hlc newest);
+  void on_rumours_missed(core::NodeId peer);
+  // This node holds all that `origin` has written up to here, or what has replaced it.
+  core::Hlc heard_up_to(core::NodeId origin) const;
 
   // For a node that is behind: no current member holds this record. Removes the record from the
   // store, or moves it to the rescue list. Does nothing if the record has changed or `horizon` is
@@ -262,11 +281,16 @@ class Replica {
   stability::Stability stability;  // The membership history in force, and the horizon.
   DiskWatch disk;
   Counters counters;
+  Transaction transaction;
+  RangeLoader range_loader;
+  Sweeper sweeper;
 
  private:
   void settle_written();
-  core::Stamp issue_above(core::Hlc floor);
-  core::Context context_of(const RecordTable::Pin& pin, std::span<const core::Record* const> seen);
+  // `beside`: further writes that the record replaces.
+  core::Context context_of(const RecordTable::Pin& pin, std::span<const core::Record* const> seen,
+                           const core::Context& beside);
+  void keep_life_time(const core::Bytes& key, core::RecordHead root);
   // All members have held the writes of `origin` up to here for a while, so the contexts of our own
   // writes leave them out.
   core::Hlc context_bound(core::NodeId origin) const;
@@ -299,6 +323,13 @@ class Replica {
   std::uint64_t bytes_before_allowance_ = 0;  // RecordTable::bytes_written() when it began.
   std::uint64_t times_freed_ = 0;             // As measured last.
   std::optional<core::Hlc> first_stamp_;
+  std::optional<core::Hlc> started_at_;
+  bool is_confirmed_ = false;  // It has held all that the members held when it started.
+  struct Heard {
+    core::Hlc gap_at;
+    core::Hlc newest{};
+  };
+  std::map<core::NodeId, Heard> heard_;  // Of members.
   const core::Stamp shared_since_;
   core::Hlc durable_below_;
   std::optional<core::Hlc> written_here_;  // The newest stamp in the open batch.

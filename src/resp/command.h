@@ -26,18 +26,35 @@ struct DataCall {
   const core::Bytes* key = nullptr;  // Encoded, if the command names one key; else null.
   // The handler has reached a limit. Its reply is an error, and none of its changes may count.
   bool is_stopped = false;
+  // The handler has met a key of another type. The reply becomes WRONGTYPE, whatever the handler
+  // writes, and the functions below change nothing any more.
+  bool has_wrong_type = false;
 
   const core::Bytes& argument(std::size_t index) const { return request.arguments[index]; }
   std::size_t arguments() const { return request.arguments.size(); }
-  // The live record whose key is the argument at `index`, or null. Valid until the next change.
+  // The live string whose key is the argument at `index`, or null. Valid until the next call. A key
+  // of another type sets `has_wrong_type`.
   const core::Record* find(std::size_t index);
-  // Moves the argument out of the request: a value is not copied.
-  core::Bytes take_argument(std::size_t index) { return std::move(request.arguments[index]); }
+  // The same, but a key of another type is absent.
+  const core::Record* find_string(std::size_t index);
+  node::KeyState describe(std::size_t index);
+  // The key, if it has this type or does not exist. Else null, and `has_wrong_type` is set.
+  node::Collection* open(std::size_t index, types::Type type);
+  // Moves the argument out of the request if no other run needs it: a value is not copied.
+  core::Bytes take_argument(std::size_t index);
   // See node::RecordAccess::take_value.
   core::Bytes take_value(std::size_t index);
   void put(std::size_t index, core::Bytes value, std::uint64_t expiry_ms);
   bool amend(std::size_t index, std::uint64_t expiry_ms);
   bool erase(std::size_t index);
+
+ private:
+  // Calls `use` with the encoded key at `index`.
+  template <typename Use>
+  decltype(auto) with_key(std::size_t index, Use use) const {
+    return key != nullptr ? use(*key) : use(request.key(index));
+  }
+  void count_lookup(bool is_found);
 };
 
 struct Caller {
@@ -104,6 +121,7 @@ enum Flag : std::uint32_t {
   flag_rewrites = 1 << 15,   // Writes the present value again, which also takes room on the disk.
   flag_script = 1 << 16,     // Learns only while it runs which records it needs.
   flag_listens = 1 << 17,    // Also works on a connection of RESP2 that has subscribed.
+  flag_elements = 1 << 18,   // Uses elements or shares, so it may run again.
 };
 
 // Which arguments are keys, in the form that COMMAND reports: a negative `last` counts from the

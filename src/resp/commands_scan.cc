@@ -26,7 +26,7 @@ struct ScanOptions {
 std::vector<core::Bytes> matching(node::Scanned& scanned, core::BytesView pattern, bool& was_slow) {
   std::vector<core::Bytes> keys;
   std::size_t steps = 0;
-  for (const auto& [encoded, head] : scanned.live) {
+  for (const auto& [encoded, type] : scanned.live) {
     if (steps > core::limits::match_steps_max) {
       scanned.rest.begin = encoded;
       was_slow = true;
@@ -145,7 +145,7 @@ class FlushOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     if (auto* scanned = std::get_if<node::Scanned>(&answer)) {
       rest_ = std::move(scanned->rest);
-      for (auto& [key, head] : scanned->live) {
+      for (auto& [key, type] : scanned->live) {
         bytes_ += key.size() + sizeof(key);
         found_.push_back(std::move(key));
       }

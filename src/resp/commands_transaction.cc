@@ -37,18 +37,25 @@ bool touches_records(const Request& request) {
 }
 
 // The reply. A command that fails does not keep the others from taking effect. But if all together
-// exceed a limit, nothing must: the error says which. Empty if a script lacks records.
-std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand> steps, Protocol protocol,
-                                                node::RecordAccess& records, Service& service) {
+// exceed a limit, nothing must: the error says which. Empty if records are lacking.
+std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& steps,
+                                                Protocol protocol, node::RecordAccess& records,
+                                                Service& service) {
   const auto reply_bytes_max = service.settings.reply_bytes_max();
   const auto call_bytes_max = service.settings.call_bytes_max();
   Reply reply{protocol, reply_bytes_max};
   reply.array(steps.size());
   const auto script_steps_max = service.script_steps + service.settings.script_steps;
+  const bool runs_once = records.runs_once();
   for (auto& [request, made] : steps) {
     const auto before = reply.size();
     const bool fits = !touches_records(request) || run(request, records, service, reply);
-    if (records.lacks_records()) return core::Bytes{};
+    // The other commands go on, so that one run finds most of what they lack.
+    if (records.lacks_records() && request.command->has(flag_script)) break;
+    if (records.lacks_records()) {
+      reply.cut_back(before);
+      continue;
+    }
     if (!fits && request.command->has(flag_script)) {
       return std::unexpected(texts::exec_script_stopped(reply.view().substr(before)));
     }
@@ -63,7 +70,7 @@ std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand> steps
       return std::unexpected(texts::exec_writes_too_much(call_bytes_max));
     }
     count_answer(service, *request.command, reply.view().substr(before));
-    Arguments{}.swap(request.arguments);  // The changes take memory, too.
+    if (runs_once) Arguments{}.swap(request.arguments);  // The changes take memory, too.
   }
   return reply.take();
 }
@@ -122,6 +129,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
       const bool is_script = request.command->has(flag_script);
       call.is_write |= request.command->has(flag_write);
       has_script |= is_script;
+      call.may_run_again |= is_script || request.command->has(flag_elements);
       has_other_write |= request.command->has(flag_write) && !is_script;
       call.needs_room |= request.command->needs_room();
       needs_values |= want_of(request) == ports::Want::values;
@@ -150,7 +158,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
   call.may_hold = room_of(service, session.id, make_unique(call.keys) + 1);
   if (!needs_values) call.want = ports::Want::heads;
   call.asks_first = has_script && !has_other_write;
-  call.body = [&service, client = session.id, watched, has_script, may_run_again = call.asks_first,
+  call.body = [&service, client = session.id, watched, may_run_again = call.may_run_again,
                steps = std::move(steps),
                chosen = std::exchange(static_cast<Choices&>(session), before)](
                   node::RecordAccess& records) mutable {
@@ -162,10 +170,9 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
       aborted.null_array();
       return aborted.take();
     }
-    // A script may lack records, and then all commands run again.
+    // If one command lacks records, all of them run again.
     const auto messages = service.subscriptions.held();
-    auto answers =
-        run_all(has_script ? steps : std::move(steps), chosen.protocol, records, service);
+    auto answers = run_all(steps, chosen.protocol, records, service);
     if (!answers || records.lacks_records()) service.subscriptions.drop(messages);
     if (records.lacks_records()) return core::Bytes{};
     if (!answers) {
@@ -209,6 +216,8 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
     return std::nullopt;
   }
   call.body = [watched = session.watched, keys = call.keys](node::RecordAccess& records) {
+    for (const auto& key : keys) records.last_change(key);
+    if (records.lacks_records()) return core::Bytes{};
     for (const auto& key : keys) {
       const auto [at, is_new] = watched->stamps.try_emplace(key);
       if (!is_new) continue;

@@ -344,13 +344,7 @@ void Connection::dispatch(Request& request) {
                           if (needs_slices(request)) {
                             return begin(run_in_slices(caller, std::move(request)), caller.ticket);
                           }
-                          const auto obstacle = run_now(request);
-                          if (!obstacle) return;
-                          auto call = make_call(service_, session_, std::move(request));
-                          if (obstacle == node::NotRun::not_in_memory) {
-                            call.keys_ahead = keys_ahead();
-                          }
-                          submit(std::move(call), caller);
+                          run_command(request, caller);
                         },
                         [&](ImmediateHandler handle) {
                           handle(caller, request, reply);
@@ -363,8 +357,7 @@ void Connection::dispatch(Request& request) {
                         [&](CallMaker make) {
                           auto call = make(caller, request, reply);
                           if (!call) return answer_with_reply();
-                          if (run_now(*call)) return;
-                          submit(*std::move(call), caller);
+                          run_call(*std::move(call), caller);
                         },
                         [&](OperationMaker make) {
                           auto operation = make(caller, request, reply);
@@ -393,65 +386,63 @@ bool Connection::must_wait_for_memory(ports::Want want) const {
   return want == ports::Want::values && !service_.has_room(service_.settings.buffer_bytes_max / 2);
 }
 
-// Most commands find their records in memory. They need no call to the node, which would have to
-// own the request and its answer.
-std::optional<node::NotRun> Connection::run_now(Request& request) {
-  const auto terms = terms_of(request, session_.ack);
-  if (terms.is_write && must_wait_for_memory(terms.want)) return node::NotRun::paused;
-  if (!terms.is_write && request.arguments.size() > core::limits::slice_keys) {
-    return node::NotRun::not_in_memory;
-  }
-  const auto [hits, misses] =
-      std::pair{service_.clients.keyspace_hits, service_.clients.keyspace_misses};
+// Most commands find their records in memory. So the call refers to the request and writes into the
+// output, and gets copies of its own only if it must wait.
+void Connection::run_command(Request& request, const Caller& caller) {
+  auto& call = service_.call;
+  static_cast<node::CallTerms&>(call) = terms_of(request, session_.ack);
+  const bool is_write = call.is_write;
+  call.must_wait = is_write ? must_wait_for_memory(call.want)
+                            : request.arguments.size() > core::limits::slice_keys;
   const auto* const key = only_key(request, service_.key_memory);
-  std::vector<core::Bytes> keys;
-  if (terms.is_write && key == nullptr) {
-    add_keys(request, keys);
-    make_unique(keys);
+  call.keys.resize(is_write && key != nullptr ? 1 : 0);
+  if (is_write && key != nullptr) {
+    call.keys.front() = *key;
+  } else if (is_write) {
+    add_keys(request, call.keys);
+    make_unique(call.keys);
   }
   // What a command has read is not copied if it is next in the output.
-  const bool is_next = !terms.is_write && slots_.empty() && !is_muted();
-  Reply reply{session_.protocol,
-              terms.is_write ? service_.settings.reply_bytes_max() : reply_bytes_now(),
+  const bool is_next = !is_write && slots_.empty() && !is_muted();
+  Reply reply{session_.protocol, is_write ? service_.settings.reply_bytes_max() : reply_bytes_now(),
               is_next ? std::move(output_) : core::Bytes{}};
-  bool fits = true;
   const auto body = [&](node::RecordAccess& records) {
-    fits = run(request, records, service_, reply, key);
+    // A larger answer waits until there is memory for it.
+    if (!run(request, records, service_, reply, key) && !is_write) records.postpone();
+    return core::Bytes{};
   };
-  const auto ran = service_.world.run_now(
-      terms.is_write && key != nullptr ? std::span{key, 1} : std::span<const core::Bytes>{keys},
-      terms, std::ref(body));
-  const bool has_run = ran && (fits || terms.is_write);
-  if (has_run) {
-    count_reply(*request.command, reply.view());
-  } else {
+  const auto before_waiting = [&, hits = service_.clients.keyspace_hits,
+                               misses = service_.clients.keyspace_misses](node::LocalCall& waiting,
+                                                                          bool lacks_records) {
     reply.cut_back(0);
+    if (is_next) output_ = reply.take();
     service_.clients.keyspace_hits = hits;
     service_.clients.keyspace_misses = misses;
-  }
-  if (is_next && (!has_run || ran->turn == 0)) {
-    output_ = reply.take();
-  } else if (is_next) {  // The answer shows a write, and waits until that is safe.
-    core::Bytes answer{reply.view()};
-    reply.cut_back(0);
-    output_ = reply.take();
-    answer_when_due(*ran, session_.ack, std::move(answer));
-  } else if (has_run) {
-    answer_when_due(*ran, session_.ack, reply.take());
-  }
-  if (has_run) return std::nullopt;
-  return ran ? node::NotRun::paused : ran.error();
+    waiting = make_call(service_, session_, std::move(request));
+    if (lacks_records) waiting.keys_ahead = keys_ahead();
+    block_for(waiting, caller);
+  };
+  call.body = std::cref(body);
+  call.before_waiting = std::cref(before_waiting);
+  const auto ran = service_.world.run(call);
+  if (!ran) return void(call = {});
+  count_reply(*request.command, reply.view());
+  if (!is_next) return answer_when_due(*ran, session_.ack, reply.take());
+  if (ran->turn == 0) return void(output_ = reply.take());
+  core::Bytes answer{reply.view()};  // It shows a write, and waits until that is safe.
+  reply.cut_back(0);
+  output_ = reply.take();
+  answer_when_due(*ran, session_.ack, std::move(answer));
 }
 
-bool Connection::run_now(node::LocalCall& call) {
-  if (must_wait_for_memory(call.want)) return false;
-  core::Bytes bytes;
-  const auto body = [&](node::RecordAccess& records) { bytes = call.body(records); };
-  const auto ran = service_.world.run_now(call.keys, call, std::ref(body));
-  if (!ran) return false;
-  service_.turn_shares.charge(used_, bytes.size() / bytes_copied_per_cost + take_script_cost());
-  answer_when_due(*ran, call.ack, std::move(bytes));
-  return true;
+void Connection::run_call(node::LocalCall call, const Caller& caller) {
+  call.must_wait = must_wait_for_memory(call.want);
+  call.before_waiting = [&](node::LocalCall& waiting, bool) { block_for(waiting, caller); };
+  auto ran = service_.world.run(call);
+  if (!ran) return;
+  service_.turn_shares.charge(used_,
+                              ran->bytes.size() / bytes_copied_per_cost + take_script_cost());
+  answer_when_due(*ran, call.ack, std::move(ran->bytes));
 }
 
 void Connection::answer_when_due(const node::Ran& ran, node::Ack ack, core::Bytes bytes) {
@@ -494,11 +485,10 @@ std::vector<core::Bytes> Connection::keys_ahead() {
   return keys;
 }
 
-void Connection::submit(node::LocalCall call, const Caller& caller) {
+void Connection::block_for(node::LocalCall& call, const Caller& caller) {
   call.asker = caller.asker();
   open_slot(caller.ticket);
   blocked_by_ = caller.ticket;
-  service_.world.submit(std::move(call));
 }
 
 void Connection::begin(std::unique_ptr<Operation> operation, std::uint64_t ticket) {

@@ -133,12 +133,13 @@ class Connection {
   // there is memory for it.
   std::size_t reply_bytes_now() const;
   bool must_wait_for_memory(ports::Want want) const;
-  // Runs the command now if its records are in memory and nothing must wait. None: it has run.
-  std::optional<node::NotRun> run_now(Request& request);
-  bool run_now(node::LocalCall& call);
+  // These give the call to the node. They answer the command, or block the connection until the
+  // node does.
+  void run_command(Request& request, const Caller& caller);
+  void run_call(node::LocalCall call, const Caller& caller);
+  void block_for(node::LocalCall& call, const Caller& caller);
   // `ack`: as the call was given to the node.
   void answer_when_due(const node::Ran& ran, node::Ack ack, core::Bytes bytes);
-  void submit(node::LocalCall call, const Caller& caller);
   // The keys of the commands that follow the present one, as far as they have arrived.
   std::vector<core::Bytes> keys_ahead();
   void begin(std::unique_ptr<Operation> operation, std::uint64_t ticket);

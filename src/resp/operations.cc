@@ -63,6 +63,9 @@ std::string text_of(const node::Refused& refused) {
              "health --spec";
     case node::Refusal::too_large:
       return "ERR one call may read 8 MiB of values; ask for less at once";
+    case node::Refusal::too_many_elements:
+      return "ERR the command reads or changes too many elements at once, and has changed nothing; "
+             "work in parts, for instance with HSCAN, SSCAN or ZSCAN";
     case node::Refusal::overloaded:
       return "ERR too many calls wait for the disk, try again";
     case node::Refusal::not_running:

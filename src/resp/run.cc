@@ -10,34 +10,69 @@
 
 namespace starling::resp {
 
-const core::Record* DataCall::find(std::size_t index) {
-  if (reply.is_cut()) return nullptr;  // The reply will be an error, whatever the record says.
-  const auto* record = key != nullptr ? records.get(*key) : records.get(request.key(index));
+void DataCall::count_lookup(bool is_found) {
   if (request.command->has(flag_readonly)) {
-    ++(record == nullptr ? service.clients.keyspace_misses : service.clients.keyspace_hits);
+    ++(is_found ? service.clients.keyspace_hits : service.clients.keyspace_misses);
   }
+}
+
+const core::Record* DataCall::find_string(std::size_t index) {
+  if (reply.is_cut()) return nullptr;  // The reply will be an error, whatever the record says.
+  const auto* record = with_key(index, [this](core::BytesView at) { return records.get(at); });
+  count_lookup(record != nullptr);
   return record;
 }
 
+const core::Record* DataCall::find(std::size_t index) {
+  const auto* record = find_string(index);
+  has_wrong_type |=
+      record == nullptr && with_key(index, [this](core::BytesView at) {
+        return !records.is_plain(at) && records.describe(at).type > types::Type::string;
+      });
+  return record;
+}
+
+node::KeyState DataCall::describe(std::size_t index) {
+  const auto state = with_key(index, [this](core::BytesView at) { return records.describe(at); });
+  count_lookup(state.type != types::Type::none);
+  return state;
+}
+
+node::Collection* DataCall::open(std::size_t index, types::Type type) {
+  return with_key(index, [&](core::BytesView at) {
+    auto& collection = records.collection(at);
+    const auto found = records.describe(at).type;
+    count_lookup(found != types::Type::none);
+    has_wrong_type |= found != type && found != types::Type::none;
+    return has_wrong_type ? nullptr : &collection;
+  });
+}
+
+core::Bytes DataCall::take_argument(std::size_t index) {
+  auto& argument = request.arguments[index];
+  return records.runs_once() ? std::move(argument) : argument;
+}
+
 core::Bytes DataCall::take_value(std::size_t index) {
-  return key != nullptr ? records.take_value(*key) : records.take_value(request.key(index));
+  return with_key(index, [this](core::BytesView at) { return records.take_value(at); });
 }
 
 void DataCall::put(std::size_t index, core::Bytes value, std::uint64_t expiry_ms) {
   STARLING_ASSERT(request.command->has(flag_write));
-  if (key != nullptr) return records.put(*key, std::move(value), expiry_ms);
-  records.put(request.key(index), std::move(value), expiry_ms);
+  if (has_wrong_type) return;
+  with_key(index, [&](core::BytesView at) { records.put(at, std::move(value), expiry_ms); });
 }
 
 bool DataCall::amend(std::size_t index, std::uint64_t expiry_ms) {
   STARLING_ASSERT(request.command->has(flag_write));
-  if (key != nullptr) return records.amend(*key, expiry_ms);
-  return records.amend(request.key(index), expiry_ms);
+  return !has_wrong_type &&
+         with_key(index, [&](core::BytesView at) { return records.amend(at, expiry_ms); });
 }
 
 bool DataCall::erase(std::size_t index) {
   STARLING_ASSERT(request.command->has(flag_write));
-  return key != nullptr ? records.erase(*key) : records.erase(request.key(index));
+  return !has_wrong_type &&
+         with_key(index, [this](core::BytesView at) { return records.erase(at); });
 }
 
 std::string size_complaint(const Request& request) {
@@ -92,6 +127,10 @@ bool run(Request& request, node::RecordAccess& records, Service& service, Reply&
   const auto messages = service.subscriptions.held();
   DataCall call{records, request, reply, service, key};
   std::get<DataHandler>(request.command->handler)(call);
+  if (call.has_wrong_type) {
+    reply.cut_back(before);
+    reply.error(texts::wrong_type);
+  }
   const bool has_succeeded = !reply.is_cut() && !call.is_stopped;
   if (!has_succeeded || records.lacks_records()) service.subscriptions.drop(messages);
   if (has_succeeded) return true;
@@ -124,6 +163,7 @@ node::CallTerms terms_of(const Request& request, node::Ack ack) {
   return {.is_write = request.command->has(flag_write),
           .needs_room = request.command->needs_room(),
           .asks_first = request.command->has(flag_script),
+          .may_run_again = request.command->has(flag_script) || request.command->has(flag_elements),
           .ack = ack,
           .want = want_of(request)};
 }
@@ -144,7 +184,7 @@ node::LocalCall make_call(Service& service, const Session& session, Request requ
       reply.cut_back(0);
       reply.error(texts::out_of_memory);
     }
-    count_answer(service, *request.command, reply.view());
+    if (!records.lacks_records()) count_answer(service, *request.command, reply.view());
     return reply.take();
   };
   return call;

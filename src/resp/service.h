@@ -101,11 +101,9 @@ struct World {
   // What this node has seen in the last minutes, signed by it: lines of JSON. Answered later, by
   // node::Said.
   std::function<void(node::OnReply, std::size_t minutes)> report;
-  // node::Node::expect and run_now.
+  // node::Node::expect and run.
   std::function<void(core::BytesView key)> expect;
-  std::function<node::RanNow(std::span<const core::Bytes> keys, const node::CallTerms& terms,
-                             const node::NowBody& body)>
-      run_now;
+  std::function<std::optional<node::Ran>(node::LocalCall&)> run;
 };
 
 // Per row of the command table.
@@ -171,8 +169,10 @@ class Service {
   std::size_t awaited_bytes = 0;
   TurnShares turn_shares;
   std::uint64_t script_steps = 0;  // That no client was charged with yet.
-  core::Bytes key_memory;          // For the encoded key of the command that runs.
-  // The turns up to which the answers of World::run_now may leave.
+  // For the command that runs. Its memory, and that of its key, is used again.
+  node::LocalCall call;
+  core::Bytes key_memory;
+  // The turns up to which the answers of World::run may leave.
   std::uint64_t due_fast = 0;
   std::uint64_t due_durable = 0;
   Subscriptions subscriptions;

@@ -12,6 +12,8 @@ namespace starling::resp::texts {
 inline constexpr std::string_view redis_version = "7.2.4";
 
 inline constexpr std::string_view syntax = "ERR syntax error";
+inline constexpr std::string_view wrong_type =
+    "WRONGTYPE Operation against a key holding the wrong kind of value";
 inline constexpr std::string_view not_an_integer = "ERR value is not an integer or out of range";
 inline constexpr std::string_view offset = "ERR offset is out of range";
 inline constexpr std::string_view not_operator =

@@ -6,6 +6,7 @@
 
 #include "core/guards.h"
 #include "core/prng.h"
+#include "core/record.h"
 
 namespace starling::stability {
 namespace {
@@ -37,6 +38,7 @@ bool MembershipHistory::is_forgotten(core::NodeId id) const {
 }
 
 bool MembershipHistory::covers(core::NodeId origin, core::Hlc stamped) const {
+  if (core::is_reserved(origin)) return true;  // Such a record holds no data that could be lost.
   const auto* interval = find(origin);
   return interval != nullptr && interval->covers(stamped);
 }

@@ -148,6 +148,11 @@ core::Hlc Stability::next_horizon() const {
   return std::max(horizon_, step_below(core::end_of(holder_->acknowledged)));
 }
 
+std::optional<core::Cut> Stability::frontier_of(core::NodeId id) const {
+  const auto* member = find(id);
+  return member == nullptr ? std::nullopt : std::optional{member->frontier};
+}
+
 std::vector<core::Cut> Stability::frontier() const {
   std::vector<core::Cut> cuts;
   for (const auto& member : members_) cuts.push_back(member.frontier);

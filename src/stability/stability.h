@@ -94,6 +94,8 @@ class Stability {
   std::uint64_t roster_hash() const { return roster_hash_; }
   // In roster order, our own entry included.
   std::vector<core::Cut> frontier() const;
+  // None for a node that is no member.
+  std::optional<core::Cut> frontier_of(core::NodeId id) const;
   // What each member is known to have acknowledged, in roster order. Our own entry is limited to
   // `at_most`. May be sent once it is durable.
   std::vector<core::Cut> acknowledgements(core::Cut at_most = {~std::uint64_t{0}}) const;

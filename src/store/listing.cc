@@ -8,11 +8,12 @@
 namespace starling::store {
 
 ListingBuilder::ListingBuilder(const core::Range& range, ports::ListOptions options)
-    : options_{options},
-      // The store's own keys are outside this range and never listed as records.
-      searched_{std::max(range.begin, core::Bytes{core::keys_begin}),
-                std::min(range.end, core::Bytes{core::keys_end})} {
+    : options_{options}, searched_{range} {
   listing_.covered = range;
+  if (core::is_derived(range.begin) && range.end.starts_with(range.begin.substr(0, 2))) return;
+  // The store's own keys are outside this range and never listed as records.
+  searched_ = {std::max(range.begin, core::Bytes{core::keys_begin}),
+               std::min(range.end, core::Bytes{core::keys_end})};
 }
 
 bool ListingBuilder::has_room(core::BytesView key, std::size_t value_bytes) const {
@@ -37,15 +38,19 @@ void ListingBuilder::add_corrupt(core::BytesView key) {
 }
 
 ports::Listing ListingBuilder::take(bool complete) {
-  if (!complete) {
-    STARLING_ASSERT(seen_ > 0);
+  STARLING_ASSERT(complete || seen_ > 0);
+  if (is_backwards()) {
+    std::ranges::reverse(listing_.records);
+    std::ranges::reverse(listing_.corrupt);
+    if (!complete) listing_.covered.begin = last_key_;
+  } else if (!complete) {
     listing_.covered.end = last_key_ + '\0';
   }
   return std::move(listing_);
 }
 
 void ListingBuilder::count(core::BytesView key, std::size_t value_bytes) {
-  STARLING_ASSERT(seen_ == 0 || last_key_ < key);
+  STARLING_ASSERT(seen_ == 0 || (is_backwards() ? key < last_key_ : last_key_ < key));
   last_key_ = key;
   seen_ += 1;
   bytes_ += cost(key, value_bytes);
@@ -88,9 +93,8 @@ void PurgeCounter::add(core::PurgePoint entry, const std::optional<core::RecordH
   if (head && head->tombstone) {
     ++count_.tombstones;
     count_.tombstone_key_bytes += entry.key.size();
-  } else {
-    ++count_.expiring[core::space_of(entry.key)];
   }
+  if (!head || head->expiry_ms != 0) ++count_.expiring[core::space_of(entry.key)];
   if (entry.hlc > horizon_) {
     if (!count_.next) count_.next = entry.hlc;
     return;

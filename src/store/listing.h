@@ -21,6 +21,8 @@ class ListingBuilder {
   // The part of the requested range that can hold records.
   const core::Range& searched() const { return searched_; }
   bool wants_values() const { return options_.want == ports::Want::values; }
+  // The records must be added from the last one to the first.
+  bool is_backwards() const { return options_.direction == core::Direction::backwards; }
 
   // False if a limit is reached: the listing ends before this key. Corrupt records count too;
   // otherwise a damaged range would have no limit.

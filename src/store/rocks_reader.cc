@@ -12,6 +12,9 @@
 namespace starling::store {
 namespace {
 
+// Overwritten and removed records that a listing on the loop may pass: some hundred microseconds.
+constexpr std::uint64_t skipped_in_memory_max = 1024;
+
 class RocksSnapshot final : public ports::Snapshot {
  public:
   explicit RocksSnapshot(const RocksReader& reader, rocksdb::DB& db)
@@ -84,14 +87,35 @@ core::Result<ports::ReadResult> RocksReader::without_bytes(const rocksdb::Status
 core::Result<ports::Listing> RocksReader::list(Family family, const core::Range& range,
                                                ports::ListOptions list_options,
                                                const rocksdb::Snapshot* instant) const {
-  ListingBuilder listing{range, list_options};
-  const auto end = slice(listing.searched().end);
   rocksdb::ReadOptions options;
   options.snapshot = instant;
+  return list(family, range, list_options, options);
+}
+
+std::optional<ports::Listing> RocksReader::list_in_memory(const core::Range& range,
+                                                          ports::ListOptions list_options) const {
+  // Large values must be of the same instant as their heads.
+  rocksdb::ManagedSnapshot instant{&db_};
+  rocksdb::ReadOptions options;
+  options.snapshot = instant.snapshot();
+  options.read_tier = rocksdb::kBlockCacheTier;
+  options.max_skippable_internal_keys = skipped_in_memory_max;
+  auto listing = list(records, range, list_options, options);
+  if (!listing || !listing->corrupt.empty()) return std::nullopt;
+  return *std::move(listing);
+}
+
+core::Result<ports::Listing> RocksReader::list(Family family, const core::Range& range,
+                                               ports::ListOptions list_options,
+                                               rocksdb::ReadOptions options) const {
+  ListingBuilder listing{range, list_options};
+  const auto begin = slice(listing.searched().begin);
+  const auto end = slice(listing.searched().end);
+  if (listing.is_backwards()) options.iterate_lower_bound = &begin;
   options.iterate_upper_bound = &end;
-  options.fill_cache = false;  // A scan would evict what the loop reads.
+  options.fill_cache = list_options.fills_cache;
   const std::unique_ptr<rocksdb::Iterator> cursor{db_.NewIterator(options, families_[family])};
-  cursor->Seek(slice(listing.searched().begin));
+  listing.is_backwards() ? cursor->SeekToLast() : cursor->Seek(begin);
   if (const auto listed = list(listing, *cursor, options); !listed) {
     return std::unexpected(listed.error());
   }
@@ -101,7 +125,7 @@ core::Result<ports::Listing> RocksReader::list(Family family, const core::Range&
 // Leaves the cursor at the first record that did not fit, or beyond the range.
 core::Result<void> RocksReader::list(ListingBuilder& listing, rocksdb::Iterator& cursor,
                                      const rocksdb::ReadOptions& options) const {
-  for (; cursor.Valid(); cursor.Next()) {
+  for (; cursor.Valid(); listing.is_backwards() ? cursor.Prev() : cursor.Next()) {
     const auto key = view(cursor.key());
     const auto stored = decode_stored(view(cursor.value()));
     if (!listing.has_room(key, stored ? stored->value_bytes : 0)) return {};

@@ -34,6 +34,9 @@ class RocksReader {
   core::Result<ports::Listing> list(Family family, const core::Range& range,
                                     ports::ListOptions list_options,
                                     const rocksdb::Snapshot* instant) const;
+  // See ports::StoreView.
+  std::optional<ports::Listing> list_in_memory(const core::Range& range,
+                                               ports::ListOptions list_options) const;
   // Blocks.
   core::Result<ports::PurgeListing> list_purgeable(PurgeListingBuilder listing,
                                                    const rocksdb::Snapshot* instant) const;
@@ -48,6 +51,9 @@ class RocksReader {
   std::unique_ptr<ports::Snapshot> snapshot() const;
 
  private:
+  core::Result<ports::Listing> list(Family family, const core::Range& range,
+                                    ports::ListOptions list_options,
+                                    rocksdb::ReadOptions options) const;
   core::Result<ports::ReadResult> look_apart(core::BytesView key, const StoredRecord& stored,
                                              const rocksdb::ReadOptions& options) const;
   core::Result<ports::ReadResult> without_bytes(const rocksdb::Status& status,

@@ -38,9 +38,9 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr std::string_view format_key = "format";
-constexpr std::string_view format_version = "6";
-// The same without siblings (core/siblings.h).
-constexpr std::string_view former_version = "5";
+constexpr std::string_view format_version = "7";
+// The same without elements (types/README.md).
+constexpr std::string_view former_version = "6";
 constexpr auto room_interval = 200ms;  // Between two checks for free space.
 constexpr std::uint64_t room_to_resume = 1024 * 1024;
 // For tombstones, until the records that they replace have left the disk.
@@ -222,6 +222,11 @@ ports::ReadResult RocksStore::read(core::BytesView key, ports::Want want) const 
   return *std::move(found);
 }
 
+std::optional<ports::Listing> RocksStore::list_in_memory(const core::Range& range,
+                                                         ports::ListOptions options) const {
+  return inside_->reader->list_in_memory(range, options);
+}
+
 core::Result<ports::ReadResult> RocksStore::fetch(core::BytesView key, ports::Want want) const {
   return inside_->reader->look(key, want, {});
 }
@@ -326,6 +331,12 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
         ++stale_values;
       }
     }
+  }
+  for (const auto& [key, value] : batch.derived) {
+    STARLING_ASSERT(core::is_derived(key));
+    value ? out.Put(families[records], slice(key), encode_derived(*value))
+          : out.Delete(families[records], slice(key));
+    ++stale_records;
   }
   for (const auto& key : batch.rescues_dropped) out.Delete(families[rescue], slice(key));
   for (const auto& [key, record] : batch.rescues) {

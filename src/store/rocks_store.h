@@ -65,6 +65,8 @@ class RocksStore final : public ports::Store {
   ~RocksStore() override;
 
   ports::ReadResult read(core::BytesView key, ports::Want want) const override;
+  std::optional<ports::Listing> list_in_memory(const core::Range& range,
+                                               ports::ListOptions options) const override;
   core::Result<ports::WriteOutcome> write(const ports::Batch& batch) override;
   core::Result<void> write_patiently(const ports::Batch& batch) override;
   core::Result<void> sync() override;

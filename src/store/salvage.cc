@@ -271,7 +271,14 @@ class Copy {
   }
 
   core::Result<void> add_record(core::BytesView key, core::BytesView bytes) {
-    if (!core::is_in_a_space(key)) return {};  // The purge index is rebuilt.
+    if (!core::is_in_a_space(key)) return {};  // Purge index and derived entries are made anew.
+    if (core::is_element(key) && core::is_encoded_key(key)) {
+      // An empty entry has the key counted again.
+      auto entry = core::directory_key(core::key_for_users(key));
+      if (batch_.derived.empty() || batch_.derived.back().key != entry) {
+        batch_.derived.push_back({std::move(entry), core::Bytes{}});
+      }
+    }
     auto record = read(key, bytes);
     if (!record) return {};
     batch_.bytes += key.size() + record->value.size();

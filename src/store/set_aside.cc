@@ -42,6 +42,7 @@ class SetAside {
     const auto space = core::space_of(key);
     if (space != 0 && !head.tombstone) --live_[space];
     ++moved_;
+    if (auto done = doubt_entry_of(key); !done) return done;
     if (stored->presence != ports::Presence::found) return {};
     batch_.bytes += key.size() + stored->record.value.size();
     if (space == core::siblings) {
@@ -58,6 +59,17 @@ class SetAside {
     const bool is_full =
         batch_.removals.size() >= part_records || batch_.bytes >= core::limits::batch_bytes_max;
     return is_full ? write() : core::Result<void>{};
+  }
+
+  // An empty entry of the directory has the key counted again.
+  core::Result<void> doubt_entry_of(core::BytesView key) {
+    auto place = core::directory_key(core::key_for_users(key));
+    const auto entry = store_.fetch(place, ports::Want::heads);
+    if (!entry) return std::unexpected(entry.error());
+    if (entry->presence != ports::Presence::absent) {
+      batch_.derived.push_back({std::move(place), core::Bytes{}});
+    }
+    return {};
   }
 
   core::Result<void> write() {

@@ -28,6 +28,10 @@ core::Bytes encode_apart(const core::Record& record) {
   return out;
 }
 
+core::Bytes encode_derived(core::BytesView value) {
+  return core::encode_record({{.value_hash = merkle::value_hash(value)}}).append(value);
+}
+
 core::Result<StoredRecord> decode_stored(core::BytesView bytes) {
   StoredRecord stored;
   stored.is_apart = bytes.starts_with(mark_apart);

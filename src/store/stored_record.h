@@ -22,6 +22,9 @@ bool lies_apart(const core::Record& record);
 // For a record whose value is stored apart: everything but the value.
 core::Bytes encode_apart(const core::Record& record);
 
+// A derived entry (core/key.h) is stored inline, as a record without a stamp.
+core::Bytes encode_derived(core::BytesView value);
+
 struct StoredRecord {
   core::RecordHeader header;
   std::size_t value_bytes = 0;

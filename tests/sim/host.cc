@@ -279,7 +279,7 @@ void Host::take_turn() {
   for (auto& event : std::exchange(process_->inbox, {})) {
     around_.on_event(options_.index, event);
     auto* const call = std::get_if<node::LocalCall>(&event);
-    if (call == nullptr || !run_now(*call)) process_->node.handle(std::move(event), now());
+    call != nullptr ? run(*call) : process_->node.handle(std::move(event), now());
   }
   for (;;) {
     auto effects = process_->node.end_turn(now());
@@ -291,19 +291,18 @@ void Host::take_turn() {
   arm_timer();
 }
 
-bool Host::run_now(node::LocalCall& call) {
-  core::Bytes bytes;
-  const auto body = [&](node::RecordAccess& records) { bytes = call.body(records); };
-  const auto ran = process_->node.run_now(call.keys, call, body, now());
-  if (!ran) return false;
-  node::Reply reply{call.asker.answer, node::Answer{std::move(bytes), ran->written}};
+// As a connection does it: the answer of a call that runs at once waits here.
+void Host::run(node::LocalCall& call) {
+  call.before_waiting = [](node::LocalCall&, bool) {};
+  const auto ran = process_->node.run(call, now());
+  if (!ran) return;
+  node::Reply reply{call.asker.answer, node::Answer{*ran}};
   if (ran->turn == 0) {
     perform(std::move(reply));
   } else {
     const auto ack = ran->written == core::Hlc{} ? node::Ack::fast : call.ack;
     process_->answers[ack].emplace_back(ran->turn, std::move(reply));
   }
-  return true;
 }
 
 void Host::perform(node::AnswersDue&& effect) {

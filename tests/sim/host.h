@@ -173,7 +173,7 @@ class Host {
   void arrange_turn();
   void take_turn();
   // As resp/connection does. False: the call must wait.
-  bool run_now(node::LocalCall& call);
+  void run(node::LocalCall& call);
   void arm_timer();
 
   void perform(node::WriteBatch&& effect);

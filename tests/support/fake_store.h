@@ -15,6 +15,8 @@ inline constexpr std::size_t large_value_bytes = 1000;  // Left out where heads 
 class FakeStore final : public ports::StoreView {
  public:
   ports::ReadResult read(core::BytesView key, ports::Want want) const override;
+  std::optional<ports::Listing> list_in_memory(const core::Range& range,
+                                               ports::ListOptions options) const override;
   ports::ReadResult fetch(core::BytesView key, ports::Want want) const;
   void write(const ports::Batch& batch);
 
@@ -39,6 +41,15 @@ class FakeStore final : public ports::StoreView {
 inline ports::ReadResult FakeStore::read(core::BytesView key, ports::Want want) const {
   if (evicted.contains(core::Bytes{key})) return {ports::Presence::not_in_memory, {}};
   return fetch(key, want);
+}
+
+inline std::optional<ports::Listing> FakeStore::list_in_memory(const core::Range& range,
+                                                               ports::ListOptions options) const {
+  auto listing = list(records, range, options);
+  const auto first_evicted = evicted.lower_bound(listing.covered.begin);
+  const bool has_evicted = first_evicted != evicted.end() && *first_evicted < listing.covered.end;
+  if (has_evicted || !listing.corrupt.empty()) return std::nullopt;
+  return listing;
 }
 
 inline ports::ReadResult FakeStore::fetch(core::BytesView key, ports::Want want) const {
@@ -67,6 +78,12 @@ inline void FakeStore::write(const ports::Batch& batch) {
     corrupt.erase(change.key);
     evicted.erase(change.key);
   }
+  for (const auto& [key, value] : batch.derived) {
+    records.erase(key);
+    corrupt.erase(key);
+    evicted.erase(key);
+    if (value) records.emplace(key, core::Record{{}, *value});
+  }
   for (const auto& key : batch.rescues_dropped) rescued.erase(key);
   for (const auto& [key, record] : batch.rescues) rescued.insert_or_assign(key, record);
   conflicts.insert(conflicts.end(), batch.conflicts.begin(), batch.conflicts.end());
@@ -85,6 +102,7 @@ inline replica::Persisted FakeStore::tree(core::Hlc horizon) const {
   }
   for (const auto& [begin, bytes] : leaves) found.leaves.push_back({begin, bytes});
   for (const auto& [key, record] : records) {
+    if (key.starts_with(core::directory_prefix)) found.note_entry(key, record.value);
     const auto from = core::purgeable_from(record.head);
     if (!from) continue;
     auto& count = found.purgeable;
@@ -106,7 +124,13 @@ inline ports::Listing FakeStore::list(const std::map<core::Bytes, core::Record>&
                                       const core::Range& range, ports::ListOptions options) const {
   ports::Listing listing;
   listing.covered = range;
-  for (auto at = from.lower_bound(range.begin); at != from.end() && at->first < range.end; ++at) {
+  if (options.direction == core::Direction::backwards) {
+    auto at = from.lower_bound(range.end);
+    for (auto left = options.records_max; left > 0 && at != from.begin(); --left) --at;
+    if (at != from.begin()) listing.covered.begin = std::max(range.begin, at->first);
+  }
+  for (auto at = from.lower_bound(listing.covered.begin); at != from.end() && at->first < range.end;
+       ++at) {
     if (listing.records.size() >= options.records_max) {
       listing.covered.end = listing.records.back().key + '\0';
       break;

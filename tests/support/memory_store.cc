@@ -28,8 +28,7 @@ ports::Listing list(const VersionedMap& records, const core::Range& range,
                     ports::ListOptions options) {
   ListingBuilder listing{range, options};
   bool complete = true;
-  records.walk(listing.searched().begin, [&](const auto& key, const auto& bytes) {
-    if (key >= listing.searched().end) return false;
+  const auto add = [&](const core::Bytes& key, const core::Bytes& bytes) {
     const auto stored = decode_stored(bytes);
     complete = listing.has_room(key, stored ? stored->value_bytes : 0);
     if (!complete) return false;
@@ -41,7 +40,15 @@ ports::Listing list(const VersionedMap& records, const core::Range& range,
       listing.add_head(key, *stored);
     }
     return true;
+  };
+  std::vector<std::pair<const core::Bytes*, const core::Bytes*>> all;  // If it goes backwards.
+  records.walk(listing.searched().begin, [&](const auto& key, const auto& bytes) {
+    if (key >= listing.searched().end) return false;
+    if (!listing.is_backwards()) return add(key, bytes);
+    all.emplace_back(&key, &bytes);
+    return true;
   });
+  while (!all.empty() && add(*all.back().first, *all.back().second)) all.pop_back();
   return listing.take(complete);
 }
 
@@ -211,6 +218,9 @@ void Disk::apply(const ports::Batch& batch) {
       next.records.put(purge_key(*new_entry, key), purge_value(after.head));
     }
   }
+  for (const auto& [key, value] : batch.derived) {
+    value ? next.records.put(key, encode_derived(*value)) : next.records.erase(key);
+  }
   for (const auto& key : batch.rescues_dropped) next.rescued.erase(key);
   for (const auto& [key, record] : batch.rescues) {
     next.rescued.put(key, core::encode_record(record));
@@ -229,6 +239,15 @@ ports::ReadResult MemoryStore::read(core::BytesView key, ports::Want want) const
   const std::scoped_lock lock{disk_.mutex_};
   if (disk_.happens(disk_.faults_.misses)) return {ports::Presence::not_in_memory, {}};
   return find_record(disk_.versions_.back().records, key, want);
+}
+
+std::optional<ports::Listing> MemoryStore::list_in_memory(const core::Range& range,
+                                                          ports::ListOptions options) const {
+  const std::scoped_lock lock{disk_.mutex_};
+  if (disk_.happens(disk_.faults_.misses)) return std::nullopt;
+  auto listing = list(disk_.versions_.back().records, range, options);
+  if (!listing.corrupt.empty()) return std::nullopt;
+  return listing;
 }
 
 core::Result<ports::WriteOutcome> MemoryStore::write(const ports::Batch& batch) {

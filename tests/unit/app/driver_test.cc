@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "core/key.h"
+#include "support/at_once.h"
 #include "support/memory_store.h"
 #include "unit/net/until.h"
 
@@ -55,7 +56,8 @@ bool is_written_by_loop(std::size_t bytes) {
   const auto key = core::encode_key("k");
   // An answer that shows the record may leave only when the node knows that the store has it.
   const auto can_read = [&] {
-    const auto ran = node.run_now({}, {}, [&](auto& records) { records.get(key); }, loop.now());
+    const auto ran = starling::testing::run_at_once(
+        node, {}, {}, [&](auto& records) { records.get(key); }, loop.now());
     return ran && ran->turn == 0;
   };
   std::vector<bool> when_answered;
@@ -74,8 +76,8 @@ bool is_written_by_loop(std::size_t bytes) {
   driver.start();
   // Refused until the node is ready.
   std::function<void()> write = [&] {
-    const auto ran = node.run_now(
-        {&key, 1}, {.is_write = true},
+    const auto ran = starling::testing::run_at_once(
+        node, {&key, 1}, {.is_write = true},
         [&](node::RecordAccess& records) { records.put(key, core::Bytes(bytes, 'v'), 0); },
         loop.now());
     ran ? void(turn = ran->turn) : loop.post(write);

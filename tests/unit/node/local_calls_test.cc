@@ -7,6 +7,7 @@
 #include <string>
 
 #include "fake_host.h"
+#include "support/at_once.h"
 #include "support/records.h"
 
 namespace starling::node::local_calls_test {
@@ -258,7 +259,7 @@ TEST_CASE("a read that names no keys runs now if its records are in memory") {
       }
     };
     const auto before = seen;
-    if (host.node.run_now({}, {}, body, host.now)) return true;
+    if (starling::testing::run_at_once(host.node, {}, {}, body, host.now)) return true;
     seen = before;  // What a read in vain has seen is to be dropped.
     return false;
   };
@@ -285,7 +286,7 @@ TEST_CASE("a read without a call does not overtake a write that waits for its re
   host.answers_fetches = false;
   CHECK_FALSE(host.call(keys, true, [](RecordAccess&) { return core::Bytes{}; }));
   const auto read_first = [&](RecordAccess& records) { records.get(keys[0]); };
-  CHECK_FALSE(host.node.run_now({}, {}, read_first, host.now));
+  CHECK_FALSE(starling::testing::run_at_once(host.node, {}, {}, read_first, host.now));
 }
 
 TEST_CASE("while the store takes a batch, further writes share the next one, up to its limit") {
@@ -299,7 +300,8 @@ TEST_CASE("while the store takes a batch, further writes share the next one, up 
     const auto body = [&](RecordAccess& records) {
       records.put(key, std::string(core::limits::next_batch_bytes_max, '3'), 0);
     };
-    return host.node.run_now({&key, 1}, {.is_write = true}, body, host.now).has_value();
+    return starling::testing::run_at_once(host.node, {&key, 1}, {.is_write = true}, body, host.now)
+        .has_value();
   };
   CHECK(write());
   CHECK_FALSE(write());
@@ -494,7 +496,7 @@ TEST_CASE("a scan returns whole leaves, and any node with this data can go on at
     const auto& scanned = std::get<Scanned>(*reply);
     CHECK(scanned.looked_at >= std::min<std::size_t>(10, scanned.live.size()));
     CHECK(scanned.rest.is_empty() == (scanned.cursor == 0));
-    for (const auto& [key, head] : scanned.live) CHECK(found.insert(key).second);
+    for (const auto& [key, type] : scanned.live) CHECK(found.insert(key).second);
     cursor = scanned.cursor;
   } while (cursor != 0 && steps < keys);
   CHECK(found.size() == keys - 1);
@@ -515,11 +517,11 @@ TEST_CASE("a stopping node refuses writes") {
 }
 
 // Sets a key without a call that waits.
-RanNow set_now(FakeHost& host, const std::string& name, const std::string& value,
-               Ack ack = Ack::fast) {
+auto set_now(FakeHost& host, const std::string& name, const std::string& value,
+             Ack ack = Ack::fast) {
   const auto key = core::encode_key(name);
-  return host.node.run_now(
-      {&key, 1}, {.is_write = true, .ack = ack},
+  return starling::testing::run_at_once(
+      host.node, {&key, 1}, {.is_write = true, .ack = ack},
       [&](RecordAccess& records) { records.put(key, value, 0); }, host.now);
 }
 
@@ -553,9 +555,9 @@ TEST_CASE("a call that cannot run now says whether a record is missing or writer
   host.set("cold", "v");
   host.settle();
   host.store.evicted.insert(core::encode_key("cold"));
-  CHECK(set_now(host, "cold", "w").error() == NotRun::not_in_memory);
+  CHECK(set_now(host, "cold", "w").error() == starling::testing::Waits::for_records);
   host.deliver(LocalAdmin{host.asker(98), LocalAdmin::Act::stop});
-  CHECK(set_now(host, "cold", "w").error() == NotRun::paused);
+  CHECK(set_now(host, "cold", "w").error() == starling::testing::Waits::for_its_turn);
 }
 
 TEST_CASE("a call that runs now may name its keys in any order, and one of them twice") {
@@ -563,8 +565,8 @@ TEST_CASE("a call that runs now may name its keys in any order, and one of them 
   host.start();
   const std::vector<core::Bytes> keys{core::encode_key("b"), core::encode_key("a"),
                                       core::encode_key("b")};
-  const auto ran = host.node.run_now(
-      keys, {.is_write = true},
+  const auto ran = starling::testing::run_at_once(
+      host.node, keys, {.is_write = true},
       [&](RecordAccess& records) {
         for (const auto& key : keys) records.put(key, "v", 0);
       },
@@ -582,7 +584,7 @@ TEST_CASE("a read that runs now must wait for a write that is not in the store y
   // Whether its key is named makes no difference.
   const auto read = [&](std::span<const core::Bytes> keys) {
     const auto get = [&](RecordAccess& records) { records.get(key); };
-    return host.node.run_now(keys, {}, get, host.now).value().turn;
+    return starling::testing::run_at_once(host.node, keys, {}, get, host.now).value().turn;
   };
   CHECK(read({}) == 0);
   CHECK(read({&key, 1}) == 0);

@@ -47,23 +47,40 @@ World FakeNode::world() {
             say(std::move(answer), "REPORT " + std::to_string(minutes));
           },
       .expect = [this](core::BytesView key) { expected.emplace_back(key); },
-      .run_now = [this](std::span<const core::Bytes> keys, const node::CallTerms& terms,
-                        const node::NowBody& body) -> node::RanNow {
-        const bool is_free = reads_at_once && keys.empty() && !terms.is_write;
-        if (!is_free && (!runs_now || (refuses && !terms.asks_first))) {
-          return std::unexpected(node::NotRun::paused);
-        }
-        if (!keys.empty() && cold.contains(keys.front())) {
-          return std::unexpected(node::NotRun::not_in_memory);
-        }
-        last_ack = terms.ack;
-        ++runs;
-        has_met_cold_ = false;
-        const auto before = stamps_;
-        run_whole([&] { body(*this); });
-        if (has_met_cold_ || lacks_records()) return std::unexpected(node::NotRun::not_in_memory);
-        return node::Ran{core::Hlc{stamps_ == before ? 0 : stamps_}, is_free ? 0 : turn};
+      .run = [this](node::LocalCall& call) -> std::optional<node::Ran> {
+        bool is_cold = false;
+        if (auto ran = run_at_once(call, is_cold)) return ran;
+        std::exchange(call.before_waiting, nullptr)(call, is_cold);
+        on_call(std::move(call));
+        return std::nullopt;
       }};
+}
+
+std::optional<node::Ran> FakeNode::run_at_once(node::LocalCall& call, bool& is_cold) {
+  const bool is_free = reads_at_once && call.keys.empty() && !call.is_write;
+  if (call.must_wait || (!is_free && (!runs_now || (refuses && !call.asks_first)))) return {};
+  is_cold = !call.keys.empty() && cold.contains(call.keys.front());
+  if (is_cold) return {};
+  last_ack = call.ack;
+  ++runs;
+  has_met_cold_ = is_postponed_ = false;
+  const auto before = stamps_;
+  core::Bytes bytes;
+  run_whole(call, bytes);
+  is_cold = has_met_cold_ || lacks_records();
+  if (is_cold || is_postponed_) return {};
+  return node::Ran{{std::move(bytes), core::Hlc{stamps_ == before ? 0 : stamps_}},
+                   is_free ? 0 : turn};
+}
+
+node::KeyState FakeNode::describe(core::BytesView key) {
+  const auto* record = get(key);
+  if (record == nullptr) return {};
+  return {types::Type::string, record->head.expiry_ms};
+}
+
+node::Collection& FakeNode::collection(core::BytesView) {
+  core::assertion_failed("commands on elements are tested with a real node", __FILE__, __LINE__);
 }
 
 void FakeNode::thaw() {
@@ -109,12 +126,13 @@ std::uint64_t FakeNode::live_records(core::Space database) const {
          static_cast<std::uint64_t>(std::ranges::count_if(records_, is_there));
 }
 
-void FakeNode::run_whole(const std::function<void()>& body) {
+void FakeNode::run_whole(node::LocalCall& call, core::Bytes& bytes) {
+  runs_once_ = !call.may_run_again;
   before_.clear();
   is_dropped_ = false;
   bytes_ = 0;
   lacking_.clear();
-  body();
+  bytes = call.body(*this);
   if (!is_dropped_ && !lacks_records()) return;
   for (auto& [key, record] : std::views::reverse(before_)) {
     records_.erase(key);
@@ -224,7 +242,7 @@ void FakeNode::on_scan(const node::LocalScan& scan) {
   auto at = records_.lower_bound(scan.range.begin);
   for (; scanned.looked_at < scan.records; ++scanned.looked_at, ++at) {
     if (at == records_.end() || at->first >= scan.range.end) break;
-    if (at->second.head.is_live(now)) scanned.live.push_back({at->first, at->second.head});
+    if (at->second.head.is_live(now)) scanned.live.push_back({at->first});
   }
   const bool has_more = at != records_.end() && at->first < scan.range.end;
   scanned.rest = {has_more ? at->first : scan.range.end, scan.range.end};
@@ -236,7 +254,7 @@ void FakeNode::run(node::LocalCall call) {
   last_ack = call.ack;
   const auto before = stamps_;
   core::Bytes bytes;
-  run_whole([&] { bytes = call.body(*this); });
+  run_whole(call, bytes);
   if (lacks_records()) {
     call.keys.insert(call.keys.end(), lacking_.begin(), lacking_.end());
     return blocked_by_.push_back(std::move(call));

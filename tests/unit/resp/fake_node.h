@@ -32,7 +32,7 @@ class FakeNode final : public node::RecordAccess {
   bool refuses_only_growth = false;  // Of these, only changes that need room.
   bool reads_at_once = false;
   bool runs_now = false;
-  std::uint64_t turn = 1;      // In which run_now runs.
+  std::uint64_t turn = 1;      // In which calls run at once.
   std::set<core::Bytes> cold;  // Encoded keys whose reads wait for thaw().
   std::uint64_t amount = 0;    // Of a refusal.
   node::Status status;
@@ -82,6 +82,12 @@ class FakeNode final : public node::RecordAccess {
   void put(core::BytesView key, core::Bytes value, std::uint64_t expiry_ms) override;
   bool amend(core::BytesView key, std::uint64_t expiry_ms) override;
   bool erase(core::BytesView key) override;
+  bool runs_once() const override { return runs_once_; }
+  void postpone() override { is_postponed_ = true; }
+  node::KeyState describe(core::BytesView key) override;
+  bool is_plain(core::BytesView) const override { return true; }
+  node::Collection& collection(core::BytesView key) override;
+  std::uint64_t rows_used() const override { return 0; }
   void drop() override { is_dropped_ = true; }
   std::size_t bytes_to_write() const override { return bytes_; }
   std::uint64_t live_records(core::Space database) const override;
@@ -92,8 +98,9 @@ class FakeNode final : public node::RecordAccess {
   void on_call(node::LocalCall call);
   void on_scan(const node::LocalScan& scan);
   void run(node::LocalCall call);
-  // Runs `body`, and takes its changes back if it has dropped them.
-  void run_whole(const std::function<void()>& body);
+  std::optional<node::Ran> run_at_once(node::LocalCall& call, bool& is_cold);
+  // Runs the body, and takes its changes back if it has dropped them.
+  void run_whole(node::LocalCall& call, core::Bytes& bytes);
   void remember(core::BytesView key);
   void say(node::OnReply to, std::string text);
 
@@ -105,6 +112,8 @@ class FakeNode final : public node::RecordAccess {
   // What the running body has changed, with the records from before.
   std::vector<std::pair<core::Bytes, std::optional<core::Record>>> before_;
   bool is_dropped_ = false;
+  bool is_postponed_ = false;
+  bool runs_once_ = true;
   std::set<core::Bytes> lacking_;  // Cold keys that the running body wanted to add.
   std::size_t bytes_ = 0;          // Written by the running body.
 };

@@ -1,0 +1,35 @@
+#pragma once
+// What a node keeps in memory of its directory (types/directory_entry.h). It tells at once whether
+// a key may have an entry, so that strings cost nothing more. It is a counting Bloom filter of 1
+// MiB: it errs for 3 % of the strings beside 100,000 entries, and each error costs one read.
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "core/by_space.h"
+#include "core/bytes.h"
+
+namespace starling::replica {
+
+class Directory {
+ public:
+  // `root`: an encoded key.
+  bool may_have(core::BytesView root) const { return entries_ != 0 && is_in_filter(root); }
+  // The entry of a key has changed. None: there is no entry.
+  void on_change(core::BytesView root, std::optional<core::BytesView> before,
+                 std::optional<core::BytesView> after);
+
+  std::uint64_t entries() const { return entries_; }
+  // For each database, the keys that exist without a string.
+  const core::BySpace& keys() const { return keys_; }
+
+ private:
+  bool is_in_filter(core::BytesView root) const;
+
+  std::vector<std::uint8_t> cells_;  // A cell that has reached its maximum stays there.
+  std::uint64_t entries_ = 0;
+  core::BySpace keys_{};
+};
+
+}

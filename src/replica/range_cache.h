@@ -1,0 +1,84 @@
+#pragma once
+// A cache of adjacent elements, or of adjacent entries of an order. It consists of runs: ranges of
+// keys of which it has every record but the tombstones. Each change of a record passes through it,
+// so a run stays exact for as long as it is kept.
+//
+//   keys ──[ run: rows ]──[ run: rows ]──────gap──────[ run: count only ]──
+//
+// When memory is short, a long run first gives up its rows and keeps their number. So the rank of
+// one among a million members needs 1 MiB.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "core/range.h"
+#include "ports/store.h"
+#include "types/element.h"
+
+namespace starling::replica {
+
+class CachedRow {
+ public:
+  CachedRow(core::BytesView key, const core::Record& record);
+
+  core::BytesView key() const { return core::BytesView{bytes_}.substr(0, key_bytes_); }
+  types::Row row() const {
+    return {key(), core::BytesView{bytes_}.substr(key_bytes_), stamp_, expiry_ms_};
+  }
+  std::size_t memory() const { return sizeof *this + bytes_.capacity(); }
+
+ private:
+  core::Bytes bytes_;  // The key, then the value.
+  std::size_t key_bytes_;
+  core::Stamp stamp_;
+  std::uint64_t expiry_ms_;
+};
+
+class RangeCache {
+ public:
+  using Rows = std::vector<CachedRow>;
+  // Calls that wait share runs and rows with the cache, which evicts neither while they do.
+  struct Run {
+    core::Range range;
+    std::size_t count = 0;
+    std::shared_ptr<Rows> rows{};  // In key order. Null: only the count is kept.
+    std::size_t bytes = 0;         // Memory of the rows.
+    bool is_used = true;           // Since the eviction came by last.
+  };
+  using Runs = std::vector<std::shared_ptr<Run>>;
+  // What has changed since a listing was made. None: the record is gone, or a tombstone.
+  using Changes = std::map<core::Bytes, std::optional<CachedRow>, std::less<>>;
+
+  // The run with the next keys from `place` on in this direction; null: there is a gap.
+  Run* find(core::BytesView place, core::Direction direction);
+  // The part of `range` from its begin, or back from its end, up to the next run.
+  core::Range gap(core::Range range, core::Direction direction) const;
+  // Makes runs of the parts of the listing that are gaps.
+  Runs fill(const ports::Listing& listing, const Changes& changes);
+  // `was_there`: the key had a record other than a tombstone. `after` null: it has none now.
+  void on_change(core::BytesView key, bool was_there, const core::Record* after);
+  // Drops the run of this key.
+  void forget(core::BytesView key);
+  // Evicts some of what is too much; call it regularly, but not while runs are being read.
+  void limit(std::size_t bytes_max);
+
+  std::size_t bytes() const { return bytes_; }
+
+ private:
+  using ByBegin = std::map<core::BytesView, std::shared_ptr<Run>>;  // The key lies in the run.
+
+  ByBegin::iterator run_of(core::BytesView key);
+  std::shared_ptr<Run> add(core::Range range, Rows rows);
+  void add_runs(core::Range range, Rows::iterator begin, Rows::iterator end, Runs& added);
+  ByBegin::iterator erase(ByBegin::iterator at);
+
+  ByBegin runs_;
+  std::size_t bytes_ = 0;
+  core::Bytes hand_;  // Where the eviction goes on (the CLOCK algorithm).
+};
+
+}

@@ -1,0 +1,73 @@
+#include "replica/range_loader.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "replica/replica.h"
+
+namespace starling::replica {
+namespace {
+
+constexpr std::size_t loads_at_once_max = 4;
+constexpr std::size_t doublings_max = 5;  // Of a listing: 4,096 records, 2 MiB.
+
+}
+
+void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held,
+                       Continuation done) {
+  if (ranges.empty()) return done();
+  if (held->bytes > core::limits::held_rows_bytes_free && large_.lock() != held) {
+    if (!large_.expired() || !waiting_for_room_.empty()) {
+      *held = {};
+      waiting_for_room_.push_back({std::move(ranges), std::move(held), std::move(done)});
+      return;
+    }
+    large_ = held;
+  }
+  waiting_.push_back({std::move(ranges), std::move(held), std::move(done)});
+}
+
+std::size_t RangeLoader::held_bytes_max() const {
+  return std::max(core::limits::held_rows_bytes_least, replica_.options.recent_records_bytes / 2);
+}
+
+void RangeLoader::end_turn() {
+  if (!waiting_for_room_.empty() && large_.expired()) {
+    large_ = waiting_for_room_.front().held;
+    waiting_.push_back(std::move(waiting_for_room_.front()));
+    waiting_for_room_.pop_front();
+  }
+  for (; !waiting_.empty() && running_ < loads_at_once_max; waiting_.pop_front()) {
+    start(std::move(waiting_.front()));
+  }
+}
+
+void RangeLoader::start(Load started) {
+  ++running_;
+  const auto load = std::make_shared<Load>(std::move(started));  // Shared by its listings.
+  load->listings_out = load->ranges.size();
+  const auto doublings = std::min(load->held->listings++, doublings_max);
+  const bool is_large = large_.lock() == load->held;
+  for (const auto& [range, direction, needs_rows] : load->ranges) {
+    const auto bytes_max = core::limits::run_bytes << (is_large || !needs_rows ? doublings : 0);
+    const ports::ListOptions options{ports::Want::values, core::limits::run_rows << doublings,
+                                     bytes_max, direction, true};
+    const auto watch = replica_.records.watch_range(range);
+    replica_.list(range, options, [this, load, watch, needs_rows](const ports::Listing& listing) {
+      auto& held = *load->held;
+      for (auto& run : replica_.records.fill_range(watch, listing)) {
+        if (needs_rows) {
+          held.bytes += run->bytes;
+          held.parts.push_back(run->rows);
+        }
+        held.parts.push_back(std::move(run));
+      }
+      if (--load->listings_out > 0) return;
+      --running_;
+      load->done();
+    });
+  }
+}
+
+}

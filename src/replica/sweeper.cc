@@ -1,0 +1,145 @@
+#include "replica/sweeper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "replica/replica.h"
+
+namespace starling::replica {
+namespace {
+
+constexpr core::Duration sweep_pause = std::chrono::milliseconds{10};  // While the disk is behind.
+constexpr std::uint64_t rows_per_step_least = 4;                       // Root and entry cost, too.
+constexpr std::size_t jobs_on_disk_max = 64;
+constexpr std::size_t searched_entries_max = 1024;
+
+}
+
+Sweeper::Jobs::iterator Sweeper::add(core::BytesView root) {
+  auto at = jobs_.find(root);
+  if (at != jobs_.end()) return at;
+  at = jobs_.emplace(root, Job{replica_.present().instant}).first;
+  queue_.push_back(at);
+  return at;
+}
+
+void Sweeper::visit(core::BytesView root, bool has_passed) {
+  if (jobs_.size() >= core::limits::sweeps_max && !jobs_.contains(root)) {
+    must_search_ = true;
+    return;
+  }
+  auto& job = add(root)->second;
+  if (has_passed) set_overdue(job, true);
+}
+
+void Sweeper::when_counted(core::BytesView root, Continuation done) {
+  const auto at = add(root);
+  auto& job = at->second;
+  job.waiting.push_back(std::move(done));
+  if (job.waiting.size() > 1) return;
+  ++awaited_;
+  if (!job.is_queued) return;
+  std::erase(queue_, at);
+  queue_.push_front(at);
+}
+
+void Sweeper::set_overdue(Job& job, bool is_overdue) {
+  if (std::exchange(job.is_overdue, is_overdue) != is_overdue) is_overdue ? ++overdue_ : --overdue_;
+}
+
+bool Sweeper::is_busy() const { return jobs_.size() >= core::limits::sweeps_max / 2; }
+
+// Removals take space on the disk, as those of the purger do.
+bool Sweeper::must_wait() const {
+  return replica_.outbox.is_congested(replica_.present().instant) ||
+         replica_.records.batch_bytes() >= core::limits::batch_bytes_max ||
+         jobs_.size() - queue_.size() >= jobs_on_disk_max ||
+         (replica_.is_disk_used_up(2) && awaited_ == 0);
+}
+
+bool Sweeper::may_search() const {
+  return (must_search_ || search_) && !is_listing_ && jobs_.size() < searched_entries_max;
+}
+
+std::optional<core::Instant> Sweeper::next_deadline() const {
+  if (replica_.is_renewing()) return std::nullopt;
+  if (may_search()) return replica_.next_turn();
+  if (queue_.empty()) return std::nullopt;
+  return must_wait() ? replica_.present().instant + sweep_pause : replica_.next_turn();
+}
+
+void Sweeper::on_time() {
+  if (replica_.is_renewing()) return;
+  if (may_search()) search();
+  for (std::uint64_t rows = 0; rows < core::limits::sweep_rows_per_turn;) {
+    if (queue_.empty() || must_wait()) return;
+    const auto at = queue_.front();
+    queue_.pop_front();
+    at->second.is_queued = false;
+    rows += std::max(step(at), rows_per_step_least);
+  }
+}
+
+std::uint64_t Sweeper::step(Jobs::iterator at) {
+  auto& [root, job] = *at;
+  auto& transaction = replica_.transaction;
+  transaction.begin(Transaction::Role::upkeep);
+  auto progress = job.progress;
+  auto& collection = transaction.collection(root);
+  const bool is_done = !transaction.lacks_records() && collection.sweep(progress);
+  const auto rows = transaction.rows_used();
+  if (!transaction.finish()) {
+    Lacks lacks;
+    transaction.drop(&lacks);
+    job.keys.insert(job.keys.end(), lacks.keys.begin(), lacks.keys.end());
+    if (!job.held) job.held = std::make_shared<HeldRuns>();
+    replica_.when_supplied(job.keys, std::move(lacks.ranges), job.held, [this, at] { step(at); });
+    return rows;
+  }
+  const auto& entry = collection.entry();
+  const bool is_late = entry.dead.highest() <= replica_.stability.horizon() ||
+                       replica_.present().instant - job.since > core::limits::sweep_patience;
+  set_overdue(job, entry.is_removing && is_late);
+  if (!entry.is_removing) job.since = replica_.present().instant;
+  auto waiting = entry.is_counting ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
+  transaction.commit();
+  if (!waiting.empty()) --awaited_;
+  if (is_done) {
+    jobs_.erase(at);
+  } else {
+    job.progress = std::move(progress);
+    job.keys.clear();
+    job.held.reset();
+    job.is_queued = true;
+    job.waiting.empty() ? queue_.push_back(at) : queue_.push_front(at);
+  }
+  for (auto& done : waiting) done();
+  return rows;
+}
+
+void Sweeper::search() {
+  if (!search_) {
+    search_ = core::directory_of(core::all_databases());
+    must_search_ = false;
+  }
+  is_listing_ = true;
+  // The listing must have the entries of the keys that did not fit.
+  replica_.outbox.after_written([this] {
+    replica_.list(*search_,
+                  {ports::Want::values, searched_entries_max, core::limits::batch_bytes_max},
+                  [this](const ports::Listing& listing) {
+                    is_listing_ = false;
+                    const auto horizon = replica_.stability.horizon();
+                    for (const auto& [key, record, bytes] : listing.records) {
+                      const auto entry = types::DirectoryEntry::decode(record.value);
+                      // It counts as overdue until its first step has looked.
+                      if (entry.may_need_sweep(horizon)) visit(core::root_of_derived(key), true);
+                    }
+                    search_->begin = listing.covered.end;
+                    if (search_->is_empty()) search_.reset();
+                  });
+  });
+}
+
+}

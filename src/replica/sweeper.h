@@ -1,0 +1,73 @@
+#pragma once
+// Works on keys with elements in the background (Collection::sweep), a bounded part in each turn.
+// The directory says what each key needs, so the work goes on after a crash. Keys take turns.
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "core/time.h"
+#include "replica/collection.h"
+#include "replica/range_loader.h"
+
+namespace starling::replica {
+
+class Replica;
+
+class Sweeper {
+ public:
+  using Continuation = std::move_only_function<void()>;
+
+  // `replica` outlives this. `has_work`: the previous process has left some.
+  Sweeper(Replica& replica, bool has_work) : replica_{replica}, must_search_{has_work} {}
+
+  // The key with this root may need a sweep. `has_passed`: the horizon has passed its expired root.
+  void visit(core::BytesView root, bool has_passed = false);
+  // Runs `done` when the key has been counted.
+  void when_counted(core::BytesView root, Continuation done);
+
+  void on_time();
+  std::optional<core::Instant> next_deadline() const;
+
+  // The tree has dead elements that other nodes have removed: no root may be sent or compared.
+  bool is_behind() const { return overdue_ > 0 || must_search_ || search_.has_value(); }
+  // So many keys wait that nothing more should be deleted or purged now.
+  bool is_busy() const;
+  std::size_t pending() const { return jobs_.size(); }
+
+ private:
+  struct Job {
+    core::Instant since;
+    SweepProgress progress{};
+    std::vector<core::Bytes> keys{};  // That the present step has waited for.
+    std::shared_ptr<HeldRuns> held{};
+    std::vector<Continuation> waiting{};
+    bool is_overdue = false;
+    bool is_queued = true;  // Else it waits for the disk.
+  };
+  using Jobs = std::map<core::Bytes, Job, std::less<>>;
+
+  Jobs::iterator add(core::BytesView root);
+  void set_overdue(Job& job, bool is_overdue);
+  bool must_wait() const;
+  bool may_search() const;
+  // Returns the number of rows that it has used.
+  std::uint64_t step(Jobs::iterator at);
+  void search();
+
+  Replica& replica_;
+  Jobs jobs_;
+  std::deque<Jobs::iterator> queue_;
+  std::size_t overdue_ = 0;
+  std::size_t awaited_ = 0;  // Jobs with calls that wait.
+  // Not all keys that need a sweep are in `jobs_`. A search of the directory finds them.
+  bool must_search_;
+  std::optional<core::Range> search_;  // What is left of it.
+  bool is_listing_ = false;
+};
+
+}

@@ -1,0 +1,435 @@
+#include "replica/transaction.h"
+
+#include <algorithm>
+#include <iterator>
+#include <ranges>
+#include <span>
+#include <utility>
+
+#include "core/assert.h"
+#include "core/limits.h"
+#include "replica/replica.h"
+
+namespace starling::replica {
+namespace {
+
+using core::Direction;
+using ports::Presence;
+using ports::Want;
+
+constexpr std::size_t few_slots = 8;  // Searched one by one.
+constexpr std::size_t ranges_wanted_max = 8;
+constexpr std::size_t read_bytes_kept_max = 64 * 1024;
+
+bool is_there(const ports::ReadResult& stored) {
+  return stored.presence == Presence::found && !stored.record.head.tombstone;
+}
+
+core::Hlc made_of(const ports::ReadResult& stored) {
+  return stored.presence == Presence::found ? stored.record.head.made().hlc : core::Hlc{};
+}
+
+}
+
+Transaction::Transaction(Replica& replica) : replica_{replica}, records_{replica.records} {}
+Transaction::~Transaction() = default;
+
+void Transaction::begin(Role role) {
+  STARLING_ASSERT(!is_open_);
+  is_open_ = true;
+  role_ = role;
+  now_ms_ = replica_.life_time().ms();
+  has_read_unwritten_ = false;
+  rows_used_ = runs_listed_ = 0;
+}
+
+// ---- single records -----------------------------------------------------------------------------
+
+const Transaction::Slots& Transaction::slots_by_key() {
+  for (auto at = by_key_.size(); at < slots_.size(); ++at) {
+    by_key_.emplace(slots_[at].pin.key(), &slots_[at]);
+  }
+  return by_key_;
+}
+
+Transaction::Slot* Transaction::find(core::BytesView key) {
+  if (slots_.size() > few_slots) {
+    const auto at = slots_by_key().find(key);
+    return at == by_key_.end() ? nullptr : at->second;
+  }
+  for (auto& slot : slots_) {
+    if (slot.pin.key() == key) return &slot;
+  }
+  return nullptr;
+}
+
+void Transaction::lack(core::BytesView key) {
+  has_lacks_ = true;
+  if (lacks_.keys.size() < core::limits::call_records_max) lacks_.keys.emplace(key);
+}
+
+void Transaction::refuse(Refusal why) {
+  // A run that lacks records may have gone astray.
+  if (!std::exchange(has_lacks_, true)) lacks_.refusal = why;
+}
+
+void Transaction::wait_for_count(core::BytesView root) {
+  if (role_ == Role::upkeep) return;
+  has_lacks_ = true;
+  lacks_.count = root;
+}
+
+Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known) {
+  auto* const slot = find(key);
+  if (slot != nullptr && slot->present().is_enough_for(want)) return slot;
+  const bool is_of_elements = core::is_element(key) || core::is_derived(key);
+  if (is_of_elements && element_slots_ >= core::limits::call_records_max) {
+    refuse(Refusal::too_many_elements);
+    return nullptr;
+  }
+  // A key that is being fetched must not change.
+  const bool has_waited = role_ != Role::newcomer && records_.is_pinned(key);
+  std::optional<RecordTable::Pin> pinned;
+  if (has_waited || !replica_.is_waited_for(key)) {
+    const auto presence = known == Known::absent ? Presence::absent : Presence::found;
+    pinned = known == Known::nothing ? records_.pin(key, want) : records_.pin(key, {presence, {}});
+  }
+  // The caller looks at a corrupt record after it has waited for it.
+  const bool is_usable = pinned && (has_waited || pinned->stored().presence != Presence::corrupt);
+  if (pinned && (!is_usable || slot != nullptr)) records_.unpin(*pinned);
+  if (!is_usable) {
+    lack(key);
+    return nullptr;
+  }
+  if (slot != nullptr) return slot;
+  if (is_of_elements) ++element_slots_;
+  return &slots_.emplace_back(*pinned);
+}
+
+const ports::ReadResult* Transaction::read(core::BytesView key, Want want) {
+  if (!slots_.empty() && find(key) != nullptr) return hold(key, want);
+  if (role_ != Role::newcomer && records_.is_pinned(key)) {
+    if (!records_.is_at_hand(key, want)) return hold(key, want);
+    has_read_unwritten_ |= records_.is_unwritten(key);
+    return &records_.pinned(key);
+  }
+  // Earlier operations that wait for this key go first.
+  if (!replica_.is_waited_for(key) && records_.read(key, want, read_, has_read_unwritten_)) {
+    return &read_;
+  }
+  // The record may be in use without its value.
+  if (records_.is_pinned(key) || records_.is_unwritten(key)) return hold(key, want);
+  lack(key);
+  return nullptr;
+}
+
+const ports::ReadResult* Transaction::hold(core::BytesView key, Want want) {
+  const auto* const slot = pin(key, want);
+  if (slot == nullptr) return nullptr;
+  has_read_unwritten_ |= records_.is_unwritten(slot->pin);
+  return &slot->present();
+}
+
+std::vector<std::pair<core::Bytes, const ports::ReadResult*>> Transaction::siblings_of(
+    core::BytesView key, Want want) {
+  std::vector<std::pair<core::Bytes, const ports::ReadResult*>> siblings;
+  if (records_.siblings().is_empty() || core::is_element(key)) return siblings;
+  if (const auto* slot = find(key); slot != nullptr && slot->how == How::written) return siblings;
+  for (auto& place : records_.siblings().of(key)) {
+    const auto* const stored = hold(place, want);
+    if (stored != nullptr && stored->presence == Presence::found) {
+      siblings.emplace_back(std::move(place), stored);
+    }
+  }
+  return siblings;
+}
+
+Collection& Transaction::collection(core::BytesView root) {
+  if (const auto at = collections_.find(root); at != collections_.end()) return *at->second;
+  if (collections_.size() >= core::limits::call_records_max) refuse(Refusal::too_many_elements);
+  auto opened = std::make_unique<Collection>(replica_, *this, root);
+  const core::BytesView key = opened->key_;
+  return *collections_.emplace(key, std::move(opened)).first->second;
+}
+
+// ---- ranges -------------------------------------------------------------------------------------
+
+// The run with the first rows of `rest`. Null: it is lacking.
+RangeCache::Run* Transaction::run_at(const core::Range& rest, Direction direction,
+                                     bool needs_rows) {
+  auto& ranges = records_.ranges();
+  const auto& place = direction == Direction::forwards ? rest.begin : rest.end;
+  auto* run = ranges.find(place, direction);
+  if (run != nullptr && (run->rows || !needs_rows)) return run;
+  if (run != nullptr) ranges.forget(run->range.begin);
+  auto gap = ranges.gap(rest, direction);
+  const bool may_list = runs_listed_++ < core::limits::runs_at_once_max;
+  if (may_list && records_.list_now(gap, direction)) return ranges.find(place, direction);
+  has_lacks_ = true;
+  if (lacks_.ranges.size() < ranges_wanted_max) {
+    lacks_.ranges.push_back({std::move(gap), direction, needs_rows});
+  }
+  return nullptr;
+}
+
+// Visits one range, run by run.
+class Transaction::Walk {
+ public:
+  Walk(Transaction& transaction, Direction direction, std::uint64_t skip, Visit visit)
+      : transaction_{transaction}, direction_{direction}, skip_{skip}, visit_{visit} {}
+
+  // Returns how many rows are still to be left out.
+  std::uint64_t over(core::Range rest) {
+    const bool is_forwards = direction_ == Direction::forwards;
+    while (!rest.is_empty()) {
+      auto* run = transaction_.run_at(rest, direction_, skip_ < 2 * core::limits::run_rows);
+      if (run != nullptr && !can_skip(*run, rest)) {
+        if (!run->rows) run = transaction_.run_at(rest, direction_, true);
+        if (run == nullptr) break;
+        // A visit may list other runs, and drop this one.
+        const auto rows = run->rows;
+        const core::Range part{std::max(rest.begin, run->range.begin),
+                               std::min(rest.end, run->range.end)};
+        if (!visit(*rows, part)) break;
+        is_forwards ? rest.begin = part.end : rest.end = part.begin;
+      } else if (run != nullptr && charge(1)) {
+        skip_ -= run->count;
+        is_forwards ? rest.begin = run->range.end : rest.end = run->range.begin;
+      } else {
+        break;
+      }
+    }
+    return skip_;
+  }
+
+ private:
+  bool charge(std::uint64_t rows) {
+    transaction_.rows_used_ += rows;
+    if (transaction_.rows_used_ <= core::limits::call_rows_max) return true;
+    transaction_.refuse(Refusal::too_many_elements);
+    return false;
+  }
+
+  std::ranges::subrange<Slots::const_iterator> slots_in(const core::Range& range) const {
+    if (transaction_.element_slots_ == 0) return {};
+    const auto& slots = transaction_.slots_by_key();
+    return {slots.lower_bound(range.begin), slots.lower_bound(range.end)};
+  }
+
+  bool can_skip(const RangeCache::Run& run, const core::Range& rest) const {
+    return skip_ > 0 && skip_ >= run.count && rest.begin <= run.range.begin &&
+           run.range.end <= rest.end && slots_in(run.range).empty();
+  }
+
+  // False: the walk ends.
+  bool visit(const RangeCache::Rows& all, const core::Range& part) {
+    const std::span cached{std::ranges::lower_bound(all, part.begin, {}, &CachedRow::key),
+                           std::ranges::lower_bound(all, part.end, {}, &CachedRow::key)};
+    const auto slots = slots_in(part);
+    if (slots.empty()) return visit(cached.size(), [&](auto at) { return cached[at].row(); });
+    std::vector<types::Row> rows;
+    auto next = cached.begin();
+    std::uint64_t changes = 0;
+    for (const auto& [key, slot] : slots) {
+      ++changes;
+      if (slot->how == How::unchanged) continue;
+      for (; next != cached.end() && next->key() <= key; ++next) {
+        if (next->key() != key) rows.push_back(next->row());
+      }
+      const auto& [head, value, is_bare, context] = slot->after.record;
+      if (is_there(slot->after)) rows.push_back({key, value, head.stamp, head.expiry_ms});
+    }
+    for (; next != cached.end(); ++next) rows.push_back(next->row());
+    return charge(changes / 8) && visit(rows.size(), [&](auto at) { return rows[at]; });
+  }
+
+  bool visit(std::size_t count, const auto& row_at) {
+    const auto skipped = std::min<std::uint64_t>(skip_, count);
+    skip_ -= skipped;
+    for (auto at = skipped; at < count; ++at) {
+      if (!charge(1)) return false;
+      if (!visit_(row_at(direction_ == Direction::forwards ? at : count - 1 - at))) return false;
+    }
+    return true;
+  }
+
+  Transaction& transaction_;
+  Direction direction_;
+  std::uint64_t skip_;
+  Visit visit_;
+};
+
+std::uint64_t Transaction::each(const core::Range& range, Direction direction, std::uint64_t skip,
+                                Visit visit) {
+  return skip - Walk{*this, direction, skip, visit}.over(range);
+}
+
+std::uint64_t Transaction::count(const core::Range& range) {
+  return each(range, Direction::forwards, ~std::uint64_t{0},
+              [](const types::Row&) { return true; });
+}
+
+// ---- changing -----------------------------------------------------------------------------------
+
+core::Stamp Transaction::stamp_above(core::Hlc floor) {
+  const auto stamp = replica_.issue_above(floor);
+  if (!stamp) refuse(Refusal::record_ahead);
+  return stamp.value_or(core::Stamp{floor, replica_.options.id});
+}
+
+const core::Record* Transaction::change(Slot& slot, How how, std::optional<core::Record> after) {
+  const auto& key = slot.pin.key();
+  const bool was_there = is_there(slot.present());
+  const auto is_own = [](How one) { return one == How::written || one == How::amended; };
+  if (is_own(how) && !is_own(slot.how)) own_.push_back(&slot);
+  slot.how = how;
+  slot.after.presence = after ? Presence::found : Presence::absent;
+  slot.after.record = after ? *std::move(after) : core::Record{};
+  bytes_ -= std::exchange(slot.bytes, key.size() + slot.after.record.value.size());
+  bytes_ += slot.bytes;
+  if (core::is_element(key) || how == How::derived) {
+    ++rows_used_;
+  } else if (was_there != is_there(slot.after)) {
+    roots_added_[core::space_of(key)] += was_there ? ~std::uint64_t{0} : 1;
+  }
+  return &slot.after.record;
+}
+
+const core::Record* Transaction::write(core::BytesView key, core::Record record, core::Hlc floor) {
+  for (const auto& [place, stored] : siblings_of(key, Want::heads)) {
+    floor = std::max(floor, made_of(*stored));
+  }
+  auto* const slot = pin(key, Want::heads);
+  if (slot == nullptr) return nullptr;
+  record.head.stamp = stamp_above(std::max(floor, made_of(slot->present())));
+  if (slot->how == How::written) {
+    for (const auto& seen : slot->after.record.context) core::add_to(record.context, seen);
+  }
+  return change(*slot, How::written, std::move(record));
+}
+
+const core::Record* Transaction::amend(core::BytesView key, std::uint64_t expiry_ms,
+                                       core::Hlc floor) {
+  auto* const slot = pin(key, Want::values);
+  if (slot == nullptr) return nullptr;
+  const auto stamp = stamp_above(std::max(floor, made_of(slot->present())));
+  auto record =
+      slot->how == How::unchanged ? slot->pin.stored().record : std::move(slot->after.record);
+  record.head.amended = stamp;
+  record.head.expiry_ms = expiry_ms;
+  // A moved record keeps its head, which change() compares.
+  return change(*slot, slot->how == How::written ? How::written : How::amended, std::move(record));
+}
+
+void Transaction::write_stamped(core::BytesView key, core::Record record) {
+  auto* const slot = pin(key, Want::heads);
+  if (slot == nullptr) return;
+  if (!replica_.can_be_overwritten(slot->present().record.head)) refuse(Refusal::record_ahead);
+  change(*slot, How::amended, std::move(record));
+}
+
+std::optional<core::Bytes> Transaction::take_written_value(core::BytesView key) {
+  auto* const slot = find(key);
+  if (slot == nullptr || slot->how != How::written) return std::nullopt;
+  return std::exchange(slot->after.record.value, {});
+}
+
+bool Transaction::set_written_expiry(core::BytesView key, std::uint64_t expiry_ms) {
+  auto* const slot = find(key);
+  if (slot == nullptr || slot->how != How::written) return false;
+  slot->after.record.head.expiry_ms = expiry_ms;
+  return true;
+}
+
+void Transaction::foresee(core::BytesView key, core::Record record) {
+  if (auto* const slot = pin(key, Want::heads)) change(*slot, How::foreseen, std::move(record));
+}
+
+void Transaction::remove(core::BytesView key) {
+  if (auto* const slot = pin(key, Want::heads)) change(*slot, How::removed, std::nullopt);
+}
+
+void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> value, Known known) {
+  auto* const slot = pin(key, Want::values, known);
+  if (slot == nullptr) return;
+  change(*slot, How::derived, std::move(value).transform([](core::Bytes&& bytes) -> core::Record {
+    return {{}, std::move(bytes)};
+  }));
+}
+
+std::uint64_t Transaction::keys_added(core::Space database) const {
+  auto added = roots_added_[database];
+  for (const auto& [root, collection] : collections_) {
+    if (core::space_of(root) != database) continue;
+    added += static_cast<std::uint64_t>(collection->keys_added());
+  }
+  return added;
+}
+
+// ---- ending -------------------------------------------------------------------------------------
+
+void Transaction::flush_collections() {
+  for (const auto& [root, collection] : collections_) collection->flush();
+}
+
+core::Hlc Transaction::apply() {
+  STARLING_ASSERT(!has_lacks_);
+  // Rumours leave in the order of their stamps.
+  const auto made = [](const Slot* slot) { return slot->after.record.head.made().hlc; };
+  if (own_.size() > 1) std::ranges::sort(own_, {}, made);
+  const auto written = own_.empty() ? core::Hlc{} : made(own_.back());
+  for (auto* const slot : own_) {
+    replica_.store_own(slot->pin, std::move(slot->after.record), slot->how == How::written);
+  }
+  if (element_slots_ > 0) {
+    for (auto& [pin, how, after, bytes] : slots_) {
+      if (how == How::removed) records_.remove_pinned(pin.key());
+      if (how == How::derived) records_.write_derived(pin, std::move(after));
+    }
+  }
+  for (auto& conflict : conflicts_) {
+    ++replica_.counters.conflicts;
+    records_.journal(std::move(conflict));
+  }
+  for (const auto& [root, collection] : collections_) {
+    if (collection->is_changed_ && !collection->is_dropped_ && collection->entry_.needs_sweep()) {
+      replica_.sweeper.visit(root);
+    }
+  }
+  close();
+  return written;
+}
+
+void Transaction::drop(Lacks* lacks) {
+  if (has_lacks_ && lacks != nullptr) {
+    lacks->keys.merge(lacks_.keys);
+    for (auto& range : lacks_.ranges) {
+      if (lacks->ranges.size() < ranges_wanted_max) lacks->ranges.push_back(std::move(range));
+    }
+    if (lacks_.count) lacks->count = std::move(lacks_.count);
+    if (lacks_.refusal) lacks->refusal = lacks_.refusal;
+  }
+  if (std::exchange(has_lacks_, false)) lacks_ = {};
+  close();
+}
+
+core::Hlc Transaction::close() {
+  is_open_ = false;
+  if (read_.record.value.capacity() > read_bytes_kept_max) core::Bytes{}.swap(read_.record.value);
+  if (slots_.empty() && collections_.empty()) return {};
+  for (const auto& slot : slots_) records_.unpin(slot.pin);
+  if (slots_.size() > core::limits::slice_keys) {
+    std::deque<Slot>{}.swap(slots_);
+    std::vector<Slot*>{}.swap(own_);
+  }
+  slots_.clear();
+  by_key_.clear();
+  own_.clear();
+  conflicts_.clear();
+  collections_.clear();
+  element_slots_ = bytes_ = 0;
+  roots_added_ = {};
+  return {};
+}
+
+}

@@ -1,0 +1,166 @@
+#pragma once
+// One run of an operation on records: a call of a client, the merge of an element, a step of a
+// sweep. It reads the records as they are now, overlaid with its own changes, and notes what is not
+// in memory. Its changes take effect together, or not at all.
+//
+//   begin ─▶ read, write, collection … ─▶ finish ──true──▶ commit
+//                                            └────false──▶ drop, Replica::when_supplied, begin …
+//
+// Runs are atomic, so a replica has one such object, and uses its memory again.
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "core/function_ref.h"
+#include "replica/collection.h"
+#include "replica/range_loader.h"
+#include "replica/record_table.h"
+#include "replica/refusal.h"
+
+namespace starling::replica {
+
+class Replica;
+
+// Why a run does not count.
+struct Lacks {
+  std::set<core::Bytes, std::less<>> keys;  // To be read.
+  std::vector<RangeWanted> ranges;          // To be listed.
+  std::optional<core::Bytes> count;         // The root of a key that must be counted first.
+  std::optional<Refusal> refusal;           // No later run would count either.
+};
+
+class Transaction {
+ public:
+  enum class Role : std::uint8_t {
+    newcomer,  // Gives way to operations that wait for a key.
+    admitted,  // Replica::when_readable runs it: it has waited for the keys that are pinned.
+    upkeep,    // The same, and it also uses keys that are being counted.
+  };
+  // What the caller knows of a record without reading it.
+  enum class Known : std::uint8_t { nothing, absent, present };
+  using Visit = core::FunctionRef<bool(const types::Row&)>;
+
+  // `replica` outlives this.
+  explicit Transaction(Replica& replica);
+  ~Transaction();
+
+  void begin(Role role);
+  // Ends the changes. False: the run lacks something, see drop().
+  bool finish() {
+    if (!collections_.empty()) flush_collections();
+    return !has_lacks_;
+  }
+  // Requires that finish() was true. Returns the newest stamp; zero: no record was written.
+  core::Hlc commit() { return slots_.empty() && collections_.empty() ? close() : apply(); }
+  // Nothing takes effect. Adds what the run has lacked to `lacks`.
+  void drop(Lacks* lacks = nullptr);
+
+  bool lacks_records() const { return has_lacks_; }
+  // The newest version of a record that the run has read is not in the store yet.
+  bool has_read_unwritten() const { return has_read_unwritten_; }
+  std::uint64_t now_ms() const { return now_ms_; }
+  // Keys and values of the changes.
+  std::size_t bytes_to_write() const { return bytes_; }
+  std::uint64_t rows_used() const { return rows_used_; }
+  // By how much the changes raise the number of keys; counts modulo 2^64.
+  std::uint64_t keys_added(core::Space database) const;
+
+  // ---- reading ----------------------------------------------------------------------------------
+  // The record with the changes so far. Null: it is not in memory. Valid until the next call.
+  const ports::ReadResult* read(core::BytesView key, ports::Want want);
+  // Keeps the record in memory until the run ends, and returns it as read() does. The pointer stays
+  // valid, but shows no later change.
+  const ports::ReadResult* hold(core::BytesView key, ports::Want want);
+  // The same for all places where the key may have siblings. None after write().
+  std::vector<std::pair<core::Bytes, const ports::ReadResult*>> siblings_of(core::BytesView key,
+                                                                            ports::Want want);
+  // Visits elements or entries of an order, without tombstones, after leaving out `skip` of them.
+  // Returns how many were left out. A row is valid until the next change.
+  std::uint64_t each(const core::Range& range, core::Direction direction, std::uint64_t skip,
+                     Visit visit);
+  std::uint64_t count(const core::Range& range);
+  // Valid until the run ends.
+  Collection& collection(core::BytesView root);
+  bool has_collection(core::BytesView root) const {
+    return !collections_.empty() && collections_.contains(root);
+  }
+  // The run does not count, and the next one has this key among those that it has waited for.
+  void lack(core::BytesView key);
+
+  // ---- changing ---------------------------------------------------------------------------------
+  // A new stamp of this node.
+  core::Stamp stamp_above(core::Hlc floor);
+  // Stamps the record above `floor` and above what it replaces, siblings included. Its context may
+  // name further writes that it replaces. Returns it; null: records are lacking.
+  const core::Record* write(core::BytesView key, core::Record record, core::Hlc floor = {});
+  // Changes the life time of the record, which is there. Returns as write() does.
+  const core::Record* amend(core::BytesView key, std::uint64_t expiry_ms, core::Hlc floor = {});
+  // Stores a record whose newest stamp is from stamp_above(), as it is.
+  void write_stamped(core::BytesView key, core::Record record);
+  // The value that write() was given in this run, for the next write(); none: there was no write.
+  std::optional<core::Bytes> take_written_value(core::BytesView key);
+  // Changes the expiry that write() was given in this run. False: there was no write.
+  bool set_written_expiry(core::BytesView key, std::uint64_t expiry_ms);
+  // The run reads this record as if it were stored. The caller stores it.
+  void foresee(core::BytesView key, core::Record record);
+  // Removes a record from this node, without a tombstone.
+  void remove(core::BytesView key);
+  // None: removes the entry.
+  void set_derived(core::BytesView key, std::optional<core::Bytes> value,
+                   Known known = Known::nothing);
+  void journal(ports::Conflict conflict) { conflicts_.push_back(std::move(conflict)); }
+
+ private:
+  friend class Collection;
+  enum class How : std::uint8_t { unchanged, written, amended, foreseen, removed, derived };
+  struct Slot {
+    RecordTable::Pin pin;
+    How how = How::unchanged;
+    ports::ReadResult after{};
+    std::size_t bytes = 0;
+
+    const ports::ReadResult& present() const {
+      return how == How::unchanged ? pin.stored() : after;
+    }
+  };
+  using Slots = std::map<core::BytesView, Slot*>;
+  class Walk;
+
+  Slot* find(core::BytesView key);
+  Slot* pin(core::BytesView key, ports::Want want, Known known = Known::nothing);
+  const Slots& slots_by_key();
+  const core::Record* change(Slot& slot, How how, std::optional<core::Record> after);
+  RangeCache::Run* run_at(const core::Range& rest, core::Direction direction, bool needs_rows);
+  void wait_for_count(core::BytesView root);
+  void refuse(Refusal why);
+  void flush_collections();
+  core::Hlc apply();
+  core::Hlc close();
+
+  Replica& replica_;
+  RecordTable& records_;
+  Role role_ = Role::newcomer;
+  bool is_open_ = false;
+  bool has_lacks_ = false;
+  bool has_read_unwritten_ = false;
+  std::uint64_t now_ms_ = 0;
+  Lacks lacks_;
+  ports::ReadResult read_;  // By read().
+  std::deque<Slot> slots_;
+  Slots by_key_;  // Of the first slots; made when there are many.
+  std::vector<Slot*> own_;
+  std::size_t element_slots_ = 0;  // Of elements and derived entries.
+  std::size_t bytes_ = 0;
+  std::uint64_t rows_used_ = 0;
+  std::size_t runs_listed_ = 0;
+  core::BySpace roots_added_{};
+  std::vector<ports::Conflict> conflicts_;
+  std::map<core::BytesView, std::unique_ptr<Collection>> collections_;  // By their own keys.
+};
+
+}

@@ -1,0 +1,42 @@
+#pragma once
+// Holds the horizon back until it is settled. When all members hold everything up to some reading,
+// each of them may still have written something a moment earlier without knowing of it: it may have
+// prolonged a life time that has ended, or added to a counter that was reset. These writes must
+// meet the records that they concern. So the horizon moves to that reading only when all members
+// also hold everything up to the moment at which this node learned of it.
+//
+//   all hold ≤ 30, known at 33 ──▶ pending;   all hold ≤ 60, known at 63 ──▶ the horizon may be 30
+
+#include <cstdint>
+
+#include "core/guards.h"
+#include "core/stamp.h"
+
+namespace starling::stability {
+
+class Settling {
+ public:
+  // All members of the roster with this hash hold everything up to `reached`. `now`: this node's
+  // clock, which is above the clocks that the members had when they said so. Returns the reading up
+  // to which the horizon may move.
+  core::Hlc on_reached(core::Hlc reached, core::Hlc now, std::uint64_t roster_hash) {
+    if (!core::holds(core::Guard::horizon_settles)) return reached;
+    // What a new member has written must arrive, too.
+    if (roster_hash != roster_hash_ || reached < pending_) *this = Settling{};
+    roster_hash_ = roster_hash;
+    if (reached >= known_at_) settled_ = pending_;
+    if (settled_ == pending_ && reached > pending_) {
+      pending_ = reached;
+      known_at_ = now;
+    }
+    return settled_;
+  }
+
+ private:
+  std::uint64_t roster_hash_ = 0;
+  core::Hlc settled_;
+  core::Hlc pending_;
+  core::Hlc known_at_;
+};
+
+}

@@ -1,0 +1,40 @@
+#pragma once
+// The numbers that counters add: decimals with 17 places, in 128 bits. Sums of them are exact, and
+// equal on all processors. The range is ±1.7e21, which holds every integer of 64 bits.
+
+#include <cstdint>
+#include <optional>
+
+#include "core/bytes.h"
+
+namespace starling::types {
+
+class Decimal {
+ public:
+  using Bits = unsigned __int128;  // Two's complement, in units of 1e-17.
+
+  constexpr Decimal() = default;
+  static constexpr Decimal from_bits(Bits bits) { return Decimal{bits}; }
+  static Decimal from_integer(std::int64_t number);
+  // Takes digits with an optional sign, point and exponent, and rounds to 17 places. None: the text
+  // is no such number, or is out of range.
+  static std::optional<Decimal> parse(core::BytesView text);
+
+  constexpr Bits bits() const { return bits_; }
+  // Without an exponent, and without zeros at the end of a fraction.
+  core::Bytes text() const;
+  // None: the sum is out of range.
+  std::optional<Decimal> checked_sum(Decimal other) const;
+
+  // These wrap around. So the difference of two running sums is right, however large they are.
+  friend constexpr Decimal operator+(Decimal a, Decimal b) { return Decimal{a.bits_ + b.bits_}; }
+  friend constexpr Decimal operator-(Decimal a, Decimal b) { return Decimal{a.bits_ - b.bits_}; }
+  friend constexpr bool operator==(Decimal, Decimal) = default;
+
+ private:
+  explicit constexpr Decimal(Bits bits) : bits_{bits} {}
+
+  Bits bits_ = 0;
+};
+
+}

@@ -1,0 +1,205 @@
+#include "types/directory_entry.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/little_endian.h"
+
+namespace starling::types {
+namespace {
+
+constexpr std::array all_types{Type::string, Type::hash, Type::set, Type::zset};
+
+// The stored form: 2 bytes of flags, 1 for `journaled_for`, 1 for the number of writers, and 4 that
+// tell which numbers are not zero. Then these numbers, the writers, and `counted_to`.
+constexpr std::size_t fixed_entry_bytes = 8;
+
+auto flags_of(auto& entry) {
+  return std::array{&entry.has_elements,      &entry.has_shares,  &entry.has_uncounted,
+                    &entry.has_order,         &entry.has_string,  &entry.is_doubted,
+                    &entry.is_counting,       &entry.is_removing, &entry.has_old_orders,
+                    &entry.has_element_shares};
+}
+
+void visit_numbers(auto& entry, const auto& visit) {
+  const auto stamp = [&](auto& one) {
+    visit(one.hlc.value);
+    visit(one.origin.value);
+  };
+  for (auto& [count, newest] : entry.types) {
+    visit(count);
+    stamp(newest);
+  }
+  for (auto* floors : {&entry.counted_above, &entry.dead}) {
+    stamp(floors->elements);
+    visit(floors->shares.value);
+  }
+  stamp(entry.newest_element);
+  for (auto* number :
+       {&entry.newest_share.value, &entry.expiring, &entry.last_expiry_ms, &entry.removed_at.value,
+        &entry.generation, &entry.changes, &entry.root_expiry_ms, &entry.root_made.value}) {
+    visit(*number);
+  }
+}
+
+DirectoryEntry unknown_entry() {
+  DirectoryEntry entry;
+  entry.has_elements = entry.has_shares = entry.has_uncounted = entry.has_order = true;
+  entry.has_element_shares = entry.is_doubted = true;
+  return entry;
+}
+
+}
+
+bool DirectoryEntry::is_empty() const {
+  return std::ranges::all_of(types, [](const OfType& one) { return one.count == 0; });
+}
+
+bool DirectoryEntry::has_two_types() const {
+  const auto is_there = [this](Type type) {
+    return of(type).count > 0 || (type == Type::string && has_string && !root_has_ended());
+  };
+  return std::ranges::count_if(all_types, is_there) > 1;
+}
+
+bool DirectoryEntry::root_has_ended() const {
+  return root_expiry_ms != 0 && counted_above.shares > root_made;
+}
+
+Type DirectoryEntry::newest_type(bool has_fields) const {
+  auto found = Type::none;
+  for (const auto type : all_types) {
+    if (of(type).count == 0 || (type == Type::hash && !has_fields)) continue;
+    if (found == Type::none || of(type).newest > of(found).newest) found = type;
+  }
+  return found;
+}
+
+bool DirectoryEntry::needs_sweep() const {
+  return is_doubted || is_counting || is_removing || has_old_orders ||
+         (has_two_types() && journaled_for != newest_type());
+}
+
+bool DirectoryEntry::may_need_sweep(core::Hlc horizon) const {
+  const bool has_ended = root_expiry_ms != 0 && root_expiry_ms <= horizon.ms();
+  return needs_sweep() || has_ended || is_empty() ||
+         (expiring > 0 && last_expiry_ms <= horizon.ms());
+}
+
+core::RecordHead DirectoryEntry::remembered_root() const {
+  return {.stamp = {root_made, core::origin_without_floor},
+          .tombstone = true,
+          .expiry_ms = root_expiry_ms};
+}
+
+Type DirectoryEntry::type_at(std::uint64_t now_ms) const {
+  // A key that is being counted is listed, even if that may find nothing.
+  if (is_empty() && (is_counting || is_doubted)) return has_elements ? Type::hash : Type::string;
+  const auto floors = floors_at(remembered_root(), now_ms);
+  if (newest_element <= floors.elements && newest_share <= floors.shares) return Type::none;
+  return newest_type(expiring < of(Type::hash).count || now_ms < last_expiry_ms);
+}
+
+bool DirectoryEntry::is_affected(const Floors& before, const Floors& after) const {
+  return (has_elements && after.elements > before.elements) ||
+         (has_shares && after.shares > before.shares);
+}
+
+// What is being removed stays dead, even if another root has come meanwhile.
+void DirectoryEntry::follow_final(const Floors& final) {
+  is_removing |= is_affected(dead, final);
+  dead = is_removing ? higher(dead, final) : final;
+}
+
+Floors DirectoryEntry::floors_under(const std::optional<core::RecordHead>& root,
+                                    std::uint64_t now_ms) const {
+  return root ? higher(floors_at(*root, now_ms), dead) : dead;
+}
+
+void DirectoryEntry::follow(const std::optional<core::RecordHead>& root, std::uint64_t now_ms,
+                            core::Hlc horizon) {
+  // The store may have purged an expired root before the sweep came to this key.
+  if (!root && root_expiry_ms != 0) follow_final(final_floors(remembered_root(), horizon));
+  follow_final(root ? final_floors(*root, horizon) : Floors{});
+  has_string = root && !root->tombstone;
+  root_expiry_ms = root ? root->expiry_ms : 0;
+  root_made = root_expiry_ms != 0 ? root->made().hlc : core::Hlc{};
+
+  const auto floors = floors_under(root, now_ms);
+  const bool may_revive = has_uncounted && counted_above.exceeds(floors);
+  const bool may_end = is_affected(counted_above, floors);
+  if (!may_revive && !may_end) {
+    counted_above = floors;
+    return;
+  }
+  const bool ends_all = !may_revive && !is_counting && !is_doubted &&
+                        newest_element <= floors.elements && newest_share <= floors.shares;
+  ends_all ? count_nothing(floors) : begin_count(floors);
+}
+
+void DirectoryEntry::count_nothing(const Floors& floors) {
+  types = {};
+  counted_above = floors;
+  newest_element = {};
+  newest_share = {};
+  expiring = last_expiry_ms = 0;
+  writers.clear();
+  ++generation;
+  ++changes;
+  has_uncounted = true;
+  has_old_orders |= std::exchange(has_order, false);
+  is_doubted = is_counting = false;
+  counted_to.clear();
+}
+
+void DirectoryEntry::begin_count(const Floors& floors) {
+  count_nothing(floors);
+  has_uncounted = false;  // Until the count meets one.
+  is_counting = true;
+}
+
+core::Bytes DirectoryEntry::encode() const {
+  core::Bytes out(fixed_entry_bytes, '\0');
+  out.reserve(160);
+  std::uint64_t fixed = is_key() ? 1 : 0;
+  int bit = 1;
+  for (const auto* flag : flags_of(*this)) fixed |= std::uint64_t{*flag} << bit++;
+  fixed |= static_cast<std::uint64_t>(journaled_for) << 16 | writers.size() << 24;
+  bit = 32;
+  visit_numbers(*this, [&](std::uint64_t number) {
+    fixed |= std::uint64_t{number != 0} << bit++;
+    if (number != 0) core::append_little_endian(out, number, 8);
+  });
+  for (const auto& [hlc, origin] : writers) {
+    core::append_little_endian(out, hlc.value, 8);
+    core::append_little_endian(out, origin.value, 8);
+  }
+  out.append(counted_to).replace(0, fixed_entry_bytes, core::little_endian(fixed));
+  return out;
+}
+
+DirectoryEntry DirectoryEntry::decode(core::BytesView bytes) {
+  bool is_whole = true;
+  const auto take = [&] {
+    is_whole &= bytes.size() >= 8;
+    if (!is_whole) return std::uint64_t{0};
+    const auto number = core::from_little_endian(bytes.substr(0, 8));
+    bytes.remove_prefix(8);
+    return number;
+  };
+  DirectoryEntry entry;
+  const auto fixed = take();
+  int bit = 1;
+  for (auto* flag : flags_of(entry)) *flag = (fixed >> bit++ & 1) != 0;
+  entry.journaled_for = static_cast<Type>(fixed >> 16 & 0xFF);
+  bit = 32;
+  visit_numbers(entry, [&](std::uint64_t& number) {
+    if ((fixed >> bit++ & 1) != 0) number = take();
+  });
+  entry.writers.resize(fixed >> 24 & 0xFF);
+  for (auto& writer : entry.writers) writer = {{take()}, {take()}};
+  entry.counted_to = bytes;
+  return is_whole ? entry : unknown_entry();
+}
+
+}

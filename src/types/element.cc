@@ -1,0 +1,203 @@
+#include "types/element.h"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cmath>
+
+#include "core/assert.h"
+#include "core/limits.h"
+#include "core/little_endian.h"
+#include "merkle/hash.h"
+
+namespace starling::types {
+namespace {
+
+using core::Kind;
+using core::limits::short_name_bytes_max;
+
+constexpr std::size_t length_bytes = 4;
+constexpr std::uint64_t sign_bit = std::uint64_t{1} << 63;
+
+bool has_long_name(const core::ElementKey& key) {
+  if (key.escaped.size() <= short_name_bytes_max) return false;
+  const auto escapes = static_cast<std::size_t>(std::ranges::count(key.escaped, '\0'));
+  return key.escaped.size() - escapes > short_name_bytes_max;
+}
+
+void append_big_endian(core::Bytes& out, std::uint64_t number) {
+  core::append_little_endian(out, std::byteswap(number), 8);
+}
+
+}
+
+std::string_view name_of(Type type) {
+  constexpr std::array<std::string_view, 5> names{"none", "string", "hash", "set", "zset"};
+  return names[static_cast<std::size_t>(type)];
+}
+
+Type type_of(Kind kind) {
+  if (kind == Kind::field) return Type::hash;
+  if (kind == Kind::member) return Type::set;
+  return kind == Kind::scored ? Type::zset : Type::string;
+}
+
+Kind kind_of(Type type) {
+  STARLING_ASSERT(type != Type::none);
+  if (type == Type::hash) return Kind::field;
+  if (type == Type::set) return Kind::member;
+  return type == Type::zset ? Kind::scored : Kind::number;
+}
+
+// ---- single records -----------------------------------------------------------------------------
+
+core::Bytes sub_key_of(core::BytesView name) {
+  core::Bytes sub_key{name.substr(0, short_name_bytes_max)};
+  if (name.size() <= short_name_bytes_max) return sub_key;
+  core::append_little_endian(sub_key, merkle::value_hash(name), 8);
+  core::append_little_endian(sub_key, merkle::value_hash(name.substr(1)), 8);
+  return sub_key;
+}
+
+core::Bytes element_key(core::BytesView root, Kind kind, core::BytesView name) {
+  if (name.size() <= short_name_bytes_max) return core::encode_element(root, kind, name);
+  return core::encode_element(root, kind, sub_key_of(name));
+}
+
+core::Range range_of_element(core::BytesView element) {
+  return core::range_beginning(core::Bytes{element});
+}
+
+core::Bytes element_value(core::BytesView name, core::BytesView payload) {
+  if (name.size() <= short_name_bytes_max) return core::Bytes{payload};
+  core::Bytes value;
+  core::append_little_endian(value, name.size(), length_bytes);
+  value.append(name).append(payload);
+  return value;
+}
+
+core::Bytes encode_score(double score) {
+  return core::little_endian(std::bit_cast<std::uint64_t>(score));
+}
+
+double decode_score(core::BytesView payload) {
+  return std::bit_cast<double>(core::from_little_endian(payload));
+}
+
+ElementValue split_value(const core::ElementKey& key, core::BytesView value) {
+  if (!has_long_name(key)) return {{}, value};
+  if (value.size() < length_bytes) return {};
+  const auto name =
+      value.substr(length_bytes, core::from_little_endian(value.substr(0, length_bytes)));
+  return {name, value.substr(length_bytes + name.size())};
+}
+
+core::Bytes name_of(const core::ElementKey& key, core::BytesView value) {
+  const auto long_name = split_value(key, value).long_name;
+  if (!long_name.empty()) return core::Bytes{long_name};
+  return core::unescape(key.escaped).substr(0, short_name_bytes_max);
+}
+
+bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
+  if (core::is_reserved(record.head.stamp.origin)) return false;
+  if (record.head.tombstone) return !key.is_share && record.head.expiry_ms == 0;
+  const auto [long_name, payload] = split_value(key, record.value);
+  if (has_long_name(key) && sub_key_of(long_name) != core::unescape(key.escaped)) return false;
+  if (key.kind != Kind::field && !key.is_share && record.head.expiry_ms != 0) return false;
+  if (key.is_share) {
+    const auto share = Share::decode(payload);
+    return share && share->record_expiry_ms() == record.head.expiry_ms &&
+           (key.kind == Kind::field || share->expiry_ms == 0);
+  }
+  if (key.kind == Kind::scored) return payload.size() == 8 && !std::isnan(decode_score(payload));
+  return key.kind == Kind::field || payload.empty();
+}
+
+core::Record join_shares(const core::ElementKey& key, const core::Record& a,
+                         const core::Record& b) {
+  STARLING_ASSERT(a.head.stamp == b.head.stamp);
+  const auto [long_name, payload] = split_value(key, a.value);
+  const auto share =
+      join(*Share::decode(payload), *Share::decode(split_value(key, b.value).payload));
+  core::Record joined{a.head, element_value(long_name, share.encode())};
+  joined.head.amended = std::max(a.head.amended, b.head.amended);
+  joined.head.expiry_ms = share.record_expiry_ms();
+  joined.head.value_hash = merkle::value_hash(joined.value);
+  return joined;
+}
+
+// ---- an element with its shares -----------------------------------------------------------------
+
+void Reading::add(const core::ElementKey& key, const Row& row, const Floors& floors,
+                  std::uint64_t now_ms) {
+  const auto value = split_value(key, row.value);
+  const auto share = key.is_share ? Share::decode(value.payload) : std::nullopt;
+  if (key.is_share && (!share || !share->has_gain())) return;
+  if (floors.ends(key.is_share, row.stamp)) {
+    has_dead = true;
+    return;
+  }
+  const bool is_endless = row.expiry_ms == 0 || (is_counted && expiry_ms == 0);
+  expiry_ms = is_endless ? 0 : std::max(expiry_ms, row.expiry_ms);
+  is_counted = true;
+  long_name = value.long_name;
+  if (share) {
+    newest = std::max(newest, {share->added_at, row.stamp.origin});
+    newest_share = std::max(newest_share, row.stamp.hlc);
+  } else {
+    newest = written = row.stamp;
+  }
+  if (row.expiry_ms != 0 && row.expiry_ms <= now_ms) return;
+  is_live = true;
+  if (!share) payload = value.payload;
+  if (key.kind == Kind::scored) {
+    // Adding to zero also turns -0 into 0.
+    const auto sum = score + (share ? share->gain_of_score() : decode_score(value.payload));
+    if (!std::isnan(sum)) score = sum;
+  } else if (share) {
+    gain = gain.value_or(Decimal{}) + share->gain();
+  }
+}
+
+std::optional<core::Bytes> sum_of(std::optional<core::BytesView> text, Decimal gain) {
+  const auto base = text ? Decimal::parse(*text) : Decimal{};
+  if (!base) return std::nullopt;
+  return (*base + gain).text();
+}
+
+// ---- orders -------------------------------------------------------------------------------------
+
+core::Bytes begin_of_order(core::BytesView root, std::uint64_t generation, Kind kind) {
+  core::Bytes begin;
+  begin.reserve(core::order_prefix.size() + root.size() + 9);
+  begin.append(core::order_prefix).append(root);
+  append_big_endian(begin, generation);
+  begin.push_back(static_cast<char>(kind));
+  return begin;
+}
+
+core::Bytes order_key(core::BytesView begin, std::uint64_t rank, core::BytesView sub_key) {
+  core::Bytes key;
+  key.reserve(begin.size() + 8 + sub_key.size());
+  key.append(begin);
+  append_big_endian(key, rank);
+  key.append(sub_key);
+  return key;
+}
+
+OrderEntry split_order(core::BytesView begin, const Row& row) {
+  const auto rest = row.key.substr(begin.size());
+  return {std::byteswap(core::from_little_endian(rest)),
+          row.value.empty() ? rest.substr(8) : row.value};
+}
+
+std::uint64_t rank_of_score(double score) {
+  const auto bits = std::bit_cast<std::uint64_t>(score + 0.0);
+  return (bits & sign_bit) != 0 ? ~bits : bits | sign_bit;
+}
+
+double score_of_rank(std::uint64_t rank) {
+  return std::bit_cast<double>((rank & sign_bit) != 0 ? rank & ~sign_bit : ~rank);
+}
+
+}

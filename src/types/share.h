@@ -1,0 +1,47 @@
+#pragma once
+// What one node has added to a number, and how much of it a replacement has taken. This is the
+// counter with an observed reset of Younes et al., "Compact Resettable Counters through Causal
+// Stability", 2017; the horizon gives the stability.
+//
+// The stamp of the record is that of the first increment. Every later change amends it.
+
+#include <cstdint>
+#include <optional>
+
+#include "core/record.h"
+#include "types/decimal.h"
+
+namespace starling::types {
+
+struct Share {
+  // Each of the three parts has a reading, and the later one wins. For a score, the sums hold the
+  // bits of a double.
+  Decimal sum{};  // Of all increments so far. Only the node of the share changes it.
+  core::Hlc added_at{};
+  Decimal taken{};  // The sum as a replacement has seen it, and its `added_at`.
+  core::Hlc taken_at{};
+  std::uint64_t expiry_ms = 0;  // Of the field that the share belongs to; 0: never.
+  core::Hlc expiry_set_at{};
+
+  bool has_gain() const { return added_at > taken_at; }
+  Decimal gain() const { return sum - taken; }
+  double gain_of_score() const;
+  void add_to_score(double amount);
+  void take_all() {
+    taken = sum;
+    taken_at = added_at;
+  }
+  // The expiry of the record. A share without gain has expired, so it is purged.
+  std::uint64_t record_expiry_ms() const { return has_gain() ? expiry_ms : 1; }
+
+  core::Bytes encode() const;
+  // None for bytes that encode() cannot have made.
+  static std::optional<Share> decode(core::BytesView payload);
+
+  friend bool operator==(const Share&, const Share&) = default;
+};
+
+// Of two versions of one share. Commutative, associative, idempotent.
+Share join(Share a, const Share& b);
+
+}
