@@ -91,8 +91,9 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, std::size_t value_byte
     return Outcome::lacks_records;
   }
   // Only now it is known how much the body answers. Without memory for that it runs again later.
-  const bool is_unexpected = answer.bytes.size() > bytes_free && call.may_run_again &&
-                             !call.before_waiting && call.may_hold;
+  const bool is_unexpected = answer.bytes.size() > bytes_free &&
+                             (call.may_run_again || call.asks_first) && !call.before_waiting &&
+                             call.may_hold;
   const bool must_wait =
       access_.is_postponed() || (is_unexpected && !call.may_hold(answer.bytes.size()));
   if (must_wait || access_.is_dropped()) {

@@ -390,12 +390,9 @@ core::BySpace Replica::keys() const {
   return keys;
 }
 
-void Replica::on_rumours_missed(core::NodeId peer) {
-  if (stability.membership_history().contains(peer)) heard_.insert_or_assign(peer, Heard{hlc()});
-}
+void Replica::on_rumours_missed(core::NodeId peer) { heard_.insert_or_assign(peer, Heard{hlc()}); }
 
 void Replica::on_rumours_taken(core::NodeId peer, core::Hlc newest) {
-  if (!stability.membership_history().contains(peer)) return;
   auto& heard = heard_.try_emplace(peer, Heard{hlc()}).first->second;
   heard.newest = std::max(heard.newest, newest);
 }

@@ -21,14 +21,15 @@ namespace {
 using core::Guard;
 
 // `value_hash` concerns a single node and is tested by the simulator. So are the rules about keys
-// and greetings: they say who is heard, not what is kept. For the others, no search has found a
+// and greetings: they say who is heard, not what is kept. `horizon_settles` concerns the model of
+// keys with elements. For the others, no search has found a
 // history that needs them.
 const std::set<Guard> not_told{
-    Guard::value_hash,      Guard::session_members,     Guard::joiner_fence,
-    Guard::same_horizon,    Guard::loss_is_behind,      Guard::forgotten_stay,
-    Guard::newest_key,      Guard::other_key_refused,   Guard::forgotten_refused,
-    Guard::overlap_is_copy, Guard::horizon_roster,      Guard::forgotten_unheard,
-    Guard::own_key_is_copy, Guard::only_overlap_is_copy};
+    Guard::value_hash,      Guard::session_members,      Guard::joiner_fence,
+    Guard::same_horizon,    Guard::loss_is_behind,       Guard::forgotten_stay,
+    Guard::newest_key,      Guard::other_key_refused,    Guard::forgotten_refused,
+    Guard::overlap_is_copy, Guard::horizon_roster,       Guard::forgotten_unheard,
+    Guard::own_key_is_copy, Guard::only_overlap_is_copy, Guard::horizon_settles};
 
 std::string broken_without(Guard guard, const Bounds& bounds, const std::vector<Action>& way) {
   core::left_out = guard;

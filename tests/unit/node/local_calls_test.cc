@@ -84,9 +84,9 @@ TEST_CASE("a body sees its own changes, and each key is written once, with the l
   REQUIRE(written.size() == 3);
   CHECK(written[0].after.head.expiry_ms == later + 99);
   CHECK(written[0].after.head.is_amended());
-  CHECK(written[1].after.value == "2");
-  CHECK(written[2].after.head.expiry_ms == later);
-  CHECK_FALSE(written[2].after.head.is_amended());
+  CHECK(written[1].after.head.expiry_ms == later);
+  CHECK_FALSE(written[1].after.head.is_amended());
+  CHECK(written[2].after.value == "2");
 }
 
 TEST_CASE("a body that drops its changes writes nothing") {

@@ -1,0 +1,310 @@
+// Keys with elements on real nodes: what two hosts get when they act at once, and what is left in
+// their stores afterwards.
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <string>
+
+#include "core/limits.h"
+#include "fake_pair.h"
+
+namespace starling::node::collections_test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::answer;
+using testing::FakeHost;
+using testing::FakePair;
+using types::Decimal;
+using types::Type;
+
+const auto k = core::encode_key("k");
+constexpr auto until_purged = 150s;
+
+// Runs a call on `k` to its end.
+core::Bytes run(FakeHost& host, bool is_write, std::function<core::Bytes(RecordAccess&)> body) {
+  auto reply = host.call({k}, is_write, std::move(body));
+  const auto ticket = host.tickets;
+  for (int turns = 0; !reply && turns < 1000; ++turns) {
+    host.pass(1ms);
+    reply = host.reply_to(ticket);
+  }
+  REQUIRE(reply);
+  return answer(reply);
+}
+
+void change(FakeHost& host, const std::function<void(RecordAccess&)>& how) {
+  host.pass(2ms);  // The order of the calls is that of their stamps.
+  CHECK(run(host, true, [&](RecordAccess& records) {
+          how(records);
+          return core::Bytes{};
+        }) == "");
+}
+
+void hset(FakeHost& host, const std::string& name, const std::string& value) {
+  change(host, [&](auto& records) { records.collection(k).put(Type::hash, {name, value}); });
+}
+void hdel(FakeHost& host, const std::string& name) {
+  change(host, [&](auto& records) { records.collection(k).erase(Type::hash, name); });
+}
+void del(FakeHost& host) {
+  change(host, [](auto& records) { records.erase(k); });
+}
+void incr(FakeHost& host, std::int64_t amount) {
+  change(host, [&](auto& records) { records.collection(k).add(Decimal::from_integer(amount)); });
+}
+void expire(FakeHost& host, std::chrono::milliseconds life) {
+  change(host, [&](auto& records) {
+    records.amend(k, life == 0ms ? 0 : records.now_ms() + static_cast<std::uint64_t>(life.count()));
+  });
+}
+void fill(FakeHost& host, Type type, int count) {
+  for (int first = 0; first < count; first += 1000) {
+    change(host, [&](auto& records) {
+      for (int i = first; i < std::min(count, first + 1000); ++i) {
+        records.collection(k).put(type,
+                                  {.name = std::to_string(i), .score = static_cast<double>(i)});
+      }
+    });
+  }
+}
+
+// The type, the size and the contents of `k`.
+std::string read(FakeHost& host) {
+  return run(host, false, [](RecordAccess& records) {
+    const auto [type, expiry_ms, size] = records.describe(k);
+    std::string text{types::name_of(type)};
+    if (const auto* string = records.get(k)) text += " " + string->value;
+    if (type > Type::string) {
+      text += " " + std::to_string(size);
+      records.collection(k).each(type, {}, 0, [&](const replica::Element& element) {
+        text += " " + core::Bytes{element.name} + "=" + core::Bytes{element.value};
+        return true;
+      });
+    }
+    return expiry_ms == 0 ? text : text + ", expires";
+  });
+}
+
+struct Hosts : FakePair {
+  Hosts() {
+    start();
+    pass(5s);
+  }
+  // Both clocks move, so that the order of the calls is that of their stamps.
+  FakeHost& then(FakeHost& host) {
+    pass(20ms, 10ms);
+    return host;
+  }
+  void rejoin() {
+    link();
+    pass(20s);
+  }
+  std::string read_both() {
+    const auto here = read(a);
+    CHECK(read(b) == here);
+    return here;
+  }
+  void expect_empty_stores() {
+    pass(until_purged);
+    CHECK(a.store.records.empty());
+    CHECK(b.store.records.empty());
+  }
+};
+
+TEST_CASE("fields that two hosts write at once are all kept") {
+  Hosts hosts;
+  hosts.cut();
+  hset(hosts.a, "f", "1");
+  hset(hosts.a, "g", "1");
+  hset(hosts.then(hosts.b), "g", "2");
+  hset(hosts.b, "h", "2");
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "hash 3 f=1 g=2 h=2");
+  CHECK(hosts.a.store.conflicts.size() + hosts.b.store.conflicts.size() > 0);
+}
+
+TEST_CASE("DEL ends the earlier fields, and the journal has those that it had not seen") {
+  Hosts hosts;
+  hset(hosts.a, "seen", "1");
+  hosts.pass(100ms, 10ms);
+  hosts.cut();
+  hset(hosts.a, "unseen", "2");
+  del(hosts.then(hosts.b));
+  hset(hosts.then(hosts.a), "later", "3");
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "hash 1 later=3");
+  REQUIRE(!hosts.a.store.conflicts.empty());
+  for (auto* host : {&hosts.a, &hosts.b}) {
+    for (const auto& conflict : host->store.conflicts) CHECK(conflict.loser.value == "2");
+  }
+  hdel(hosts.a, "later");
+  hosts.expect_empty_stores();
+}
+
+TEST_CASE("a life time ends fields that its host had not seen, but beats no DEL") {
+  Hosts hosts;
+  hset(hosts.a, "f", "1");
+  hosts.pass(1s);
+  hosts.cut();
+  SUBCASE("unseen fields") {
+    expire(hosts.a, 40s);
+    hset(hosts.then(hosts.b), "g", "2");
+    hosts.rejoin();
+    CHECK(hosts.read_both() == "hash 2 f=1 g=2, expires");
+    hosts.pass(25s);
+    CHECK(hosts.read_both() == "none");
+    hosts.expect_empty_stores();
+  }
+  SUBCASE("an unseen delete") {
+    del(hosts.b);
+    hset(hosts.b, "g", "2");
+    expire(hosts.then(hosts.a), 5s);
+    hosts.rejoin();
+    CHECK(hosts.read_both() == "hash 1 g=2");
+  }
+}
+
+TEST_CASE("a key that has expired or was emptied begins anew, without its life time") {
+  Hosts hosts;
+  hset(hosts.a, "old", "1");
+  expire(hosts.a, 2s);
+  SUBCASE("expired") { hosts.pass(3s); }
+  SUBCASE("emptied") { hdel(hosts.a, "old"); }
+  hset(hosts.a, "new", "2");
+  hosts.pass(100ms);
+  CHECK(hosts.read_both() == "hash 1 new=2");
+  expire(hosts.b, 1000s);
+  hosts.pass(until_purged);
+  CHECK(hosts.read_both() == "hash 1 new=2, expires");
+}
+
+TEST_CASE("a life time that another host has prolonged just before its end is not lost") {
+  Hosts hosts;
+  hset(hosts.a, "f", "1");
+  expire(hosts.a, 10s);
+  hosts.pass(1s);
+  hosts.cut();
+  expire(hosts.b, 0ms);
+  hosts.pass(100s);
+  CHECK(read(hosts.a) == "none");
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "hash 1 f=1");
+}
+
+TEST_CASE("SET replaces the increments that its host had seen, and no others") {
+  Hosts hosts;
+  incr(hosts.a, 1);
+  incr(hosts.b, 10);
+  hosts.pass(1s);
+  CHECK(hosts.read_both() == "string 11");
+  hosts.cut();
+  incr(hosts.a, 100);
+  hosts.then(hosts.b).set("k", "1000");
+  incr(hosts.b, 10000);
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "string 11100");
+  hosts.pass(until_purged);
+  CHECK(hosts.read_both() == "string 11100");
+  del(hosts.a);
+  hosts.expect_empty_stores();
+}
+
+TEST_CASE("increments that a text hides are in the journal") {
+  Hosts hosts;
+  hosts.cut();
+  incr(hosts.a, 5);
+  hosts.then(hosts.b).set("k", "text");
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "string text");
+  REQUIRE(!hosts.a.store.conflicts.empty());
+  CHECK(core::is_share(hosts.a.store.conflicts.back().key));
+}
+
+TEST_CASE("of two types the newest write decides, and its last removal deletes the key") {
+  Hosts hosts;
+  hosts.cut();
+  hosts.a.set("k", "string");
+  change(hosts.then(hosts.b), [](auto& records) { records.collection(k).put(Type::set, {"m"}); });
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "set 1 m=");
+  CHECK(!hosts.a.store.conflicts.empty());
+  change(hosts.a, [](auto& records) { records.collection(k).erase(Type::set, "m"); });
+  hosts.pass(1s);
+  CHECK(hosts.read_both() == "none");
+}
+
+TEST_CASE("a field with a life time of its own leaves the count when that ends") {
+  Hosts hosts;
+  hset(hosts.a, "stays", "1");
+  hset(hosts.a, "goes", "2");
+  change(hosts.a,
+         [](auto& records) { records.collection(k).amend_field("goes", records.now_ms() + 2000); });
+  hosts.pass(3s);
+  CHECK(hosts.read_both() == "hash 1 stays=1");
+  hosts.pass(until_purged);
+  CHECK(hosts.read_both() == "hash 1 stays=1");
+  CHECK(hosts.a.store.records.size() == 2);  // The field, and the entry of the directory.
+}
+
+TEST_CASE("ranks and offsets in a sorted set that no cache holds") {
+  FakeHost host{1};
+  host.start();
+  constexpr int members = 6000;
+  fill(host, Type::zset, members);
+  CHECK(run(host, false, [](RecordAccess& records) {
+          auto& set = records.collection(k);
+          auto text = std::to_string(set.count({{10, {}, true}, {5500}}));
+          set.each_by_score(replica::ScoreRange::all(), core::Direction::backwards, 5000,
+                            [&](const replica::Element& member) {
+                              text += " " + core::Bytes{member.name};
+                              return false;
+                            });
+          return text;
+        }) == "5489 999");
+}
+
+TEST_CASE("the removal of a deleted key goes on after a restart") {
+  FakeHost first{1};
+  first.start();
+  fill(first, Type::zset, 3000);
+  del(first);
+  hset(first, "f", "1");
+  REQUIRE(first.store.records.size() > 1000);
+  Persisted persisted;
+  static_cast<replica::Persisted&>(persisted) = first.store.tree();
+  FakeHost second{1, {}, persisted};
+  second.store = first.store;
+  second.now = first.now;
+  second.start();
+  CHECK(read(second) == "hash 1 f=1");
+  for (int turns = 0; turns < 100; ++turns) second.pass(1ms);
+  CHECK(second.store.records.size() == 3);  // Root, field, entry.
+}
+
+TEST_CASE("a directory entry that is unreadable is made anew") {
+  FakeHost host{1};
+  host.start();
+  fill(host, Type::set, 300);
+  host.store.corrupt.insert(core::directory_key(k));
+  CHECK(read(host).starts_with("set 300 0= 1= 10="));
+}
+
+TEST_CASE("a call that changes too many elements is refused as a whole") {
+  FakeHost host{1};
+  host.start();
+  const auto reply = host.call({k}, true, [](RecordAccess& records) {
+    for (std::size_t i = 0; i <= core::limits::call_records_max; ++i) {
+      records.collection(k).put(Type::set, {std::to_string(i)});
+    }
+    return core::Bytes{};
+  });
+  CHECK(std::get<Refused>(reply.value()).why == Refusal::too_many_elements);
+  CHECK(host.store.records.empty());
+}
+
+}
+}
