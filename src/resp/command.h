@@ -4,10 +4,12 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <variant>
 
 #include "node/local_api.h"
+#include "resp/numbers.h"
 #include "resp/reply.h"
 #include "resp/service.h"
 #include "resp/session.h"
@@ -30,6 +32,10 @@ struct DataCall {
   // writes, and the functions below change nothing any more.
   bool has_wrong_type = false;
 
+  // For random choices. The same in each run.
+  std::uint64_t seed() {
+    return request.seed != 0 ? request.seed : request.seed = service.dice.next();
+  }
   const core::Bytes& argument(std::size_t index) const { return request.arguments[index]; }
   std::size_t arguments() const { return request.arguments.size(); }
   // The live string whose key is the argument at `index`, or null. Valid until the next call. A key
@@ -130,6 +136,7 @@ struct KeyPositions {
   int first = 0;
   int last = 0;
   int step = 0;
+  int count_at = 0;  // This argument says how many further keys follow it; 0: none does.
 };
 
 struct Command {
@@ -153,17 +160,19 @@ struct Command {
   }
 };
 
-// Calls `visit` with the index of every key among `arguments` arguments. The arity has been
-// checked.
+// Calls `visit` with the index of every key among the arguments. The arity has been checked.
 template <typename Visit>
-void for_each_key(const Command& command, std::size_t arguments, Visit visit) {
+void for_each_key(const Command& command, std::span<const core::Bytes> arguments, Visit visit) {
   const auto& keys = command.keys;
-  if (keys.first == 0) return;
-  const auto count = static_cast<int>(arguments);
-  const auto last = keys.last < 0 ? count + keys.last : keys.last;
-  for (int index = keys.first; index <= last; index += keys.step) {
+  const auto last = keys.last < 0 ? static_cast<int>(arguments.size()) + keys.last : keys.last;
+  for (int index = keys.first; index != 0 && index <= last; index += keys.step) {
     visit(static_cast<std::size_t>(index));
   }
+  if (keys.count_at == 0) return;
+  const auto first = static_cast<std::size_t>(keys.count_at) + 1;
+  const auto count = parse_unsigned(arguments[first - 1]).value_or(0);
+  if (count > arguments.size() - first) return;  // The handler refuses the command.
+  for (auto index = first; index < first + count; ++index) visit(index);
 }
 
 }

@@ -31,10 +31,12 @@ constexpr FlagName flag_names[] = {{flag_write, "write"},     {flag_readonly, "r
 
 void write_flags(const Command& command, Reply& reply) {
   const auto is_set = [&](const FlagName& entry) { return command.has(entry.flag); };
-  reply.set(static_cast<std::size_t>(std::ranges::count_if(flag_names, is_set)));
+  const bool has_counted_keys = command.keys.count_at != 0;
+  reply.set(static_cast<std::size_t>(std::ranges::count_if(flag_names, is_set)) + has_counted_keys);
   for (const auto& entry : flag_names) {
     if (is_set(entry)) reply.simple(entry.name);
   }
+  if (has_counted_keys) reply.simple("movablekeys");
 }
 
 void write_categories(const Command& command, Reply& reply) {
@@ -164,7 +166,7 @@ void command_getkeys(Caller, const Request& request, Reply& reply) {
     return reply.error("ERR Invalid number of arguments specified for command");
   }
   std::vector<core::BytesView> keys;
-  for_each_key(*row, said.size(), [&](std::size_t index) { keys.push_back(said[index]); });
+  for_each_key(*row, said, [&](std::size_t index) { keys.push_back(said[index]); });
   if (keys.empty()) return reply.error("ERR The command has no key arguments");
   reply.array(keys.size());
   for (const auto key : keys) reply.bulk(key);

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "resp/commands.h"
+#include "resp/elements.h"
 #include "resp/expiry.h"
 #include "resp/numbers.h"
 #include "resp/texts.h"
@@ -14,38 +15,13 @@ namespace {
 
 // ---- expiry -------------------------------------------------------------------------------------
 
-struct ExpireConditions {
-  bool if_none = false;     // NX
-  bool if_some = false;     // XX
-  bool if_later = false;    // GT
-  bool if_earlier = false;  // LT
-
-  // A key without expiry (`current` 0) counts as one that expires infinitely late.
-  bool allow(std::uint64_t current, std::uint64_t wanted) const {
-    if (if_none && current != 0) return false;
-    if (if_some && current == 0) return false;
-    if (if_later && (current == 0 || wanted <= current)) return false;
-    return !(if_earlier && current != 0 && wanted >= current);
-  }
-};
-
 // None: the options are invalid, and an error has been written.
 std::optional<ExpireConditions> parse_conditions(DataCall& call) {
   ExpireConditions conditions;
   for (std::size_t at = 3; at < call.arguments(); ++at) {
-    const auto& word = call.argument(at);
-    if (core::equals_ignoring_case(word, "nx")) {
-      conditions.if_none = true;
-    } else if (core::equals_ignoring_case(word, "xx")) {
-      conditions.if_some = true;
-    } else if (core::equals_ignoring_case(word, "gt")) {
-      conditions.if_later = true;
-    } else if (core::equals_ignoring_case(word, "lt")) {
-      conditions.if_earlier = true;
-    } else {
-      call.reply.error("ERR Unsupported option " + word);
-      return std::nullopt;
-    }
+    if (conditions.take(call.argument(at))) continue;
+    call.reply.error("ERR Unsupported option " + call.argument(at));
+    return std::nullopt;
   }
   if (conditions.if_none && (conditions.if_some || conditions.if_later || conditions.if_earlier)) {
     call.reply.error("ERR NX and XX, GT or LT options at the same time are not compatible");
@@ -65,10 +41,10 @@ void set_expiry(DataCall& call, ExpiryForm form) {
   if (!amount) return call.reply.error(texts::not_an_integer);
   const auto at = expiry_at(*amount, form, call.records.now_ms());
   if (!at) return call.reply.error(invalid_expire_time(call.request.command->name));
-  const auto* record = call.find(1);
+  const auto state = call.describe(1);
   // A time in the past makes the key expire at once; 0 would mean that it never does.
   const auto wanted = static_cast<std::uint64_t>(std::max<std::int64_t>(*at, 1));
-  if (record == nullptr || !conditions->allow(record->head.expiry_ms, wanted)) {
+  if (state.type == Type::none || !conditions->allow(state.expiry_ms, wanted)) {
     return call.reply.integer(0);
   }
   call.amend(1, wanted);
@@ -81,12 +57,26 @@ constexpr std::int64_t no_expiry = -1;
 // `remaining`: replies the time from now, else the time since 1970. Seconds are rounded to the
 // nearest, as in Redis.
 void reply_expiry(DataCall& call, std::int64_t unit_ms, bool remaining) {
-  const auto* record = call.find(1);
-  if (record == nullptr) return call.reply.integer(no_key);
-  if (record->head.expiry_ms == 0) return call.reply.integer(no_expiry);
-  auto ms = static_cast<std::int64_t>(record->head.expiry_ms);
+  const auto state = call.describe(1);
+  if (state.type == Type::none) return call.reply.integer(no_key);
+  if (state.expiry_ms == 0) return call.reply.integer(no_expiry);
+  auto ms = static_cast<std::int64_t>(state.expiry_ms);
   if (remaining) ms -= static_cast<std::int64_t>(call.records.now_ms());
   call.reply.integer(unit_ms == 1 ? ms : (ms + unit_ms / 2) / unit_ms);
+}
+
+// Estimated from the first elements of the key that is the second argument.
+std::uint64_t mean_element_bytes(DataCall& call, Type type) {
+  constexpr std::uint64_t samples_max = 16;
+  std::uint64_t samples = 0;
+  std::uint64_t bytes = 0;
+  if (auto* collection = call.open(2, type)) {
+    collection->each(type, {}, 0, [&](const Element& element) {
+      bytes += element.name.size() + (type == Type::zset ? sizeof(double) : element.value.size());
+      return ++samples < samples_max;
+    });
+  }
+  return bytes / std::max<std::uint64_t>(samples, 1);
 }
 
 }
@@ -102,8 +92,8 @@ void expiretime(DataCall& call) { reply_expiry(call, 1000, false); }
 void pexpiretime(DataCall& call) { reply_expiry(call, 1, false); }
 
 void persist(DataCall& call) {
-  const auto* record = call.find(1);
-  if (record == nullptr || record->head.expiry_ms == 0) return call.reply.integer(0);
+  const auto state = call.describe(1);
+  if (state.type == Type::none || state.expiry_ms == 0) return call.reply.integer(0);
   call.amend(1, 0);
   call.reply.integer(1);
 }
@@ -116,46 +106,40 @@ void del(DataCall& call) {
   call.reply.integer(erased);
 }
 
-void move(DataCall& call) {
-  const auto target = parse_database(call.argument(2));
-  if (!target) return call.reply.error(target.error());
-  if (*target == call.request.database) {
-    return call.reply.error("ERR source and destination objects are the same");
-  }
-  const auto moved = core::encode_key(call.argument(1), *target);
-  const bool is_taken = call.records.get(moved) != nullptr;
-  const auto* record = call.find(1);
-  if (is_taken || record == nullptr) return call.reply.integer(0);
-  call.records.put(moved, core::Bytes{record->value}, record->head.expiry_ms);
-  call.erase(1);
-  call.reply.integer(1);
-}
-
 void exists(DataCall& call) {
   std::int64_t found = 0;
-  for (std::size_t at = 1; at < call.arguments(); ++at) found += call.find(at) != nullptr ? 1 : 0;
+  for (std::size_t at = 1; at < call.arguments(); ++at) {
+    found += call.describe(at).type != Type::none ? 1 : 0;
+  }
   call.reply.integer(found);
 }
 
-void type(DataCall& call) { call.reply.simple(call.find(1) == nullptr ? "none" : "string"); }
+void type(DataCall& call) { call.reply.simple(types::name_of(call.describe(1).type)); }
 
+// Redis' names for values of this size. There is only one encoding here.
 void object_encoding(DataCall& call) {
+  constexpr std::size_t packed_elements_max = 128;
   constexpr std::size_t embedded_bytes_max = 44;  // Redis reports longer strings as "raw".
-  const auto* record = call.find(2);
+  const auto state = call.describe(2);
+  if (state.size > packed_elements_max) {
+    return call.reply.bulk(state.type == Type::zset ? "skiplist" : "hashtable");
+  }
+  if (state.size > 0) return call.reply.bulk("listpack");
+  const auto* record = call.find_string(2);
   if (record == nullptr) return call.reply.null();
   if (parse_integer(record->value)) return call.reply.bulk("int");
   call.reply.bulk(record->value.size() <= embedded_bytes_max ? "embstr" : "raw");
 }
 
 void object_freq(DataCall& call) {
-  if (call.find(2) == nullptr) return call.reply.null();
+  if (call.describe(2).type == Type::none) return call.reply.null();
   call.reply.error(
       "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that "
       "when switching between policies at runtime LRU and LFU data will take some time to adjust.");
 }
 
 void object_idletime(DataCall& call) {
-  if (call.find(2) == nullptr) return call.reply.null();
+  if (call.describe(2).type == Type::none) return call.reply.null();
   call.reply.integer(0);
 }
 
@@ -166,19 +150,18 @@ void memory_usage(DataCall& call) {
       return call.reply.error(texts::syntax);
     }
   }
-  const auto* record = call.find(2);
-  if (record == nullptr) return call.reply.null();
-  const auto bytes =
-      call.request.key(2).size() + core::record_header_bytes_max + record->value.size();
-  call.reply.integer(static_cast<std::int64_t>(bytes));
+  const auto overhead = call.request.key(2).size() + core::record_header_bytes_max;
+  if (const auto state = call.describe(2); state.size > 0) {
+    return call.reply.count(state.size * (overhead + mean_element_bytes(call, state.type)));
+  }
+  const auto* record = call.find_string(2);
+  record == nullptr ? call.reply.null() : call.reply.count(overhead + record->value.size());
 }
 
 Rows key_rows() {
   return {
       {"del", -2, flag_write | flag_heads | flag_slices, only_keys, "generic", "1.0.0",
        "Deletes keys.", del},
-      {"move", 3, flags_decides | flag_fast | flag_moves, one_key, "generic", "1.0.0",
-       "Moves a key to another database, if it has no such key.", move},
       {"unlink", -2, flag_write | flag_fast | flag_heads | flag_slices, only_keys, "generic",
        "4.0.0", "Deletes keys.", del},
       {"exists", -2, flags_reads | flag_heads | flag_slices, only_keys, "generic", "1.0.0",
@@ -186,7 +169,7 @@ Rows key_rows() {
       {"touch", -2, flags_reads | flag_heads | flag_slices, only_keys, "generic", "3.2.1",
        "Returns how many of the given keys exist.", exists},
       {"type", 2, flags_reads | flag_heads, one_key, "generic", "1.0.0",
-       "Returns string, or none if the key does not exist.", type},
+       "Returns string, hash, set or zset, or none if the key does not exist.", type},
       {"expire", -3, flags_amends, one_key, "generic", "1.0.0",
        "Lets a key expire after some seconds. Options: NX XX GT LT.", expire},
       {"pexpire", -3, flags_amends, one_key, "generic", "2.6.0",
@@ -208,7 +191,7 @@ Rows key_rows() {
       {"object", -2, flag_container, no_keys, "generic", "2.2.3",
        "Commands about the encoding of a value."},
       {"object|encoding", 3, flag_readonly, after_subcommand, "generic", "2.2.3",
-       "Returns int, embstr or raw.", object_encoding},
+       "Returns the encoding that Redis would probably use.", object_encoding},
       {"object|freq", 3, flag_readonly | flag_heads, after_subcommand, "generic", "4.0.0",
        "Fails: access frequency is not tracked.", object_freq},
       {"object|idletime", 3, flag_readonly | flag_heads, after_subcommand, "generic", "2.2.3",
@@ -216,7 +199,7 @@ Rows key_rows() {
       {"object|help", 2, flags_anytime, no_keys, "generic", "6.2.0", "Lists the subcommands.",
        container_help},
       {"memory", -2, flag_container, no_keys, "server", "4.0.0", "Commands about memory."},
-      {"memory|usage", -3, flag_readonly, after_subcommand, "server", "4.0.0",
+      {"memory|usage", -3, flags_looks, after_subcommand, "server", "4.0.0",
        "Returns the bytes that a key takes on disk, before compression.", memory_usage},
       {"memory|help", 2, flags_anytime, no_keys, "server", "4.0.0", "Lists the subcommands.",
        container_help},

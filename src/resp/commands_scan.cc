@@ -1,6 +1,7 @@
 // Commands over many keys. Each call to the node covers a bounded part of the key space.
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -19,6 +20,7 @@ struct ScanOptions {
   std::uint64_t cursor = 0;  // Where the range begins, if this node does not remember it.
   core::Bytes pattern = "*";
   std::size_t count = 10;
+  std::optional<types::Type> type;  // None: any.
 };
 
 // The scanned keys that match, decoded. If the matches take too long, it stops early: the scan then
@@ -55,6 +57,9 @@ class ScanOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     auto* scanned = std::get_if<node::Scanned>(&answer);
     if (scanned == nullptr) return fail(reply, trouble_of(answer));
+    if (options_.type) {
+      std::erase_if(scanned->live, [&](const auto& key) { return key.type != *options_.type; });
+    }
     bool was_slow = false;
     for (auto& key : matching(*scanned, options_.pattern, was_slow)) {
       bytes_ += key.size() + sizeof(key);
@@ -182,9 +187,56 @@ class FlushOperation final : public AskingOperation {
   std::size_t bytes_ = 0;  // Of these.
 };
 
+// Chooses among the keys that follow those from which the last call chose. So repeated calls go
+// through the whole database, and each reads only a few records.
+class RandomKeyOperation final : public AskingOperation {
+ public:
+  explicit RandomKeyOperation(Caller caller)
+      : AskingOperation{caller},
+        all_{core::range_of_prefix({}, caller.session.database)},
+        from_{service_.random_keys_from[caller.session.database]},
+        rest_{std::max(from_, all_.begin), all_.end},
+        may_wrap_{rest_.begin != all_.begin} {}
+
+  void ask() override { ask_scan(rest_, candidates); }
+
+  std::size_t held_bytes() const override { return held_by_scan(0); }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    auto* scanned = std::get_if<node::Scanned>(&answer);
+    if (scanned == nullptr) return fail(reply, trouble_of(answer));
+    rest_ = std::move(scanned->rest);
+    const auto& live = scanned->live;
+    if (live.empty() && rest_.is_empty() && std::exchange(may_wrap_, false)) rest_ = all_;
+    if (live.empty() && !rest_.is_empty()) return Step::ask;
+    from_ = rest_.is_empty() ? core::Bytes{} : rest_.begin;
+    if (live.empty()) {
+      reply.null();
+    } else {
+      reply.bulk(core::decode_key(live[service_.dice.below(live.size())].key).value_or(""));
+    }
+    return Step::done;
+  }
+
+ private:
+  static constexpr std::size_t candidates = 32;
+
+  const core::Range all_;
+  core::Bytes& from_;
+  core::Range rest_;
+  bool may_wrap_;  // The keys before the first `rest_` are still to be scanned.
+};
+
+types::Type type_named(core::BytesView name) {
+  using enum types::Type;
+  for (const auto each : {string, hash, set, zset}) {
+    if (core::equals_ignoring_case(name, types::name_of(each))) return each;
+  }
+  return none;
+}
+
 // False: the option is invalid, and an error has been written.
-bool parse_scan_option(const Arguments& words, std::size_t at, ScanOptions& options, bool& is_none,
-                       Reply& reply) {
+bool parse_scan_option(const Arguments& words, std::size_t at, ScanOptions& options, Reply& reply) {
   const auto& value = words[at + 1];
   if (core::equals_ignoring_case(words[at], "match")) {
     options.pattern = value;
@@ -199,7 +251,7 @@ bool parse_scan_option(const Arguments& words, std::size_t at, ScanOptions& opti
     }
     reply.error(count ? texts::syntax : texts::not_an_integer);
   } else if (core::equals_ignoring_case(words[at], "type")) {
-    is_none = !core::equals_ignoring_case(value, "string");
+    options.type = type_named(value);
     return true;
   } else {
     reply.error(texts::syntax);
@@ -213,11 +265,10 @@ std::unique_ptr<Operation> scan(Caller caller, Request& request, Reply& reply) {
   const auto& words = request.arguments;
   const auto cursor = parse_unsigned(words[1]);
   ScanOptions options;
-  bool is_none = false;
   if (!cursor) return refuse(reply, texts::invalid_cursor);
   for (std::size_t at = 2; at < words.size(); at += 2) {
     if (at + 1 == words.size()) return refuse(reply, texts::syntax);
-    if (!parse_scan_option(words, at, options, is_none, reply)) return nullptr;
+    if (!parse_scan_option(words, at, options, reply)) return nullptr;
   }
   options.range = core::range_of_prefix(literal_prefix(options.pattern), request.database);
   if (const auto rest = caller.service.cursors.find(*cursor)) {
@@ -225,7 +276,7 @@ std::unique_ptr<Operation> scan(Caller caller, Request& request, Reply& reply) {
   } else {
     options.cursor = *cursor;
   }
-  if (is_none) {  // TYPE names another type than string, and no key has one.
+  if (options.type == types::Type::none) {  // No key has the type that TYPE names.
     reply.array(2);
     reply.bulk("0");
     reply.array(0);
@@ -239,6 +290,10 @@ std::unique_ptr<Operation> keys(Caller caller, Request& request, Reply& reply) {
     return refuse(reply, texts::pattern_too_long);
   }
   return std::make_unique<KeysOperation>(caller, std::move(request.arguments[1]));
+}
+
+std::unique_ptr<Operation> randomkey(Caller caller, Request&, Reply&) {
+  return std::make_unique<RandomKeyOperation>(caller);
 }
 
 std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply) {
@@ -261,6 +316,8 @@ Rows scan_rows() {
        "Returns some keys and a cursor for the next call. Options: MATCH COUNT TYPE.", scan},
       {"keys", 2, flag_readonly | flags_steps, no_keys, "generic", "1.0.0",
        "Returns all keys that match a pattern; fails if there are too many keys.", keys},
+      {"randomkey", 1, flag_readonly | flags_steps, no_keys, "generic", "1.0.0",
+       "Returns some key. Repeated calls return keys from all parts of the database.", randomkey},
       {"flushall", -1, flag_write | flags_steps, no_keys, "server", "1.0.0",
        "Deletes every key of all databases on all nodes, if the setting allow_flush permits it.",
        flush},

@@ -23,6 +23,7 @@ namespace {
 
 // Of a script, for a command and for each of its keys: a microsecond.
 constexpr std::uint64_t steps_of_command = 100;
+constexpr std::uint64_t steps_of_row = 8;  // For each element that a command uses.
 
 constexpr std::string_view no_script = "NOSCRIPT No matching script. Please use EVAL.";
 
@@ -32,7 +33,8 @@ constexpr std::string_view callable[] = {"ping", "echo", "select", "time"};
 
 class CommandsOfScript final : public ScriptCommands {
  public:
-  CommandsOfScript(DataCall& call, bool may_write) : call_{call}, may_write_{may_write} {
+  CommandsOfScript(DataCall& call, bool may_write)
+      : call_{call}, may_write_{may_write}, seeds_{~call.seed()} {
     session_.database = call.request.database;
   }
 
@@ -43,8 +45,9 @@ class CommandsOfScript final : public ScriptCommands {
       command = find_command(std::string{command->name} + "|" + arguments[1]);
     }
     session_.protocol = reply.protocol();
-    Request request{command, std::move(arguments), reply.protocol(), call_.request.value_bytes_max,
-                    session_.database};
+    Request request{command,           std::move(arguments),
+                    reply.protocol(),  call_.request.value_bytes_max,
+                    session_.database, seeds_.next() | 1};
     if (const auto complaint = complaint_about_call(request); !complaint.empty()) {
       reply.error(complaint);
       return std::nullopt;
@@ -61,8 +64,11 @@ class CommandsOfScript final : public ScriptCommands {
     add_keys(request, keys);
     steps += steps_of_command * keys.size();
     if (!add_all(keys)) return "";
+    const auto rows = call_.records.rows_used();
     const bool fits = resp::run(request, call_.records, call_.service, reply);
-    if (!fits) return texts::script_memory(call_.service.settings.script_bytes_max());
+    steps += steps_of_row * (call_.records.rows_used() - rows);
+    if (call_.records.lacks_records()) return "";
+    if (!fits) return why_stopped(reply.view());
     const auto bytes_max = call_.service.settings.call_bytes_max();
     if (call_.records.bytes_to_write() <= bytes_max) return std::nullopt;
     return texts::script_writes_too_much(bytes_max);
@@ -99,6 +105,13 @@ class CommandsOfScript final : public ScriptCommands {
     return refused ? text_of(*refused) : std::string{};
   }
 
+  // `error`: the encoded reply of a command that has reached a limit.
+  std::string why_stopped(core::BytesView error) const {
+    const auto text = error.substr(1, error.find('\r') - 1);
+    if (!text.starts_with(texts::reply_too_large)) return std::string{text};
+    return texts::script_memory(call_.service.settings.script_bytes_max());
+  }
+
   // Why Starling has no such command, if it is one of Redis.
   static std::string refusal_or(const Request& request, std::string text) {
     auto complaint = complaint_about(request.arguments);
@@ -107,6 +120,7 @@ class CommandsOfScript final : public ScriptCommands {
 
   DataCall& call_;
   bool may_write_;
+  core::Prng seeds_;  // For the commands.
   Session session_;
 };
 
@@ -117,7 +131,7 @@ std::optional<std::size_t> parse_key_count(DataCall& call) {
   if (!count) {
     call.reply.error(texts::not_an_integer);
   } else if (*count > behind) {
-    call.reply.error("ERR Number of keys can't be greater than number of args");
+    call.reply.error(texts::numkeys_too_large);
   } else if (*count < 0) {
     call.reply.error("ERR Number of keys can't be negative");
   } else {
@@ -141,7 +155,7 @@ void run_script(DataCall& call, core::BytesView name, std::size_t key_count) {
   }
   if (!commands.add_all(encoded)) return;
   const auto end =
-      engine.run(name, keys, behind.subspan(keys.size()), call.request.seed, commands, call.reply);
+      engine.run(name, keys, behind.subspan(keys.size()), call.seed(), commands, call.reply);
   call.service.script_steps += engine.steps();
   call.is_stopped = end == ScriptEngine::End::stopped && !call.records.lacks_records();
 }

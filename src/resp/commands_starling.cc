@@ -25,14 +25,14 @@ struct Topic {
 const std::vector<Topic>& topics() {
   static const std::vector<Topic> all = {
       {"counters",
-       {"Increments are refused, because one of two concurrent increments would be lost: every",
-        "node accepts writes on its own, and of two concurrent writes to a key only the one with",
-        "the larger stamp is kept. Use one key per node instead (hits:edge-a, hits:edge-b) and",
-        "add them up when reading."}},
+       {"Increments of all nodes add up, also after a cut: INCR, HINCRBY, ZINCRBY and their kin.",
+        "SET, DEL and other writes of the number replace the increments that their node has seen.",
+        "So GETSET hits 0 on one node collects each increment exactly once. The reply of an",
+        "increment is the sum that this node knows: it is no unique number among nodes."}},
       {"types",
-       {"The only type is string: hashes, lists, sets and others need merge rules of their own.",
-        "You can store a structure as one string, for instance as JSON. Of two concurrent writes",
-        "the whole string with the larger stamp is kept."}}};
+       {"The types are string, hash, set and sorted set. Each field or member is merged by itself:",
+        "of two concurrent writes the one with the larger stamp is kept. Lists, streams, bitmaps",
+        "and HyperLogLogs are not supported, because they need merge rules of their own."}}};
   return all;
 }
 

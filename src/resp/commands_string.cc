@@ -90,17 +90,15 @@ void set(DataCall& call) {
   std::optional<std::uint64_t> expiry{0};
   if (options->form) expiry = parse_expiry(call, options->amount, *options->form);
   if (!expiry) return;
-  const bool must_look = options->answers_old || options->keeps_expiry || options->only_if_absent ||
-                         options->only_if_present;
-  const auto* old = must_look ? call.find(1) : nullptr;
-  if (options->answers_old) reply_value(call, old);
-  const bool is_refused =
-      (options->only_if_absent && old != nullptr) || (options->only_if_present && old == nullptr);
-  if (is_refused) {
+  if (options->answers_old) reply_value(call, call.find(1));
+  const bool must_look =
+      options->keeps_expiry || options->only_if_absent || options->only_if_present;
+  const auto old = must_look ? call.describe(1) : node::KeyState{};
+  if (old.type == types::Type::none ? options->only_if_present : options->only_if_absent) {
     if (!options->answers_old) call.reply.null();
     return;
   }
-  if (options->keeps_expiry && old != nullptr) expiry = old->head.expiry_ms;
+  if (options->keeps_expiry) expiry = old.expiry_ms;
   call.put(1, call.take_argument(2), *expiry);
   if (!options->answers_old) call.reply.ok();
 }
@@ -109,7 +107,7 @@ void setex(DataCall& call) { set_with_expiry(call, from_now_in_seconds); }
 void psetex(DataCall& call) { set_with_expiry(call, from_now_in_ms); }
 
 void setnx(DataCall& call) {
-  if (call.find(1) != nullptr) return call.reply.integer(0);
+  if (call.describe(1).type != types::Type::none) return call.reply.integer(0);
   call.put(1, call.take_argument(2), 0);
   call.reply.integer(1);
 }
@@ -142,7 +140,7 @@ void getex(DataCall& call) {
 void mget(DataCall& call) {
   call.reply.array(call.arguments() - 1);
   for (std::size_t at = 1; at < call.arguments(); ++at) {
-    reply_value(call, call.find(at));
+    reply_value(call, call.find_string(at));
     if (call.reply.is_cut()) return;
   }
 }
@@ -157,7 +155,7 @@ void mset(DataCall& call) {
 void msetnx(DataCall& call) {
   if (call.arguments() % 2 == 0) return call.reply.error(texts::wrong_arity("msetnx"));
   for (std::size_t at = 1; at < call.arguments(); at += 2) {
-    if (call.find(at) != nullptr) return call.reply.integer(0);
+    if (call.describe(at).type != types::Type::none) return call.reply.integer(0);
   }
   for (std::size_t at = 1; at < call.arguments(); at += 2)
     call.put(at, call.take_argument(at + 1), 0);

@@ -56,8 +56,9 @@ std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& step
       reply.cut_back(before);
       continue;
     }
-    if (!fits && request.command->has(flag_script)) {
-      return std::unexpected(texts::exec_script_stopped(reply.view().substr(before)));
+    const auto answer = reply.view().substr(before);
+    if (!fits && (request.command->has(flag_script) || !answer.contains(texts::reply_too_large))) {
+      return std::unexpected(texts::exec_stopped(answer));
     }
     if (service.script_steps > script_steps_max) {
       return std::unexpected(texts::exec_scripts_too_long(service.settings.script_steps));

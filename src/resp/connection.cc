@@ -31,6 +31,7 @@ std::uint64_t microseconds_since(std::chrono::steady_clock::time_point& start) {
 // report, takes much longer than copying a value.
 constexpr std::size_t bytes_copied_per_cost = 2048;
 constexpr std::size_t steps_per_cost = 400;  // Of scripts.
+constexpr std::size_t rows_per_cost = 32;
 
 std::size_t cost_of_reply(const Command& command, std::size_t bytes) {
   const bool is_copied = std::holds_alternative<DataHandler>(command.handler);
@@ -368,12 +369,13 @@ void Connection::dispatch(Request& request) {
 }
 
 void Connection::count_reply(const Command& command, core::BytesView reply) {
-  service_.turn_shares.charge(used_, cost_of_reply(command, reply.size()) + take_script_cost());
+  service_.turn_shares.charge(used_, cost_of_reply(command, reply.size()) + take_work_cost());
   count_answer(service_, command, reply);
 }
 
-std::size_t Connection::take_script_cost() {
-  return std::exchange(service_.script_steps, 0) / steps_per_cost;
+std::size_t Connection::take_work_cost() {
+  return std::exchange(service_.script_steps, 0) / steps_per_cost +
+         std::exchange(service_.rows_used, 0) / rows_per_cost;
 }
 
 std::size_t Connection::reply_bytes_now() const {
@@ -440,8 +442,7 @@ void Connection::run_call(node::LocalCall call, const Caller& caller) {
   call.before_waiting = [&](node::LocalCall& waiting, bool) { block_for(waiting, caller); };
   auto ran = service_.world.run(call);
   if (!ran) return;
-  service_.turn_shares.charge(used_,
-                              ran->bytes.size() / bytes_copied_per_cost + take_script_cost());
+  service_.turn_shares.charge(used_, ran->bytes.size() / bytes_copied_per_cost + take_work_cost());
   answer_when_due(*ran, call.ack, std::move(ran->bytes));
 }
 
@@ -517,7 +518,7 @@ void Connection::ask() {
 void Connection::on_reply(std::uint64_t ticket, node::LocalReply answered) {
   const auto slot = std::ranges::lower_bound(slots_, ticket, {}, &Slot::ticket);
   if (slot == slots_.end() || slot->ticket != ticket || slot->is_done) return;
-  service_.turn_shares.charge(used_, take_script_cost());
+  service_.turn_shares.charge(used_, take_work_cost());
   if (const auto* answer = std::get_if<node::Answer>(&answered)) {
     session_.written = std::max(session_.written, answer->written);
   }

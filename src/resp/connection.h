@@ -128,7 +128,7 @@ class Connection {
   // May move the request to a call that waits.
   void dispatch(Request& request);
   void count_reply(const Command& command, core::BytesView reply);
-  std::size_t take_script_cost();
+  std::size_t take_work_cost();
   // What a command may answer now. A larger answer needs a call to the node, which waits until
   // there is memory for it.
   std::size_t reply_bytes_now() const;

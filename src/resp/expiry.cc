@@ -21,6 +21,21 @@ std::optional<std::int64_t> expiry_at(std::int64_t amount, ExpiryForm form, std:
   return at;
 }
 
+bool ExpireConditions::take(core::BytesView option) {
+  const auto takes = [&](std::string_view word, bool& condition) {
+    return core::equals_ignoring_case(option, word) && (condition = true);
+  };
+  return takes("nx", if_none) || takes("xx", if_some) || takes("gt", if_later) ||
+         takes("lt", if_earlier);
+}
+
+bool ExpireConditions::allow(std::uint64_t current, std::uint64_t wanted) const {
+  if (if_none && current != 0) return false;
+  if (if_some && current == 0) return false;
+  if (if_later && (current == 0 || wanted <= current)) return false;
+  return !(if_earlier && current != 0 && wanted >= current);
+}
+
 std::string invalid_expire_time(std::string_view command) {
   return "ERR invalid expire time in '" + std::string{command} + "' command";
 }

@@ -26,6 +26,19 @@ std::optional<ExpiryForm> expiry_form_of(core::BytesView option);
 // Milliseconds since 1970, possibly in the past or negative; none when out of range.
 std::optional<std::int64_t> expiry_at(std::int64_t amount, ExpiryForm form, std::uint64_t now_ms);
 
+// The options of EXPIRE and HEXPIRE.
+struct ExpireConditions {
+  bool if_none = false;     // NX
+  bool if_some = false;     // XX
+  bool if_later = false;    // GT
+  bool if_earlier = false;  // LT
+
+  // False: the word is none of these options.
+  bool take(core::BytesView option);
+  // No expiry (`current` 0) counts as one that is infinitely late.
+  bool allow(std::uint64_t current, std::uint64_t wanted) const;
+};
+
 // "ERR invalid expire time in 'set' command"
 std::string invalid_expire_time(std::string_view command);
 

@@ -10,26 +10,14 @@ namespace {
 // accepts only that exact text.
 constexpr std::string_view cluster_commands = " asking cluster readonly readwrite ";
 
-constexpr std::string_view counter_commands = " decr decrby incr incrby incrbyfloat ";
-
-// The commands of all other types.
+// The commands of lists, streams, bitmaps and HyperLogLogs.
 constexpr std::string_view other_types =
     " bitcount bitfield bitop bitpos getbit setbit"
-    " geoadd geodist geohash geopos georadius georadiusbymember geosearch geosearchstore"
-    " hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan hset"
-    " hsetnx hstrlen hvals"
     " blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx"
     " lrange lrem lset ltrim rpop rpoplpush rpush rpushx"
     " pfadd pfcount pfmerge"
-    " sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smembers smismember smove"
-    " spop srandmember srem sscan sunion sunionstore"
     " xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange"
-    " xtrim"
-    " bzmpop bzpopmax bzpopmin zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard"
-    " zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex"
-    " zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore "
-    "zrevrange"
-    " zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore ";
+    " xtrim ";
 
 // Commands that operators of Redis know, and what does their work here.
 struct Alternative {
@@ -49,10 +37,12 @@ constexpr Alternative alternatives[] = {
      "functions are not kept; send scripts with EVAL or SCRIPT LOAD"},
     {" acl ", "there is one user; set its password with [resp] password_file"},
     {" dump migrate restore ",
-     "copy values with GET and SET, or the whole store with STARLING BACKUP DIRECTORY"},
-    {" copy rename renamenx ", "read the value, SET it under the other key, and DEL the old one"},
+     "copy keys with starling export and starling import, or the whole store with STARLING BACKUP "
+     "DIRECTORY"},
     {" swapdb ", "databases cannot change places on all nodes at once; use MOVE for each key"},
-    {" randomkey ", "use SCAN"},
+    {" bzmpop bzpopmax bzpopmin ",
+     "the waiting clients of all nodes would get the same member; if that does no harm, repeat "
+     "ZPOPMIN, ZPOPMAX or ZMPOP"},
 };
 
 bool is_among(std::string_view names, const std::string& name) {
@@ -65,14 +55,10 @@ std::optional<std::string> refusal_of(core::BytesView name) {
   std::string lower{name.substr(0, 32)};  // Longer than any name in the lists.
   std::ranges::transform(lower, lower.begin(), core::to_lower);
   if (lower.empty()) return std::nullopt;
-  if (is_among(counter_commands, lower)) {
-    return "ERR '" + lower +
-           "' is refused: concurrent increments on two nodes would be lost; see STARLING "
-           "HELP counters";
-  }
   if (is_among(cluster_commands, lower)) return "ERR This instance has cluster support disabled";
   if (is_among(other_types, lower)) {
-    return "ERR '" + lower + "' is not supported: strings only so far; see STARLING HELP types";
+    return "ERR '" + lower +
+           "' is not supported: there is no such type here; see STARLING HELP types";
   }
   for (const auto& [commands, text] : alternatives) {
     if (is_among(commands, lower))

@@ -4,6 +4,8 @@
 #include <array>
 #include <charconv>
 
+#include "resp/numbers.h"
+
 namespace starling::resp {
 namespace {
 
@@ -41,6 +43,15 @@ void Reply::error(core::BytesView text) {
 }
 
 void Reply::integer(std::int64_t number) { line(':', number); }
+
+void Reply::number(double value) {
+  const auto text = format_double(value);
+  if (protocol_ == Protocol::resp2) return bulk(text);
+  if (!takes(text.size())) return;
+  out_ += ',';
+  out_ += text;
+  out_ += "\r\n";
+}
 
 void Reply::bulk(core::BytesView bytes) {
   if (!takes(bytes.size())) return;

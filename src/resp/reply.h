@@ -29,6 +29,9 @@ class Reply {
   // argument that the text quotes.
   void error(core::BytesView text);
   void integer(std::int64_t number);
+  void count(std::uint64_t number) { integer(static_cast<std::int64_t>(number)); }
+  // A double; in RESP2 a bulk string.
+  void number(double value);
   void bulk(core::BytesView bytes);
   void null();
   void null_array();
@@ -42,6 +45,8 @@ class Reply {
   void verbatim(core::BytesView text);
   // Appends a reply that is already encoded in this protocol version.
   void raw(core::BytesView encoded) { out_ += encoded; }
+  // Inserts a header behind the first `size` bytes, when the number of items is known.
+  void insert(std::size_t size, core::BytesView encoded) { out_.insert(begin_ + size, encoded); }
   // Gives this reply, which is still empty, the encoded bytes without copying them.
   void adopt(core::Bytes encoded) { begin_ == 0 ? out_ = std::move(encoded) : out_ += encoded; }
 

@@ -9,6 +9,26 @@
 #include "resp/texts.h"
 
 namespace starling::resp {
+namespace {
+
+std::string reply_too_large_for(const Command& command) {
+  std::string text{texts::reply_too_large};
+  if (command.group == "hash") return text + ", or use HSCAN";
+  if (command.group == "set") return text + ", or use SSCAN";
+  return command.group == "sorted-set" ? text + ", or use ZSCAN" : text;
+}
+
+// A long name stands in the value of its record, together with what the next argument gives.
+bool has_too_large_element(const Arguments& arguments) {
+  for (std::size_t at = 2; at < arguments.size(); ++at) {
+    if (arguments[at].size() <= core::limits::short_name_bytes_max) continue;
+    const auto next = at + 1 < arguments.size() ? arguments[at + 1].size() : 0;
+    if (arguments[at].size() + next > core::limits::element_bytes_max) return true;
+  }
+  return false;
+}
+
+}
 
 void DataCall::count_lookup(bool is_found) {
   if (request.command->has(flag_readonly)) {
@@ -81,8 +101,13 @@ std::string size_complaint(const Request& request) {
       return texts::value_too_large(request.value_bytes_max);
     }
   }
+  const bool adds_elements =
+      request.command->has(flag_elements) && request.command->has(flag_denyoom);
+  if (adds_elements && has_too_large_element(request.arguments)) {
+    return std::string{texts::element_too_large};
+  }
   bool is_too_large = false;
-  for_each_key(*request.command, request.arguments.size(), [&](std::size_t index) {
+  for_each_key(*request.command, request.arguments, [&](std::size_t index) {
     is_too_large |= request.arguments[index].size() > core::limits::key_bytes_max;
   });
   return is_too_large ? std::string{texts::key_too_large} : "";
@@ -90,19 +115,21 @@ std::string size_complaint(const Request& request) {
 
 std::size_t count_keys(const Request& request) {
   std::size_t count = 0;
-  for_each_key(*request.command, request.arguments.size(), [&](std::size_t) { ++count; });
+  for_each_key(*request.command, request.arguments, [&](std::size_t) { ++count; });
   return count;
 }
 
 const core::Bytes* only_key(const Request& request, core::Bytes& memory) {
-  const auto& [first, last, step] = request.command->keys;
-  if (first == 0 || first != last || request.command->has(flag_moves)) return nullptr;
+  const auto& [first, last, step, count_at] = request.command->keys;
+  if (first == 0 || first != last || count_at != 0 || request.command->has(flag_moves)) {
+    return nullptr;
+  }
   core::encode_key(request.arguments[static_cast<std::size_t>(first)], request.database, memory);
   return &memory;
 }
 
 void add_keys(const Request& request, std::vector<core::Bytes>& keys) {
-  for_each_key(*request.command, request.arguments.size(),
+  for_each_key(*request.command, request.arguments,
                [&](std::size_t index) { keys.push_back(request.key(index)); });
   if (!request.command->has(flag_moves)) return;
   const auto other = parse_database(request.arguments.back());
@@ -126,7 +153,10 @@ bool run(Request& request, node::RecordAccess& records, Service& service, Reply&
   const auto before = reply.size();
   const auto messages = service.subscriptions.held();
   DataCall call{records, request, reply, service, key};
+  const bool has_rows = request.command->has(flag_elements);
+  const auto rows = has_rows ? records.rows_used() : 0;
   std::get<DataHandler>(request.command->handler)(call);
+  if (has_rows) service.rows_used += records.rows_used() - rows;
   if (call.has_wrong_type) {
     reply.cut_back(before);
     reply.error(texts::wrong_type);
@@ -136,7 +166,7 @@ bool run(Request& request, node::RecordAccess& records, Service& service, Reply&
   if (has_succeeded) return true;
   if (reply.is_cut()) {
     reply.cut_back(before);
-    reply.error(texts::reply_too_large);
+    reply.error(reply_too_large_for(*request.command));
   }
   records.drop();
   return false;

@@ -13,7 +13,6 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "core/little_endian.h"
 #include "identity/node_key.h"
 #include "resp/script_library.h"
 #include "resp/texts.h"
@@ -109,7 +108,6 @@ struct ScriptEngine::Inside final : ScriptWork {
   std::map<std::string, Script, std::less<>> scripts;
   std::size_t texts_bytes = 0;
   std::uint64_t uses = 0;
-  core::Prng seeds{core::from_little_endian(identity::random_bytes(8))};
   std::size_t bytes_used = 0;
   std::size_t bytes_floor = 0;  // When the last garbage was collected.
   std::uint64_t allocations = 0;
@@ -270,7 +268,7 @@ std::size_t ScriptEngine::size() const { return inside_->scripts.size(); }
 std::uint64_t ScriptEngine::steps() const { return inside_->steps; }
 
 ScriptEngine::End ScriptEngine::run(core::BytesView called, std::span<const core::Bytes> keys,
-                                    std::span<const core::Bytes> arguments, std::uint64_t& seed,
+                                    std::span<const core::Bytes> arguments, std::uint64_t seed,
                                     ScriptCommands& commands, Reply& reply) {
   auto& self = *inside_;
   const auto found = self.scripts.find(in_lower_case(called));
@@ -288,7 +286,6 @@ ScriptEngine::End ScriptEngine::run(core::BytesView called, std::span<const core
   const auto before = reply.size();
   self.commands = &commands;
   self.protocol = Protocol::resp2;
-  if (seed == 0) seed = self.seeds.next();
   self.random = core::Prng{seed};
   self.begin();
   const auto failed = lua_cpcall(

@@ -48,9 +48,9 @@ class ScriptEngine {
     answered,  // Perhaps with an error of the script. What it has changed counts.
     stopped,   // Nothing that it has changed may count. The reply is an error, or empty.
   };
-  // Requires has(name). Appends the reply. `seed`: of its random numbers; drawn here if it is zero.
+  // Requires has(name). Appends the reply. `seed`: of its random numbers.
   End run(core::BytesView name, std::span<const core::Bytes> keys,
-          std::span<const core::Bytes> arguments, std::uint64_t& seed, ScriptCommands& commands,
+          std::span<const core::Bytes> arguments, std::uint64_t seed, ScriptCommands& commands,
           Reply& reply);
   // What the last run has taken, its commands included.
   std::uint64_t steps() const;

@@ -12,6 +12,7 @@
 
 #include "identity/node_key.h"
 #include "resp/lua_pattern.h"
+#include "resp/numbers.h"
 #include "resp/texts.h"
 
 // Debian's packages of the four libraries that Redis gives to its scripts.
@@ -29,7 +30,7 @@ namespace {
 constexpr std::size_t bytes_per_step = 64;
 constexpr std::uint64_t steps_of_element = 4;
 // Nested tables in a result or in JSON. Deeper ones are probably endless.
-constexpr int depth_max = 100;
+constexpr int reply_depth_max = 100;
 // What unpack() may return, and how many arguments a command may have: the stack of Lua.
 constexpr std::int64_t values_max = 8000;
 
@@ -66,12 +67,6 @@ int stop_for_memory(lua_State* lua) {
 }
 
 // As Redis writes the numbers of scripts.
-std::string text_of(double number) {
-  std::array<char, 32> text{};
-  const auto size = std::snprintf(text.data(), text.size(), "%.17g", number);
-  return {text.data(), static_cast<std::size_t>(size)};
-}
-
 // ---- patterns -----------------------------------------------------------------------------------
 
 // Runs `search` on a pattern, and raises its errors in Lua.
@@ -375,7 +370,7 @@ std::size_t measure(lua_State* lua, int depth, bool is_packed) {
   work.spend(lua, steps_of_element);
   if (lua_type(lua, -1) != LUA_TTABLE) return number_bytes_max;
   if (is_packed && depth == packed_depth_max) return number_bytes_max;
-  if (depth == depth_max) luaL_error(lua, "Cannot serialise, excessive depth (%d)", depth);
+  if (depth == reply_depth_max) luaL_error(lua, "Cannot serialise, excessive depth (%d)", depth);
   luaL_checkstack(lua, 3, "nested too deeply");
   std::size_t bytes = 5;
   lua_pushnil(lua);
@@ -581,17 +576,23 @@ void push_reply(lua_State* lua, core::BytesView& encoded) {
       push(lua, encoded.substr(0, static_cast<std::size_t>(size)));
       return encoded.remove_prefix(static_cast<std::size_t>(size) + 2);
     }
+    case ',':
+      lua_createtable(lua, 0, 1);
+      lua_pushnumber(lua, parse_double(rest).value_or(0));
+      return lua_setfield(lua, -2, "double");
+    case '~':
     case '%': {
+      const bool is_map = line.front() == '%';
       lua_newtable(lua);
       lua_newtable(lua);
       for (auto left = number_in(rest); left > 0; --left) {
         push_reply(lua, encoded);
-        push_reply(lua, encoded);
+        is_map ? push_reply(lua, encoded) : lua_pushboolean(lua, 1);
         lua_rawset(lua, -3);
       }
-      return lua_setfield(lua, -2, "map");
+      return lua_setfield(lua, -2, is_map ? "map" : "set");
     }
-    default: {  // An array or a set.
+    default: {  // An array.
       const auto count = number_in(rest);
       if (count < 0) return lua_pushboolean(lua, 0);
       lua_createtable(lua, static_cast<int>(count), 0);
@@ -618,7 +619,7 @@ Arguments take_arguments(lua_State* lua) {
     bytes += lua_type(lua, index) == LUA_TSTRING ? lua_objlen(lua, index) : 0;
     if (bytes > work.memory_max) stop_for_memory(lua);
     if (lua_type(lua, index) == LUA_TNUMBER) {
-      arguments.push_back(text_of(lua_tonumber(lua, index)));
+      arguments.push_back(format_double(lua_tonumber(lua, index)));
     } else if (lua_type(lua, index) == LUA_TSTRING) {
       arguments.emplace_back(view_of(lua, index));
     } else {
@@ -926,13 +927,8 @@ void write_list(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
   }
 }
 
-void write_number(Reply& reply, double number) {
-  if (reply.protocol() == Protocol::resp2) return reply.bulk(text_of(number));
-  reply.raw("," + text_of(number) + "\r\n");
-}
-
 void write_table(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
-  if (depth == depth_max) return reply.error("ERR reached lua stack limit");
+  if (depth == reply_depth_max) return reply.error("ERR reached lua stack limit");
   luaL_checkstack(lua, 6, "the reply is nested too deeply");
   if (has_field(lua, "err", LUA_TSTRING)) {
     reply.error(view_of(lua, -1));
@@ -941,7 +937,7 @@ void write_table(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
     std::ranges::replace_if(text, [](char byte) { return byte == '\r' || byte == '\n'; }, ' ');
     reply.simple(text);
   } else if (has_field(lua, "double", LUA_TNUMBER)) {
-    write_number(reply, lua_tonumber(lua, -1));
+    reply.number(lua_tonumber(lua, -1));
   } else if (has_field(lua, "map", LUA_TTABLE)) {
     write_entries(lua, work, reply, depth, true);
   } else if (has_field(lua, "set", LUA_TTABLE)) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/little_endian.h"
+#include "identity/node_key.h"
 #include "resp/command.h"
 #include "resp/command_table.h"
 #include "resp/script_engine.h"
@@ -10,7 +12,10 @@
 namespace starling::resp {
 
 Service::Service(RespSettings settings_, World world_)
-    : settings{std::move(settings_)}, world{std::move(world_)}, commands(command_table().size()) {}
+    : settings{std::move(settings_)},
+      world{std::move(world_)},
+      dice{core::from_little_endian(identity::random_bytes(8))},
+      commands(command_table().size()) {}
 
 Service::~Service() = default;
 

@@ -3,6 +3,7 @@
 // call that was submitted through it.
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "core/limits.h"
+#include "core/prng.h"
 #include "core/result.h"
 #include "core/time.h"
 #include "figures/measurements.h"
@@ -159,6 +161,9 @@ class Service {
   // Gives an answer to the connection of the client, if it is still there.
   std::function<void(node::ClientId, std::uint64_t ticket, node::LocalReply)> on_reply;
   Cursors cursors;
+  core::Prng dice;  // For the seeds of requests.
+  // For each database, the encoded key at which RANDOMKEY goes on.
+  std::array<core::Bytes, core::databases> random_keys_from;
   ClientStatistics clients;
   Rates rates;
   std::vector<CommandStatistics> commands;      // Parallel to the command table.
@@ -171,6 +176,7 @@ class Service {
   std::uint64_t script_steps = 0;  // That no client was charged with yet.
   // For the command that runs. Its memory, and that of its key, is used again.
   node::LocalCall call;
+  std::uint64_t rows_used = 0;  // Likewise: elements that commands have used.
   core::Bytes key_memory;
   // The turns up to which the answers of World::run may leave.
   std::uint64_t due_fast = 0;

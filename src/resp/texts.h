@@ -6,6 +6,19 @@
 
 #include "core/limits.h"
 
+namespace starling::core::limits {
+
+// Records and derived entries that one call may change, or wait for. Each takes some 700 bytes
+// until the store has it, and the call holds up all other clients for 3 µs each.
+// HSCAN, SSCAN and ZSCAN list a key with so few elements in one answer, whatever COUNT says.
+inline constexpr std::size_t scan_whole_elements_max = 1'000;
+// A long name and its value together. The record has some more bytes, and must fit into one frame.
+inline constexpr std::size_t element_bytes_max = value_bytes_max - 1024;
+// Single elements that an intersection or a random choice may look up: some 100 ms.
+inline constexpr std::size_t call_lookups_max = 256 * 1024;
+
+}
+
 namespace starling::resp::texts {
 
 // The version of Redis whose behaviour we follow. Clients choose their features by it.
@@ -15,6 +28,11 @@ inline constexpr std::string_view syntax = "ERR syntax error";
 inline constexpr std::string_view wrong_type =
     "WRONGTYPE Operation against a key holding the wrong kind of value";
 inline constexpr std::string_view not_an_integer = "ERR value is not an integer or out of range";
+inline constexpr std::string_view not_a_float = "ERR value is not a valid float";
+inline constexpr std::string_view not_positive = "ERR value is out of range, must be positive";
+inline constexpr std::string_view no_numkeys = "ERR numkeys should be greater than 0";
+inline constexpr std::string_view numkeys_too_large =
+    "ERR Number of keys can't be greater than number of args";
 inline constexpr std::string_view offset = "ERR offset is out of range";
 inline constexpr std::string_view not_operator =
     "NOPERM this command changes the node or the cluster: use the unix socket, as starling does, "
@@ -46,6 +64,10 @@ inline constexpr std::string_view invalid_client_name =
 inline constexpr std::string_view key_too_large =
     "ERR key exceeds maximum allowed size: it may have 4096 bytes";
 static_assert(core::limits::key_bytes_max == 4096);
+inline constexpr std::string_view element_too_large =
+    "ERR element exceeds maximum allowed size: a long name and its value must be below 16 MiB "
+    "together";
+static_assert(core::limits::value_bytes_max == 16 * 1024 * 1024);
 // `bytes_max`: the setting value_max.
 inline std::string value_too_large(std::size_t bytes_max) {
   return "ERR string exceeds maximum allowed size (proto-max-bulk-len): the setting value_max is " +
@@ -67,6 +89,22 @@ inline std::string too_many_keys(std::size_t keys_max) {
          " keys like these, which follows from the setting memory; send several commands";
 }
 
+// Refusals of commands on many elements: nothing of them takes effect.
+inline std::string elements_too_large(std::size_t bytes_max) {
+  return "OOM the command needs more than " + std::to_string(bytes_max) +
+         " bytes for copies of elements, which follows from the setting memory; work in parts, "
+         "with HSCAN, SSCAN or ZSCAN";
+}
+inline std::string changes_too_many(std::size_t elements) {
+  return "ERR the command would change " + std::to_string(elements) +
+         " elements, but one call may change " + std::to_string(core::limits::call_records_max) +
+         " records; work in parts";
+}
+inline constexpr std::string_view looks_up_too_many =
+    "ERR the command would look up more than 262144 single elements; work in parts, with HSCAN, "
+    "SSCAN or ZSCAN";
+static_assert(core::limits::call_lookups_max == 262144);
+
 // Refusals of whole transactions: nothing of them takes effect.
 inline std::string transaction_too_large(std::size_t bytes_max, std::size_t commands_max) {
   return "OOM the commands of one transaction may take " + std::to_string(bytes_max) +
@@ -87,8 +125,8 @@ inline std::string exec_writes_too_much(std::size_t bytes_max) {
          " bytes, which follows from the setting memory; send several transactions";
 }
 
-// `error`: that of the script, encoded.
-inline std::string exec_script_stopped(std::string_view error) {
+// `error`: that of the script or command that has reached a limit, encoded.
+inline std::string exec_stopped(std::string_view error) {
   const auto text = error.substr(error.find(' ') + 1);
   return "EXECABORT Transaction discarded: " + std::string{text.substr(0, text.find('\r'))};
 }

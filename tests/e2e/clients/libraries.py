@@ -1,17 +1,24 @@
-"""Libraries that applications use with Redis, from PyPI: locks, a cache, and messages to the clients of two hosts.
+"""Libraries that applications use with Redis, from PyPI: locks, a cache, messages to the clients of two hosts, and
+counters, sessions and jobs that two hosts change during a cut.
 
     libraries.py        with the packages of requirements.txt; tools/dev test clients installs them
 """
 import asyncio
+import contextlib
 import pathlib
 import sys
 import tempfile
+import time
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
 sys.path += [str(TOP / "tools/harness"), str(TOP / "tests/e2e")]
 
+import flask  # noqa: E402
+import flask_limiter  # noqa: E402
 import pottery  # noqa: E402
 import redis  # noqa: E402
+import rq.job  # noqa: E402
+import rq.registry  # noqa: E402
 import socketio  # noqa: E402
 from aiohttp import web  # noqa: E402
 from channels_redis.pubsub import RedisPubSubChannelLayer  # noqa: E402
@@ -122,6 +129,97 @@ async def channels(here, there):
         await layer.flush()
 
 
+@contextlib.contextmanager
+def cut(cluster):
+    """The hosts hold the same before and after."""
+    cluster.wait_equal()
+    cluster.cut(*([node.name] for node in cluster.nodes))
+    try:
+        yield
+    finally:
+        cluster.heal()
+    cluster.wait_linked().wait_equal()
+
+
+def limited_site(node, strategy):
+    """Returns a function that requests a page so many times, and returns how many of the requests were served."""
+    application = flask.Flask(strategy)
+    limiter = flask_limiter.Limiter(lambda: strategy, app=application, storage_uri=url_of(node), strategy=strategy)
+    application.route("/")(limiter.limit("10 per day")(lambda: "page"))
+    application.extensions["kept"] = limiter  # Its decorator refers to it only weakly.
+    return lambda times: sum(application.test_client().get("/").status_code == 200 for _ in range(times))
+
+
+def rate_limits(cluster):
+    # The third strategy, the moving window, needs lists.
+    sites = [[limited_site(node, strategy) for node in cluster.nodes] for strategy in ("fixed-window", "sliding-window-counter")]
+    with cut(cluster):
+        equal([(ours(4), theirs(3)) for ours, theirs in sites], [(4, 3)] * 2)
+    equal([ours(5) for ours, _ in sites], [3] * 2, "served of the ten that both hosts may serve together")
+    cluster.wait_equal()
+    equal([theirs(1) for _, theirs in sites], [0] * 2)
+
+
+def cached_counter(cluster):
+    from django.core.cache import caches
+    ours, theirs = caches["default"], caches["there"]
+    ours.set("visits", 10, timeout=600)
+    with cut(cluster):
+        equal((ours.incr("visits"), theirs.incr("visits", 5), theirs.decr("visits")), (11, 15, 14))
+    for one in (ours, theirs):
+        equal(one.get("visits"), 15)
+        assert 0 < one.ttl("visits") <= 600
+
+
+def spring_sessions(cluster):
+    """The commands of Spring Session's RedisIndexedSessionRepository."""
+    ours, theirs = (redis.Redis.from_url(url_of(node), decode_responses=True) for node in cluster.nodes)
+    index = "spring:session:index:PRINCIPAL_NAME_INDEX_NAME:ada"
+
+    def save(client, session, **changed):
+        client.hset(f"spring:session:sessions:{session}", mapping=changed)
+        client.sadd(index, session)
+        client.append(f"spring:session:sessions:expires:{session}", "")
+        client.pexpire(f"spring:session:sessions:expires:{session}", 1_800_000)
+        client.pexpire(f"spring:session:sessions:{session}", 2_100_000)
+
+    for session in ("shop", "left"):
+        save(ours, session, lastAccessedTime=1)
+    with cut(cluster):
+        save(ours, "shop", lastAccessedTime=2, cart="apples")
+        save(ours, "left", lastAccessedTime=2)
+        save(ours, "guest", lastAccessedTime=2)
+        ours.rename("spring:session:sessions:guest", "spring:session:sessions:known")  # At a login.
+        ours.srem(index, "guest")
+        ours.sadd(index, "known")
+        time.sleep(0.01)  # The later write wins.
+        save(theirs, "shop", lastAccessedTime=3, language="en")
+        theirs.delete("spring:session:sessions:left")
+        theirs.srem(index, "left")
+    for client in (ours, theirs):
+        equal(client.hgetall("spring:session:sessions:shop"), {"lastAccessedTime": "3", "cart": "apples", "language": "en"})
+        equal(client.smembers(index), {"shop", "known"})
+        equal(client.exists("spring:session:sessions:left", "spring:session:sessions:guest"), 0)
+        assert all(0 < client.ttl(f"spring:session:sessions:{session}") <= 2100 for session in ("shop", "known"))
+
+
+def rq_jobs(cluster):
+    """Jobs are hashes, and registries sorted sets. The queues themselves need lists."""
+    ours, theirs = (redis.Redis.from_url(url_of(node)) for node in cluster.nodes)
+    job = rq.job.Job.create("math.sqrt", args=(9,), connection=ours, origin="default")
+    job.save()
+    with cut(cluster):
+        job.meta["progress"] = 50
+        job.save_meta()
+        other = rq.job.Job.fetch(job.id, connection=theirs)
+        other.set_status(rq.job.JobStatus.FINISHED)
+        rq.registry.FinishedJobRegistry(connection=theirs).add(other, ttl=600)
+    for client in (ours, theirs):
+        found = rq.job.Job.fetch(job.id, connection=client)
+        equal((found.args, found.meta, found.get_status()), ((9,), {"progress": 50}, rq.job.JobStatus.FINISHED))
+        equal(rq.registry.FinishedJobRegistry(connection=client).get_job_ids(), [job.id])
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
             Cluster(pathlib.Path(folder, "c"), 2) as cluster:
@@ -132,6 +230,14 @@ def main():
             asyncio.run(socket_io(here, there))
         with checks.case("channels-redis: a group has members on both hosts"):
             asyncio.run(channels(here, there))
+        with checks.case("Flask-Limiter: requests to both hosts count against one limit, also those during a cut"):
+            rate_limits(cluster)
+        with checks.case("django-redis: increments on both sides of a cut add up"):
+            cached_counter(cluster)
+        with checks.case("Spring Session's commands: attributes of both hosts are kept, and a logout holds"):
+            spring_sessions(cluster)
+        with checks.case("RQ: two hosts change different parts of a job"):
+            rq_jobs(cluster)
     checks.end()
 
 

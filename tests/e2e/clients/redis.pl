@@ -34,7 +34,10 @@ for my $door ([server => "127.0.0.1:$ARGV[0]"], [sock => $ARGV[1]]) {
   my @done = $redis->exec;
   check("@done", 'OK 1', 'transaction');
   check($redis->del('pl:a', 'pl:b', 'pl:none'), 2, 'del');
-  eval { $redis->incr('pl:n') };
-  die "incr: $@\n" unless $@ =~ /refused: concurrent increments/;
+  check($redis->incrby('pl:c', 2), 5, 'incrby');
+  $redis->hset('pl:h', field => 'value');
+  check(join(' ', $redis->hgetall('pl:h')), 'field value', 'hgetall');
+  eval { $redis->lpush('pl:l', 'x') };
+  die "lpush: $@\n" unless $@ =~ /is not supported/;
   $redis->quit;
 }

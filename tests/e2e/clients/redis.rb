@@ -24,11 +24,14 @@ end
   check(redis.multi { |t| t.set("rb:t", 1); t.get("rb:t") }, ["OK", "1"], "transaction")
   check(redis.scan_each(match: "rb:p:*", count: 100).to_a.uniq.size, 1000, "scan")
   check(redis.del("rb:a", "rb:b", "rb:none"), 2, "del")
+  check(redis.incrby("rb:t", 2), 3, "incrby")
+  redis.zadd("rb:z", 1.5, "member")
+  check(redis.zrange("rb:z", 0, -1, with_scores: true), [["member", 1.5]], "zrange")
   begin
-    redis.incr("rb:n")
-    raise "incr was not refused"
+    redis.lpush("rb:l", "x")
+    raise "lpush was not refused"
   rescue Redis::CommandError => error
-    check(error.message.include?("refused: concurrent increments"), true, "incr: #{error.message}")
+    check(error.message.include?("is not supported"), true, "lpush: #{error.message}")
   end
   redis.close
 end

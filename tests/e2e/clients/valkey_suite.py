@@ -17,12 +17,16 @@ from cluster import Cluster  # noqa: E402
 from redis_compare import redis_server  # noqa: E402
 from resp import Connection  # noqa: E402
 
-UNITS = ("type/string", "pubsub", "scripting")
+UNITS = ("type/string", "type/incr", "type/hash", "type/set", "type/zset", "geo", "expire", "keyspace", "scan", "multi", "pubsub",
+         "scripting")
 SHARE_LEAST = 0.95
 # By redis-server; by a node, which refuses CONFIG SET of most settings.
 REFUSAL = re.compile(r"^\[err\]: (.*) in tests/.*\n.*(?:has no permissions to run|cannot be set: settings)", re.MULTILINE)
 OPTIONS = ("--singledb", "--durable", "--ignore-encoding", "--ignore-digest", "--no-latency", "--clients", "1",
            "--timeout", "10", "--tags", "-needs:debug -needs:repl -needs:save -slow")
+# Tests of blocking commands, which are refused. Each would wait for the timeout.
+BLOCKING = "/BZM?POP"
+ENCODING = r"(?:hash|z?set|list)-max-[a-z-]+"
 
 
 @contextlib.contextmanager
@@ -48,11 +52,12 @@ def passed(source, unit, server, refused):
     behind that disturb later tests, so the unit begins again without them."""
     stuck = set()
     while True:
-        skipped = [word for name in refused | stuck for word in ("--skiptest", name)]
+        skipped = [word for name in refused | stuck | {BLOCKING} for word in ("--skiptest", name)]
         with server() as port:
             text = subprocess.run(["tclsh", "tests/test_helper.tcl", "--host", "127.0.0.1", "--port", str(port), *OPTIONS,
                                    "--single", f"unit/{unit}", *skipped], cwd=source, capture_output=True, text=True,
                                   errors="replace", env={"PATH": "/usr/bin"}).stdout
+        refused.update(re.findall(rf"^\[skip\]: (.*{BLOCKING[1:]}.*)", text, re.MULTILINE))
         if more := set(REFUSAL.findall(text)) - refused:
             refused |= more
         elif more := set(re.findall(r"\(IN PROGRESS\) (.*)", text)) - stuck:
@@ -66,6 +71,11 @@ def main():
     # Each test of scripts also runs as a FUNCTION, which is refused, and under names that only Valkey has.
     scripting = source / "tests/unit/scripting.tcl"
     scripting.write_text(scripting.read_text().replace("is_eval {0 1}", "is_eval {1}").replace("{server redis}", "{redis}"))
+    # Many tests run once for each encoding of a type. A node has only one, and refuses the settings that choose it.
+    for path in (source / "tests/unit").rglob("*.tcl"):
+        path.write_bytes(re.sub(rf'\br config set (?={ENCODING})|^ +"{ENCODING}" \d+$'.encode(),
+                                lambda found: b"list " if found[0].startswith(b"r") else b"", path.read_bytes(),
+                                flags=re.MULTILINE))
     with starling() as port, Connection(port) as client:
         commands = {row[0] for command in client.command("COMMAND") for row in (command, *command[9])}
     is_good = True

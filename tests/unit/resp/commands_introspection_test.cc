@@ -28,7 +28,8 @@ TEST_CASE("every row of the command table can be found and has a description") {
     // DBSIZE counts all keys and names none. Scripts name theirs while they run. Messages have
     // none.
     if (std::holds_alternative<DataHandler>(row.handler) && !row.has(flag_script)) {
-      CHECK((row.keys.first > 0 || row.name == "dbsize" || row.group == "pubsub"));
+      CHECK((row.keys.first > 0 || row.keys.count_at > 0 || row.name == "dbsize" ||
+             row.group == "pubsub"));
     }
     if (row.has(flag_per_node)) CHECK(row.has(flag_write));
   }
@@ -64,6 +65,10 @@ TEST_CASE("COMMAND GETKEYS finds the keys among the arguments of a command") {
   CHECK(server.ask("COMMAND GETKEYS MSET a 1 b 2") == "*2\r\n" + bulk("a") + bulk("b"));
   CHECK(server.ask("COMMAND GETKEYS del a b") == "*2\r\n" + bulk("a") + bulk("b"));
   CHECK(server.ask("COMMAND GETKEYS object encoding a") == "*1\r\n" + bulk("a"));
+  CHECK(server.ask("COMMAND GETKEYS ZUNIONSTORE a 1 b WEIGHTS 2") ==
+        "*2\r\n" + bulk("a") + bulk("b"));
+  CHECK(server.ask("COMMAND GETKEYS ZMPOP 1 a MIN") == "*1\r\n" + bulk("a"));
+  CHECK(server.ask("COMMAND GETKEYS ZMPOP 3 a MIN").starts_with("-ERR"));
   CHECK(server.ask("COMMAND GETKEYS PING") == "-ERR The command has no key arguments\r\n");
   CHECK(server.ask("COMMAND GETKEYS GET") ==
         "-ERR Invalid number of arguments specified for command\r\n");

@@ -1,0 +1,52 @@
+#pragma once
+// Places on the earth as scores of a sorted set, with the numbers that Redis uses. Longitude and
+// latitude have 26 bits each. A score has these bits in turn, so each cell of a coarser grid is one
+// range of scores.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace starling::resp::geo {
+
+struct Place {  // In degrees.
+  double longitude = 0;
+  double latitude = 0;
+
+  // The map ends some degrees before the poles.
+  bool is_on_map() const;
+};
+
+// Requires is_on_map().
+std::uint64_t hash_of(Place place);
+// Any score is taken: ZADD may have written it.
+std::uint64_t hash_of_score(double score);
+// The middle of the smallest cell.
+Place place_of(std::uint64_t hash);
+// The eleven letters of a standard geohash.
+std::string letters_of(Place place);
+// In metres, along the surface.
+double distance(Place a, Place b);
+
+// A circle or a box. Lengths are in metres.
+struct Area {
+  Place centre{};
+  double half_width = 0;  // Of a circle, both are its radius.
+  double half_height = 0;
+  bool is_circle = true;
+
+  // The distance from the centre; none if the place is outside.
+  std::optional<double> distance_within(Place place) const;
+};
+
+struct HashRange {
+  std::uint64_t begin;
+  std::uint64_t end;  // Not included.
+
+  friend auto operator<=>(const HashRange&, const HashRange&) = default;
+};
+// At most twenty ranges, which do not overlap and contain every place of the area.
+std::vector<HashRange> cover(const Area& area);
+
+}
