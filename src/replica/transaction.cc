@@ -350,6 +350,8 @@ void Transaction::remove(core::BytesView key) {
 }
 
 void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> value, Known known) {
+  // A run that lacks records may be wrong about what is stored, and the cache would keep that.
+  if (has_lacks_ && known != Known::nothing) return;
   auto* const slot = pin(key, Want::values, known);
   if (slot == nullptr) return;
   change(*slot, How::derived, std::move(value).transform([](core::Bytes&& bytes) -> core::Record {
