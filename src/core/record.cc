@@ -1,6 +1,8 @@
 #include "core/record.h"
 
 #include <algorithm>
+#include <bit>
+#include <cstring>
 
 #include "core/limits.h"
 #include "core/little_endian.h"
@@ -19,8 +21,10 @@ enum Flag : std::uint8_t {
   flags_known = 31,
 };
 
-void put_number(Bytes& out, std::uint64_t number, std::size_t bytes = 8) {
-  append_little_endian(out, number, bytes);
+char* put_number(char* out, std::uint64_t number) {
+  if constexpr (std::endian::native == std::endian::big) number = std::byteswap(number);
+  std::memcpy(out, &number, sizeof number);
+  return out + sizeof number;
 }
 
 std::uint64_t number_at(BytesView bytes, std::size_t offset) {
@@ -31,9 +35,8 @@ Stamp stamp_at(BytesView bytes, std::size_t offset) {
   return {{number_at(bytes, offset)}, {number_at(bytes, offset + 8)}};
 }
 
-void put_stamp(Bytes& out, const Stamp& stamp) {
-  put_number(out, stamp.hlc.value);
-  put_number(out, stamp.origin.value);
+char* put_stamp(char* out, const Stamp& stamp) {
+  return put_number(put_number(out, stamp.hlc.value), stamp.origin.value);
 }
 
 constexpr std::size_t fixed_bytes = 26;  // Version, flags, stamp, value hash.
@@ -125,21 +128,23 @@ Bytes encode_record(const Record& record) {
 }
 
 void encode_record(const Record& record, Bytes& out) {
-  out.clear();
-  out.reserve(record_header_bytes_max + encoded_size(record.context) + record.value.size());
   const auto& head = record.head;
   const auto flags = (head.tombstone ? flag_tombstone : 0) | (head.expiry_ms ? flag_expiry : 0) |
                      (record.is_bare ? flag_bare : 0) | (head.is_amended() ? flag_amended : 0) |
                      (record.context.empty() ? 0 : flag_context);
-  out.push_back(static_cast<char>(format_version));
-  out.push_back(static_cast<char>(flags));
-  put_stamp(out, head.stamp);
-  put_number(out, head.value_hash);
-  if (head.expiry_ms != 0) put_number(out, head.expiry_ms);
-  if (head.is_amended()) put_stamp(out, head.amended);
-  if (!record.context.empty()) out.push_back(static_cast<char>(record.context.size()));
-  for (const auto& seen : record.context) put_stamp(out, seen);
-  out += record.value;
+  const auto write = [&](char* const begin, std::size_t) {
+    begin[0] = static_cast<char>(format_version);
+    begin[1] = static_cast<char>(flags);
+    char* end = put_number(put_stamp(begin + 2, head.stamp), head.value_hash);
+    if (head.expiry_ms != 0) end = put_number(end, head.expiry_ms);
+    if (head.is_amended()) end = put_stamp(end, head.amended);
+    if (!record.context.empty()) *end++ = static_cast<char>(record.context.size());
+    for (const auto& seen : record.context) end = put_stamp(end, seen);
+    return static_cast<std::size_t>(std::ranges::copy(record.value, end).out - begin);
+  };
+  out.clear();
+  out.resize_and_overwrite(
+      record_header_bytes_max + encoded_size(record.context) + record.value.size(), write);
 }
 
 Result<Record> decode_record(BytesView bytes) {

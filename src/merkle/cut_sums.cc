@@ -188,6 +188,8 @@ void CutSums::make_room() {
       tree_.changes().drop_oldest();
     } else if (bytes() > bytes_max_ && oldest_ < newest_) {
       keep_from({oldest_.second + 1});
+    } else {
+      return;
     }
   }
 }

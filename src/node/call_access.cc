@@ -130,7 +130,7 @@ core::Bytes CallAccess::take_value(core::BytesView key) {
 
 // ---- changing -----------------------------------------------------------------------------------
 
-void CallAccess::replace(core::BytesView key, core::Record root) {
+void CallAccess::replace(core::BytesView key, core::Record&& root) {
   STARLING_ASSERT(call_->is_write);
   if (is_plain(key)) {
     transaction_.write(key, std::move(root));

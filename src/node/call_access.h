@@ -57,7 +57,7 @@ class CallAccess final : public RecordAccess {
   const core::Record* string_of(core::BytesView key, ports::Want want);
   // The root and its siblings; nothing for a key without siblings.
   std::vector<const core::Record*> concurrent_writes(core::BytesView key, ports::Want want);
-  void replace(core::BytesView key, core::Record root);
+  void replace(core::BytesView key, core::Record&& root);
 
   replica::Replica& replica_;
   replica::Transaction& transaction_;

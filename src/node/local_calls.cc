@@ -68,11 +68,12 @@ LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
 // False: some must be read from disk, or the call must look at them more closely.
 bool LocalCalls::hold_keys(const LocalCall& call) {
   if (call.keys.size() > core::limits::slice_keys) return false;
+  const auto& siblings = replica_.records.siblings();
   std::size_t value_bytes = 0;
   return std::ranges::all_of(call.keys, [&](const core::Bytes& key) {
     const auto* const stored = replica_.transaction.hold(key, call.want);
     if (stored == nullptr || objection_to(replica_, key, *stored, call.is_write, call.want) ||
-        !replica_.records.siblings().of(key).empty()) {
+        (!siblings.is_empty() && !siblings.of(key).empty())) {
       return false;
     }
     value_bytes += stored->record.value.size();
@@ -85,7 +86,8 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, std::size_t value_byte
   auto& transaction = replica_.transaction;
   const auto bytes_free = std::max(value_bytes, unasked_bytes_max);
   access_.begin(call, bytes_free);
-  answer.bytes = call.body(access_);
+  // A body that runs at once mostly writes into the memory of its caller.
+  if (auto bytes = call.body(access_); !bytes.empty()) answer.bytes = std::move(bytes);
   if (!transaction.finish()) {
     transaction.drop(lacks);
     return Outcome::lacks_records;

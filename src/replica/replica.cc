@@ -326,7 +326,7 @@ std::optional<core::Stamp> Replica::issue_above(core::Hlc floor) {
   return core::Stamp{*hlc, options.id};
 }
 
-void Replica::store_own(RecordTable::Pin pin, core::Record record, bool is_write) {
+void Replica::store_own(RecordTable::Pin pin, core::Record&& record, bool is_write) {
   const auto& key = pin.key();
   ++counters.local_writes;
   written_here_ = record.head.made().hlc;

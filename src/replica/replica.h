@@ -183,7 +183,7 @@ class Replica {
   std::optional<core::Stamp> issue_above(core::Hlc floor);
   // For Transaction: stores a record whose newest stamp this node has just issued. `is_write`: it
   // is no amendment, and replaces all siblings, which are pinned.
-  void store_own(RecordTable::Pin pin, core::Record record, bool is_write);
+  void store_own(RecordTable::Pin pin, core::Record&& record, bool is_write);
   // Stamps and writes a string or tombstone. Requires that can_be_overwritten() holds for all that
   // is stored, and that the siblings are pinned.
   void write(RecordTable::Pin pin, core::Record record);

@@ -53,6 +53,7 @@ const Transaction::Slots& Transaction::slots_by_key() {
 }
 
 Transaction::Slot* Transaction::find(core::BytesView key) {
+  if (last_ == nullptr || last_->pin.key() == key) return last_;
   if (slots_.size() > few_slots) {
     const auto at = slots_by_key().find(key);
     return at == by_key_.end() ? nullptr : at->second;
@@ -103,11 +104,11 @@ Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known)
   }
   if (slot != nullptr) return slot;
   if (is_of_elements) ++element_slots_;
-  return &slots_.emplace_back(*pinned);
+  return last_ = &slots_.emplace_back(*pinned);
 }
 
 const ports::ReadResult* Transaction::read(core::BytesView key, Want want) {
-  if (!slots_.empty() && find(key) != nullptr) return hold(key, want);
+  if (last_ != nullptr && find(key) != nullptr) return hold(key, want);
   if (role_ != Role::newcomer && records_.is_pinned(key)) {
     if (!records_.is_at_hand(key, want)) return hold(key, want);
     has_read_unwritten_ |= records_.is_unwritten(key);
@@ -277,14 +278,15 @@ core::Stamp Transaction::stamp_above(core::Hlc floor) {
   return stamp.value_or(core::Stamp{floor, replica_.options.id});
 }
 
-const core::Record* Transaction::change(Slot& slot, How how, std::optional<core::Record> after) {
+const core::Record* Transaction::change(Slot& slot, How how, core::Record&& after,
+                                        Presence presence) {
   const auto& key = slot.pin.key();
   const bool was_there = is_there(slot.present());
   const auto is_own = [](How one) { return one == How::written || one == How::amended; };
   if (is_own(how) && !is_own(slot.how)) own_.push_back(&slot);
   slot.how = how;
-  slot.after.presence = after ? Presence::found : Presence::absent;
-  slot.after.record = after ? *std::move(after) : core::Record{};
+  slot.after.presence = presence;
+  slot.after.record = std::move(after);
   bytes_ -= std::exchange(slot.bytes, key.size() + slot.after.record.value.size());
   bytes_ += slot.bytes;
   if (core::is_element(key) || how == How::derived) {
@@ -295,9 +297,12 @@ const core::Record* Transaction::change(Slot& slot, How how, std::optional<core:
   return &slot.after.record;
 }
 
-const core::Record* Transaction::write(core::BytesView key, core::Record record, core::Hlc floor) {
-  for (const auto& [place, stored] : siblings_of(key, Want::heads)) {
-    floor = std::max(floor, made_of(*stored));
+const core::Record* Transaction::write(core::BytesView key, core::Record&& record,
+                                       core::Hlc floor) {
+  if (!records_.siblings().is_empty()) {
+    for (const auto& [place, stored] : siblings_of(key, Want::heads)) {
+      floor = std::max(floor, made_of(*stored));
+    }
   }
   auto* const slot = pin(key, Want::heads);
   if (slot == nullptr) return nullptr;
@@ -346,7 +351,7 @@ void Transaction::foresee(core::BytesView key, core::Record record) {
 }
 
 void Transaction::remove(core::BytesView key) {
-  if (auto* const slot = pin(key, Want::heads)) change(*slot, How::removed, std::nullopt);
+  if (auto* const slot = pin(key, Want::heads)) change(*slot, How::removed, {}, Presence::absent);
 }
 
 void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> value, Known known) {
@@ -354,9 +359,8 @@ void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> va
   if (has_lacks_ && known != Known::nothing) return;
   auto* const slot = pin(key, Want::values, known);
   if (slot == nullptr) return;
-  change(*slot, How::derived, std::move(value).transform([](core::Bytes&& bytes) -> core::Record {
-    return {{}, std::move(bytes)};
-  }));
+  const auto presence = value ? Presence::found : Presence::absent;
+  change(*slot, How::derived, {{}, std::move(value).value_or(core::Bytes{})}, presence);
 }
 
 std::uint64_t Transaction::keys_added(core::Space database) const {
@@ -418,20 +422,26 @@ void Transaction::drop(Lacks* lacks) {
 core::Hlc Transaction::close() {
   is_open_ = false;
   if (read_.record.value.capacity() > read_bytes_kept_max) core::Bytes{}.swap(read_.record.value);
-  if (slots_.empty() && collections_.empty()) return {};
+  if (last_ != nullptr || !collections_.empty()) clear();
+  return {};
+}
+
+void Transaction::clear() {
   for (const auto& slot : slots_) records_.unpin(slot.pin);
   if (slots_.size() > core::limits::slice_keys) {
     std::deque<Slot>{}.swap(slots_);
     std::vector<Slot*>{}.swap(own_);
   }
   slots_.clear();
-  by_key_.clear();
+  last_ = nullptr;
   own_.clear();
-  conflicts_.clear();
-  collections_.clear();
+  if (!by_key_.empty()) by_key_.clear();
+  if (!collections_.empty()) {
+    conflicts_.clear();
+    collections_.clear();
+  }
   element_slots_ = bytes_ = 0;
   roots_added_ = {};
-  return {};
 }
 
 }

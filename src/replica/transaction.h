@@ -56,7 +56,7 @@ class Transaction {
     return !has_lacks_;
   }
   // Requires that finish() was true. Returns the newest stamp; zero: no record was written.
-  core::Hlc commit() { return slots_.empty() && collections_.empty() ? close() : apply(); }
+  core::Hlc commit() { return last_ == nullptr && collections_.empty() ? close() : apply(); }
   // Nothing takes effect. Adds what the run has lacked to `lacks`.
   void drop(Lacks* lacks = nullptr);
 
@@ -97,7 +97,7 @@ class Transaction {
   core::Stamp stamp_above(core::Hlc floor);
   // Stamps the record above `floor` and above what it replaces, siblings included. Its context may
   // name further writes that it replaces. Returns it; null: records are lacking.
-  const core::Record* write(core::BytesView key, core::Record record, core::Hlc floor = {});
+  const core::Record* write(core::BytesView key, core::Record&& record, core::Hlc floor = {});
   // Changes the life time of the record, which is there. Returns as write() does.
   const core::Record* amend(core::BytesView key, std::uint64_t expiry_ms, core::Hlc floor = {});
   // Stores a record whose newest stamp is from stamp_above(), as it is.
@@ -134,13 +134,15 @@ class Transaction {
   Slot* find(core::BytesView key);
   Slot* pin(core::BytesView key, ports::Want want, Known known = Known::nothing);
   const Slots& slots_by_key();
-  const core::Record* change(Slot& slot, How how, std::optional<core::Record> after);
+  const core::Record* change(Slot& slot, How how, core::Record&& after,
+                             ports::Presence presence = ports::Presence::found);
   RangeCache::Run* run_at(const core::Range& rest, core::Direction direction, bool needs_rows);
   void wait_for_count(core::BytesView root);
   void refuse(Refusal why);
   void flush_collections();
   core::Hlc apply();
   core::Hlc close();
+  void clear();
 
   Replica& replica_;
   RecordTable& records_;
@@ -152,7 +154,8 @@ class Transaction {
   Lacks lacks_;
   ports::ReadResult read_;  // By read().
   std::deque<Slot> slots_;
-  Slots by_key_;  // Of the first slots; made when there are many.
+  Slot* last_ = nullptr;  // Of these; null: there is none.
+  Slots by_key_;          // Of the first slots; made when there are many.
   std::vector<Slot*> own_;
   std::size_t element_slots_ = 0;  // Of elements and derived entries.
   std::size_t bytes_ = 0;

@@ -14,7 +14,12 @@ constexpr std::size_t line_bytes_max = 24;
 // Writes a line with a type and a number: at most line_bytes_max. Returns its end.
 char* put_line(char* out, char type, std::int64_t number) {
   *out++ = type;
-  out = std::to_chars(out, out + line_bytes_max - 3, number).ptr;
+  if (number >= 0 && number < 100) {  // Most are.
+    if (number >= 10) *out++ = static_cast<char>('0' + number / 10);
+    *out++ = static_cast<char>('0' + number % 10);
+  } else {
+    out = std::to_chars(out, out + line_bytes_max - 3, number).ptr;
+  }
   *out++ = '\r';
   *out++ = '\n';
   return out;
@@ -30,9 +35,12 @@ bool Reply::takes(std::size_t bytes) {
 
 void Reply::simple(core::BytesView text) {
   if (!takes(text.size())) return;
-  out_ += '+';
-  out_ += text;
-  out_ += "\r\n";
+  const auto before = out_.size();
+  out_.resize_and_overwrite(before + text.size() + 3, [&](char* out, std::size_t bytes) {
+    out[before] = '+';
+    std::ranges::copy(std::array{'\r', '\n'}, std::ranges::copy(text, out + before + 1).out);
+    return bytes;
+  });
 }
 
 void Reply::error(core::BytesView text) {

@@ -35,7 +35,7 @@ bool may_be_ping(core::BytesView partial_line, core::BytesView input) {
 
 // Reads the line `sign` number CRLF at `at`. Returns where the next line begins, and the number.
 // Null: there is no such line, or the number has more than seven digits.
-std::pair<const char*, std::size_t> pass_count(const char* at, const char* end, char sign) {
+std::pair<const char*, std::size_t> pass_any_count(const char* at, const char* end, char sign) {
   constexpr std::size_t six_digits_max = 999'999;
   constexpr std::ptrdiff_t shortest = 4;
   if (end - at < shortest || *at != sign) return {};
@@ -50,6 +50,21 @@ std::pair<const char*, std::size_t> pass_count(const char* at, const char* end, 
   const bool is_line = at > first && end - at >= 2 && at[0] == '\r' && at[1] == '\n';
   if (!is_line || has_leading_zero) return {};
   return {at + crlf_bytes, number};
+}
+
+// The same. Most numbers have one or two digits.
+[[gnu::always_inline]] inline std::pair<const char*, std::size_t> pass_count(const char* at,
+                                                                             const char* end,
+                                                                             char sign) {
+  if (end - at >= 5 && at[0] == sign) {
+    const std::size_t first = static_cast<unsigned char>(at[1] - '1') + 1U;
+    const std::size_t second = static_cast<unsigned char>(at[2] - '0');
+    if (first <= 9 && at[2] == '\r' && at[3] == '\n') return {at + 4, first};
+    if (first <= 9 && second <= 9 && at[3] == '\r' && at[4] == '\n') {
+      return {at + 5, 10 * first + second};
+    }
+  }
+  return pass_any_count(at, end, sign);
 }
 
 // Calls `take` with each argument of the command at the front of `input`, and moves past it. False,
@@ -101,7 +116,10 @@ bool RespParser::take_whole(core::BytesView& input, const ParserLimits& limits) 
   std::size_t taken = 0;
   const auto take = [&](core::BytesView argument) {
     if (taken == arguments_.size()) arguments_.emplace_back();
-    arguments_[taken++].assign(argument);
+    auto& kept = arguments_[taken++];
+    // The same argument of the command before usually has the same length.
+    kept.size() == argument.size() ? void(argument.copy(kept.data(), kept.size()))
+                                   : void(kept.assign(argument));
   };
   if (limits.is_trusted && pass_whole(rest, take) &&
       input.size() - rest.size() <= limits.command_bytes_max) {
