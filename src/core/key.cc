@@ -169,6 +169,13 @@ Bytes unescape(BytesView escaped) {
   return text;
 }
 
+Bytes directory_key(BytesView root) {
+  Bytes key;
+  key.reserve(directory_prefix.size() + root.size());
+  key.append(directory_prefix).append(root);
+  return key;
+}
+
 BytesView root_of_derived(BytesView derived) {
   STARLING_ASSERT(is_derived(derived));
   return root_at(derived.substr(directory_prefix.size()));

@@ -103,7 +103,7 @@ inline constexpr BytesView order_prefix = "sz";
 constexpr bool is_derived(BytesView bytes) {
   return bytes.starts_with(directory_prefix) || bytes.starts_with(order_prefix);
 }
-inline Bytes directory_key(BytesView root) { return Bytes{directory_prefix}.append(root); }
+Bytes directory_key(BytesView root);
 // The root of the key that a derived entry belongs to.
 BytesView root_of_derived(BytesView derived);
 

@@ -5,6 +5,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 
 #include "core/bytes.h"
 
@@ -14,6 +15,20 @@ namespace starling::core {
 inline void append_little_endian(Bytes& to, std::uint64_t number, std::size_t width) {
   if constexpr (std::endian::native == std::endian::big) number = std::byteswap(number);
   to.append(reinterpret_cast<const char*>(&number), width);
+}
+
+// Writes 8 bytes at `out`, and returns their end.
+inline char* put_little_endian(char* out, std::uint64_t number) {
+  if constexpr (std::endian::native == std::endian::big) number = std::byteswap(number);
+  std::memcpy(out, &number, sizeof number);
+  return out + sizeof number;
+}
+
+// Reads the 8 bytes at `in`.
+inline std::uint64_t little_endian_at(const char* in) {
+  std::uint64_t number = 0;
+  std::memcpy(&number, in, sizeof number);
+  return std::endian::native == std::endian::big ? std::byteswap(number) : number;
 }
 
 inline Bytes little_endian(std::uint64_t number) {

@@ -1,9 +1,8 @@
 #include "core/record.h"
 
 #include <algorithm>
-#include <bit>
-#include <cstring>
 
+#include "core/assert.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
 
@@ -21,14 +20,9 @@ enum Flag : std::uint8_t {
   flags_known = 31,
 };
 
-char* put_number(char* out, std::uint64_t number) {
-  if constexpr (std::endian::native == std::endian::big) number = std::byteswap(number);
-  std::memcpy(out, &number, sizeof number);
-  return out + sizeof number;
-}
-
 std::uint64_t number_at(BytesView bytes, std::size_t offset) {
-  return from_little_endian(bytes.substr(offset, 8));
+  STARLING_ASSERT(offset + 8 <= bytes.size());
+  return little_endian_at(bytes.data() + offset);
 }
 
 Stamp stamp_at(BytesView bytes, std::size_t offset) {
@@ -36,7 +30,7 @@ Stamp stamp_at(BytesView bytes, std::size_t offset) {
 }
 
 char* put_stamp(char* out, const Stamp& stamp) {
-  return put_number(put_number(out, stamp.hlc.value), stamp.origin.value);
+  return put_little_endian(put_little_endian(out, stamp.hlc.value), stamp.origin.value);
 }
 
 constexpr std::size_t fixed_bytes = 26;  // Version, flags, stamp, value hash.
@@ -135,8 +129,8 @@ void encode_record(const Record& record, Bytes& out) {
   const auto write = [&](char* const begin, std::size_t) {
     begin[0] = static_cast<char>(format_version);
     begin[1] = static_cast<char>(flags);
-    char* end = put_number(put_stamp(begin + 2, head.stamp), head.value_hash);
-    if (head.expiry_ms != 0) end = put_number(end, head.expiry_ms);
+    char* end = put_little_endian(put_stamp(begin + 2, head.stamp), head.value_hash);
+    if (head.expiry_ms != 0) end = put_little_endian(end, head.expiry_ms);
     if (head.is_amended()) end = put_stamp(end, head.amended);
     if (!record.context.empty()) *end++ = static_cast<char>(record.context.size());
     for (const auto& seen : record.context) end = put_stamp(end, seen);

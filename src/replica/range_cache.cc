@@ -45,8 +45,9 @@ CachedRow::CachedRow(core::BytesView key, const core::Record& record)
 }
 
 RangeCache::ByBegin::iterator RangeCache::run_of(core::BytesView key) {
+  if (last_ != runs_.end() && last_->second->range.contains(key)) return last_;
   auto at = runs_.upper_bound(key);
-  return at != runs_.begin() && key < (--at)->second->range.end ? at : runs_.end();
+  return at != runs_.begin() && key < (--at)->second->range.end ? last_ = at : runs_.end();
 }
 
 RangeCache::Run* RangeCache::find(core::BytesView place, core::Direction direction) {
@@ -104,7 +105,9 @@ void RangeCache::add_runs(core::Range range, Rows::iterator begin, Rows::iterato
 }
 
 std::shared_ptr<RangeCache::Run> RangeCache::add(core::Range range, Rows rows) {
-  auto run = std::make_shared<Run>(std::move(range), rows.size());
+  auto run = std::make_shared<Run>();
+  run->range = std::move(range);
+  run->count = rows.size();
   for (const auto& row : rows) run->bytes += row.memory();
   run->rows = std::make_shared<Rows>(std::move(rows));
   bytes_ += memory_of(*run) + run->bytes;
@@ -114,6 +117,7 @@ std::shared_ptr<RangeCache::Run> RangeCache::add(core::Range range, Rows rows) {
 
 RangeCache::ByBegin::iterator RangeCache::erase(ByBegin::iterator at) {
   bytes_ -= memory_of(*at->second) + at->second->bytes;
+  last_ = runs_.end();
   return runs_.erase(at);
 }
 

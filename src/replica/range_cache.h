@@ -42,7 +42,7 @@ class RangeCache {
  public:
   using Rows = std::vector<CachedRow>;
   // Calls that wait share runs and rows with the cache, which evicts neither while they do.
-  struct Run {
+  struct Run : std::enable_shared_from_this<Run> {
     core::Range range;
     std::size_t count = 0;
     std::shared_ptr<Rows> rows{};  // In key order. Null: only the count is kept.
@@ -52,6 +52,10 @@ class RangeCache {
   using Runs = std::vector<std::shared_ptr<Run>>;
   // What has changed since a listing was made. None: the record is gone, or a tombstone.
   using Changes = std::map<core::Bytes, std::optional<CachedRow>, std::less<>>;
+
+  RangeCache() = default;
+  RangeCache(const RangeCache&) = delete;
+  RangeCache& operator=(const RangeCache&) = delete;
 
   // The run with the next keys from `place` on in this direction; null: there is a gap.
   Run* find(core::BytesView place, core::Direction direction);
@@ -77,6 +81,7 @@ class RangeCache {
   ByBegin::iterator erase(ByBegin::iterator at);
 
   ByBegin runs_;
+  ByBegin::iterator last_ = runs_.end();  // A command uses one run several times.
   std::size_t bytes_ = 0;
   core::Bytes hand_;  // Where the eviction goes on (the CLOCK algorithm).
 };

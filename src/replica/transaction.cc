@@ -156,14 +156,13 @@ Collection& Transaction::collection(core::BytesView root) {
 // ---- ranges -------------------------------------------------------------------------------------
 
 // The run with the first rows of `rest`. Null: it is lacking.
-RangeCache::Run* Transaction::run_at(const core::Range& rest, Direction direction,
-                                     bool needs_rows) {
+RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool needs_rows) {
   auto& ranges = records_.ranges();
-  const auto& place = direction == Direction::forwards ? rest.begin : rest.end;
+  const auto place = direction == Direction::forwards ? rest.begin : rest.end;
   auto* run = ranges.find(place, direction);
   if (run != nullptr && (run->rows || !needs_rows)) return run;
   if (run != nullptr) ranges.forget(run->range.begin);
-  auto gap = ranges.gap(rest, direction);
+  auto gap = ranges.gap({core::Bytes{rest.begin}, core::Bytes{rest.end}}, direction);
   const bool may_list = runs_listed_++ < core::limits::runs_at_once_max;
   if (may_list && records_.list_now(gap, direction)) return ranges.find(place, direction);
   has_lacks_ = true;
@@ -180,25 +179,26 @@ class Transaction::Walk {
       : transaction_{transaction}, direction_{direction}, skip_{skip}, visit_{visit} {}
 
   // Returns how many rows are still to be left out.
-  std::uint64_t over(core::Range rest) {
-    const bool is_forwards = direction_ == Direction::forwards;
-    while (!rest.is_empty()) {
+  std::uint64_t over(const core::Range& range) {
+    core::Bytes reached;  // The end of the last run, which may leave the cache.
+    for (Span rest{range.begin, range.end}; rest.begin < rest.end;) {
       auto* run = transaction_.run_at(rest, direction_, skip_ < 2 * core::limits::run_rows);
-      if (run != nullptr && !can_skip(*run, rest)) {
-        if (!run->rows) run = transaction_.run_at(rest, direction_, true);
-        if (run == nullptr) break;
-        // A visit may list other runs, and drop this one.
-        const auto rows = run->rows;
-        const core::Range part{std::max(rest.begin, run->range.begin),
-                               std::min(rest.end, run->range.end)};
-        if (!visit(*rows, part)) break;
-        is_forwards ? rest.begin = part.end : rest.end = part.begin;
-      } else if (run != nullptr && charge(1)) {
+      const bool is_skipped = run != nullptr && can_skip(*run, rest);
+      if (run != nullptr && !is_skipped && !run->rows) {
+        run = transaction_.run_at(rest, direction_, true);
+      }
+      if (run == nullptr || !charge(1)) break;
+      const auto kept = run->shared_from_this();  // A visit may list other runs, and drop this one.
+      const Span part{std::max<core::BytesView>(rest.begin, run->range.begin),
+                      std::min<core::BytesView>(rest.end, run->range.end)};
+      if (is_skipped) {
         skip_ -= run->count;
-        is_forwards ? rest.begin = run->range.end : rest.end = run->range.begin;
-      } else {
+      } else if (!visit(*run->rows, part)) {
         break;
       }
+      if (part.begin == rest.begin && part.end == rest.end) break;
+      direction_ == Direction::forwards ? rest.begin = reached = part.end
+                                        : rest.end = reached = part.begin;
     }
     return skip_;
   }
@@ -211,19 +211,19 @@ class Transaction::Walk {
     return false;
   }
 
-  std::ranges::subrange<Slots::const_iterator> slots_in(const core::Range& range) const {
+  std::ranges::subrange<Slots::const_iterator> slots_in(const Span& range) const {
     if (transaction_.element_slots_ == 0) return {};
     const auto& slots = transaction_.slots_by_key();
     return {slots.lower_bound(range.begin), slots.lower_bound(range.end)};
   }
 
-  bool can_skip(const RangeCache::Run& run, const core::Range& rest) const {
+  bool can_skip(const RangeCache::Run& run, const Span& rest) const {
     return skip_ > 0 && skip_ >= run.count && rest.begin <= run.range.begin &&
-           run.range.end <= rest.end && slots_in(run.range).empty();
+           run.range.end <= rest.end && slots_in({run.range.begin, run.range.end}).empty();
   }
 
   // False: the walk ends.
-  bool visit(const RangeCache::Rows& all, const core::Range& part) {
+  bool visit(const RangeCache::Rows& all, const Span& part) {
     const std::span cached{std::ranges::lower_bound(all, part.begin, {}, &CachedRow::key),
                            std::ranges::lower_bound(all, part.end, {}, &CachedRow::key)};
     const auto slots = slots_in(part);

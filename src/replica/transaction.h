@@ -129,6 +129,10 @@ class Transaction {
     }
   };
   using Slots = std::map<core::BytesView, Slot*>;
+  struct Span {
+    core::BytesView begin;
+    core::BytesView end;
+  };
   class Walk;
 
   Slot* find(core::BytesView key);
@@ -136,7 +140,7 @@ class Transaction {
   const Slots& slots_by_key();
   const core::Record* change(Slot& slot, How how, core::Record&& after,
                              ports::Presence presence = ports::Presence::found);
-  RangeCache::Run* run_at(const core::Range& rest, core::Direction direction, bool needs_rows);
+  RangeCache::Run* run_at(const Span& rest, core::Direction direction, bool needs_rows);
   void wait_for_count(core::BytesView root);
   void refuse(Refusal why);
   void flush_collections();

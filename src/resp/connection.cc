@@ -223,14 +223,15 @@ void Connection::execute(Arguments arguments) {
   const bool ends_transaction = session_.transaction && command->has(flag_at_once);
   const auto queued = ends_transaction ? session_.transaction->queue.size() : 0;
   service_.turn_shares.charge(used_, cost_of_key * keys + queued);
-  if (const auto too_large = size_complaint(request); !too_large.empty()) {
-    return reject(command, too_large);
-  }
   const auto arguments_bytes = bytes_of(request.arguments);
+  if (arguments_bytes > std::min(core::limits::key_bytes_max, request.value_bytes_max)) {
+    const auto too_large = size_complaint(request);
+    if (!too_large.empty()) return reject(command, too_large);
+  }
   auto bytes = arguments_bytes;
   const bool is_queued = session_.transaction && !command->has(flag_at_once);
   const bool has_many_keys = keys > core::limits::few_keys;
-  const bool is_sliced = !is_queued && needs_slices(request);  // EXEC runs all keys at once.
+  const bool is_sliced = has_many_keys && !is_queued && needs_slices(request);  // EXEC runs all keys at once.
   if (is_queued || has_many_keys) {
     bytes = memory_to_run(*command, bytes, is_sliced ? core::limits::slice_keys : keys);
   }
@@ -335,18 +336,16 @@ void Connection::queue(Request request, std::size_t bytes) {
 void Connection::dispatch(Request& request) {
   const Caller caller{service_, session_, service_.next_ticket()};
   const auto& command = *request.command;
+  if (std::holds_alternative<DataHandler>(command.handler)) {
+    if (!command.has(flag_slices) || !needs_slices(request)) return run_command(request, caller);
+    return begin(run_in_slices(caller, std::move(request)), caller.ticket);
+  }
   Reply reply{session_.protocol, service_.settings.reply_bytes_max()};
   const auto answer_with_reply = [&] {
     count_reply(command, reply.view());
     answer(reply.take());
   };
-  std::visit(Overloaded{[](std::monostate) { STARLING_ASSERT(false); },
-                        [&](DataHandler) {
-                          if (needs_slices(request)) {
-                            return begin(run_in_slices(caller, std::move(request)), caller.ticket);
-                          }
-                          run_command(request, caller);
-                        },
+  std::visit(Overloaded{[](const auto&) { STARLING_ASSERT(false); },
                         [&](ImmediateHandler handle) {
                           handle(caller, request, reply);
                           if (reply.is_cut()) {  // It repeats arguments.

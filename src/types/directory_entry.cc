@@ -13,6 +13,7 @@ constexpr std::array all_types{Type::string, Type::hash, Type::set, Type::zset};
 // The stored form: 2 bytes of flags, 1 for `journaled_for`, 1 for the number of writers, and 4 that
 // tell which numbers are not zero. Then these numbers, the writers, and `counted_to`.
 constexpr std::size_t fixed_entry_bytes = 8;
+constexpr std::size_t numbers_max = 32;
 
 auto flags_of(auto& entry) {
   return std::array{&entry.has_elements,      &entry.has_shares,  &entry.has_uncounted,
@@ -159,22 +160,26 @@ void DirectoryEntry::begin_count(const Floors& floors) {
 }
 
 core::Bytes DirectoryEntry::encode() const {
-  core::Bytes out(fixed_entry_bytes, '\0');
-  out.reserve(160);
-  std::uint64_t fixed = is_key() ? 1 : 0;
-  int bit = 1;
-  for (const auto* flag : flags_of(*this)) fixed |= std::uint64_t{*flag} << bit++;
-  fixed |= static_cast<std::uint64_t>(journaled_for) << 16 | writers.size() << 24;
-  bit = 32;
-  visit_numbers(*this, [&](std::uint64_t number) {
-    fixed |= std::uint64_t{number != 0} << bit++;
-    if (number != 0) core::append_little_endian(out, number, 8);
-  });
-  for (const auto& [hlc, origin] : writers) {
-    core::append_little_endian(out, hlc.value, 8);
-    core::append_little_endian(out, origin.value, 8);
-  }
-  out.append(counted_to).replace(0, fixed_entry_bytes, core::little_endian(fixed));
+  const auto write = [this](char* const begin, std::size_t) {
+    std::uint64_t fixed = is_key() ? 1 : 0;
+    int bit = 1;
+    for (const auto* flag : flags_of(*this)) fixed |= std::uint64_t{*flag} << bit++;
+    fixed |= static_cast<std::uint64_t>(journaled_for) << 16 | writers.size() << 24;
+    bit = 32;
+    char* end = begin + fixed_entry_bytes;
+    visit_numbers(*this, [&](std::uint64_t number) {
+      fixed |= std::uint64_t{number != 0} << bit++;
+      if (number != 0) end = core::put_little_endian(end, number);
+    });
+    for (const auto& [hlc, origin] : writers) {
+      end = core::put_little_endian(core::put_little_endian(end, hlc.value), origin.value);
+    }
+    core::put_little_endian(begin, fixed);
+    return static_cast<std::size_t>(std::ranges::copy(counted_to, end).out - begin);
+  };
+  core::Bytes out;
+  out.resize_and_overwrite(
+      fixed_entry_bytes + 8 * (numbers_max + 2 * writers.size()) + counted_to.size(), write);
   return out;
 }
 
@@ -183,7 +188,7 @@ DirectoryEntry DirectoryEntry::decode(core::BytesView bytes) {
   const auto take = [&] {
     is_whole &= bytes.size() >= 8;
     if (!is_whole) return std::uint64_t{0};
-    const auto number = core::from_little_endian(bytes.substr(0, 8));
+    const auto number = core::little_endian_at(bytes.data());
     bytes.remove_prefix(8);
     return number;
   };
@@ -199,7 +204,8 @@ DirectoryEntry DirectoryEntry::decode(core::BytesView bytes) {
   entry.writers.resize(fixed >> 24 & 0xFF);
   for (auto& writer : entry.writers) writer = {{take()}, {take()}};
   entry.counted_to = bytes;
-  return is_whole ? entry : unknown_entry();
+  if (!is_whole) entry = unknown_entry();
+  return entry;
 }
 
 }

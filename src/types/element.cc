@@ -187,7 +187,7 @@ core::Bytes order_key(core::BytesView begin, std::uint64_t rank, core::BytesView
 
 OrderEntry split_order(core::BytesView begin, const Row& row) {
   const auto rest = row.key.substr(begin.size());
-  return {std::byteswap(core::from_little_endian(rest)),
+  return {std::byteswap(core::little_endian_at(rest.substr(0, 8).data())),
           row.value.empty() ? rest.substr(8) : row.value};
 }
 

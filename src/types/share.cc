@@ -32,6 +32,7 @@ void Share::add_to_score(double amount) {
 // Parts at the end that were never set are left out.
 core::Bytes Share::encode() const {
   core::Bytes out;
+  out.reserve(2 * sum_bytes + expiry_bytes);
   put_sum(out, sum, added_at);
   const bool has_expiry = expiry_set_at != core::Hlc{};
   if (taken_at != core::Hlc{} || has_expiry) put_sum(out, taken, taken_at);
@@ -48,7 +49,7 @@ std::optional<Share> Share::decode(core::BytesView payload) {
     return std::nullopt;
   }
   const auto word = [&](std::size_t at) {
-    return 8 * at < size ? core::from_little_endian(payload.substr(8 * at, 8)) : 0;
+    return 8 * at < size ? core::little_endian_at(payload.data() + 8 * at) : 0;
   };
   const auto sum_at = [&](std::size_t at) {
     return Decimal::from_bits(Decimal::Bits{word(at + 1)} << 64 | word(at));
