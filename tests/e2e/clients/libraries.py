@@ -153,8 +153,10 @@ def limited_site(node, strategy):
 def rate_limits(cluster):
     # The third strategy, the moving window, needs lists.
     sites = [[limited_site(node, strategy) for node in cluster.nodes] for strategy in ("fixed-window", "sliding-window-counter")]
+    # The sliding window counts its first request with SET. Two hosts that did so at once would lose one request.
+    equal([ours(1) for ours, _ in sites], [1] * 2)
     with cut(cluster):
-        equal([(ours(4), theirs(3)) for ours, theirs in sites], [(4, 3)] * 2)
+        equal([(ours(3), theirs(3)) for ours, theirs in sites], [(3, 3)] * 2)
     equal([ours(5) for ours, _ in sites], [3] * 2, "served of the ten that both hosts may serve together")
     cluster.wait_equal()
     equal([theirs(1) for _, theirs in sites], [0] * 2)
