@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "core/limits.h"
 #include "resp/commands.h"
 #include "resp/elements.h"
 #include "resp/expiry.h"
@@ -39,7 +40,10 @@ void set_expiry(DataCall& call, ExpiryForm form) {
   if (!conditions) return;
   const auto amount = parse_integer(call.argument(2));
   if (!amount) return call.reply.error(texts::not_an_integer);
-  const auto at = expiry_at(*amount, form, call.records.now_ms());
+  // Redis takes every number in PEXPIREAT. A record can expire until the year 10889.
+  const auto at = !form.is_relative && form.unit_ms == 1
+                      ? std::min<std::int64_t>(*amount, core::limits::expiry_ms_max)
+                      : expiry_at(*amount, form, call.records.now_ms());
   if (!at) return call.reply.error(invalid_expire_time(call.request.command->name));
   const auto state = call.describe(1);
   // A time in the past makes the key expire at once; 0 would mean that it never does.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <numeric>
 #include <optional>
 
 #include "resp/arguments.h"
@@ -97,11 +98,27 @@ bool is_before(const ScorePlace& a, const ScorePlace& b) {
   return a.name != b.name ? a.name < b.name : !a.is_behind && b.is_behind;
 }
 
-// As in Redis, a range of names is meant for members that all have one score.
-void give_score(node::Collection& zset, ScorePlace& place, Direction from) {
+// Finds the score at which a place with a name lies. As in Redis, that requires that the members
+// are in the order of their names, too. Mostly they all have one score.
+void give_score(node::Collection& zset, ScorePlace& place) {
   if (!place.name) return;
   core::Bytes name;
-  if (const auto outermost = place_of_member(zset, from, 0, name)) place.score = outermost->score;
+  const auto lowest = place_of_member(zset, Direction::forwards, 0, name);
+  const auto highest = place_of_member(zset, Direction::backwards, 0, name);
+  if (!lowest || !highest) return;
+  place.score = highest->score;
+  if (lowest->score == highest->score) return;
+  for (std::uint64_t begin = 0, end = zset.state().size; begin < end;) {
+    const auto middle = std::midpoint(begin, end);
+    const auto member = place_of_member(zset, Direction::forwards, middle, name);
+    if (!member) return;
+    if (name < *place.name) {
+      begin = middle + 1;
+    } else {
+      end = middle;
+      place.score = member->score;
+    }
+  }
 }
 
 // In the following functions, none means that the reply is an error.
@@ -133,8 +150,8 @@ std::optional<Selection> select_members(DataCall& call, const RangeQuery& query)
   auto* zset = call.open(query.key, Type::zset);
   if (zset == nullptr) return std::nullopt;
   if (query.offset < 0 || !is_before(*begin, *end)) return Selection{.zset = zset, .count = 0};
-  give_score(*zset, *begin, Direction::forwards);
-  give_score(*zset, *end, Direction::backwards);
+  give_score(*zset, *begin);
+  give_score(*zset, *end);
   return Selection{zset,
                    {*begin, *end},
                    query.direction,

@@ -131,7 +131,11 @@ std::vector<HashRange> cover(const Area& area) {
       if (wrapped == 0) add(columns);  // 180° east is 180° west.
     }
   }
-  return {ranges.begin(), ranges.end()};
+  std::vector<HashRange> sorted{ranges.begin(), ranges.end()};
+  std::ranges::stable_partition(sorted, [centre = hash_of(area.centre)](const HashRange& range) {
+    return range.begin <= centre && centre < range.end;
+  });
+  return sorted;
 }
 
 }

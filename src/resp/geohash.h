@@ -46,7 +46,8 @@ struct HashRange {
 
   friend auto operator<=>(const HashRange&, const HashRange&) = default;
 };
-// At most twenty ranges, which do not overlap and contain every place of the area.
+// At most twenty ranges, which do not overlap and contain every place of the area. The first
+// one contains its centre.
 std::vector<HashRange> cover(const Area& area);
 
 }

@@ -231,13 +231,18 @@ class RandomCommands:
             lambda: self.pick((self.scan("ZSCAN"), self.choose("ZRANDMEMBER", "ZSCORE"), ("EVAL", FOLLOW, 1, key()))))
 
     def on_names(self):
-        """Ranges of names are defined only if all members have one score."""
+        """Ranges of names are defined only if the members are in the order of their names."""
         self.family, bound = "few", self.name_bound
+        key = self.pick(("names", "rising names"))
+
+        def member():
+            name = self.name()
+            return (3 if key == "names" else sorted(FEW_NAMES).index(name) // 2, name)
         return (
-            *[lambda: ("ZADD", "names", *self.several(lambda: (3, self.name()), grows=True))] * 2,
-            lambda: (self.pick(("ZRANGEBYLEX", "ZREVRANGEBYLEX")), "names", bound(), bound(), *self.limit()),
-            lambda: ("ZRANGE", "names", bound(), bound(), "BYLEX", *self.maybe("REV")),
-            lambda: (self.pick(("ZLEXCOUNT", "ZLEXCOUNT", "ZREMRANGEBYLEX")), "names", bound(), bound()))
+            *[lambda: ("ZADD", key, *self.several(member, grows=True))] * 2,
+            lambda: (self.pick(("ZRANGEBYLEX", "ZREVRANGEBYLEX")), key, bound(), bound(), *self.limit()),
+            lambda: ("ZRANGE", key, bound(), bound(), "BYLEX", *self.maybe("REV")),
+            lambda: (self.pick(("ZLEXCOUNT", "ZLEXCOUNT", "ZREMRANGEBYLEX")), key, bound(), bound()))
 
     def on_places(self):
         def place():

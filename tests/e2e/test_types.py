@@ -1,4 +1,5 @@
-"""What hosts get when they change one hash, set, sorted set or counter without hearing of each other."""
+"""What hosts get when they change one hash, set, sorted set or counter without hearing of each other, and what
+one host does with keys that are too large for one call."""
 import concurrent.futures
 import pathlib
 import random
@@ -8,7 +9,7 @@ import threading
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from checks import Checks, equal  # noqa: E402
+from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from resp import ReplyError  # noqa: E402
 
@@ -132,8 +133,55 @@ def count_in_a_storm(cluster):
     equal([collected.result() + int(node.redis("GET", "hits")) for node in cluster.nodes], [made] * len(cluster.nodes))
 
 
+def large_keys(checks, node):
+    client = node.connect(60)
+    for first in range(0, 60_000, 1000):
+        client.command("SADD", "many", *range(first, first + 1000))
+    for field in range(40):
+        client.command("HSET", "wide", field, "v" * 200_000)
+
+    def refusal(*words):
+        return str(client.pipeline([words])[0])
+
+    with checks.case("what is too large for one call is refused by name, and changes nothing"):
+        contains(refusal("HGETALL", "wide"), "exceeds the output limit", "HSCAN")
+        contains(refusal("HGETDEL", "wide", "FIELDS", 40, *range(40)), "exceeds the output limit")
+        contains(refusal("RENAME", "wide", "other"), "for copies of elements")
+        contains(refusal("RENAME", "many", "other"), "would change 60000 elements")
+        contains(refusal("SPOP", "many", 50_000), "would change 50000 elements")
+        contains(refusal("SRANDMEMBER", "many", -2 ** 62), "would look up more than")
+        contains(refusal("HRANDFIELD", "wide", -1000, "WITHVALUES"), "for copies of elements")
+        contains(refusal("EVAL", "redis.call('DEL', 'wide') redis.pcall('COPY', 'many', 'other')", 0), "would change 60000")
+        contains(refusal("EVAL", "for i = 1, 100 do redis.call('SINTERCARD', 1, 'many', 'LIMIT', 5000) end", 0),
+                 "script was stopped")
+        replies = client.pipeline([("MULTI",), ("DEL", "wide"), ("COPY", "many", "other"), ("EXEC",)])
+        contains(str(replies[-1]), "EXECABORT", "would change 60000")
+        equal(client.pipeline([("HLEN", "wide"), ("SCARD", "many"), ("EXISTS", "other")]), [40, 60_000, 0])
+
+    with checks.case("such keys can be scanned, also after a restart, and random members come from all their parts"):
+        node.kill()
+        client = node.start().wait_ready().connect(60)
+        for name, key, count in (("HSCAN", "wide", 80), ("SSCAN", "many", 60_000)):
+            cursor, found = b"0", []
+            while not found or cursor != b"0":
+                cursor, items = client.command(name, key, cursor, "COUNT", 3000)
+                found += items
+            equal(len(found), count, name)
+        popped = {int(member) for member in client.command("SPOP", "many", 100)}
+        equal((len(popped), client.command("SCARD", "many")), (100, 59_900))
+        assert min(popped) < 20_000 and max(popped) > 40_000, popped
+
+    with checks.case("RANDOMKEY returns keys of all types, from all parts of the database"):
+        client.command("MSET", *(word for number in range(200) for word in (number, "v")))
+        equal(len(set(client.pipeline([("RANDOMKEY",)] * 10_000))), 202)
+
+
 def main():
     checks = Checks()
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
+            Cluster(pathlib.Path(folder, "c"), 1, settings={"memory": "32MiB"}) as cluster:
+        checks.nodes = cluster.nodes
+        large_keys(checks, cluster.nodes[0])
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
             Cluster(pathlib.Path(folder, "c"), 5, settings={"resp.ack": "durable"}) as cluster:
         checks.nodes = cluster.nodes

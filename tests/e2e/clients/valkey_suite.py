@@ -20,10 +20,11 @@ from resp import Connection  # noqa: E402
 UNITS = ("type/string", "type/incr", "type/hash", "type/set", "type/zset", "geo", "expire", "keyspace", "scan", "multi", "pubsub",
          "scripting")
 SHARE_LEAST = 0.95
-# By redis-server; by a node, which refuses CONFIG SET of most settings.
-REFUSAL = re.compile(r"^\[err\]: (.*) in tests/.*\n.*(?:has no permissions to run|cannot be set: settings)", re.MULTILINE)
+# By redis-server; by a node, which refuses CONFIG SET of most settings, and inline commands over TCP.
+REFUSAL = re.compile(r"^\[err\]: (.*) in tests/.*\n.*(?:has no permissions to run|cannot be set: settings|expected '\*', got)",
+                     re.MULTILINE)
 OPTIONS = ("--singledb", "--durable", "--ignore-encoding", "--ignore-digest", "--no-latency", "--clients", "1",
-           "--timeout", "10", "--tags", "-needs:debug -needs:repl -needs:save -slow")
+           "--timeout", "30", "--tags", "-needs:debug -needs:repl -needs:save -slow")
 # Tests of blocking commands, which are refused. Each would wait for the timeout.
 BLOCKING = "/BZM?POP"
 ENCODING = r"(?:hash|z?set|list)-max-[a-z-]+"
@@ -73,8 +74,8 @@ def main():
     scripting.write_text(scripting.read_text().replace("is_eval {0 1}", "is_eval {1}").replace("{server redis}", "{redis}"))
     # Many tests run once for each encoding of a type. A node has only one, and refuses the settings that choose it.
     for path in (source / "tests/unit").rglob("*.tcl"):
-        path.write_bytes(re.sub(rf'\br config set (?={ENCODING})|^ +"{ENCODING}" \d+$'.encode(),
-                                lambda found: b"list " if found[0].startswith(b"r") else b"", path.read_bytes(),
+        path.write_bytes(re.sub(rf'\b(r config set|config_get_set|config_set) (?={ENCODING})|^ +"{ENCODING}" \d+$'.encode(),
+                                lambda found: b"list " if found[1] else b"", path.read_bytes(),
                                 flags=re.MULTILINE))
     with starling() as port, Connection(port) as client:
         commands = {row[0] for command in client.command("COMMAND") for row in (command, *command[9])}

@@ -176,6 +176,7 @@ TEST_CASE("EXPIRE refuses invalid arguments with the errors of Redis") {
   CHECK(server.ask("EXPIRE k x") == "-ERR value is not an integer or out of range\r\n");
   CHECK(server.ask("EXPIRE k 9223372036854775807") ==
         "-ERR invalid expire time in 'expire' command\r\n");
+  CHECK(server.ask("PEXPIREAT none 9223372036854775807") == ":0\r\n");
   CHECK(server.ask("PEXPIRE k -9223372036854775808") ==
         "-ERR invalid expire time in 'pexpire' command\r\n");
   CHECK(server.ask("TTL k") == ":-1\r\n");
