@@ -85,7 +85,8 @@ void Purger::ask_for_step() {
 void Purger::on_step_listed(core::Hlc up_to, ports::PurgeListing listing) {
   const auto point = listing.is_complete ? core::PurgePoint::end_of(up_to) : listing.covered;
   for (const auto& [key, head] : listing.records) {
-    const bool ends_elements = head.expiry_ms != 0 && core::space_of(key) < core::databases;
+    const bool has_expired = head.expiry_ms != 0 || head.stamp.origin == core::origin_of_expiry;
+    const bool ends_elements = has_expired && core::space_of(key) < core::databases;
     if (ends_elements && replica_.records.directory().may_have(key)) {
       replica_.sweeper.visit(key, true);
     }

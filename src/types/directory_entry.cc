@@ -125,6 +125,11 @@ void DirectoryEntry::follow(const std::optional<core::RecordHead>& root, std::ui
   has_string = root && !root->tombstone;
   root_expiry_ms = root ? root->expiry_ms : 0;
   root_made = root_expiry_ms != 0 ? root->made().hlc : core::Hlc{};
+  if (root && root_expiry_ms == 0 && root->stamp.origin == core::origin_of_expiry) {
+    // The old expiry still ends shares. A life time that had ended at once has the same floors.
+    root_expiry_ms = 1;
+    root_made = {root->stamp.hlc.value - 1};
+  }
 
   const auto floors = floors_under(root, now_ms);
   const bool may_revive = has_uncounted && counted_above.exceeds(floors);
