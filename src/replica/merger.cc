@@ -14,6 +14,7 @@
 #include "replica/merge_decision.h"
 #include "replica/replica.h"
 #include "stability/rules.h"
+#include "types/ended_shares.h"
 
 namespace starling::replica {
 namespace {
@@ -172,7 +173,14 @@ void Merger::take_root(Work& work, ports::KeyedRecord incoming) {
   auto& transaction = replica_.transaction;
   auto& collection = transaction.collection(incoming.key);
   const auto& stored = replica_.records.pinned(incoming.key);
-  if (stored.presence != ports::Presence::found || incoming.record.head > stored.record.head) {
+  const bool is_found = stored.presence == ports::Presence::found;
+  if (!work.terms && is_found && collection.entry().has_shares &&
+      types::may_revive_shares(incoming.record, stored.record.head, replica_.stability.horizon(),
+                               replica_.stability.completeness())) {
+    ++work.merged.refused;
+    return transaction.drop();
+  }
+  if (!is_found || incoming.record.head > stored.record.head) {
     collection.foresee(incoming.key, incoming.record);
   }
   if (!transaction.finish()) return take_again(work, std::move(incoming));
