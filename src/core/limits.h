@@ -33,6 +33,9 @@ inline constexpr std::size_t address_bytes_max = 256;  // Room for the longest D
 // Records and derived entries that one call may change, or wait for. Each takes some 700 bytes
 // until the store has it, and the call holds up all other clients for 3 µs each.
 inline constexpr std::size_t call_records_max = 32 * 1024;
+// A SET or DEL amends the shares of a key with so many records itself. Of a larger key, a sweep
+// does.
+inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
 // Elements that one run of a call may look at: some 50 ms.
 inline constexpr std::size_t call_rows_max = 2'000'000;
 // Elements are cached in runs of about this length. A change moves half of a run in memory.

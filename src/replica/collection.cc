@@ -43,7 +43,7 @@ Collection::Collection(Replica& replica, Transaction& transaction, core::BytesVi
     entry_.generation = std::max(entry_.generation, replica.hlc().value);
     entry_.begin_count(entry_.counted_above);
   }
-  if (entry_.is_counting && !transaction.lacks_records()) transaction.wait_for_count(key_);
+  if (entry_.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
 }
 
 void Collection::follow_root() { entry_.follow(root_, now_ms_, replica_.stability.horizon()); }
@@ -270,6 +270,7 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
 bool Collection::change_element(core::BytesView element,
                                 core::FunctionRef<void(const Reading&)> change) {
   const auto key = core::split_element(element);
+  if (entry_.is_clearing) transaction_.refuse(Refusal::too_many_elements);
   // It will be changed or read again, so it is read from the store only once.
   if (key.kind != Kind::number && entry_.has_elements) {
     transaction_.hold(element, ports::Want::values);
@@ -376,6 +377,15 @@ core::Range Collection::range_of_shares() const {
                                    : core::begin_of_elements(key_, Kind::number));
 }
 
+// One call could not amend them all.
+bool Collection::has_many_shares() {
+  bool has_many = false;
+  if (!entry_.has_element_shares) return false;
+  transaction_.each(range_of_shares(), Direction::forwards, core::limits::cleared_at_once_max,
+                    [&](const Row&) { return !(has_many = true); });
+  return has_many;
+}
+
 bool Collection::put(Type type, const Element& element) {
   before_creating();
   const auto key = types::element_key(key_, types::kind_of(type), element.name);
@@ -477,7 +487,8 @@ double Collection::add_to_score(core::BytesView name, double amount) {
 }
 
 void Collection::replace(core::Record root) {
-  take_shares(range_of_shares());
+  entry_.is_clearing |= has_many_shares();
+  if (!entry_.is_clearing) take_shares(range_of_shares());
   // A write of which this node may lack earlier ones does not count as seen.
   for (const auto& [hlc, origin] : entry_.writers) {
     root.context.push_back({std::min(hlc, replica_.heard_up_to(origin)), origin});
@@ -501,7 +512,9 @@ void Collection::amend(std::uint64_t expiry_ms) {
     if (amended != nullptr) root_ = amended->head;
   } else {
     // Otherwise they would stay for as long as the key is given new life times.
-    if (stamp.origin == core::origin_of_expiry) take_shares(range_of_shares(), stamp.hlc);
+    if (stamp.origin == core::origin_of_expiry && !has_many_shares()) {
+      take_shares(range_of_shares(), stamp.hlc);
+    }
     root_ = {.stamp = stamp,
              .tombstone = true,
              .expiry_ms = expiry_ms,

@@ -48,6 +48,7 @@ struct ScoreRange {
 
 // How far a sweep has come in a phase that the directory entry does not record.
 struct SweepProgress {
+  core::Bytes cleared_to{};
   types::Floors removing{};
   core::Bytes removed_to{};
   core::Bytes journaled_to{};
@@ -95,7 +96,8 @@ class Collection {
   std::optional<types::Decimal> gain();
 
   // ---- the root ---------------------------------------------------------------------------------
-  // Replaces the whole key by this string or tombstone, which gets its stamp here.
+  // Replaces the whole key by this string or tombstone, which gets its stamp here. If the key has
+  // very many shares, a sweep amends them, and nothing can be added to the key in this run.
   void replace(core::Record root);
   // Changes the life time of the key, which exists.
   void amend(std::uint64_t expiry_ms);
@@ -161,6 +163,7 @@ class Collection {
   void add_to_share(core::BytesView element, core::BytesView name,
                     core::FunctionRef<void(types::Share&)> add);
   core::Range range_of_shares() const;
+  bool has_many_shares();
 
   static core::Record record_of(const types::Row& row);
   core::Record root_record();
@@ -169,6 +172,7 @@ class Collection {
   void journal_if_dead(core::BytesView key);
   void journal_gains(core::BytesView element);
 
+  void clear_some(SweepProgress& progress);
   void count_some();
   void remove_some(SweepProgress& progress);
   std::size_t remove_orders(const core::Range& range);

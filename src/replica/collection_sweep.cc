@@ -55,7 +55,9 @@ core::Bytes visit_part(Transaction& transaction, const core::Range& range,
 bool Collection::sweep(SweepProgress& progress) {
   if (!is_stored_) return true;
   is_changed_ = true;
-  if (entry_.is_counting) {
+  if (entry_.is_clearing) {
+    clear_some(progress);
+  } else if (entry_.is_counting) {
     count_some();
   } else if (entry_.is_removing) {
     remove_some(progress);
@@ -68,6 +70,15 @@ bool Collection::sweep(SweepProgress& progress) {
     return true;
   }
   return false;
+}
+
+// Neither calls nor records of peers have come since the delete, so it has seen all these shares.
+void Collection::clear_some(SweepProgress& progress) {
+  auto part = elements_from(key_, progress.cleared_to);
+  progress.cleared_to = visit_part(transaction_, part, [](const types::Row&) {});
+  if (!progress.cleared_to.empty()) part.end = progress.cleared_to;
+  take_shares(part);
+  entry_.is_clearing = !progress.cleared_to.empty();
 }
 
 void Collection::count_some() {

@@ -124,6 +124,11 @@ void Merger::merge_when_readable(Work work, ports::Want want) {
 
 void Merger::take_slice(Work work) {
   for (auto& record : std::exchange(work.records, {})) take(work, std::move(record));
+  if (const auto root = std::exchange(work.lacks.count, std::nullopt)) {
+    return replica_.sweeper.when_counted(*root, [this, work = std::move(work)]() mutable {
+      merge_when_readable(std::move(work), ports::Want::values);
+    });
+  }
   if (!work.records.empty()) return merge_when_readable(std::move(work), ports::Want::values);
   work.keys.clear();
   work.held.reset();
@@ -157,6 +162,11 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
       replica_.note_corrupt(incoming.key, stored.record.head);
     }
     replica_.transaction.begin(Transaction::Role::upkeep);
+    // A delete of this node must not take increments that arrive after it.
+    if (replica_.transaction.collection(of_users).entry().is_clearing) {
+      work.lacks.count = of_users;
+      return take_again(work, std::move(incoming));
+    }
     core::is_element(incoming.key) ? take_element(work, std::move(incoming))
                                    : take_root(work, std::move(incoming));
   }

@@ -52,7 +52,8 @@ bool Sweeper::is_busy() const { return jobs_.size() >= core::limits::sweeps_max 
 
 // Removals take space on the disk, as those of the purger do.
 bool Sweeper::must_wait() const {
-  return replica_.outbox.is_congested(replica_.present().instant) ||
+  return replica_.present().instant < paused_until_ ||
+         replica_.outbox.is_congested(replica_.present().instant) ||
          replica_.records.batch_bytes() >= core::limits::batch_bytes_max ||
          jobs_.size() - queue_.size() >= jobs_on_disk_max ||
          (replica_.is_disk_used_up(2) && awaited_ == 0);
@@ -87,7 +88,12 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   transaction.begin(Transaction::Role::upkeep);
   auto progress = job.progress;
   auto& collection = transaction.collection(root);
-  const bool is_done = !transaction.lacks_records() && collection.sweep(progress);
+  // Amending shares is a write of this node.
+  const bool is_refused =
+      collection.entry().is_clearing && (replica_.refusal({.needs_room = false}) ||
+                                         replica_.index.is_full() || replica_.is_clock_unjudged());
+  if (is_refused) paused_until_ = replica_.present().instant + sweep_pause;
+  const bool is_done = !is_refused && !transaction.lacks_records() && collection.sweep(progress);
   const auto rows = transaction.rows_used();
   if (!transaction.finish()) {
     Lacks lacks;
@@ -102,7 +108,8 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
                        replica_.present().instant - job.since > core::limits::sweep_patience;
   set_overdue(job, entry.is_removing && is_late);
   if (!entry.is_removing) job.since = replica_.present().instant;
-  auto waiting = entry.is_counting ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
+  auto waiting =
+      entry.blocks_calls() ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
   transaction.commit();
   if (!waiting.empty()) --awaited_;
   if (is_done) {
@@ -112,7 +119,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
     job.keys.clear();
     job.held.reset();
     job.is_queued = true;
-    job.waiting.empty() ? queue_.push_back(at) : queue_.push_front(at);
+    job.waiting.empty() || is_refused ? queue_.push_back(at) : queue_.push_front(at);
   }
   for (auto& done : waiting) done();
   return rows;

@@ -27,7 +27,7 @@ class Sweeper {
 
   // The key with this root may need a sweep. `has_passed`: the horizon has passed its expired root.
   void visit(core::BytesView root, bool has_passed = false);
-  // Runs `done` when the key has been counted.
+  // Runs `done` when the key blocks no calls any more (DirectoryEntry::blocks_calls).
   void when_counted(core::BytesView root, Continuation done);
 
   void on_time();
@@ -62,6 +62,7 @@ class Sweeper {
   Replica& replica_;
   Jobs jobs_;
   std::deque<Jobs::iterator> queue_;
+  core::Instant paused_until_{};
   std::size_t overdue_ = 0;
   std::size_t awaited_ = 0;  // Jobs with calls that wait.
   // Not all keys that need a sweep are in `jobs_`. A search of the directory finds them.

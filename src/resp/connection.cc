@@ -231,7 +231,8 @@ void Connection::execute(Arguments arguments) {
   auto bytes = arguments_bytes;
   const bool is_queued = session_.transaction && !command->has(flag_at_once);
   const bool has_many_keys = keys > core::limits::few_keys;
-  const bool is_sliced = has_many_keys && !is_queued && needs_slices(request);  // EXEC runs all keys at once.
+  const bool is_sliced =
+      has_many_keys && !is_queued && needs_slices(request);  // EXEC runs all keys at once.
   if (is_queued || has_many_keys) {
     bytes = memory_to_run(*command, bytes, is_sliced ? core::limits::slice_keys : keys);
   }

@@ -16,10 +16,10 @@ constexpr std::size_t fixed_entry_bytes = 8;
 constexpr std::size_t numbers_max = 32;
 
 auto flags_of(auto& entry) {
-  return std::array{&entry.has_elements,      &entry.has_shares,  &entry.has_uncounted,
-                    &entry.has_order,         &entry.has_string,  &entry.is_doubted,
-                    &entry.is_counting,       &entry.is_removing, &entry.has_old_orders,
-                    &entry.has_element_shares};
+  return std::array{&entry.has_elements,       &entry.has_shares,  &entry.has_uncounted,
+                    &entry.has_order,          &entry.has_string,  &entry.is_doubted,
+                    &entry.is_counting,        &entry.is_removing, &entry.has_old_orders,
+                    &entry.has_element_shares, &entry.is_clearing};
 }
 
 void visit_numbers(auto& entry, const auto& visit) {
@@ -77,7 +77,7 @@ Type DirectoryEntry::newest_type(bool has_fields) const {
 }
 
 bool DirectoryEntry::needs_sweep() const {
-  return is_doubted || is_counting || is_removing || has_old_orders ||
+  return is_doubted || blocks_calls() || is_removing || has_old_orders ||
          (has_two_types() && journaled_for != newest_type());
 }
 

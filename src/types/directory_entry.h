@@ -44,6 +44,7 @@ struct DirectoryEntry {
   core::Hlc root_made{};
 
   // ---- what a sweep has to do
+  bool is_clearing = false;  // A SET or DEL of this node has yet to amend the shares.
   bool is_doubted = false;   // Count again before the next use.
   bool is_counting = false;  // Only elements below `counted_to` are counted so far.
   core::Bytes counted_to{};
@@ -61,6 +62,8 @@ struct DirectoryEntry {
   Type newest_type(bool has_fields = true) const;
   // The key counts for DBSIZE, and its root does not.
   bool is_key() const { return !has_string && !is_empty(); }
+  // Calls on the key must wait for a sweep.
+  bool blocks_calls() const { return is_clearing || is_counting; }
   bool needs_sweep() const;
   // A sweep may find something to do now, even if no change has asked for one.
   bool may_need_sweep(core::Hlc horizon) const;

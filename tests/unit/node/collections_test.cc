@@ -213,6 +213,24 @@ TEST_CASE("SET replaces the increments that its host had seen, and no others") {
   hosts.expect_empty_stores();
 }
 
+TEST_CASE("DEL takes more shares than one call may change, and none that arrive after it") {
+  Hosts hosts;
+  hosts.cut();
+  const auto one = Decimal::from_integer(1);
+  for (std::size_t first = 0; first <= core::limits::call_records_max; first += 1000) {
+    change(hosts.a, [&](auto& records) {
+      for (auto i = first; i < first + 1000; ++i) {
+        records.collection(k).add_to_field(std::to_string(i), one);
+      }
+    });
+  }
+  change(hosts.b, [&](auto& records) { records.collection(k).add_to_field("9", one); });
+  del(hosts.a);
+  hosts.link();
+  hosts.pass(60s, 50ms);
+  CHECK(hosts.read_both() == "hash 1 9=1");
+}
+
 TEST_CASE("increments that a text hides are in the journal") {
   Hosts hosts;
   hosts.cut();
