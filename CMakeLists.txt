@@ -31,7 +31,7 @@ owns(app PkgConfig::systemd)
 
 optimise_less(starling_config)  # It reads options and files, once.
 if(STARLING_FOR_RELEASE)  # No read or write of a record passes through these.
-  optimise_less(starling_admin starling_figures starling_identity starling_observe starling_policy)
+  optimise_less(starling_admin starling_figures starling_identity starling_membership starling_observe starling_policy)
 endif()
 
 # The page that the admin port shows in a browser.
