@@ -94,6 +94,16 @@ void read_kind(policy::Book& book, const ports::Store& store, const char* kind,
 
 void erase_record(node::RecordAccess& records, const core::Bytes& key) { records.erase(key); }
 
+// Members that add the same precedent before they hear of each other choose the same id.
+std::string free_id_for(policy::Precedent precedent, const policy::Precedents& known) {
+  precedent.after.clear();
+  for (auto hash = identity::sha256(figures::precedent_text(precedent));;
+       hash = identity::sha256(hash)) {
+    auto id = core::to_hex(core::from_little_endian(hash)).substr(8);
+    if (!known.contains(id)) return id;
+  }
+}
+
 policy::Book read_book(const ports::Store& store, std::uint64_t now_ms) {
   policy::Book book;
   for (const auto* kind : kinds) read_kind(book, store, kind, now_ms);
@@ -249,7 +259,7 @@ void FleetPolicy::carry_out(policy::Order order, const std::string& text, core::
     }
     write({policy::key_of_precedent(*ended)}, erase_record, false, [](const node::Said&) {});
   }
-  const auto id = core::to_hex(core::from_little_endian(identity::sha256(fresh_id()))).substr(8);
+  const auto id = free_id_for(*precedent, book_.precedents);
   approve(*precedent, id, 0, [answered = std::move(answered), id](node::Said said) mutable {
     answered(said.is_done ? node::Said{true, id} : std::move(said));
   });

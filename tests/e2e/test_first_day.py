@@ -27,6 +27,7 @@ def run(a, b):
     with checks.case("help is a command"):
         equal(a.run(BIN / "starling", "help").stdout, says("--help"))
         equal(a.run(BIN / "starling", "help", "join").stdout, says("join", "--help"))
+        equal(a.run(BIN / "starling", "help", "nope", check=False).returncode, 2)
     with checks.case("a join is no error in the log"):
         b.join(a)
         equal([line for line in b.log() if "level=error" in line], [])
@@ -38,6 +39,14 @@ def run(a, b):
             contains(says("spec", "list"), "EDGE_SYNC")
             says("precedents", "add", "union", "--prefix", "cart:")
             equal(says("precedents", "list").count("cart:"), 1)
+    with checks.case("a rule that two hosts add before they hear of each other is one rule"):
+        b.cli("freeze", check=True)
+        for host in (a, b):
+            host.cli("precedents", "add", "max", "--prefix", "version:", check=True)
+        b.cli("thaw", check=True)
+        says("check", "--all", "--within", "30s")
+        says("precedents", "add", "min", "--prefix", "other:")  # The node reads its rules again.
+        equal(says("precedents", "list").count("version:"), 1)
     with checks.case("only texts are empty in INFO"):
         empty = {line for line in a.redis("INFO", "ALL").decode().split() if line.endswith(":")}
         equal(empty - {"refuses_writes:", "horizon_held_by:"}, set())
@@ -46,7 +55,8 @@ def run(a, b):
     password = ("--password-file", a.folder / "resp.password")
     with checks.case("one command lets other hosts connect with TLS; programs of this host need none"):
         config.write_text(before := config.read_text() + 'listen = [\n  "127.0.0.1:7379",  # one\n  "127.0.0.1:7400",\n]\n# mine\n')
-        equal(a.cli("expose", "nowhere", "--config", config, "--yes").returncode, 2)
+        for odd in ("nowhere", "/tmp/socket", "localhost:7400", "127.0.0.1:7401", "224.0.0.1:7401", "[::1]:7401", "0.0.0.0:07401"):
+            equal(a.cli("expose", odd, "--config", config, "--yes").returncode, 2, odd)
         equal(config.read_text(), before)
         for changes in (True, False):
             equal(json.loads(says("expose", "--config", config, "--yes", "--json"))["changed"], changes)

@@ -1,6 +1,7 @@
 // expose: lets clients on other hosts connect. It makes a password, changes the configuration, and
 // restarts the service once. If the node does not start then, the former configuration returns.
 
+#include <arpa/inet.h>
 #include <openssl/rand.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -19,6 +20,30 @@ namespace {
 
 namespace fs = std::filesystem;
 constexpr std::size_t config_bytes_max = 1024 * 1024;
+
+// Why other hosts could never connect to this address; empty: they may.
+std::string fault_of_address(const std::string& text) {
+  const auto address = parse_address(text);
+  if (!address || !address->socket.empty()) return "this is no IP address with a port";
+  in_addr four{};
+  in6_addr six{};
+  bool is_loopback = false;
+  bool is_of_no_host = false;
+  if (!text.starts_with('[') && inet_pton(AF_INET, address->host.c_str(), &four) == 1) {
+    const auto first = ntohl(four.s_addr) >> 24;
+    is_loopback = first == 127;
+    is_of_no_host = first >= 224 || (first == 0 && four.s_addr != INADDR_ANY);
+  } else if (inet_pton(AF_INET6, address->host.c_str(), &six) == 1) {
+    if (IN6_IS_ADDR_V4MAPPED(&six)) return "write an IPv4 address without brackets";
+    is_loopback = IN6_IS_ADDR_LOOPBACK(&six);
+    is_of_no_host = IN6_IS_ADDR_MULTICAST(&six);
+  } else {
+    return "the host must be an IP address";
+  }
+  if (is_loopback) return "other hosts cannot reach a loopback address";
+  if (is_of_no_host) return "no single host has this address";
+  return address->to_text() == text ? "" : "write it as " + address->to_text();
+}
 
 // The text with these settings of [resp]. All other lines stay as they are.
 std::string with_settings(const std::string& text, const Json& settings) {
@@ -120,13 +145,17 @@ Outcome<bool> put_in_force(const Expose& command, const Json& settings) {
 }
 
 Outcome<Exit> run(const Expose& command, Context context) {
+  if (const auto fault = fault_of_address(command.address); !fault.empty()) {
+    return trouble("cannot expose " + escaped(command.address) + ": " + fault,
+                   "starling expose 0.0.0.0:7379, or name one address of this host with a port");
+  }
   auto present = settings_in(command.config);
   if (!present.contains("name")) {
     return trouble(escaped(command.config) +
                        " is missing, not valid, or names files that this user cannot read",
                    "sudo starling doctor --config " + shell_word(command.config));
   }
-  if (!is_utf8(command.address + command.config)) return trouble("address and path must be UTF-8");
+  if (!is_utf8(command.config)) return trouble("the path must be UTF-8");
   const bool had_password = !present["resp.password_file"].empty();
   const auto password = had_password
                             ? fs::path{present["resp.password_file"]}
