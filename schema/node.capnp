@@ -207,6 +207,10 @@ struct WhyReply {
   frozen @5 :Bool;
   behind @6 :Bool;
   # The node does not hold all records below the horizon, and serves none from there.
+  elements @7 :UInt64;
+  # How many live elements and shares the key has. The node stops counting at 100,000.
+  elementsHash @8 :UInt64;
+  # The low 64 bits of the sum of their digests.
 }
 
 struct Hello {

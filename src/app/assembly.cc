@@ -379,9 +379,10 @@ void Assembly::Inside::join(const node::Asker& asker, const identity::Invitation
       return asker.answer(
           node::Said{true, "as far as it knows, this node is a member of that cluster already"});
     }
-    return refuse("this node holds data (" + std::to_string(records) +
-                  " keys): to take it into the cluster, type starling join --keep-data INVITATION; "
-                  "otherwise start with an empty data directory");
+    return refuse(
+        "this node holds data (" + std::to_string(records) +
+        " records): to take it into the cluster, type starling join --keep-data INVITATION; "
+        "otherwise start with an empty data directory");
   }
   secure_peers->join(invitation, hello(), prng.fork("join"),
                      [this, asker, refuse, is_return](core::Result<SecurePeers::Joined> joined) {

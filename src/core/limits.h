@@ -202,6 +202,8 @@ inline constexpr auto compare_sign_of_life = 2s;
 inline constexpr std::size_t key_reports_max = 16;
 // A person waits; the report names members that did not answer.
 inline constexpr auto key_report_patience = 2s;
+// Elements of one key that a node hashes for such a report: about a tenth of that time.
+inline constexpr std::size_t key_report_elements_max = 100'000;
 
 // ---- records set aside ------------------------------------------------------------------------
 // Records looked at in one call. The current record of each key is read as well.

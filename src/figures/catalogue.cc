@@ -114,8 +114,14 @@ constexpr Figure rows[] = {
           status<&Status::is_current>),
 
     // Data.
-    gauge("keys", Unit::count, "Records that are not deleted, including some that have expired.",
-          in_databases<&Status::live_records>),
+    gauge("keys", Unit::count, "Keys of all types, including some that have expired.",
+          in_databases<&Status::keys>),
+    gauge("elements", Unit::count,
+          "Fields, members and nodes' shares of counters, including some that await removal.",
+          [](const Measurements& from) { return number(from.node.live_records[core::elements]); }),
+    gauge("pending_sweeps", Unit::count,
+          "Keys whose elements are being counted or removed in the background.",
+          status<&Status::pending_sweeps>),
     gauge("keys_with_expiry", Unit::count, "Records that will expire.",
           in_databases<&Status::expiring_records>),
     gauge("siblings", Unit::count,

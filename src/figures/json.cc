@@ -1,6 +1,8 @@
 #include "figures/json.h"
 
 #include <algorithm>
+#include <array>
+#include <charconv>
 #include <cmath>
 #include <optional>
 #include <string_view>
@@ -69,9 +71,31 @@ std::string_view operation_of(const node::CompareEntry& entry) {
   if (!entry.ours && !entry.theirs) return "unknown";
   if (!entry.theirs) return "only_a";
   if (!entry.ours) return "only_b";
-  if (entry.ours->stamp == entry.theirs->stamp) return "same_stamp";
+  // Two versions of a share may have equal stamps: one of them is the join of others.
+  const bool has_same_stamps =
+      entry.ours->stamp == entry.theirs->stamp && entry.ours->amended == entry.theirs->amended;
+  if (has_same_stamps && !core::is_share(entry.key)) return "same_stamp";
   if (entry.ours->tombstone != entry.theirs->tombstone) return "tombstone";
   return "differ";
+}
+
+std::string score_text(double score) {
+  std::array<char, 32> text{};
+  return {text.data(), std::to_chars(text.data(), text.data() + text.size(), score).ptr};
+}
+
+// The value of a record as users know it. Of a share: what it adds.
+core::Bytes readable_value(core::BytesView key, const core::Record& record) {
+  if (!core::is_element(key)) return record.value;
+  const auto element = core::split_element(key);
+  if (!types::is_well_formed(element, record)) return record.value;
+  const auto payload = types::split_value(element, record.value).payload;
+  const bool is_scored = element.kind == core::Kind::scored;
+  if (!element.is_share) {
+    return is_scored ? score_text(types::decode_score(payload)) : core::Bytes{payload};
+  }
+  const auto share = *types::Share::decode(payload);
+  return is_scored ? score_text(share.gain_of_score()) : share.gain().text();
 }
 
 }
@@ -248,9 +272,10 @@ MemberNames names_of(const node::Status& status) {
 std::string compare_entry_json(const node::CompareEntry& entry, const MemberNames& names,
                                core::Hlc now) {
   Json json{{"type", "key"}, {"op", operation_of(entry)}};
-  put_key(json, entry.key);
-  if (entry.ours) json["a"] = side_object(*entry.ours, entry.our_bytes, names, now);
-  if (entry.theirs) json["b"] = side_object(*entry.theirs, entry.their_bytes, names, now);
+  put_key(json, entry.key, names);
+  if (entry.ours) json["a"] = side_object(entry.key, *entry.ours, entry.our_bytes, names, now);
+  if (entry.theirs)
+    json["b"] = side_object(entry.key, *entry.theirs, entry.their_bytes, names, now);
   const bool a_wins = entry.ours && (!entry.theirs || *entry.ours > *entry.theirs);
   json["winner"] = a_wins ? "a" : "b";
   return dump(json);
@@ -283,7 +308,9 @@ std::string verified_json(const node::Verified& verified, std::uint64_t cursor) 
                {"records", verified.records},
                {"bytes", verified.bytes},
                {"corrupt", verified.corrupt},
-               {"cursor", std::to_string(cursor)}});
+               {"cursor", std::to_string(cursor)},
+               {"counts", verified.counts},
+               {"counts_wrong", verified.counts_wrong}});
 }
 
 std::string adopted_json(const node::Adopted& adopted) {
@@ -294,15 +321,21 @@ std::string conflict_json(const ports::Conflict& conflict, const MemberNames& na
                           const Clocks& now) {
   const auto& [key, loser, winner, found, value_bytes] = conflict;
   Json json{{"type", "conflict"}};
-  put_key(json, key);
-  json["lost"] = side_object(loser.head, value_bytes, names, now.common);
-  json["won"] = side_object(winner.head, winner.value.size(), names, now.common);
+  // An element may have lost against the root of its key, or against a key of another type.
+  const bool is_element = core::is_element(key);
+  put_key(json, key, names, loser.value);
+  json["lost"] = side_object(key, loser.head, value_bytes, names, now.common);
+  json["won"] =
+      side_object(core::key_for_users(key), winner.head, winner.value.size(), names, now.common);
   if (winner.is_bare) json["won"].erase("bytes");  // Not known here.
   json["rule"] = winner.head.stamp.hlc == loser.head.stamp.hlc ? "origin" : "hlc";
-  json["kept"] = core::stays_as_sibling(winner, loser, {});
+  json["kept"] = !is_element && core::stays_as_sibling(winner, loser, {});
   json["found_age_ms"] = now.wall.ms() - std::min(now.wall.ms(), found.ms());
-  if (!loser.is_bare && !loser.head.tombstone) put_bytes(json, "value", loser.value);
-  if (!winner.is_bare && !winner.head.tombstone) put_bytes(json, "won_value", winner.value);
+  if (!loser.is_bare && !loser.head.tombstone) {
+    put_bytes(json, "value", readable_value(key, loser));
+  }
+  if (!is_element && !winner.is_bare && !winner.head.tombstone)
+    put_bytes(json, "won_value", winner.value);
   return dump(json);
 }
 

@@ -4,6 +4,8 @@
 #include <string_view>
 
 #include "core/key.h"
+#include "core/little_endian.h"
+#include "types/element.h"
 
 namespace starling::figures {
 namespace {
@@ -43,7 +45,7 @@ void put_bytes(Json& json, const std::string& name, core::BytesView bytes) {
   }
 }
 
-void put_key(Json& json, core::BytesView encoded) {
+void put_key(Json& json, core::BytesView encoded, const MemberNames& names, core::BytesView value) {
   const auto key = core::decode_key(encoded);
   put_bytes(json, "key", key ? core::BytesView{*key} : encoded);
   const auto space = key ? core::space_of(core::key_for_users(encoded)) : core::Space{0};
@@ -52,18 +54,30 @@ void put_key(Json& json, core::BytesView encoded) {
   } else if (space != 0) {
     json["space"] = "db" + std::to_string(space);
   }
+  if (!key || !core::is_element(encoded)) return;
+  const auto element = core::split_element(encoded);
+  json["key_type"] = types::name_of(types::type_of(element.kind));
+  if (element.kind != core::Kind::number)
+    put_bytes(json, "element", types::name_of(element, value));
+  if (element.is_share)
+    json["share_of"] = name_in(
+        names,
+        {core::from_little_endian(encoded.substr(element.element.size(), sizeof(core::NodeId)))});
 }
 
-Json side_object(const core::RecordHead& head, std::uint64_t bytes, const MemberNames& names,
-                 core::Hlc now) {
-  const auto age = now.ms() > head.stamp.hlc.ms() ? now.ms() - head.stamp.hlc.ms() : 0;
-  Json side{{"hlc", text_of(head.stamp.hlc)},
-            {"origin", name_in(names, head.stamp.origin)},
+Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
+                 const MemberNames& names, core::Hlc now) {
+  const bool is_life_time = core::is_reserved(head.stamp.origin);
+  const auto& stamp = is_life_time || core::is_share(key) ? head.made() : head.stamp;
+  const auto age = now.ms() > stamp.hlc.ms() ? now.ms() - stamp.hlc.ms() : 0;
+  Json side{{"hlc", text_of(stamp.hlc)},
+            {"origin", name_in(names, stamp.origin)},
             {"age_ms", age},
             {"bytes", bytes},
             {"tombstone", head.tombstone},
             {"expiry", head.expiry_ms}};
   if (head.is_amended()) side["amended"] = text_of(head.amended.hlc);
+  if (is_life_time) side["life_time_only"] = true;
   return side;
 }
 

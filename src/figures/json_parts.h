@@ -28,12 +28,16 @@ std::string name_in(const MemberNames& names, core::NodeId id);
 
 // Adds `bytes` as `name`, or as `<name>_b64` when they are not UTF-8.
 void put_bytes(Json& json, const std::string& name, core::BytesView bytes);
-// Adds the decoded form of `encoded` as `key`, or as `key_b64` when it is not UTF-8.
-void put_key(Json& json, core::BytesView encoded);
+// Adds the decoded form of `encoded` as `key`, or as `key_b64` when it is not UTF-8. Of an element
+// or share it adds `key_type`, its name as `element`, and the node of a share as `share_of`.
+// Without the record's `value`, a name is cut after limits::short_name_bytes_max.
+void put_key(Json& json, core::BytesView encoded, const MemberNames& names = {},
+             core::BytesView value = {});
 // One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its life
-// time was changed later. Its age is that at `now`.
-Json side_object(const core::RecordHead& head, std::uint64_t bytes, const MemberNames& names,
-                 core::Hlc now);
+// time was changed later. Its age is that at `now`. A root that only holds a life time has
+// `life_time_only`. Of such a root and of a share, stamp and age are those of the last change.
+Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
+                 const MemberNames& names, core::Hlc now);
 
 // Parts that several reports share.
 Json member_json(const node::MemberStatus& member);

@@ -136,7 +136,7 @@ Json conflicts_array(const Sights& sights, const MemberNames& names) {
   auto array = Json::array();
   for (const auto& conflict : sights.conflicts) {
     Json row = Json::object();
-    put_key(row, conflict.key);
+    put_key(row, conflict.key, names);
     row["found_ms"] = conflict.found.ms();
     row["lost_origin"] = name_in(names, conflict.loser.head.stamp.origin);
     row["won_origin"] = name_in(names, conflict.winner.head.stamp.origin);

@@ -17,6 +17,8 @@ std::string_view name_of(Outcome outcome) {
       return "newer_here";
     case Outcome::ahead:
       return "ahead";
+    case Outcome::misfit:
+      return "misfit";
     case Outcome::corrupt:
       return "corrupt";
     case Outcome::written:
@@ -38,6 +40,7 @@ void RescueSummary::count(Outcome outcome) {
       ++newer_here;
       break;
     case Outcome::ahead:
+    case Outcome::misfit:
     case Outcome::corrupt:
       ++kept;
       break;
@@ -53,11 +56,13 @@ void RescueSummary::count(Outcome outcome) {
 std::string rescue_entry_json(const node::RescueEntry& entry, const MemberNames& names,
                               core::Hlc now) {
   Json json{{"type", "rescued"}};
-  put_key(json, entry.key);
+  put_key(json, entry.key, names);
   json["outcome"] = name_of(entry.outcome);
-  json["rescued"] = entry.rescued ? side_object(*entry.rescued, entry.bytes, names, now) : Json();
-  json["present"] =
-      entry.present ? side_object(*entry.present, entry.present_bytes, names, now) : Json();
+  json["rescued"] =
+      entry.rescued ? side_object(entry.key, *entry.rescued, entry.bytes, names, now) : Json();
+  json["present"] = entry.present
+                        ? side_object(entry.key, *entry.present, entry.present_bytes, names, now)
+                        : Json();
   return dump(json);
 }
 

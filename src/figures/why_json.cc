@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string_view>
+#include <utility>
 
+#include "core/limits.h"
 #include "figures/json.h"
 #include "figures/json_parts.h"
 
@@ -100,8 +103,20 @@ class Judgement {
   bool is_equal_ = false;
 };
 
-Json row_object(const node::WhyRow& row, const Judgement& judgement, const MemberNames& names,
-                const Clocks& now) {
+// None: no member has elements or shares of the key.
+std::optional<bool> are_elements_equal(const node::WhyReport& report) {
+  std::set<std::pair<std::uint64_t, std::uint64_t>> versions;
+  for (const auto& row : report.rows) {
+    if (is_holding(row, Holding::found) || is_holding(row, Holding::absent)) {
+      versions.emplace(row.finding.elements, row.finding.elements_hash);
+    }
+  }
+  if (versions.empty() || versions.rbegin()->first == 0) return std::nullopt;
+  return versions.size() == 1;
+}
+
+Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& judgement,
+                const MemberNames& names, const Clocks& now) {
   Json json{{"name", row.name},
             {"id", core::to_text(row.id)},
             {"self", row.is_self},
@@ -110,12 +125,16 @@ Json row_object(const node::WhyRow& row, const Judgement& judgement, const Membe
   const auto& finding = row.finding;
   if (row.contact != Contact::answered) return json;
   if (finding.head) {
-    json.update(side_object(*finding.head, finding.value_bytes, names, now.common));
+    json.update(side_object(key, *finding.head, finding.value_bytes, names, now.common));
     json["hash"] = core::to_hex(finding.head->value_hash);
     json["expired"] = finding.head->is_expired(now.wall.ms());
     if (judgement.verdict_of(row) == "loses") {
       json["because"] = rule_between(*judgement.winner(), *finding.head);
     }
+  }
+  if (finding.elements > 0) {
+    json["elements"] = finding.elements;
+    json["elements_hash"] = core::to_hex(finding.elements_hash);
   }
   json["rescued"] = finding.is_rescued;
   json["frozen"] = finding.is_frozen;
@@ -129,13 +148,20 @@ std::string why_json(const node::WhyReport& report, const MemberNames& names, co
   const Judgement judgement{report};
   Json json{{"type", "why"}};
   put_key(json, report.key);
-  json["equal"] = judgement.is_equal();
+  const auto elements_equal = are_elements_equal(report);
+  json["equal"] = judgement.is_equal() && elements_equal.value_or(true);
+  if (elements_equal) {
+    json["elements_equal"] = *elements_equal;
+    json["elements_partial"] = std::ranges::any_of(report.rows, [](const node::WhyRow& row) {
+      return row.finding.elements >= core::limits::key_report_elements_max;
+    });
+  }
   json["rule"] = judgement.rule();
   json["below_horizon"] = judgement.is_below_horizon();
   json["horizon"] = text_of(report.horizon);
   json["members"] = Json::array();
   for (const auto& row : report.rows) {
-    json["members"].push_back(row_object(row, judgement, names, now));
+    json["members"].push_back(row_object(report.key, row, judgement, names, now));
   }
   return dump(json);
 }

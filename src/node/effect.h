@@ -84,11 +84,19 @@ struct KeysChanged {
     expired,
     expiry_set,
     expiry_removed,
+    // Of one or more elements of the key.
+    element_written,
+    element_removed,
+    incremented,
+    field_expired,
+    field_expiry_set,
+    field_expiry_removed,
   };
   struct Change {
     core::Bytes key;  // Encoded.
     How how;
     std::uint64_t expiry_ms = 0;
+    types::Type type = types::Type::string;  // Of the elements or shares that have changed.
   };
   std::vector<Change> changes;
   // Other keys may read differently, too: the rules for conflicts have changed, or too many keys

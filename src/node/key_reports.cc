@@ -172,18 +172,47 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
   if (!replica_.is_loaded()) return tell({.holding = Holding::loading}, std::move(done));
   if (replica_.are_pending_reads_full()) return tell({.holding = Holding::busy}, std::move(done));
   auto keys = std::vector{key};
-  replica_.when_readable(std::move(keys), ports::Want::values, key.size(),
-                         [this, tell, key = std::move(key), done = std::move(done)]() mutable {
-                           const auto& stored = replica_.records.pinned(key);
-                           if (stored.presence == ports::Presence::corrupt) {
-                             replica_.note_corrupt(key, stored.record.head);
-                           }
-                           rescue_.look_for(key, [tell, finding = finding_of(stored),
-                                                  done = std::move(done)](bool found) mutable {
-                             finding.is_rescued = found;
-                             tell(std::move(finding), std::move(done));
-                           });
-                         });
+  replica_.when_readable(
+      std::move(keys), ports::Want::values, key.size(),
+      [this, tell, key = std::move(key), done = std::move(done)]() mutable {
+        const auto& stored = replica_.records.pinned(key);
+        if (stored.presence == ports::Presence::corrupt) {
+          replica_.note_corrupt(key, stored.record.head);
+        }
+        auto then = [this, key, tell, done = std::move(done)](KeyFinding finding) mutable {
+          rescue_.look_for(key, [tell, finding, done = std::move(done)](bool found) mutable {
+            finding.is_rescued = found;
+            tell(std::move(finding), std::move(done));
+          });
+        };
+        if (core::is_element(key) || !replica_.records.directory().may_have(key)) {
+          return then(finding_of(stored));
+        }
+        // The listing must have all that clients have seen.
+        out_.after_written(
+            [this, key, finding = finding_of(stored), then = std::move(then)]() mutable {
+              add_elements(core::range_beginning(core::begin_of_elements(key)), finding,
+                           std::move(then));
+            });
+      });
+}
+
+// Leaves out what reads as absent, because nodes remove that at different times.
+void KeyReports::add_elements(core::Range range, KeyFinding finding,
+                              std::move_only_function<void(KeyFinding)> done) {
+  auto on_listed = [this, end = range.end, finding, done = std::move(done)](
+                       core::BytesView covered_end, std::vector<merkle::KeyHead> heads) mutable {
+    const auto now_ms = replica_.life_time().ms();
+    const auto floors = finding.head ? types::floors_at(*finding.head, now_ms) : types::Floors{};
+    for (const auto& [key, head] : heads) {
+      if (!head.is_live(now_ms) || floors.ends(core::is_share(key), head.stamp)) continue;
+      finding.elements_hash += replica_.index.digest_key().item(key, head).low;
+      if (++finding.elements == limits::key_report_elements_max) return done(finding);
+    }
+    if (covered_end >= end) return done(finding);
+    add_elements({core::Bytes{covered_end}, std::move(end)}, finding, std::move(done));
+  };
+  replica_.list_heads(range, limits::scan_records_max, std::move(on_listed));
 }
 
 KeyFinding KeyReports::finding_of(const ports::ReadResult& stored) const {

@@ -77,6 +77,9 @@ class KeyReports {
   void answer(std::uint64_t serial, const KeyFinding& finding);
   void send(core::NodeId peer, StreamBody body);
   void look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done);
+  // Adds the elements and shares in `range` to `finding`.
+  void add_elements(core::Range range, KeyFinding finding,
+                    std::move_only_function<void(KeyFinding)> done);
   KeyFinding finding_of(const ports::ReadResult& stored) const;
 
   Shared& shared_;

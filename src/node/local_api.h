@@ -84,6 +84,7 @@ enum class RescueOutcome : std::uint8_t {
   waits,       // Still on the list; can be applied.
   newer_here,  // Still on the list; the present record is newer and stays.
   ahead,       // Still on the list; the present record is stamped too far ahead to be overwritten.
+  misfit,      // Still on the list; the key has another type now, or its value is no number.
   corrupt,     // Still on the list; the rescued bytes are unreadable.
   written,     // Applied, and removed from the list.
   discarded,   // Removed from the list.

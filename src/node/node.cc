@@ -74,8 +74,9 @@ Effects Node::end_turn(core::Now now) {
   tracker_.end_turn();
   // After the tracker, which may want a history id: joining adds it to the roster.
   joining_.end_turn();
-  shared_.changed.has_more |= replica_.take_missed_expiries();
-  if (!shared_.changed.is_empty()) out_.at_once(std::exchange(shared_.changed, {}));
+  if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
+    out_.at_once(std::move(changed));
+  }
   // Closes the batch with all changes made above, and releases effects that need not wait.
   auto first = replica_.end_turn();
   // Behind the rumours of the writes that the messages may tell of.
@@ -363,7 +364,9 @@ void Node::on(Listen&& event) {
 
 void Node::on(Combine&& event) {
   // Only keys that hold several writes read differently, but nobody knows which.
-  shared_.changed.has_more |= event.rules->by_prefix != replica_.conflict_rules().by_prefix;
+  if (event.rules->by_prefix != replica_.conflict_rules().by_prefix) {
+    shared_.key_changes.on_rules_changed();
+  }
   replica_.set_conflict_rules(std::move(event.rules));
 }
 

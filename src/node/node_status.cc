@@ -60,6 +60,9 @@ Status Node::status(core::Now now) {
   if (may_tell_roots()) status.root = index.root(index.newest_cut());
   status.live_records = replica_.records.live_records();
   status.expiring_records = replica_.records.expiring_records();
+  status.keys = replica_.keys();
+  status.directory_entries = replica_.records.directory().entries();
+  status.pending_sweeps = replica_.sweeper.pending();
   status.cached_record_bytes = replica_.records.cached_bytes();
   status.document_changes = replica_.records.document_changes();
   if (const auto completed = replica_.scrub().completed_at()) {

@@ -6,12 +6,15 @@
 //
 // To apply a record is to write it again with a new stamp. The same batch removes it from the list,
 // so power loss leaves it in exactly one of the two places. If the present record is newer, both
-// stay where they are.
+// stay where they are. An element is added to its key, and a share adds its gain to the number.
 
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
+#include <optional>
+#include <vector>
 
 #include "node/event.h"
 #include "node/shared.h"
@@ -35,21 +38,37 @@ class Rescue {
  private:
   struct Job {
     LocalRescue call;
-    std::uint64_t set_aside;  // RecordTable::set_aside_ever() when the listing was requested.
+    std::uint64_t version;  // Of the list, as this job knows it.
+    ports::Listing listing{};
+    RescueChunk chunk{};  // Has an entry for each record that is done.
+    // What the next record has waited for.
+    std::vector<core::Bytes> keys{};
+    std::shared_ptr<replica::HeldRuns> held{};
   };
 
+  // Differs after records have been added to the list or removed from it.
+  std::uint64_t version() const { return replica_.records.set_aside_ever() + dropped_; }
   void begin(LocalRescue call);
-  void on_listed(Job job, ports::Listing listing);
-  void perform(const Job& job, ports::Listing listing);
-  RescueEntry act_on(const LocalRescue& call, ports::Listed listed);
-  RescueEntry act_on_corrupt(const LocalRescue& call, core::Bytes key);
-  RescueOutcome apply(RescueEntry& entry, const ports::ReadResult& stored, core::Record rescued);
+  void on_listed(Job job);
+  void perform(Job job);
+  void wait_for(replica::Lacks lacks, Job job);
+  void answer(Job job);
+  // None: the transaction has lacked something.
+  std::optional<RescueEntry> act_on(LocalRescue::Act act, const ports::Listed& listed,
+                                    replica::Lacks& lacks);
+  RescueOutcome judge(const RescueEntry& entry);
+  RescueOutcome write(const ports::Listed& listed);
+  RescueOutcome write_element(const ports::Listed& listed);
+  // The root deletes its key. Otherwise a tombstone only holds a life time.
+  bool is_delete(const core::RecordHead& root) const;
+  void drop(const core::Bytes& key);
   void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.asker, why); }
 
   Shared& shared_;
   replica::Replica& replica_;
   Outgoing& out_;
   std::uint64_t jobs_begun_ = 0;
+  std::uint64_t dropped_ = 0;
   std::map<std::uint64_t, Job> jobs_;  // Calls whose listing is running.
   std::size_t looks_ = 0;              // Number of look_for() calls whose listing is running.
   std::deque<LocalRescue> paused_;

@@ -123,6 +123,9 @@ struct Status {
   std::optional<merkle::Summary> root;  // At that cut; none while no root may be sent.
   core::BySpace live_records{};         // Not deleted; expired ones count until they are purged.
   core::BySpace expiring_records{};     // Of live_records, those with an expiry.
+  core::BySpace keys{};                 // For each database, as DBSIZE counts them.
+  std::uint64_t directory_entries = 0;
+  std::uint64_t pending_sweeps = 0;
   std::uint64_t cached_record_bytes = 0;
   std::uint64_t document_changes = 0;  // How often the documents of the fleet have changed.
   std::optional<core::Duration> scrubbed_ago{};  // Since all stored records were checked.

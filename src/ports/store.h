@@ -63,6 +63,8 @@ struct RecordChange {
   // index for the old entry, which blocks.
   bool is_before_unreadable = false;
   bool is_ours = false;  // Written by this node, not received from a peer. The store ignores it.
+  // The record deletes a key that had an entry in the directory. The store ignores this, too.
+  bool may_end_elements = false;
 };
 
 // Removes a stored record with its value and its entry of the purge index. `before` is its head.

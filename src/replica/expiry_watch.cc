@@ -5,6 +5,7 @@
 
 #include "core/limits.h"
 #include "replica/replica.h"
+#include "types/share.h"
 
 namespace starling::replica {
 namespace {
@@ -18,6 +19,13 @@ constexpr core::Duration pause_for_each = 50us;
 // The wall clock may step. A node wakes every second anyway.
 constexpr std::uint64_t wait_ms_max = 1000;
 constexpr std::size_t listed_late_max = 4 * 1024;
+
+// A tombstone with an expiry holds the life time of a key with elements. The expiry of a share that
+// was taken is no life time.
+bool has_life_time(core::BytesView key, const core::RecordHead& head) {
+  return head.expiry_ms != 0 &&
+         !(head.expiry_ms == types::Share::taken_expiry_ms && core::is_share(key));
+}
 
 // The store lists the record at its end, and not at its stamp.
 bool is_listed_in_time(const core::RecordHead& head) {
@@ -42,18 +50,24 @@ bool ExpiryWatch::is_told(const core::Bytes& key, const core::RecordHead& head) 
                                  : !listed_late_.contains({head.expiry_ms, key});
 }
 
+// The life time of a key stays when its last element is removed.
+void ExpiryWatch::tell(const core::Bytes& key, const core::RecordHead& head) {
+  if (!head.tombstone || replica_.records.directory().may_have(key)) tell_(key);
+}
+
 void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                              const core::RecordHead& after, std::uint64_t since) {
   const bool was_live = before && before->is_live(since);
-  if (before && !before->tombstone) {
-    if (!was_live && !is_told(key, *before)) tell_(key);
+  const bool has_ended = before && before->is_expired(since);
+  if (before && has_life_time(key, *before)) {
+    if (has_ended && !is_told(key, *before)) tell(key, *before);
     listed_late_.erase({before->expiry_ms, key});
   }
-  if (after.tombstone || after.expiry_ms == 0) return;
+  if (!has_life_time(key, after)) return;
   if (is_listed_in_time(after) && !told_->has_passed(key, after)) {
     core::take_earlier(next_, core::purgeable_from(after));
   } else if (after.is_expired(since)) {
-    if (was_live) tell_(key);
+    if (after.tombstone ? !has_ended : was_live) tell(key, after);
   } else {
     listed_late_.emplace(after.expiry_ms, key);
     if (listed_late_.size() <= listed_late_max) return;
@@ -106,10 +120,10 @@ void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
   }
   for (const auto& [key, head] : listing.records) {
     // on_changed() has told the end of a record that has changed since.
-    const bool is_news = !head.tombstone && !changed->contains(key) && is_listed_in_time(head) &&
-                         !told_->has_passed(key, head);
+    const bool is_news = has_life_time(key, head) && !changed->contains(key) &&
+                         is_listed_in_time(head) && !told_->has_passed(key, head);
     if (!is_news) continue;
-    tell_(key);
+    tell(key, head);
     may_list_at_ += pause_for_each;
   }
   told_ = std::max(*told_, listing.is_complete ? std::move(end) : std::move(listing.covered));

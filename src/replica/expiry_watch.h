@@ -47,6 +47,7 @@ class ExpiryWatch {
 
  private:
   bool is_told(const core::Bytes& key, const core::RecordHead& head) const;
+  void tell(const core::Bytes& key, const core::RecordHead& head);
   void on_listed(core::PurgePoint end, ports::PurgeListing listing);
 
   Replica& replica_;

@@ -256,15 +256,6 @@ void RecordTable::take_out(BusyRecord at, const core::RecordHead& head) {
   if (core::is_element(key)) note_in_ranges(at, !is_missing && !head.tombstone);
 }
 
-std::optional<std::vector<RecordTable::Pin>> RecordTable::pins_of_siblings(core::BytesView key) {
-  std::vector<Pin> pins;
-  for (const auto& place : siblings_.of(key)) {
-    if (!is_pinned(place)) return std::nullopt;
-    pins.push_back(pin_of(place));
-  }
-  return pins;
-}
-
 // The store applies the removals of a batch before its writes, so a write of this turn is taken
 // back.
 void RecordTable::remove_pinned(const core::Bytes& key) {
@@ -337,8 +328,9 @@ void RecordTable::change(Pin pin, const std::optional<core::RecordHead>& before,
   busy.stored = {ports::Presence::found, after};
   busy.batch = open_batch_;
   if (core::is_element(key)) note_in_ranges(pin.at_, before && !before->tombstone);
+  const bool may_end_elements = after.head.tombstone && directory_.may_have(key);
   batch_.records.push_back(
-      {key, replaced, std::move(after), replaced_bytes, is_unreadable, is_ours});
+      {key, replaced, std::move(after), replaced_bytes, is_unreadable, is_ours, may_end_elements});
 }
 
 // ---- ranges of elements ------------------------------------------------------------------------

@@ -105,8 +105,6 @@ class RecordTable {
   // The removals of this turn take every record in `span`: see ports::Batch.
   void note_purged(core::PurgeSpan span) { batch_.purged = std::move(span); }
   const SiblingPlaces& siblings() const { return siblings_; }
-  // Of all places where the record `key` may have siblings. None: one of them is not pinned.
-  std::optional<std::vector<Pin>> pins_of_siblings(core::BytesView key);
   const Directory& directory() const { return directory_; }
   // Removes a sibling or an element that another write has replaced, even one that was written in
   // this turn. If a corrupt one is still needed, a peer will send its copy. Requires that the key

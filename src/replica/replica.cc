@@ -136,12 +136,12 @@ void Replica::settle_written() {
   if (!records.on_written(written_->batch, core::limits::index_changes_per_turn)) return;
   auto answer = *std::exchange(written_, std::nullopt);
   oldest_in_flight_.reset();
-  for (auto& [key, before, after, before_bytes, is_unreadable, is_ours] : answer.records) {
+  for (auto& change : answer.records) {
     if (expiry_watch_.is_on()) {
-      expiry_watch_.on_changed(key, before, after.head, in_flight_since_ms_);
-      on_changed_(key, before, after.head);
+      expiry_watch_.on_changed(change.key, change.before, change.after.head, in_flight_since_ms_);
+      on_changed_(change);
     }
-    if (is_ours) on_written_here_({std::move(key), std::move(after)});
+    if (change.is_ours) on_written_here_({std::move(change.key), std::move(change.after)});
   }
   outbox.on_written(answer.batch, now_.instant);
 }
@@ -356,28 +356,17 @@ void Replica::store_own(RecordTable::Pin pin, core::Record&& record, bool is_wri
   records.write_local(pin, std::move(record));
 }
 
-void Replica::write(RecordTable::Pin pin, core::Record record) {
-  const auto key = pin.key();
-  transaction.begin(Transaction::Role::upkeep);
-  record.head.amended = {};
-  record.context.clear();
-  transaction.write(key, std::move(record));
-  STARLING_ASSERT(transaction.finish());
-  transaction.commit();
-  doubt(core::key_for_users(key));
-}
-
 std::uint64_t Replica::series() {
   is_confirmed_ |= core::end_of(stability.acknowledgement()) >= *started_at_;
   return is_confirmed_ ? 0 : started_at_->value;
 }
 
-void Replica::doubt(core::BytesView root) {
-  if (!records.directory().may_have(root)) return;
+void Replica::doubt(core::BytesView root, bool may_lack_entry) {
+  if (!may_lack_entry && !records.directory().may_have(root)) return;
   const auto key = core::directory_key(root);
-  when_readable({key}, ports::Want::values, key.size(), [this, key] {
+  when_readable({key}, ports::Want::values, key.size(), [this, key, may_lack_entry] {
     const auto pin = records.pin_of(key);
-    if (pin.stored().presence == ports::Presence::absent) return;
+    if (!may_lack_entry && pin.stored().presence == ports::Presence::absent) return;
     // An empty entry knows nothing.
     records.write_derived(pin, {ports::Presence::found, {}});
     sweeper.visit(core::root_of_derived(key));

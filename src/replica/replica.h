@@ -56,10 +56,7 @@ class Replica {
     // A record that this node wrote is in the store. Called in the order of stamps.
     std::move_only_function<void(ports::KeyedRecord&&)> on_written_here;
     // A record has changed, whoever wrote it, and the store has it. Only while set_observed(true).
-    std::move_only_function<void(const core::Bytes& key,
-                                 const std::optional<core::RecordHead>& before,
-                                 const core::RecordHead& after)>
-        on_changed;
+    std::move_only_function<void(const ports::RecordChange&)> on_changed;
     // A record has expired. Only while set_observed(true).
     ExpiryWatch::Tell on_expired;
   };
@@ -184,13 +181,11 @@ class Replica {
   // For Transaction: stores a record whose newest stamp this node has just issued. `is_write`: it
   // is no amendment, and replaces all siblings, which are pinned.
   void store_own(RecordTable::Pin pin, core::Record&& record, bool is_write);
-  // Stamps and writes a string or tombstone. Requires that can_be_overwritten() holds for all that
-  // is stored, and that the siblings are pinned.
-  void write(RecordTable::Pin pin, core::Record record);
   // The series in which this node's shares count now (types/README.md).
   std::uint64_t series();
   // Has the elements of this key counted again, because they have changed without its entry.
-  void doubt(core::BytesView root);
+  // `may_lack_entry`: the key has elements, and gets an entry if it has none.
+  void doubt(core::BytesView root, bool may_lack_entry = false);
   // For each database, its strings and its keys with elements. Expired ones count until they are
   // purged.
   core::BySpace keys() const;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "replica/directory_check.h"
 #include "replica/replica.h"
 
 namespace starling::replica {
@@ -34,8 +35,10 @@ void Scrub::cancel() {
 
 void Scrub::end_turn() {
   if (!replica_.is_loaded() || replica_.life() == Life::stopping) return;
+  const bool is_of_directory = order_ && core::is_derived(order_->range.begin);
+  if (is_of_directory && !order_->directory_check) begin_directory_check();
   if (!job_) {
-    if (order_) {
+    if (order_ && !is_of_directory) {
       begin(order_->range.begin, true);
     } else if (take_due()) {
       begin(next_, false);
@@ -53,6 +56,14 @@ void Scrub::begin(core::BytesView key, bool is_ordered) {
              .found = {},
              .is_ordered = is_ordered,
              .figures = {.leaves = 1}};
+}
+
+void Scrub::begin_directory_check() {
+  order_->directory_check =
+      check_directory(replica_, order_->range, order_->repairs, [this](CheckedCounts checked) {
+        auto order = *std::exchange(order_, std::nullopt);
+        order.done({.counts = checked.keys, .counts_wrong = checked.wrong, .rest = checked.rest});
+      });
 }
 
 bool Scrub::take_due() {
@@ -115,7 +126,7 @@ void Scrub::mend(const Job& job) {
 }
 
 void Scrub::report(const Job& job) {
-  auto& [range, repairs, done, figures] = *order_;
+  auto& [range, repairs, done, figures, directory_check] = *order_;
   figures.leaves += job.figures.leaves;
   figures.leaves_wrong += job.figures.leaves_wrong;
   figures.records += job.figures.records;

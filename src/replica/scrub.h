@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 
 #include "core/range.h"
@@ -24,7 +25,9 @@ struct Verified {
   std::uint64_t records = 0;
   std::uint64_t bytes = 0;    // Total size of the values.
   std::uint64_t corrupt = 0;  // Unreadable records; they count as missing from now on.
-  core::Range rest{};         // Still to be checked; empty at the end of the range.
+  std::uint64_t counts = 0;   // Keys whose elements were counted.
+  std::uint64_t counts_wrong = 0;
+  core::Range rest{};  // Still to be checked; empty at the end of the range.
 };
 
 class Scrub {
@@ -33,7 +36,8 @@ class Scrub {
 
   using OnVerified = std::move_only_function<void(Verified)>;
   // Checks a bounded part of `range` at once, for an operator. `repairs`: wrong leaves are counted
-  // again. False, and nothing happens, if such a check is running.
+  // again. False, and nothing happens, if such a check is running. A range of the directory is
+  // checked as directory_check.h says.
   bool verify(core::Range range, bool repairs, OnVerified done);
   // Ends the operator's check; its `done` does not run.
   void cancel();
@@ -59,12 +63,14 @@ class Scrub {
     bool repairs;
     OnVerified done;
     Verified figures;
+    std::shared_ptr<void> directory_check{};
   };
 
   void begin(core::BytesView key, bool is_ordered);
   // Whether the next leaf is due. If so, that one counts as begun.
   bool take_due();
   void read_on();
+  void begin_directory_check();
   void on_listed(const ports::Listing& listing);
   bool is_wrong(const Job& job) const;
   void mend(const Job& job);

@@ -24,8 +24,9 @@ using Act = node::LocalRescue::Act;
 
 struct RescueOptions {
   Act act = Act::list;
-  std::string name;                // The name of `act`.
-  std::deque<core::Range> ranges;  // One range with all keys, or one range for each named key.
+  std::string name;  // The name of `act`.
+  std::deque<core::Range>
+      ranges;  // One range with all keys, or two for each named key: its root, then its elements.
   bool names_keys = false;
   std::size_t shown_max = core::limits::diff_entries_default;
   std::size_t records_max = SIZE_MAX;  // LIST stops after so many records.
@@ -78,12 +79,18 @@ class RescueOperation final : public AskingOperation {
       summary_.count(entry.outcome);
       keep(figures::rescue_entry_json(entry, names_, clocks().common), reply);
     }
-    if (options_.names_keys && chunk.entries.empty()) {
-      ++looked_at_;
-      ++summary_.not_listed;
-      keep(figures::not_rescued_json(options_.ranges.front().begin), reply);
-    }
+    if (options_.names_keys) note_if_not_listed(chunk, reply);
     summary_.left = chunk.left;
+  }
+
+  void note_if_not_listed(const node::RescueChunk& chunk, Reply& reply) {
+    const auto& begin = options_.ranges.front().begin;
+    if (!core::is_element(begin)) unlisted_ = begin;
+    if (!chunk.entries.empty()) unlisted_.clear();
+    if (unlisted_.empty() || !core::is_element(begin) || !chunk.rest.is_empty()) return;
+    ++looked_at_;
+    ++summary_.not_listed;
+    keep(figures::not_rescued_json(unlisted_), reply);
   }
 
   void keep(std::string line, Reply& reply) {
@@ -110,6 +117,7 @@ class RescueOperation final : public AskingOperation {
   std::size_t bytes_ = 0;  // Of these.
   std::size_t looked_at_ = 0;
   core::Bytes last_key_;
+  core::Bytes unlisted_;  // The present named key, while none of its records was found.
 };
 
 bool is_too_long(const std::string& key) { return key.size() > core::limits::key_bytes_max; }
@@ -127,6 +135,7 @@ std::string_view read_keys(const Request& request, std::size_t first, RescueOpti
     if (is_too_long(words[at])) return texts::key_too_large;
     const auto key = request.key(at);
     options.ranges.push_back({key, key + '\0'});
+    options.ranges.push_back(core::range_beginning(core::begin_of_elements(key)));
   }
   return {};
 }

@@ -39,12 +39,24 @@ const std::vector<Topic>& topics() {
 struct CompareOptions {
   std::string from;  // Empty: this node.
   std::string peer;
-  core::Range range = core::all_keys();
+  core::Range range = core::all_keys();  // The present one.
   std::size_t entries_max = core::limits::diff_entries_default;
 };
 
+void add_figures(node::CompareSummary& sum, const node::CompareSummary& earlier) {
+  sum.ranges_compared += earlier.ranges_compared;
+  sum.leaves_differ += earlier.leaves_differ;
+  sum.keys_differ += earlier.keys_differ;
+  sum.in_flight += earlier.in_flight;
+  sum.bytes_sent += earlier.bytes_sent;
+  sum.bytes_received += earlier.bytes_received;
+  sum.round_trips += earlier.round_trips;
+  sum.took += earlier.took;
+}
+
 // When the session streams, each entry is a reply of its own. Otherwise the reply is one array with
-// at most `entries_max` entries and the summary.
+// at most `entries_max` entries and the summary. The elements of a range of keys lie in another
+// range, which is compared next.
 class CompareOperation final : public AskingOperation {
  public:
   CompareOperation(Caller caller, CompareOptions options)
@@ -63,8 +75,15 @@ class CompareOperation final : public AskingOperation {
       if (entries_++ < options_.entries_max) keep(*entry, reply);
       return Step::wait;
     }
-    const auto* summary = std::get_if<node::CompareSummary>(&answer);
+    auto* summary = std::get_if<node::CompareSummary>(&answer);
     if (summary == nullptr) return fail(reply, trouble_of(answer));
+    if (of_roots_) {
+      add_figures(*summary, *of_roots_);
+    } else if (summary->trouble.empty() && options_.range != core::all_keys()) {
+      of_roots_ = *summary;
+      options_.range = core::elements_of(options_.range);
+      return Step::ask;
+    }
     if (bytes_ > service_.settings.reply_bytes_max()) return fail(reply, texts::reply_too_large);
     if (!streams_) {
       reply.array(kept_.size() + 1);
@@ -84,7 +103,8 @@ class CompareOperation final : public AskingOperation {
     kept_.push_back(std::move(line));
   }
 
-  const CompareOptions options_;
+  CompareOptions options_;
+  std::optional<node::CompareSummary> of_roots_;
   const bool streams_;
   figures::MemberNames names_;
   std::vector<std::string> kept_;

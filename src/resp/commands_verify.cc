@@ -1,5 +1,5 @@
 // STARLING VERIFY cursor [PREFIX p] [REPAIR]: reads and checks the stored records, in steps like
-// SCAN. The reply is one JSON object; its cursor is 0 at the end.
+// SCAN. The reply is one JSON object; its cursor is 0 at the end. Each step takes the same PREFIX.
 
 #include <utility>
 
@@ -15,8 +15,12 @@ namespace {
 
 class VerifyOperation final : public AskingOperation {
  public:
-  VerifyOperation(Caller caller, core::Range range, bool repairs)
-      : AskingOperation{caller}, range_{std::move(range)}, repairs_{repairs} {}
+  // `keys`: what the whole check is about. `range`: what is left of its present stage.
+  VerifyOperation(Caller caller, core::Range keys, core::Range range, bool repairs)
+      : AskingOperation{caller},
+        keys_{std::move(keys)},
+        range_{std::move(range)},
+        repairs_{repairs} {}
 
   void ask() override { service_.world.submit(node::LocalVerify{asker_, range_, repairs_}); }
 
@@ -25,12 +29,23 @@ class VerifyOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* found = std::get_if<node::Verified>(&answer);
     if (found == nullptr) return fail(reply, trouble_of(answer));
-    const auto cursor = found->rest.is_empty() ? 0 : service_.cursors.remember(found->rest);
+    const auto rest = found->rest.is_empty() ? next_stage() : found->rest;
+    const auto cursor = rest.is_empty() ? 0 : service_.cursors.remember(rest);
     reply.bulk(figures::verified_json(*found, cursor));
     return Step::done;
   }
 
  private:
+  // After the roots of the keys come their elements, then their entries of the directory.
+  core::Range next_stage() const {
+    const auto status = service_.world.status();
+    const bool has_elements = status.live_records[core::elements] + status.directory_entries > 0;
+    if (!has_elements || core::is_derived(range_.begin)) return {};
+    if (keys_ == core::all_keys()) return core::directory_of(core::all_databases());
+    return range_.end == keys_.end ? core::elements_of(keys_) : core::directory_of(keys_);
+  }
+
+  const core::Range keys_;
   const core::Range range_;
   const bool repairs_;
 };
@@ -53,6 +68,7 @@ std::unique_ptr<Operation> starling_verify(Caller caller, Request& request, Repl
       wrong = texts::syntax;
     }
   }
+  auto keys = range;
   const auto cursor = parse_unsigned(words[2]);
   if (wrong.empty() && !cursor) wrong = texts::invalid_cursor;
   if (wrong.empty() && *cursor != 0) {
@@ -61,7 +77,7 @@ std::unique_ptr<Operation> starling_verify(Caller caller, Request& request, Repl
     if (rest) range = *rest;
   }
   if (!wrong.empty()) return refuse(reply, wrong);
-  return std::make_unique<VerifyOperation>(caller, std::move(range), repairs);
+  return std::make_unique<VerifyOperation>(caller, std::move(keys), std::move(range), repairs);
 }
 
 Rows verify_rows() {

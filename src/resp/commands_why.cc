@@ -1,4 +1,5 @@
-// STARLING WHY: shows what every member holds for one key.
+// STARLING WHY key [type element]: shows what every member holds for one key, or for one of its
+// fields or members.
 
 #include <algorithm>
 #include <utility>
@@ -36,13 +37,20 @@ class WhyOperation final : public AskingOperation {
 std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& reply) {
   const auto& key = request.arguments[2];
   if (key.size() > core::limits::key_bytes_max) return refuse(reply, texts::key_too_large);
-  return std::make_unique<WhyOperation>(caller, request.key(2));
+  const auto& words = request.arguments;
+  if (words.size() == 3) return std::make_unique<WhyOperation>(caller, request.key(2));
+  for (const auto type : {types::Type::hash, types::Type::set, types::Type::zset}) {
+    if (words.size() != 5 || !core::equals_ignoring_case(words[3], types::name_of(type))) continue;
+    return std::make_unique<WhyOperation>(
+        caller, types::element_key(request.key(2), types::kind_of(type), words[4]));
+  }
+  return refuse(reply, texts::syntax);
 }
 
 Rows why_rows() {
   return {
-      {"starling|why", 3, flag_readonly | flags_steps, after_subcommand, "starling", "0.1.0",
-       "Returns what every member holds for a key, which record wins and why, as JSON.",
+      {"starling|why", -3, flag_readonly | flags_steps, after_subcommand, "starling", "0.1.0",
+       "Returns what every member holds, which record wins and why, as JSON: key [type element].",
        starling_why},
   };
 }

@@ -158,7 +158,7 @@ void cluster(Section section, Service&, const figures::Measurements&) {
 
 void keyspace(Section section, Service&, const figures::Measurements& from) {
   for (core::Space database = 0; database < core::databases; ++database) {
-    const auto keys = from.node.live_records[database];
+    const auto keys = from.node.keys[database];
     if (keys == 0) continue;
     section.add("db" + std::to_string(database),
                 "keys=" + std::to_string(keys) + ",expires=" +

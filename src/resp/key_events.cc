@@ -11,6 +11,20 @@ namespace {
 constexpr std::string_view all_classes = "g$lshzxetd";  // What 'A' stands for.
 constexpr std::string_view known_letters = "KEAg$lshzxetdmn";
 
+struct EventsOfType {
+  char event_class;
+  std::string_view written;
+  std::string_view removed;
+  std::string_view incremented;
+};
+
+EventsOfType events_of(types::Type type) {
+  if (type == types::Type::hash) return {'h', "hset", "hdel", "hincrby"};
+  if (type == types::Type::set) return {'s', "sadd", "srem", {}};
+  if (type == types::Type::zset) return {'z', "zadd", "zrem", "zincr"};
+  return {'$', {}, {}, "incrby"};
+}
+
 }
 
 bool KeyEvents::choose(core::BytesView classes) {
@@ -51,7 +65,8 @@ void KeyEvents::tell(core::BytesView key, core::BytesView event, char event_clas
 void KeyEvents::on_changed(const node::KeysChanged& changed) {
   using How = node::KeysChanged::How;
   if (changed.has_more) subscriptions_.miss_events();
-  for (const auto& [key, how, expiry_ms] : changed.changes) {
+  for (const auto& [key, how, expiry_ms, type] : changed.changes) {
+    const auto of_type = events_of(type);
     switch (how) {
       case How::created:
       case How::written:
@@ -71,6 +86,24 @@ void KeyEvents::on_changed(const node::KeysChanged& changed) {
         break;
       case How::expiry_removed:
         tell(key, "persist", 'g');
+        break;
+      case How::element_written:
+        tell(key, of_type.written, of_type.event_class);
+        break;
+      case How::element_removed:
+        tell(key, of_type.removed, of_type.event_class);
+        break;
+      case How::incremented:
+        tell(key, of_type.incremented, of_type.event_class);
+        break;
+      case How::field_expired:
+        tell(key, "hexpired", of_type.event_class);
+        break;
+      case How::field_expiry_set:
+        tell(key, "hexpire", of_type.event_class);
+        break;
+      case How::field_expiry_removed:
+        tell(key, "hpersist", of_type.event_class);
         break;
     }
   }

@@ -302,8 +302,8 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
   for (const auto& entry : outdated) out.Delete(families[records], entry);
   compose_removals(out, batch);
   bool some_lie_apart = false;  // In this batch, which may hold a key twice.
-  for (const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours] :
-       batch.records) {
+  for (const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours,
+                    may_end_elements] : batch.records) {
     STARLING_ASSERT(core::is_in_a_space(key));
     if (before) ++stale_records;
     const auto old_entry = before ? purgeable_from(*before) : std::nullopt;

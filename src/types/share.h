@@ -32,7 +32,8 @@ struct Share {
     taken_at = added_at;
   }
   // The expiry of the record. A share without gain has expired, so it is purged.
-  std::uint64_t record_expiry_ms() const { return has_gain() ? expiry_ms : 1; }
+  static constexpr std::uint64_t taken_expiry_ms = 1;
+  std::uint64_t record_expiry_ms() const { return has_gain() ? expiry_ms : taken_expiry_ms; }
 
   core::Bytes encode() const;
   // None for bytes that encode() cannot have made.

@@ -108,6 +108,8 @@ void fields(auto& pass, Is<node::WhyReply> auto& reply) {
   pass(FIELD(Rescued), finding.is_rescued);
   pass(FIELD(Frozen), finding.is_frozen);
   pass.negated(FIELD(Behind), finding.is_current);
+  pass(FIELD(Elements), finding.elements);
+  pass(FIELD(ElementsHash), finding.elements_hash);
 }
 
 // ---- publications -------------------------------------------------------------------------------

@@ -16,7 +16,8 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
   }
   const auto soon_ms = newest_here.ms() + 1000;
   for (const auto& change : batch.records) {
-    const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours] = change;
+    const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours,
+                 may_end_elements] = change;
     const auto& head = after.head;
     if (is_ours && !head.is_amended()) {
       auto& seen = seen_[{key, head.stamp}];

@@ -206,8 +206,8 @@ void Disk::apply(const ports::Batch& batch) {
     next.records.erase(key);
   }
   if (batch.purged) drop_purge_entries(next.records, *batch.purged);
-  for (const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours] :
-       batch.records) {
+  for (const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours,
+                    may_end_elements] : batch.records) {
     STARLING_ASSERT(core::is_in_a_space(key));
     if (is_before_unreadable) drop_purge_entries(next.records, key);
     const auto old_entry = before ? purgeable_from(*before) : std::nullopt;

@@ -136,10 +136,20 @@ function about_key(words, entry) {
   return command(words, word, database ? `--db ${database[1]} ` : "");
 }
 
+// Which field, member or increments of its key an entry is about; empty: the key itself.
+function element_text(entry) {
+  const name = typeof entry.element === "string" ? escaped(entry.element)
+             : text(entry.element_b64) ? `base64:${escaped(entry.element_b64)}` : null;
+  const parts = [name !== null && `${entry.key_type === "hash" ? "field" : "member"} ${name}`,
+                 text(entry.share_of) && "increments"].filter(Boolean);
+  return parts.length === 0 ? "" : ` (${parts.join(", ")})`;
+}
+
 function key_text(entry) {
   const space = text(entry.space) ? `${escaped(entry.space)} ` : "";
-  if (typeof entry.key === "string") return space + (entry.key === "" ? "(empty key)" : escaped(entry.key));
-  return text(entry.key_b64) ? `${space}base64:${escaped(entry.key_b64)}` : "?";
+  const element = element_text(entry);
+  if (typeof entry.key === "string") return space + (entry.key === "" ? "(empty key)" : escaped(entry.key)) + element;
+  return text(entry.key_b64) ? `${space}base64:${escaped(entry.key_b64)}${element}` : "?";
 }
 
 // ---- Elements ----
@@ -494,7 +504,8 @@ function node_view(monitor) {
   const held = object(monitor.horizon_held_by);
   const holder = text(held.name) || text(held.id) ? link(held) : "no member";
   return [make("h2", null, "This node"), facts([
-    ["Keys", count(figures.keys), `${count(figures.tombstones)} deletes kept`],
+    ["Keys", count(figures.keys),
+     (figures.elements > 0 ? `${count(figures.elements)} elements, ` : "") + `${count(figures.tombstones)} deletes kept`],
     ["Deletes wait for", monitor.horizon_held_by === undefined ? "?" : holder, text(held.id) && age(held.held_ms)],
     ["Conflicts, last hour", count(figures.conflicts_last_hour)],
     ["Open repair sessions", count(figures.sessions_open)],

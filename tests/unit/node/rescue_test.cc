@@ -108,6 +108,50 @@ TEST_CASE("applying writes the record or tombstone again, unless the present one
   CHECK(place.host.node.status(place.host.now).rescued_records == 1);
 }
 
+TEST_CASE("a rescued share adds only what the present version of it lacks, and only once") {
+  const auto root = core::encode_key("hits");
+  const auto number = [](std::int64_t one) { return types::Decimal::from_integer(one); };
+  Place place{{}};
+  auto& host = place.host;
+  const auto add = [&](std::int64_t amount) {
+    host.call({root}, true, [&](RecordAccess& records) {
+      records.collection(root).add(number(amount));
+      return core::Bytes{};
+    });
+  };
+  add(100);
+  auto [key, rescued] = *host.store.records.lower_bound(core::begin_of_elements(root));
+  auto share = types::Share::decode(rescued.value).value();
+  rescued.head.amended = {{share.added_at.value + 1}, rescued.head.stamp.origin};
+  share = {.sum = number(105), .added_at = rescued.head.amended.hlc};
+  rescued.value = share.encode();
+  host.store.rescued.emplace(key, rescued);
+
+  host.answers_rescue_listings = false;
+  place.ask(Act::apply);
+  place.ask(Act::apply);
+  host.answers_rescue_listings = true;
+  for (auto& listing : host.unlisted) host.list_rescued_now(listing);
+  host.settle();
+  CHECK(answer(host.get("hits")) == "105");
+  CHECK(place.waiting() == 0);
+}
+
+TEST_CASE("a rescued string does not replace newer elements, nor an element a newer delete") {
+  const auto root = core::encode_key("a");
+  Place place{{{"a", record(early, "old")}}};
+  place.host.store.rescued.emplace(
+      core::encode_element(core::encode_key("b"), core::Kind::field, "f"), record(early, "old"));
+  place.host.call({root}, true, [&](RecordAccess& records) {
+    records.collection(root).put(types::Type::set, {.name = "m"});
+    return core::Bytes{};
+  });
+  place.host.set("b", "v");
+  place.host.del("b");
+  CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::newer_here, Outcome::newer_here});
+  CHECK(place.waiting() == 2);
+}
+
 TEST_CASE("power loss leaves a record either on the list or in the store") {
   Place place{{{"b", record(early, "new")}}};
   place.host.takes_batches = false;

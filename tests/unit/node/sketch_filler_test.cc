@@ -54,7 +54,11 @@ struct Filling {
   void write(int number) {
     const auto key = key_of(number);
     replica->when_readable({key}, ports::Want::values, key.size(), [this, key] {
-      replica->write(replica->records.pin_of(key), {{}, "another"});
+      auto& transaction = replica->transaction;
+      transaction.begin(replica::Transaction::Role::admitted);
+      transaction.write(key, {{}, "another"});
+      REQUIRE(transaction.finish());
+      transaction.commit();
     });
   }
 

@@ -76,28 +76,29 @@ TEST_CASE("RESCUE APPLY ALL handles all records and shows the first hundred") {
 
 TEST_CASE("RESCUE DISCARD with keys handles each key and reports those that are not on the list") {
   FakeServer server;
-  server.node.rescues = {chunk({entry("a", Outcome::discarded)}), chunk({})};
+  server.node.rescues = {chunk({entry("a", Outcome::discarded)}), chunk({}), chunk({}), chunk({})};
   const auto heard = server.ask("STARLING RESCUE DISCARD a b");
   CHECK(heard.starts_with("*3\r\n"));
   CHECK(says(heard, R"({"type":"rescued","key":"b","outcome":"not_listed"})"));
   CHECK(says(heard, R"("discarded":1,)"));
   const auto key = core::encode_key("b");
-  CHECK(server.node.rescued[1].range == core::Range{key, key + '\0'});
+  CHECK(server.node.rescued[2].range == core::Range{key, key + '\0'});
+  CHECK(server.node.rescued[3].range.contains(core::encode_element(key, core::Kind::field, "f")));
 }
 
 TEST_CASE("RESCUE LIST KEYS shows only the given keys") {
   FakeServer server;
-  server.node.rescues = {chunk({entry("a", Outcome::waits)}), chunk({})};
+  server.node.rescues = {chunk({entry("a", Outcome::waits)}), chunk({}), chunk({}), chunk({})};
   CHECK(server.ask("STARLING RESCUE LIST KEYS a b").starts_with("*3\r\n"));
   CHECK(server.node.rescued[0].act == Act::list);
-  CHECK(server.node.rescued[1].range.begin == core::encode_key("b"));
+  CHECK(server.node.rescued[2].range.begin == core::encode_key("b"));
   CHECK(server.ask("STARLING RESCUE LIST KEYS") == "-ERR syntax error\r\n");
 }
 
 TEST_CASE("with STREAM ON each record is a reply of its own") {
   FakeServer server;
   server.ask("STARLING STREAM ON");
-  server.node.rescues = {chunk({entry("a", Outcome::written)})};
+  server.node.rescues = {chunk({entry("a", Outcome::written)}), chunk({})};
   CHECK(server.ask("STARLING RESCUE APPLY a").starts_with("$"));
 }
 

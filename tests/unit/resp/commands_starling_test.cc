@@ -70,7 +70,7 @@ TEST_CASE("DIFF accepts options and names in any order") {
   give_two_members(server);
   give_a_difference(server);
   CHECK(server.ask("STARLING DIFF PREFIX cfg LIMIT 1 edge-a edge-b").starts_with("*2\r\n"));
-  CHECK(server.node.compared == core::range_of_prefix("cfg"));
+  CHECK(server.node.compared == core::elements_of(core::range_of_prefix("cfg")));  // The second.
   CHECK(server.ask("STARLING DIFF edge-b LIMIT x") ==
         "-ERR value is not an integer or out of range\r\n");
   CHECK(server.ask("STARLING DIFF LIMIT 1") == "-ERR syntax error\r\n");

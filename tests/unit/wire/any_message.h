@@ -158,7 +158,8 @@ class Draw {
     if (!entry.ours && !entry.theirs) entry.ours = any_record().head;
   }
   static void mend(node::WhyReply& reply) {
-    auto& [holding, head, value_bytes, is_rescued, is_frozen, is_current] = reply.finding;
+    auto& head = reply.finding.head;
+    const auto holding = reply.finding.holding;
     if (holding == node::Holding::found && !head) head = any_record().head;
     if (holding != node::Holding::found && holding != node::Holding::corrupt) head.reset();
   }

@@ -1,0 +1,31 @@
+#pragma once
+// For `starling verify`: counts the elements of keys from their stored records, and compares the
+// result with the directory. It finds entries with a wrong count, and keys that lack their entry.
+//
+//   list some entries ─▶ list and count their elements ─▶ list the entries again ─▶ report
+//
+// There is no verdict on a key whose entry has changed between the two listings.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "core/range.h"
+
+namespace starling::replica {
+
+class Replica;
+
+struct CheckedCounts {
+  std::uint64_t keys = 0;
+  std::uint64_t wrong = 0;
+  core::Range rest{};  // Still to be checked; empty at the end of the range.
+};
+
+// Checks the first keys of `range`, which is a core::directory_of(). `repairs`: wrong keys are
+// counted again. The check ends, and `done` does not run, when the returned handle is dropped.
+[[nodiscard]] std::shared_ptr<void> check_directory(
+    Replica& replica, core::Range range, bool repairs,
+    std::move_only_function<void(CheckedCounts)> done);
+
+}
