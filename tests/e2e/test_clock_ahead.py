@@ -58,6 +58,7 @@ def main():
         clock = Clock(pathlib.Path(name))
         cluster.wait_linked()
         a.redis("SET", "configuration", "old")
+        a.redis("INCRBY", "hits", 100)
         cluster.wait_equal()
         former = b.status()["id"]
         for node in cluster.nodes:
@@ -68,6 +69,9 @@ def main():
             b.start().wait_ready()
             b.redis("SET", "configuration", "by the host ahead")
             b.redis("SET", "only here", "by the host ahead")
+            for words in (("HSET", "user", "name", "Ada"), ("EXPIRE", "user", 1000), ("ZADD", "board", 1.5, "ada"),
+                          ("INCRBY", "hits", 5), ("SADD", "retyped", "m")):
+                b.redis(*words)
         with checks.case("when the clock is set right, it refuses writes and says what can be done"):
             clock.set_ahead(0)
             contains(wait_until(lambda: refuses(b), 10, "a refusal"), "ms behind what this node has stamped", "starling reunite")
@@ -89,6 +93,17 @@ def main():
             cluster.wait_equal()
             equal(a.redis("GET", "configuration"), b"the real last word")
             equal(a.redis("GET", "only here"), b"by the host ahead")
+        with checks.case("elements on the list are added to their keys, and increments to their counters"):
+            contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "life time", "hits (increments of ")
+            b.redis("HSET", "retyped", "f", "v")
+            b.cli("rescue", "apply", "user", "board", "hits", "--yes", check=True)
+            contains(b.cli("rescue", "apply", "retyped", "--yes").stdout, "another type")
+            contains(b.cli("rescue", "discard", "retyped", "--yes", check=True).stdout, "1 discarded")
+            cluster.wait_equal()
+            equal((a.redis("HGET", "user", "name"), a.redis("ZSCORE", "board", "ada"), a.redis("GET", "hits")),
+                  (b"Ada", b"1.5", b"105"))
+            assert a.redis("TTL", "user") > 0
+            b.cli("verify", check=True)
         with checks.case("if all clocks were ahead, writes go on above the early ones, and nothing is set aside"):
             cluster.wrapper[:] = clock.wrapper()
             for node in cluster.nodes:

@@ -17,6 +17,7 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from contents import contents  # noqa: E402
 from resp import Connection  # noqa: E402
 
 YES, NO, TROUBLE = 0, 1, 2
@@ -47,20 +48,6 @@ def commands(*lines):
     """The lines, as they stand in a file of `export`."""
     return b"".join(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
                     for words in lines)
-
-
-def contents(address, database=0):
-    """{key: (value, Unix time in ms at which it expires or -1)}."""
-    found = {}
-    with Connection(address, 60) as connection:
-        if database:
-            connection.command("SELECT", database)
-        cursor = None
-        while cursor != b"0":
-            cursor, keys = connection.command("SCAN", cursor or 0, "COUNT", 1000)
-            replies = connection.pipeline([words for key in keys for words in (("GET", key), ("PEXPIRETIME", key))])
-            found.update(zip(keys, zip(replies[::2], replies[1::2])))
-    return found
 
 
 def clear(node):
@@ -115,6 +102,41 @@ def transfer(old, new, folder):
         equal(sorted(contents(new.redis_port)), [b"large:1", b"large:2"])
         equal(cli(old.socket_path, "export", "-", "--prefix", "none", "-q"),
               (commands((b"ECHO", b"end of export: 0 keys")), b""))
+
+
+def collections(old, new, folder):
+    file = folder / "typed.resp"
+    soon = int(time.time() * 1000) + 3_600_123
+    with checks.case("hashes, sets, sorted sets and counters arrive with the life times of keys and fields"):
+        clear(old)
+        clear(new)
+        with old.connect() as connection:
+            connection.pipeline([
+                ("HSET", "hash", b"\x00\xff", "binary", "n" * 3000, "long name", "brief", "v"), ("HINCRBY", "hash", "sum", 5),
+                ("HPEXPIREAT", "hash", soon, "FIELDS", 1, "brief"), ("PEXPIREAT", "hash", soon + 1),
+                ("HSET", "heavy", *(word for field in "abc" for word in (field, os.urandom(MIB // 2)))),
+                ("SADD", "large", *range(2600)), ("PEXPIREAT", "large", soon + 2), ("INCRBY", "counter", 7),
+                ("ZADD", "scores", "-inf", "low", 0.1, "tenth", 1e300, "high")])
+        expected = contents(old.redis_port)
+        equal(summary(cli(old.socket_path, "export", file, "--json")[0])["keys"], 5)
+        equal(summary(cli(new.socket_path, "import", file, "--json")[0])["written"], 5)
+        equal(contents(new.redis_port), expected)
+    with checks.case("such a key is kept whole, or replaced whole; one that lacks parts is named"):
+        new.redis("HSET", "hash", "brief", "newer", "own", "v")
+        new.redis("SET", "scores", "another type")
+        changed = contents(new.redis_port)
+        equal(summary(cli(new.socket_path, "import", file, "--json")[0])["kept"], 5)
+        equal(contents(new.redis_port), changed)
+        new.redis("SREM", "large", *range(2000))
+        contains(cli(new.socket_path, "import", file, code=NO)[0].decode(), "left out large", "fewer elements")
+        cli(new.socket_path, "import", file, "--overwrite")
+        equal(contents(new.redis_port), expected)
+    with checks.case("Redis loads that file, and its export is imported again"), redis_server(folder / "r0") as server:
+        subprocess.run(["redis-cli", "-s", server, "--pipe"], input=file.read_bytes(), capture_output=True, check=True)
+        equal(contents(server), expected)
+        clear(new)
+        cli(new.socket_path, "import", "-", stdin=cli(server, "export", "-")[0])
+        equal(contents(new.redis_port), expected)
 
 
 def bad_files(new):
@@ -243,7 +265,7 @@ def redis_server(folder, *options):
 
 
 def from_redis(new, folder):
-    """Redis has several databases, and keys that are no strings. The second server takes TOUCH for STARLING, so that
+    """Redis has several databases, and more types. The second server takes TOUCH for STARLING, so that
     it accepts the command with which import asks for durable writes."""
     with redis_server(folder / "r1") as first, \
             redis_server(folder / "r2", "--rename-command", "TOUCH", "STARLING") as second:
@@ -269,13 +291,13 @@ def from_redis(new, folder):
             contains(done.stdout.decode(), "errors: 0")
             for database in (0, 3, 15):
                 equal(contents(second, database), contents(first, database))
-        with checks.case("keys that are no strings are named and left out: exit 1"):
+        with checks.case("keys of a type that Starling lacks are named and left out: exit 1"):
             with Connection(first) as connection:
                 connection.command("FLUSHALL")
-                connection.pipeline([("HSET", f"hash{i}", "f", "v") for i in range(30)] + [("SET", "k", "v")])
+                connection.pipeline([("RPUSH", f"list{i}", "v") for i in range(30)] + [("SET", "k", "v")])
             text = cli(first, "export", folder / "mixed", code=NO)[0].decode()
-            contains(text, "exported 1 key from 1 database", "30 keys are missing from the file", "\n  hash",
-                     "WRONGTYPE")
+            contains(text, "exported 1 key from 1 database", "30 keys are missing from the file", "\n  list",
+                     "the type list")
             clear(new)
             cli(new.socket_path, "import", folder / "mixed")
             equal(contents(new.redis_port), {b"k": (b"v", -1)})
@@ -293,6 +315,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as name:
             node.start()
         cluster.wait_ready()
         transfer(a, b, place)
+        collections(a, b, place)
         bad_files(b)
         bounded_memory(b)
         interrupted(b)

@@ -3,12 +3,14 @@
     test_import_redis.py [--keys 1000000]
 """
 import argparse
+import contextlib
 import itertools
 import json
 import multiprocessing
 import os
 import pathlib
 import random
+import shutil
 import signal
 import subprocess
 import sys
@@ -18,7 +20,8 @@ import time
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/bench")]
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from contents import contents  # noqa: E402
 from redis_compare import redis_server  # noqa: E402
 from resp import Connection  # noqa: E402
 
@@ -26,28 +29,58 @@ checks = Checks()
 
 
 def first_write(number):
-    """One key in ten is of another type."""
-    key = f"key:{number}"
-    others = (("HSET", key, "f", "v"), ("SADD", key, "m"), ("RPUSH", key, "m"), ("ZADD", key, 1, "m"))
-    return others[number % 40] if number % 40 < len(others) else ("SET", key, f"{number:0100}")
+    """Of twenty keys, ten are strings, five hashes, two sets, two sorted sets, and one is a list."""
+    key, kind = f"key:{number}", number % 20
+    if kind < 10:
+        return "SET", key, f"{number:0100}"
+    if kind < 15:
+        return "HSET", key, "name", f"user {number}", "mail", f"{number}@example.org", "visits", 1
+    if kind < 17:
+        return "SADD", key, "red", number
+    return ("ZADD", key, 0.1, "a", number, "b") if kind < 19 else ("RPUSH", key, "m")
 
 
 def change(port, keys, is_over):
     with Connection(port, 60) as client:
         for number in itertools.takewhile(lambda _: not is_over.wait(0.001), itertools.count()):
             a, b, c, d = (f"key:{random.randrange(keys)}" for _ in range(4))
+            # These keys keep their types.
+            hashed, scored = (f"typed:{kind}:{random.randrange(300)}" for kind in "hz")
             client.pipeline([("SELECT", 0), ("SET", a, number), ("DEL", b, c), ("SADD", c, "m"), ("SET", f"new:{number}", "v"),
-                             ("SELECT", 3), ("SET", d, number)])
+                             ("HINCRBY", hashed, number % 3, 1), ("HDEL", hashed, number % 5), ("ZINCRBY", scored, 0.1, number % 3),
+                             ("SREM", "large", number), ("SADD", "large", -number), ("SELECT", 3), ("SET", d, number)])
 
 
-def strings(port, database):
-    found, cursor = {}, None
-    with Connection(port, 60) as client:
-        client.command("SELECT", database)
-        while cursor != b"0":
-            cursor, keys = client.command("SCAN", cursor or 0, "COUNT", 1000, "TYPE", "string")
-            found.update(zip(keys, client.command("MGET", *keys)) if keys else ())
-    return found
+@contextlib.contextmanager
+def following(node, url):
+    """An import that has read all keys."""
+    with subprocess.Popen([node.cluster.binary("starling"), "--addr", node.socket_path, "import", "--follow", url],
+                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as importing:
+        try:
+            contains(importing.stderr.readline(), "all keys are read")
+            yield importing
+        finally:
+            importing.kill()
+
+
+def from_rdb_file(node, server, folder):
+    """As deploy/from-redis.md says."""
+    server.pipeline([("FLUSHALL",), ("SELECT", 11), ("HSET", "saved", "f", "v"), ("ZADD", "board", 1.5, "m"), ("SAVE",)])
+    (folder / "copy").mkdir()
+    shutil.copy(folder / "redis/dump.rdb", folder / "copy")
+    page = (TOP / "deploy/from-redis.md").read_text()
+    start, read, stop = page.partition("## From an RDB file")[2].split("```")[1].splitlines()[1:]
+    environment = os.environ | {"STARLING_ADDR": str(node.socket_path),
+                                "PATH": f"{pathlib.Path(node.cluster.binary('starling')).parent}:{os.environ['PATH']}"}
+
+    def succeeds(line):
+        return subprocess.run(line, shell=True, cwd=folder / "copy", env=environment, capture_output=True).returncode == 0
+    assert succeeds(start)
+    try:
+        wait_until(lambda: succeeds(read), 10, "the import, once the server has loaded the file")
+    finally:
+        assert succeeds(stop)
+    equal(contents(node.redis_port, 11), {b"saved": ({b"f": (b"v", -1)}, -1), b"board": ([(b"m", 1.5)], -1)})
 
 
 def under_load(node, port, keys):
@@ -67,29 +100,44 @@ def under_load(node, port, keys):
         printed.seek(0)
         *left_out, summary = map(json.loads, printed)
     print(f"      {keys:,} keys in {took:.1f} s: {summary}")
-    for database in (0, 3):
-        theirs, ours = strings(port, database), strings(node.redis_port, database)
-        equal(list(theirs.items() ^ ours.items())[:5], [], f"differences in database {database}")
+    for database in (3, 0):
+        theirs, ours = contents(port, database), contents(node.redis_port, database)
+        equal([key for key in theirs.keys() | ours.keys() if theirs.get(key) != ours.get(key)][:5], [],
+              f"differences in database {database}")
     with Connection(port, 60) as client:
         named = {entry["key"].encode() for entry in left_out}
-        equal(set(client.command("KEYS", "*")) - set(strings(port, 0)) - named, set(), "left out, and not named")
+        equal(set(client.command("KEYS", "*")) - set(theirs) - named, set(), "left out, and not named")
+    equal({entry["why"] for entry in left_out}, {"Starling has no keys of the type list"})
 
 
-def run(node, port, server, keys):
+def run(node, port, server, keys, folder):
     url = f"redis://127.0.0.1:{port}"
-    with checks.case("all strings arrive as they are in the end; keys of other types are named"):
+    with checks.case("all keys arrive as they are in the end; lists are named"):
         for numbers in itertools.batched(range(keys), 5000):
             server.pipeline(list(map(first_write, numbers)))
+        server.command("SADD", "large", *range(3000))
         under_load(node, port, keys)
     with checks.case("keys of the node are replaced only with --overwrite; one database; life times"):
-        server.pipeline([("SELECT", 7), ("SET", "both", "theirs", "EX", 1000)])
+        server.pipeline([("SELECT", 7), ("SET", "both", "theirs", "EX", 1000), ("HSET", "hash", "f", "v", "brief", "v"),
+                         ("EXPIRE", "hash", 1000), ("HEXPIRE", "hash", 500, "FIELDS", 1, "brief")])
         with node.connect() as client:
-            client.pipeline([("SELECT", 7), ("MSET", "both", "ours", "own", "ours")])
+            client.pipeline([("SELECT", 7), ("MSET", "both", "ours", "own", "ours"), ("HSET", "hash", "own", "ours")])
             contains(node.cli("import", f"{url}/7").stderr, "has keys already", "--overwrite")
             equal(client.command("GET", "both"), b"ours")
             node.cli("import", f"{url}/7", "--overwrite", check=True)
             equal(client.command("MGET", "both", "own"), [b"theirs", b"ours"])
             assert 900 < client.command("TTL", "both") <= 1000
+            assert 900 < client.command("TTL", "hash") <= 1000
+            brief, *others = client.command("HTTL", "hash", "FIELDS", 3, "brief", "f", "own")
+            equal((400 < brief <= 500, others), (True, [-1, -2]))
+    with checks.case("FLUSHDB ends an import only if it empties a database that is being read"):
+        server.pipeline([("SELECT", 9), ("SET", "first", "v")])
+        with following(node, f"{url}/9") as importing:
+            server.pipeline([("SELECT", 3), ("FLUSHDB",), ("SELECT", 9), ("SET", "second", "v")])
+            wait_until(lambda: b"second" in contents(node.redis_port, 9), 10, "the key that was written after FLUSHDB")
+            server.pipeline([("FLUSHDB",), ("SET", "first", "anew")])
+            equal(importing.wait(10), 2)
+            contains(importing.stderr.read(), "database 9 of the Redis server was emptied")
     with checks.case("a key that the node refuses is named, and stops no other"):
         server.pipeline([("SELECT", 8), ("SET", "ageless", "v", "EX", 10**15), ("SET", "plain", "v")])
         contains(node.cli("import", f"{url}/8").stdout, "left out ageless", "1 key written")
@@ -98,6 +146,8 @@ def run(node, port, server, keys):
         contains(node.cli("import", f"{url}/7", "--overwrite").stderr, "REPLICAOF NO ONE")
         server.command("REPLICAOF", "NO", "ONE")
         node.cli("import", f"{url}/7", "--overwrite", check=True)
+    with checks.case("the advice for an RDB file works"):
+        from_rdb_file(node, server, folder)
     with checks.case("a password comes from the URL or the environment, and is never shown"):
         server.command("CONFIG", "SET", "requirepass", "se@me")
         contains(node.cli("import", url).stderr, "REDISCLI_AUTH")
@@ -113,5 +163,5 @@ parser = argparse.ArgumentParser()
 parser.add_argument("--keys", type=int, default=30_000)
 with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 1) as cluster, \
         redis_server(pathlib.Path(folder, "redis")) as (redis_port, _), Connection(redis_port, 60) as redis:
-    run(cluster.nodes[0], redis_port, redis, parser.parse_args().keys)
+    run(cluster.nodes[0], redis_port, redis, parser.parse_args().keys, pathlib.Path(folder))
 checks.end()

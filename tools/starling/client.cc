@@ -22,6 +22,10 @@ using Clock = std::chrono::steady_clock;
 constexpr Milliseconds breath{200};
 constexpr int keep_alive_seconds = 15;  // A silent connection is found broken after twice that.
 constexpr std::size_t password_bytes_max = 1024;
+// Requests without a reply must fit into the buffers of a socket: a server that waits for us to
+// read its replies may stop reading our requests.
+constexpr std::size_t unanswered_request_bytes_max = 32 << 10;
+constexpr std::size_t framing_bytes = 8;  // Of one word.
 
 redisContext* opened(void* context) { return static_cast<redisContext*>(context); }
 
@@ -157,6 +161,24 @@ Outcome<Reply> Client::ask(const std::vector<std::string>& words) {
     return std::unexpected(trouble_of_error(reply->text));
   }
   return reply;
+}
+
+Outcome<std::vector<Reply>> Client::ask_all(const std::vector<std::vector<std::string>>& commands) {
+  std::vector<Reply> replies;
+  while (replies.size() < commands.size()) {
+    auto end = replies.size();
+    for (std::size_t bytes = 0; end < commands.size(); ++end) {
+      for (const auto& word : commands[end]) bytes += word.size() + framing_bytes;
+      if (bytes > unanswered_request_bytes_max && end > replies.size()) break;
+      if (auto sent = send(commands[end]); !sent) return std::unexpected(sent.error());
+    }
+    while (replies.size() < end) {
+      auto reply = receive();
+      if (!reply) return std::unexpected(reply.error());
+      replies.push_back(*std::move(reply));
+    }
+  }
+  return replies;
 }
 
 Outcome<void> Client::send(const std::vector<std::string>& words) {

@@ -37,6 +37,8 @@ class Client {
 
   // Sends one command and returns its reply. An error reply becomes a `Trouble`.
   Outcome<Reply> ask(const std::vector<std::string>& words);
+  // Sends commands without waiting for each reply, and returns all replies, error replies included.
+  Outcome<std::vector<Reply>> ask_all(const std::vector<std::vector<std::string>>& commands);
 
   // The command leaves with the next receive(), together with others that were sent before it.
   Outcome<void> send(const std::vector<std::string>& words);

@@ -65,6 +65,9 @@ class CommandLine {
     try {
       app_.parse(argc, words.data());
     } catch (const CLI::CallForHelp&) {
+      if (const auto extra = app_.remaining(); chosen() == &app_ && !extra.empty()) {
+        return trouble("no such command: " + escaped(extra.front()), "starling --help");
+      }
       return HelpText{chosen()->help(chosen() == &app_ ? "" : "starling")};
     } catch (const CLI::CallForVersion& version) {
       return HelpText{std::string{version.what()} + "\n"};
@@ -239,6 +242,8 @@ class CommandLine {
         command("get", get_, "Print a value; exit 1 if the key does not exist",
                 "  starling get cfg:rate-limit\n"
                 "  starling get image:1 > image.png    the exact bytes\n"
+                "  starling get user:7                 a hash, set or sorted set: one row for each "
+                "element\n"
                 "  starling get $'caf\\xc3\\xa9'           a key with escapes, as printed\n");
     get->add_option("KEY", get_.key)->required();
     auto* const set = command("set", set_, "Write a value",
@@ -258,6 +263,9 @@ class CommandLine {
     auto* const scan =
         command("scan", scan_, "Print keys", "  starling scan --prefix pkg/ --limit 10\n");
     scan->add_option("--prefix", scan_.prefix, "Only keys with this prefix")->type_name("P");
+    scan->add_option("--type", scan_.type, "Only keys of this type: string, hash, set or zset")
+        ->check(CLI::IsMember({"string", "hash", "set", "zset"}))
+        ->type_name("T");
     scan->add_option("--limit", scan_.keys_max, "Print at most N keys")->type_name("N");
   }
 
@@ -274,7 +282,9 @@ class CommandLine {
         "The command runs once for a burst, and again if it fails. The file named by\n"
         "STARLING_CHANGES has one JSON object for each changed key: key, and value or deleted. If\n"
         "more than 1 MiB has changed, it only says so: {\"type\":\"more\"}. If the command calls\n"
-        "starling, that asks the same node and database.\n");
+        "starling, that asks the same node and database.\n"
+        "A hash, set or sorted set is read whole after each change. Its object has key_type and\n"
+        "elements, as that of starling get --json.\n");
     watch->add_option("PREFIX", watch_.prefix, "Only keys with this prefix");
     watch->add_option("--exec", watch_.program, "Command for the shell")->type_name("COMMAND");
     watch->add_flag("--initial", watch_.is_initial,
@@ -296,9 +306,10 @@ class CommandLine {
         "old starlingd on it, export, then import into the new one.\n"
         "With --db N only that database is exported.\n"
         "The file contains values and life times as Redis commands; redis-cli --pipe can load it,\n"
-        "too. Of a key that changes during the export, it has the old or the new value. A Redis\n"
-        "server may list a key twice; the file then has it twice. Exit 1: some keys could not be\n"
-        "read.\n");
+        "too. Of a string or element that changes during the export, it has the old or the new\n"
+        "value. Counters are exported as their sums. A Redis server may list a key twice; the\n"
+        "file then has it twice. Exit 1: some keys could not be read, or have a type that\n"
+        "Starling lacks.\n");
     to_file->add_option("FILE", export_.file, "New file; - is standard output")->required();
     to_file->add_option("--prefix", export_.prefix, "Only keys with this prefix")->type_name("P");
     auto* const from_file = command(
@@ -310,12 +321,14 @@ class CommandLine {
         "  starling import keys.resp --overwrite\n"
         "  ssh edge-a starling export - | starling import -\n"
         "Keys that exist keep their values, so an import that was interrupted can be repeated.\n"
+        "A key with more than 500 elements is written in parts; a repetition names it if it is\n"
+        "incomplete.\n"
         "Keys whose life time has passed are skipped. When the command ends, all keys that it\n"
         "counts as written are on the node's disk. Keys and values that are too large for the "
         "node\n"
         "are left out and named. Exit 1: some were left out.\n"
-        "From a server, import needs empty databases or --overwrite, leaves out all types but\n"
-        "strings, and takes the password from REDISCLI_AUTH. rediss:// uses TLS.\n");
+        "From a server, import needs empty databases or --overwrite, leaves out lists and\n"
+        "streams, and takes the password from REDISCLI_AUTH. rediss:// uses TLS.\n");
     from_file
         ->add_option("FILE", import_.file,
                      "File to read; - is standard input; or redis://[USER@]HOST[:PORT][/DATABASE]")
@@ -350,18 +363,20 @@ class CommandLine {
     upgrade->add_option("--within", within_, "Longest time to wait for equality")
         ->capture_default_str()
         ->type_name("TIME");
-    auto* const diff =
-        command("diff", diff_,
-                "List the keys that differ between two live nodes, read-only; exit 1 if any do",
-                "  starling diff edge-d                  this node (A) with edge-d (B)\n"
-                "  starling diff edge-d edge-a           any two members: A, then B\n"
-                "  starling diff 10.0.0.4:7381 --values  a member by its peer address\n"
-                "  starling diff edge-d --prefix cfg: --json | jq -r .key\n"
-                "  starling diff --all --stat            one row of figures for each member\n"
-                "Signs: < only on A   > only on B   * differ, older → newer   t deleted on one\n"
-                "       ? same stamp, different bytes: corruption   ! could not be compared\n"
-                "Compares the records that both nodes hold at the first cut (a whole second)\n"
-                "after the call. Keys written later count as in flight, not as differences.\n");
+    auto* const diff = command(
+        "diff", diff_,
+        "List the keys that differ between two live nodes, read-only; exit 1 if any do",
+        "  starling diff edge-d                  this node (A) with edge-d (B)\n"
+        "  starling diff edge-d edge-a           any two members: A, then B\n"
+        "  starling diff 10.0.0.4:7381 --values  a member by its peer address\n"
+        "  starling diff edge-d --prefix cfg: --json | jq -r .key\n"
+        "  starling diff --all --stat            one row of figures for each member\n"
+        "Signs: < only on A   > only on B   * differ, older → newer   t deleted on one\n"
+        "       ? same stamp, different bytes: corruption   ! could not be compared\n"
+        "Compares the records that both nodes hold at the first cut (a whole second)\n"
+        "after the call. Keys written later count as in flight, not as differences.\n"
+        "Each field or member that differs counts as one key, and so do the increments that\n"
+        "one member has made to a number.\n");
     auto* const sides = diff->add_option("MEMBERS", diff_.sides,
                                          "Members to compare: name, id, or HOST:PORT of the "
                                          "peer port. With one, this node is A")
@@ -376,17 +391,24 @@ class CommandLine {
     diff->add_option("--limit", diff_.keys_max,
                      "Show at most N keys; default 20, with --json or --plain all")
         ->type_name("N");
-    command("why", why_,
-            "Show what every member holds for one key, which record wins and why; exit 1 if they "
-            "differ",
-            "  starling why cfg:rate-limit\n"
-            "  starling why $'caf\\xc3\\xa9'             a key with escapes, as printed\n"
-            "  starling why cart:8123 --json | jq '.members[] | select(.verdict == \"loses\")'\n"
-            "Prints one row for each member: the record that it holds durably, or why it did not\n"
-            "answer (no link, no answer within 2 s). Exit 0: all agree. Exit 1: members differ,\n"
-            "or one did not answer.\n")
-        ->add_option("KEY", why_.key)
-        ->required();
+    auto* const why = command(
+        "why", why_,
+        "Show what every member holds for one key, which record wins and why; exit 1 if they "
+        "differ",
+        "  starling why cfg:rate-limit\n"
+        "  starling why user:7 email               one field or member of a key\n"
+        "  starling why $'caf\\xc3\\xa9'             a key with escapes, as printed\n"
+        "  starling why cart:8123 --json | jq '.members[] | select(.verdict == \"loses\")'\n"
+        "Prints one row for each member: the record that it holds durably, or why it did not\n"
+        "answer (no link, no answer within 2 s). Exit 0: all agree. Exit 1: members differ,\n"
+        "or one did not answer. Of a key with elements or increments, the row also has their\n"
+        "number and hash.\n");
+    why->add_option("KEY", why_.key)->required();
+    auto* const element = why->add_option("ELEMENT", why_.element, "A field or member of the key");
+    why->add_option("--type", why_.type, "hash, set or zset, if this node does not hold the key")
+        ->check(CLI::IsMember({"hash", "set", "zset"}))
+        ->needs(element)
+        ->type_name("T");
   }
 
   void add_conflicts() {
@@ -397,17 +419,21 @@ class CommandLine {
         "  starling conflicts list --prefix cart: --since 1h --json\n"
         "  starling conflicts show cart:8123          with the values that were lost\n"
         "  starling conflicts restore cart:8123       write the newest of them again\n"
+        "  starling conflicts restore user:7 email    the newest one of this field or member\n"
         "  starling conflicts restore cart:8123 --value 'tea,salt'      or another value\n"
         "  starling conflicts restore cart:8123 --always --prefix cart:\n"
         "                                             and make that the rule for all these keys\n"
         "When two members write one key before they have heard of each other, the later write\n"
         "wins everywhere. Each member that held both keeps the other one in its journal, for\n"
-        "seven days and up to 64 MiB. Exit 1: the key is not in the journal.\n");
-    conflicts->usage("Usage: starling conflicts [OPTIONS] list|show|restore [KEY]");
+        "seven days and up to 64 MiB. Exit 1: the key is not in the journal.\n"
+        "Each field and member has entries of its own. Lost increments are restored by adding\n"
+        "them, so restore them once.\n");
+    conflicts->usage("Usage: starling conflicts [OPTIONS] list|show|restore [KEY [ELEMENT]]");
     conflicts->add_option("ACT", conflicts_action_, "list, show or restore")
         ->required()
         ->check(CLI::IsMember({"list", "show", "restore"}));
     conflicts->add_option("KEY", conflicts_.key, "The key to show or restore");
+    conflicts->add_option("ELEMENT", conflicts_.element, "Only this field or member of the key");
     auto* const prefix =
         conflicts->add_option("--prefix", conflicts_.prefix, "Only keys with this prefix")
             ->type_name("P");
@@ -431,7 +457,9 @@ class CommandLine {
         "  starling precedents revoke 3f2a91c0\n"
         "Rules: latest; max, min (of numbers and versions); union (of lines, or of JSON arrays);\n"
         "merge-json (field by field); prefer (members in this order). Under all but latest, both\n"
-        "writes are kept until a later write has seen them.\n");
+        "writes are kept until a later write has seen them.\n"
+        "Rules are for strings only. Hashes, sets and sorted sets merge element by element, and\n"
+        "increments add up, under any prefix.\n");
     precedents->usage("Usage: starling precedents [OPTIONS] list|add|test|revoke [RULE|ID]");
     precedents->add_option("ACT", precedents_action_, "list, add, test or revoke")
         ->required()
@@ -462,7 +490,9 @@ class CommandLine {
         "they were deleted. It moves them to the rescue list, where applications do not see\n"
         "them. apply writes a record with a new stamp. If this node already holds a newer record\n"
         "of the key, that one stays, and the old one remains on the list. Exit 1: not all were\n"
-        "applied.\n");
+        "applied.\n"
+        "A key stands for all its fields, members and increments on the list. These are added to\n"
+        "what the key holds now.\n");
     rescue->usage("Usage: starling rescue [OPTIONS] list|apply|discard [KEY...]");
     rescue->add_option("ACT", rescue_action_, "list, apply or discard")
         ->required()
@@ -494,12 +524,13 @@ class CommandLine {
         "Read and check everything stored on this node; exit 1 if something is wrong",
         "  starling verify\n"
         "  starling verify --prefix cfg: --json\n"
-        "  starling verify --repair                   also correct wrong leaves of the tree\n"
+        "  starling verify --repair                   also correct wrong leaves and counts\n"
         "Checks each value against its hash, and each leaf of the Merkle tree against its\n"
-        "records. A corrupt record counts as missing until a peer sends it again.\n");
+        "records. A corrupt record counts as missing until a peer sends it again. Also counts\n"
+        "the elements of each hash, set and sorted set.\n");
     verify->add_option("--prefix", verify_.prefix, "Only keys with this prefix")->type_name("P");
     verify->add_flag("--repair", verify_.repairs,
-                     "Recompute leaves that do not match their records");
+                     "Recompute leaves and counts that do not match their records");
   }
 
   void add_membership() {

@@ -36,6 +36,7 @@ Outcome<ConflictItem> parse_conflict_item(const std::string& json) {
   }
   Conflict conflict{.space = space_field(object),
                     .key = *std::move(key),
+                    .element = element_field(object),
                     .lost = *lost,
                     .won = *won,
                     .found_age_ms = number_field(object, "found_age_ms"),
@@ -52,7 +53,7 @@ std::string to_json(const ConflictTotals& totals) {
 }
 
 std::vector<std::string> row_of(const Conflict& conflict) {
-  return {shortened_key(conflict.space, conflict.key),
+  return {conflict.element.behind(shortened_key(conflict.space, conflict.key)),
           (conflict.lost.is_tombstone ? "a delete" : size_text(conflict.lost.bytes)) +
               (conflict.is_kept ? ", kept by a rule" : ""),
           when_and_who(conflict.lost), when_and_who(conflict.won),
@@ -60,13 +61,10 @@ std::vector<std::string> row_of(const Conflict& conflict) {
 }
 
 std::vector<std::string> plain_row(const Conflict& conflict) {
-  return {escaped(conflict.key),
-          escaped(conflict.lost.hlc),
-          escaped(conflict.lost.origin),
-          conflict.lost.is_tombstone ? "tombstone" : std::to_string(conflict.lost.bytes),
-          escaped(conflict.won.hlc),
-          escaped(conflict.won.origin),
-          escaped(conflict.space)};
+  return conflict.element.added_to(
+      {escaped(conflict.key), escaped(conflict.lost.hlc), escaped(conflict.lost.origin),
+       conflict.lost.is_tombstone ? "tombstone" : std::to_string(conflict.lost.bytes),
+       escaped(conflict.won.hlc), escaped(conflict.won.origin), escaped(conflict.space)});
 }
 
 }

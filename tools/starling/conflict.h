@@ -15,6 +15,7 @@ namespace starling::cli {
 struct Conflict {
   std::string space{};  // See space_field.
   std::string key;
+  ElementName element{};
   Side lost;
   Side won;
   std::uint64_t found_age_ms = 0;      // When this node held both.
@@ -42,7 +43,7 @@ std::string to_json(const ConflictTotals& totals);
 // Key, what was lost, when and by whom, and the write that won.
 std::vector<std::string> row_of(const Conflict& conflict);
 // Key, stamp and origin of the lost write, its bytes or "tombstone", stamp and origin of the
-// winner, and the space of the key.
+// winner, and the space of the key. For an element, see ElementName::added_to.
 std::vector<std::string> plain_row(const Conflict& conflict);
 
 }

@@ -45,6 +45,7 @@ std::vector<std::string> words_of(const Conflicts& command, std::size_t count,
   if (command.action != Conflicts::Action::list) {
     const bool shows = command.action == Conflicts::Action::show;
     words.insert(words.end(), {shows ? "SHOW" : "RESTORE", command.key});
+    if (command.element) words.insert(words.end(), {"ELEMENT", *command.element});
     if (command.value) words.insert(words.end(), {"VALUE", *command.value});
   } else {
     words.insert(words.end(), {"LIST", "COUNT", std::to_string(count)});
@@ -84,17 +85,19 @@ Outcome<ConflictTotals> read_journal(const Conflicts& command, Client& client, s
 }
 
 void show_value(const Conflict& conflict, Output& output) {
-  output.line(escaped(conflict.key) + "   lost: " + row_of(conflict)[2] +
+  output.line(conflict.element.behind(escaped(conflict.key)) + "   lost: " + row_of(conflict)[2] +
               "   won: " + row_of(conflict)[3]);
   if (conflict.lost.is_tombstone) return output.line("  a delete");
   if (!conflict.value) return output.line("  the value could not be read when it was lost");
+  if (conflict.element.type == set_type.name) return output.line("  it was added to the set");
   output.line("  " + escaped(*conflict.value));
 }
 
 // The command that does `act` with the key of this one.
 std::string command_for(const std::string& act, const Conflicts& command, const Access& access) {
   const auto database = access.database ? "--db " + std::to_string(*access.database) + " " : "";
-  return "starling " + database + "conflicts " + act + " " + shell_word(command.key);
+  return "starling " + database + "conflicts " + act + " " + shell_word(command.key) +
+         (command.element ? " " + shell_word(*command.element) : "");
 }
 
 void tell_people(const Conflicts& command, const std::vector<Conflict>& conflicts,
@@ -106,8 +109,10 @@ void tell_people(const Conflicts& command, const std::vector<Conflict>& conflict
                                : escaped(command.key) + " is not in this node's conflict journal");
   }
   if (command.action == Conflicts::Action::restore) {
-    return output.line(escaped(command.key) +
+    const auto& element = conflicts.front().element;
+    return output.line(element.behind(escaped(command.key)) +
                        (command.value                         ? " has this value now"
+                        : !element.share_of.empty()           ? " is added again"
                         : conflicts.front().lost.is_tombstone ? " is deleted again"
                                                               : " has its lost value again") +
                        "; the other members get this like any write");
@@ -150,9 +155,11 @@ Outcome<Exit> run(const Conflicts& command, Context context) {
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
   std::vector<Conflict> conflicts;  // For people only.
+  bool is_element = false;          // The last one.
   const auto totals = read_journal(
       command, *client, command.keys_max.value_or(is_for_people ? shown_to_people : SIZE_MAX),
       [&](const std::string& json, Conflict conflict) {
+        is_element = !conflict.element.is_of_key();
         if (output.is_json()) output.line(json);
         if (output.is_plain()) output.table({}, {plain_row(conflict)});
         if (is_for_people) conflicts.push_back(std::move(conflict));
@@ -165,6 +172,12 @@ Outcome<Exit> run(const Conflicts& command, Context context) {
   }
   if (is_for_people) tell_people(command, conflicts, *totals, context);
   if (command.is_for_all && totals->is_restored) {
+    if (is_element) {
+      return trouble(
+          "the write is restored, but no rule was added: conflict rules are for strings only, not "
+          "for hashes, sets, sorted sets or increments",
+          "starling conflicts restore KEY, without --always");
+    }
     return keep_decision(command, totals->rules, context);
   }
   const bool is_found = command.action == Conflicts::Action::list || totals->shown > 0;

@@ -127,10 +127,20 @@ class DiffRun {
     const bool is_a = pair_.a.is_self;
     const auto& side = is_a ? difference.a : difference.b;
     if ((!is_a && !pair_.b.is_self) || !side || side->is_tombstone) return {};
-    auto value = values_->ask({"GET", difference.key});
-    if (!value) return std::unexpected(value.error());
-    if (value->kind != Reply::Kind::text) return {};
-    (is_a ? difference.value_a : difference.value_b) = std::move(value->text);
+    const auto& element = difference.element;
+    if (element.type == set_type.name) return {};
+    std::vector<std::string> words{"GET", difference.key};
+    if (element.name) {
+      words = {element.type == hash_type.name ? "HGET" : "ZSCORE", difference.key, *element.name};
+    }
+    auto replies = values_->ask_all({words});
+    if (!replies) return std::unexpected(replies.error());
+    auto& value = replies->front();
+    if (value.kind == Reply::Kind::error && !value.text.starts_with("WRONGTYPE")) {
+      return std::unexpected(trouble_of_error(value.text));
+    }
+    if (value.kind != Reply::Kind::text) return {};
+    (is_a ? difference.value_a : difference.value_b) = std::move(value.text);
     return {};
   }
 

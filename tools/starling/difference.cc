@@ -28,8 +28,10 @@ Summary summary_of(const Json& object) {
 }
 
 Json json_of(const Side& side) {
-  return {{"hlc", side.hlc},     {"origin", side.origin},          {"age_ms", side.age_ms},
-          {"bytes", side.bytes}, {"tombstone", side.is_tombstone}, {"expiry", side.expiry_ms}};
+  Json json{{"hlc", side.hlc},     {"origin", side.origin},          {"age_ms", side.age_ms},
+            {"bytes", side.bytes}, {"tombstone", side.is_tombstone}, {"expiry", side.expiry_ms}};
+  if (side.is_life_time) json["life_time_only"] = true;
+  return json;
 }
 
 std::string ago(std::uint64_t age_ms) { return age_text(Milliseconds{age_ms}) + " ago"; }
@@ -40,7 +42,9 @@ std::string side_text(const Side& side) {
 }
 
 std::string only_on(const Side& side, const std::string& name) {
-  const auto what = side.is_tombstone ? "deletion only on " : "only on ";
+  const auto what = side.is_life_time   ? "life time only on "
+                    : side.is_tombstone ? "deletion only on "
+                                        : "only on ";
   return what + name + "   written " + ago(side.age_ms) + " by " + escaped(side.origin);
 }
 
@@ -62,6 +66,12 @@ void append_values(std::vector<std::string>& lines, const Difference& difference
   }
 }
 
+}
+
+std::string Side::tombstone_text() const {
+  if (!is_tombstone) return "";
+  if (is_life_time) return "life time";
+  return expiry_ms == 0 ? "deleted" : "deleted, life time";
 }
 
 char Difference::sign() const {
@@ -88,6 +98,7 @@ Outcome<StreamItem> parse_item(const std::string& json) {
   return StreamItem{.difference = Difference{.op = text_field(object, "op"),
                                              .space = space_field(object),
                                              .key = *std::move(key),
+                                             .element = element_field(object),
                                              .a = side_field(object, "a"),
                                              .b = side_field(object, "b"),
                                              .does_a_win = text_field(object, "winner") == "a"},
@@ -98,6 +109,7 @@ std::string to_json(const Difference& difference) {
   Json object{{"type", "key"}, {"op", difference.op}};
   put_bytes(object, "key", difference.key);
   if (!difference.space.empty()) object["space"] = difference.space;
+  put_element(object, difference.element);
   object["age_ms"] = difference.age_ms();
   if (difference.a) object["a"] = json_of(*difference.a);
   if (difference.b) object["b"] = json_of(*difference.b);
@@ -162,7 +174,8 @@ std::string story(const Difference& difference, const Names& names) {
       if (a && b) {
         const auto& grave = a->is_tombstone ? *a : *b;
         const bool is_grave_newer = a->is_tombstone == difference.does_a_win;
-        return "deleted on " + (a->is_tombstone ? names.a : names.b) + " " + ago(grave.age_ms) +
+        return (grave.is_life_time ? "life time set on " : "deleted on ") +
+               (a->is_tombstone ? names.a : names.b) + " " + ago(grave.age_ms) +
                (is_grave_newer ? ", still live on " : ", written again on ") +
                (a->is_tombstone ? names.b : names.a);
       }
@@ -177,7 +190,7 @@ std::vector<std::string> lines(const std::vector<Difference>& differences, const
   std::vector<std::string> keys;
   std::size_t width = 0;
   for (const auto& difference : differences) {
-    keys.push_back(shortened_key(difference.space, difference.key));
+    keys.push_back(difference.element.behind(shortened_key(difference.space, difference.key)));
     width = std::max(width, columns_of(keys.back()));
   }
   std::vector<std::string> lines;
@@ -192,15 +205,10 @@ std::vector<std::string> lines(const std::vector<Difference>& differences, const
 
 std::vector<std::string> plain_row(const Difference& difference) {
   const auto& [a, b] = std::tie(difference.a, difference.b);
-  return {std::string{difference.sign()},
-          escaped(difference.key),
-          difference.op,
-          a ? a->hlc : "",
-          a ? escaped(a->origin) : "",
-          b ? b->hlc : "",
-          b ? escaped(b->origin) : "",
-          std::to_string(difference.age_ms()),
-          escaped(difference.space)};
+  return difference.element.added_to(
+      {std::string{difference.sign()}, escaped(difference.key), difference.op, a ? a->hlc : "",
+       a ? escaped(a->origin) : "", b ? b->hlc : "", b ? escaped(b->origin) : "",
+       std::to_string(difference.age_ms()), escaped(difference.space)});
 }
 
 }

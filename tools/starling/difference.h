@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/starling/elements.h"
 #include "tools/starling/trouble.h"
 
 namespace starling::cli {
@@ -17,12 +18,17 @@ struct Side {
   std::uint64_t bytes = 0;
   bool is_tombstone = false;
   std::uint64_t expiry_ms = 0;  // 0: never.
+  bool is_life_time = false;    // A tombstone that only holds the life time of a key's elements.
+
+  // What a tombstone stands for, such as "deleted"; empty for a value.
+  std::string tombstone_text() const;
 };
 
 struct Difference {
   std::string op;       // only_a only_b differ tombstone same_stamp unknown
   std::string space{};  // See space_field.
   std::string key;
+  ElementName element{};
   std::optional<Side> a;
   std::optional<Side> b;
   bool does_a_win = false;
@@ -76,7 +82,7 @@ std::string story(const Difference& difference, const Names& names);
 // One line for each difference, with keys padded to a common width, and its values below it.
 std::vector<std::string> lines(const std::vector<Difference>& differences, const Names& names);
 // Sign, key, op, stamp of a, origin of a, stamp of b, origin of b, age in milliseconds, and the
-// space of the key.
+// space of the key. For an element, see ElementName::added_to.
 std::vector<std::string> plain_row(const Difference& difference);
 
 }

@@ -1,5 +1,6 @@
-// export: writes all keys into a file, as Redis commands. It asks only for what any version of
-// starlingd knows, and Redis since 7.0, so that it can read the store of an older release.
+// export: writes all keys into a file, as Redis commands. For strings it asks only for what any
+// version of starlingd knows, and Redis since 7.0, so that it can read the store of an older
+// release.
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -13,6 +14,7 @@
 #include <deque>
 #include <filesystem>
 
+#include "tools/starling/element_reader.h"
 #include "tools/starling/exported.h"
 #include "tools/starling/fields.h"
 #include "tools/starling/invocation.h"
@@ -180,9 +182,48 @@ class Exporter {
         if (!is_done) return std::unexpected(is_done.error());
         if (!*is_done) keys.push_back(std::move(key));
       }
-      output_.progress(plural(totals_.keys, "key", "keys") + ", " + size_text(totals_.bytes));
+      if (auto copied = copy_collections(keys); !copied) return copied;
+      show_progress();
     }
     return {};
+  }
+
+  // Copies `no_strings_`. Keys whose type has changed meanwhile are added to `again`.
+  Outcome<void> copy_collections(std::deque<std::string>& again) {
+    std::vector<std::vector<std::string>> questions;
+    for (auto& key : std::exchange(no_strings_, {})) questions.push_back({"TYPE", std::move(key)});
+    const auto types = client_.ask_all(questions);
+    if (!types) return std::unexpected(types.error());
+    std::vector<KeyPart> keys;
+    for (std::size_t at = 0; at < questions.size(); ++at) {
+      const auto& key = questions[at][1];
+      const auto& name = (*types)[at].text;
+      if (const auto* type = collection_type(name)) {
+        keys.push_back({key, type});
+      } else if (name == "string") {
+        again.push_back(key);
+      } else if (name != "none") {
+        note_left_out(key, "Starling has no keys of the type " + escaped(name));
+      }
+    }
+    const auto on_part = [this](const KeyPart& part) {
+      totals_.keys += part.is_first;
+      if (!part.is_first) show_progress();
+      return write(command_of(part));
+    };
+    const auto on_miss = [&](const std::string& key, const std::string& error) -> Outcome<void> {
+      if (error.starts_with("WRONGTYPE")) {
+        again.push_back(key);
+      } else if (!error.empty()) {
+        note_left_out(key, trouble_of_error(error).what);
+      }
+      return {};
+    };
+    return ElementReader{client_, LifeTimes::as_ends}.read(std::move(keys), {on_part, on_miss});
+  }
+
+  void show_progress() {
+    output_.progress(plural(totals_.keys, "key", "keys") + ", " + size_text(totals_.bytes));
   }
 
   // Takes keys from the front, and asks for their values and life times.
@@ -211,10 +252,15 @@ class Exporter {
       if (!received) return std::unexpected(received.error());
       reply = *std::move(received);
     }
+    auto& [before, value, after] = replies;
+    if (before.kind != Reply::Kind::error && value.kind == Reply::Kind::error &&
+        value.text.starts_with("WRONGTYPE")) {
+      no_strings_.push_back(key);
+      return true;
+    }
     for (const auto& reply : replies) {
       if (reply.kind == Reply::Kind::error) return leave_out(key, reply.text);
     }
-    auto& [before, value, after] = replies;
     if (value.kind != Reply::Kind::text) return true;  // Deleted or expired since SCAN.
     if (before.integer != after.integer) return false;
     ExportedKey exported{key, std::move(value.text), std::nullopt};
@@ -231,11 +277,13 @@ class Exporter {
       return trouble("the server does not know PEXPIRETIME: it is older than Redis 7.0",
                      "check --addr");
     }
-    ++totals_.left_out;
-    if (totals_.reasons.size() < named_max) {
-      totals_.reasons.push_back(escaped(key) + ": " + trouble_of_error(error).what);
-    }
+    note_left_out(key, trouble_of_error(error).what);
     return true;
+  }
+
+  void note_left_out(const std::string& key, const std::string& why) {
+    ++totals_.left_out;
+    if (totals_.reasons.size() < named_max) totals_.reasons.push_back(escaped(key) + ": " + why);
   }
 
   Outcome<void> write(std::string_view bytes) {
@@ -248,6 +296,7 @@ class Exporter {
   Client client_;
   Output& output_;
   Write write_;
+  std::vector<std::string> no_strings_;  // Of the keys that were asked for last.
   Totals totals_;
 };
 
@@ -266,7 +315,7 @@ std::string text_of(const Exporter::Totals& totals) {
               plural(totals.databases, "database", "databases") + ", " + size_text(totals.bytes);
   if (totals.left_out == 0) return text;
   text += "\n" + plural(totals.left_out, "key is", "keys are") +
-          " missing from the file, because reading failed:";
+          " missing from the file, or incomplete:";
   for (const auto& reason : totals.reasons) text += "\n  " + reason;
   if (totals.left_out > totals.reasons.size()) text += "\n  …";
   return text;

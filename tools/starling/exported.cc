@@ -11,13 +11,25 @@ namespace starling::cli {
 namespace {
 
 constexpr std::size_t piece_bytes = 64 << 10;
-constexpr std::size_t words_max = 5;  // SET key value PXAT milliseconds
 // The largest value that a node can be configured to accept.
 constexpr std::uint64_t word_bytes_max = 16 << 20;
+// Of one command: a key, and one element with the longest name and value.
+constexpr std::uint64_t command_bytes_max = 2 * word_bytes_max + part_bytes_max;
 
-std::string command_of_words(std::initializer_list<std::string_view> words) {
+// 0: no export has this command.
+std::size_t words_max(std::string_view name) {
+  for (const auto* type : collection_types) {
+    if (name == type->adds) return 2 + 2 * part_elements_max;
+  }
+  constexpr std::string_view others[] = {"SET", "SELECT", "ECHO",      "MULTI",
+                                         "DEL", "EXEC",   "PEXPIREAT", "HPEXPIREAT"};
+  return std::ranges::contains(others, name) ? 6 : 0;
+}
+
+template <typename Words = std::initializer_list<std::string_view>>
+std::string command_of_words(const Words& words) {
   std::string command = "*" + std::to_string(words.size()) + "\r\n";
-  for (const auto word : words) {
+  for (const auto& word : words) {
     command.append("$").append(std::to_string(word.size())).append("\r\n");
     command.append(word).append("\r\n");
   }
@@ -35,6 +47,39 @@ std::optional<std::uint64_t> number_of(std::string_view text) {
   return number;
 }
 
+// False: `words` are no HSET, SADD or ZADD.
+bool read_elements(std::span<std::string> words, KeyPart& part) {
+  for (const auto* type : collection_types) {
+    if (words[0] == type->adds) part.type = type;
+  }
+  if (part.type == nullptr) return false;
+  const std::size_t step = part.type == &set_type ? 1 : 2;
+  if (words.size() == 2 || words.size() % step != 0) return false;
+  for (std::size_t at = 2; at < words.size(); at += step) {
+    Element element{std::move(words[at]), step == 2 ? std::move(words[at + 1]) : ""};
+    if (part.type == &zset_type) std::swap(element.name, element.value);
+    part.elements.push_back(std::move(element));
+  }
+  return true;
+}
+
+// False: `words` set no life time of the key or of one of these fields.
+bool read_life_time(std::span<const std::string> words, KeyPart& part) {
+  const auto end = words.size() > 2 ? number_of(words[2]) : std::nullopt;
+  if (!end) return false;
+  if (words[0] == "PEXPIREAT" && words.size() == 3) {
+    part.life_time = end;
+    return true;
+  }
+  if (words[0] != "HPEXPIREAT" || words.size() != 6 || words[3] != "FIELDS" || words[4] != "1") {
+    return false;
+  }
+  const auto field = std::ranges::find(part.elements, words[5], &Element::name);
+  if (part.type != &hash_type || field == part.elements.end()) return false;
+  field->life_time = end;
+  return true;
+}
+
 }
 
 std::string command_of(const ExportedDatabase& database) {
@@ -46,22 +91,58 @@ std::string command_of(const ExportedKey& key) {
   return command_of_words({"SET", key.key, key.value, "PXAT", std::to_string(*key.expiry_ms)});
 }
 
+std::string command_of(const KeyPart& part) {
+  auto text = command_of_words({"MULTI"});
+  if (part.is_first) text += command_of_words({"DEL", part.key});
+  for (const auto& words : commands_of(part, LifeTimes::as_ends)) text += command_of_words(words);
+  return text + command_of_words({"EXEC"});
+}
+
 std::string end_mark(std::uint64_t keys) { return command_of_words({"ECHO", text_of_end(keys)}); }
 
 Outcome<ExportedItem> ExportReader::next() {
+  auto words = take_command();
+  if (!words) return std::unexpected(words.error());
+  if (words->size() == 1 && words->front() == "MULTI") return take_part();
+  open_key_.reset();
+  return item_of(*words);
+}
+
+Outcome<std::vector<std::string>> ExportReader::take_command() {
   begin_ = position();
   const auto count = take_number('*');
   if (!count) return std::unexpected(count.error());
   std::vector<std::string> words;
-  while (words.size() < std::min<std::uint64_t>(*count, words_max)) {
+  while (words.size() < *count) {
     auto word = take_word();
     if (!word) return std::unexpected(word.error());
     words.push_back(*std::move(word));
-    // Another command is refused by its name, however long it is.
-    if (words.front() != "SET" && words.front() != "SELECT" && words.front() != "ECHO") break;
+    if (*count > words_max(words.front()) || position() - begin_ > command_bytes_max) {
+      return refused(words);
+    }
   }
-  if (words.size() < *count) words.resize(1);
-  return item_of(words);
+  return words;
+}
+
+Outcome<ExportedItem> ExportReader::take_part() {
+  KeyPart part{.key = open_key_.value_or(""), .is_first = false};
+  for (;;) {
+    auto taken = take_command();
+    if (!taken) return std::unexpected(taken.error());
+    auto& words = *taken;
+    const bool has_elements = part.type != nullptr;
+    if (has_elements && words.size() == 1 && words[0] == "EXEC") break;
+    if (!has_elements && !part.is_first && words.size() == 2 && words[0] == "DEL") {
+      open_key_ = part.key = words[1];
+      part.is_first = true;
+      continue;
+    }
+    const bool fits = words.size() >= 2 && words[1] == open_key_ &&
+                      (has_elements ? read_life_time(words, part) : read_elements(words, part));
+    if (!fits) return refused(words);
+  }
+  if (part.is_first) ++keys_;
+  return part;
 }
 
 Outcome<ExportedItem> ExportReader::item_of(std::span<std::string> words) {
@@ -77,9 +158,13 @@ Outcome<ExportedItem> ExportReader::item_of(std::span<std::string> words) {
     }
   }
   if (name == "ECHO" && words.size() == 2) return end_of(words[1]);
-  return damaged("the command \"" + shortened(name, key_columns_max) +
-                 "\" with these arguments is refused: an export has only SELECT number, SET key "
-                 "value [PXAT milliseconds], and its end mark");
+  return refused(words);
+}
+
+std::unexpected<Trouble> ExportReader::refused(std::span<const std::string> words) const {
+  return damaged("the command \"" + shortened(words.empty() ? "" : words[0], key_columns_max) +
+                 "\" with these arguments is refused here: an export has only SELECT, SET, "
+                 "transactions that write a hash, set or sorted set, and its end mark");
 }
 
 Outcome<ExportedItem> ExportReader::end_of(const std::string& mark) {

@@ -5,6 +5,12 @@
 //   SELECT 0
 //   SET key value
 //   SET key value PXAT milliseconds
+//   MULTI                            one part of a hash, set or sorted set
+//     DEL key                        in its first part only
+//     HSET key field value …         or SADD, or ZADD
+//     HPEXPIREAT key milliseconds FIELDS 1 field
+//     PEXPIREAT key milliseconds
+//   EXEC
 //   …
 //   ECHO "end of export: 2 keys"     without this end mark the file is incomplete
 
@@ -14,7 +20,9 @@
 #include <span>
 #include <string>
 #include <variant>
+#include <vector>
 
+#include "tools/starling/elements.h"
 #include "tools/starling/trouble.h"
 
 namespace starling::cli {
@@ -28,11 +36,12 @@ struct ExportedKey {
   std::optional<std::uint64_t> expiry_ms;  // Unix time.
 };
 struct ExportEnd {};
-using ExportedItem = std::variant<ExportedDatabase, ExportedKey, ExportEnd>;
+using ExportedItem = std::variant<ExportedDatabase, ExportedKey, KeyPart, ExportEnd>;
 
 std::string command_of(const ExportedDatabase& database);
 std::string command_of(const ExportedKey& key);
-// `keys`: how many SET commands the file has.
+std::string command_of(const KeyPart& part);
+// `keys`: how many SET and DEL commands the file has.
 std::string end_mark(std::uint64_t keys);
 
 // Reads such a file. Its memory grows with the bytes that are there, not with lengths that the file
@@ -56,11 +65,15 @@ class ExportReader {
   // The number behind `kind`, as in "$5\r\n".
   Outcome<std::uint64_t> take_number(char kind);
   Outcome<std::string> take_word();
+  Outcome<std::vector<std::string>> take_command();
   Outcome<ExportedItem> item_of(std::span<std::string> words);
+  // What stands between MULTI and EXEC.
+  Outcome<ExportedItem> take_part();
   Outcome<ExportedItem> end_of(const std::string& mark);
 
   std::uint64_t position() const { return before_ + at_; }
   std::unexpected<Trouble> ended_early() const;
+  std::unexpected<Trouble> refused(std::span<const std::string> words) const;
   std::unexpected<Trouble> damaged(const std::string& what) const;
 
   Source source_;
@@ -69,6 +82,7 @@ class ExportReader {
   std::uint64_t before_ = 0;  // Bytes of the file before `held_`.
   std::uint64_t begin_ = 0;   // Position of the current command.
   std::uint64_t keys_ = 0;
+  std::optional<std::string> open_key_;  // Further parts of this key may follow.
 };
 
 }

@@ -53,6 +53,18 @@ std::optional<std::string> key_field(const Json& object) { return bytes_field(ob
 
 std::string space_field(const Json& object) { return text_field(object, "space"); }
 
+ElementName element_field(const Json& object) {
+  return {text_field(object, "key_type"), bytes_field(object, "element"),
+          text_field(object, "share_of")};
+}
+
+void put_element(Json& object, const ElementName& element) {
+  if (element.is_of_key()) return;
+  object["key_type"] = element.type;
+  if (element.name) put_bytes(object, "element", *element.name);
+  if (!element.share_of.empty()) object["share_of"] = element.share_of;
+}
+
 std::optional<Side> side_field(const Json& object, const char* name) {
   const auto found = object.find(name);
   if (found == object.end() || !found->is_object()) return std::nullopt;
@@ -61,7 +73,8 @@ std::optional<Side> side_field(const Json& object, const char* name) {
               .age_ms = number_field(*found, "age_ms"),
               .bytes = number_field(*found, "bytes"),
               .is_tombstone = is_true(*found, "tombstone"),
-              .expiry_ms = number_field(*found, "expiry")};
+              .expiry_ms = number_field(*found, "expiry"),
+              .is_life_time = is_true(*found, "life_time_only")};
 }
 
 }

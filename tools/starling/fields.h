@@ -28,6 +28,9 @@ std::optional<std::string> bytes_field(const Json& object, const std::string& na
 std::optional<std::string> key_field(const Json& object);
 // Where this key is, if not in database 0: "db1", or "documents" of the system.
 std::string space_field(const Json& object);
+// The element or share that a report is about.
+ElementName element_field(const Json& object);
+void put_element(Json& object, const ElementName& element);
 // One side of a difference, or one version of a rescued record.
 std::optional<Side> side_field(const Json& object, const char* name);
 

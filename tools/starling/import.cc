@@ -4,15 +4,18 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
 #include <deque>
+#include <iterator>
 #include <map>
 #include <thread>
 #include <unordered_set>
+#include <utility>
 
 #include "tools/starling/exported.h"
 #include "tools/starling/fields.h"
@@ -27,6 +30,17 @@ namespace {
 constexpr std::size_t unanswered_keys_max = 2000;
 constexpr std::size_t unanswered_bytes_max = 4 << 20;
 constexpr std::size_t left_out_shown_max = 20;  // For people; --json and --plain show all.
+
+// Runs commands unless the key exists. Each command in ARGV follows the number of its words.
+constexpr const char* unless_it_exists =
+    "if redis.call('EXISTS', KEYS[1]) == 1 then return false end "
+    "local at = 1 "
+    "while at <= #ARGV do "
+    "local last = at + tonumber(ARGV[at]) "
+    "redis.call(unpack(ARGV, at + 1, last)) "
+    "at = last + 1 "
+    "end "
+    "return 1";
 
 Outcome<int> open_file(const std::string& path) {
   if (path == "-") return STDIN_FILENO;
@@ -81,7 +95,10 @@ class Importer {
       if (!item) return std::unexpected(item.error());
       if (std::holds_alternative<ExportEnd>(*item)) return {};
       const auto* const database = std::get_if<ExportedDatabase>(&*item);
-      auto done = database != nullptr ? select(*database) : write(std::get<ExportedKey>(*item));
+      const auto* const part = std::get_if<KeyPart>(&*item);
+      auto done = database != nullptr ? select(*database)
+                  : part != nullptr   ? write(*part)
+                                      : write(std::get<ExportedKey>(std::move(*item)));
       if (!done) return done;
     }
   }
@@ -105,19 +122,45 @@ class Importer {
     std::vector<std::string> words{"SET", item.key, std::move(item.value)};
     if (item.expiry_ms) words.insert(words.end(), {"PXAT", std::to_string(*item.expiry_ms)});
     if (!overwrites_) words.emplace_back("NX");
-    return send(words, bytes);
+    return send(words, {std::move(item.key), bytes});
+  }
+
+  Outcome<void> write(const KeyPart& part) {
+    if (part.is_first) {
+      large_key_ = {.is_expired = part.life_time && *part.life_time <= now_ms()};
+      totals_.expired += large_key_.is_expired;
+    }
+    if (large_key_.is_expired) return {};
+    if (overwrites_) return write_part(part, LifeTimes::as_ends, part.is_first);
+    large_key_.elements += part.elements.size();
+    return part.is_first ? create(part) : extend(part);
+  }
+
+  // `replaces`: the key is deleted first.
+  Outcome<void> write_part(const KeyPart& part, LifeTimes life_times, bool replaces) {
+    if (replaces) {
+      if (auto sent = send({"DEL", part.key}, {part.key, 0, Counts::nothing}); !sent) return sent;
+    }
+    Sent sent{part.key, part.bytes(), part.is_first ? Counts::key : Counts::bytes};
+    for (const auto& words : commands_of(part, life_times)) {
+      if (auto done = send(words, sent); !done) return done;
+      sent = {part.key, 0, Counts::nothing};
+    }
+    return {};
   }
 
   // The clocks of two hosts may differ, so this names no end, but a duration.
   Outcome<void> write_for(std::optional<Milliseconds> life_time, std::string key,
                           std::string value) {
     const auto bytes = key.size() + value.size();
-    std::vector<std::string> words{"SET", std::move(key), std::move(value)};
+    std::vector<std::string> words{"SET", key, std::move(value)};
     if (life_time) words.insert(words.end(), {"PX", std::to_string(life_time->count())});
-    return send(words, bytes);
+    return send(words, {std::move(key), bytes});
   }
 
-  Outcome<void> erase(const std::string& key) { return send({"DEL", key}, key.size()); }
+  Outcome<void> erase(const std::string& key) {
+    return send({"DEL", key}, {key, key.size(), Counts::deletion});
+  }
 
   // Of the selected database. No write may be on its way.
   Outcome<Reply> count_keys() { return client_.ask({"DBSIZE"}); }
@@ -138,15 +181,53 @@ class Importer {
   }
 
  private:
+  enum class Counts : std::uint8_t { key, bytes, deletion, nothing };
   struct Sent {
     std::string key;
     std::size_t bytes = 0;
+    Counts counts = Counts::key;  // What a success adds to the totals.
+  };
+  // The key of a file whose parts are being read.
+  struct LargeKey {
+    bool is_expired = false;
+    std::uint64_t elements = 0;        // In its parts so far.
+    bool is_answered = false;          // Its first part.
+    std::optional<Reply> kept_size{};  // The key existed; the node's reply on its size.
   };
 
-  Outcome<void> send(const std::vector<std::string>& words, std::size_t bytes) {
+  Outcome<void> create(const KeyPart& first) {
+    std::vector<std::string> words{"EVAL", unless_it_exists, "1", first.key};
+    for (auto& command : commands_of(first, LifeTimes::as_ends)) {
+      words.push_back(std::to_string(command.size()));
+      std::ranges::move(command, std::back_inserter(words));
+    }
+    return send(words, {first.key, first.bytes()});
+  }
+
+  // Writes a further part, unless the key has existed before the first one.
+  Outcome<void> extend(const KeyPart& part) {
+    if (!std::exchange(large_key_.is_answered, true)) {
+      if (auto answered = receive_until(0); !answered) return answered;
+      if (!was_last_written_) {
+        const auto size = client_.ask_all({{std::string{part.type->counts}, part.key}});
+        if (!size) return std::unexpected(size.error());
+        large_key_.kept_size = size->front();
+      }
+    }
+    const auto& size = large_key_.kept_size;
+    if (!size) return write_part(part, LifeTimes::as_ends, false);
+    if (size->kind == Reply::Kind::integer && std::cmp_less(size->integer, large_key_.elements)) {
+      leave_out(database_, part.key,
+                "it exists with fewer elements than in the file. If an interrupted import has left "
+                "it so, delete it and import again");
+    }
+    return {};
+  }
+
+  Outcome<void> send(const std::vector<std::string>& words, Sent what) {
     if (auto sent = client_.send(words); !sent) return sent;
-    unanswered_.push_back({words[1], bytes});
-    unanswered_bytes_ += bytes;
+    unanswered_bytes_ += what.bytes;
+    unanswered_.push_back(std::move(what));
     const bool is_enough =
         unanswered_.size() >= unanswered_keys_max || unanswered_bytes_ >= unanswered_bytes_max;
     // Half of the writes stay on their way, so that the node never waits for this program.
@@ -165,6 +246,7 @@ class Importer {
       const auto sent = std::move(unanswered_.front());
       unanswered_.pop_front();
       unanswered_bytes_ -= sent.bytes;
+      was_last_written_ = reply->kind != Reply::Kind::error && reply->kind != Reply::Kind::nothing;
       if (reply->kind == Reply::Kind::error) {
         if (concerns_this_key(reply->text)) {
           leave_out(database_, sent.key, trouble_of_error(reply->text).what);
@@ -173,10 +255,10 @@ class Importer {
         }
       } else if (reply->kind == Reply::Kind::nothing) {
         ++totals_.kept;
-      } else if (reply->kind == Reply::Kind::integer) {
+      } else if (sent.counts == Counts::deletion) {
         totals_.deleted += static_cast<std::uint64_t>(reply->integer);
       } else {
-        ++totals_.written;
+        totals_.written += sent.counts == Counts::key;
         totals_.bytes += sent.bytes;
       }
     }
@@ -189,7 +271,8 @@ class Importer {
   // Whether the node would refuse this write again, and may accept all others.
   static bool concerns_this_key(const std::string& error) {
     return error.contains("exceeds maximum allowed size") ||
-           error.contains("invalid expire time") || error.starts_with("ERR the stored record ");
+           error.contains("invalid expire time") || error.starts_with("ERR the stored record ") ||
+           error.starts_with("WRONGTYPE");
   }
 
   static Trouble refusal_of(const std::string& key, const std::string& error) {
@@ -204,6 +287,8 @@ class Importer {
   std::deque<Sent> unanswered_;
   std::size_t unanswered_bytes_ = 0;
   std::optional<Trouble> refusal_;  // The first one.
+  bool was_last_written_ = false;   // By the last reply.
+  LargeKey large_key_;
   std::uint64_t database_ = 0;
   std::string expected_;
   std::unordered_set<std::size_t> left_out_;  // Hashes of keys.
@@ -231,20 +316,23 @@ class Mirror {
 
   Outcome<void> take(SourceKey found) {
     const bool has_place = found.database <= database_max;
-    if (found.type != "none" && (found.type != "string" || !has_place)) {
-      importer_.leave_out(
-          found.database, found.key,
-          has_place ? "its type is " + escaped(found.type) + ", and Starling has only strings"
-                    : "Starling has the databases 0 to 15");
+    const bool is_known = found.type == "string" || found.part;
+    if (found.type != "none" && (!is_known || !has_place)) {
+      importer_.leave_out(found.database, found.key,
+                          has_place ? "Starling has no keys of the type " + escaped(found.type)
+                                    : "Starling has the databases 0 to 15");
     }
     if (!has_place) return {};
     if (auto done = enter(found.database); !done) return done;
     auto& written = written_[found.database];
     const auto hash = std::hash<std::string>{}(found.key);
-    if (found.type != "string" || found.life_time == Milliseconds{0}) {
+    if (!is_known || found.life_time == Milliseconds{0}) {
       return written.erase(hash) > 0 ? importer_.erase(found.key) : Outcome<void>{};
     }
-    written.insert(hash);
+    const bool may_exist = !written.insert(hash).second || overwrites_;
+    if (const auto& part = found.part) {
+      return importer_.write_part(*part, LifeTimes::as_durations, part->is_first && may_exist);
+    }
     return importer_.write_for(found.life_time, std::move(found.key), std::move(found.value));
   }
 

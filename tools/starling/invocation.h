@@ -69,6 +69,7 @@ struct Del {
 struct Scan {
   std::string prefix;
   std::optional<std::size_t> keys_max;
+  std::string type{};  // Empty: any.
 };
 
 struct Export {
@@ -107,13 +108,16 @@ struct Diff {
 };
 struct Why {
   std::string key;
+  std::optional<std::string> element{};  // A field or member of the key.
+  std::string type{};                    // Of the key; empty: as on this node.
 };
 struct Conflicts {
   enum class Action { list, show, restore };
   Action action = Action::list;
-  std::string key;                   // For show and restore.
-  std::optional<std::string> value;  // To restore instead of the lost one.
-  bool is_for_all = false;           // Keep the decision as a rule for the prefix.
+  std::string key;                       // For show and restore.
+  std::optional<std::string> element{};  // Only this field or member of it.
+  std::optional<std::string> value;      // To restore instead of the lost one.
+  bool is_for_all = false;               // Keep the decision as a rule for the prefix.
   std::string prefix;
   std::optional<Milliseconds> since;  // The rest is for list.
   std::optional<std::size_t> keys_max;

@@ -26,7 +26,10 @@ Holder holder_of(const Json& row) {
           .is_expired = is_true(row, "expired"),
           .is_rescued = is_true(row, "rescued"),
           .is_frozen = is_true(row, "frozen"),
-          .is_behind = is_true(row, "behind")};
+          .is_behind = is_true(row, "behind"),
+          .is_life_time = is_true(row, "life_time_only"),
+          .elements = number_field(row, "elements"),
+          .elements_hash = text_field(row, "elements_hash")};
 }
 
 std::string why_unknown(const Holder& holder) {
@@ -98,13 +101,24 @@ const Holder* winner_of(const KeyReport& key_report) {
 
 std::string headline(const KeyReport& key_report) {
   const auto* winner = winner_of(key_report);
-  if (winner == nullptr) return "rule: no member holds this key.";
+  if (key_report.has_elements && (winner == nullptr || winner->is_tombstone)) {
+    return winner == nullptr ? "rule: the key consists of its elements and increments."
+           : winner->is_life_time
+               ? "rule: the latest change of the life time wins."
+               : "rule: the latest delete wins, and ends all elements that are older.";
+  }
+  if (winner == nullptr) {
+    return key_report.is_element ? "rule: no member holds a record of this element."
+                                 : "rule: no member holds this key.";
+  }
   if (key_report.rule == "value_hash" || key_report.rule == "flags") {
     return "rule: different records have the same stamp: corruption. "
            "The larger (hash, flags, expiry) wins.";
   }
   if (key_report.is_equal) {
-    const auto what = winner->is_tombstone ? "deleted " : "written ";
+    const auto what = winner->is_life_time   ? "life time set "
+                      : winner->is_tombstone ? "deleted "
+                                             : "written ";
     return "rule: all agree; " + (what + age_text(Milliseconds{winner->age_ms})) + " ago by " +
            escaped(winner->origin) + ".";
   }
@@ -132,12 +146,17 @@ Outcome<KeyReport> parse_key_report(const std::string& json) {
   if (!key) {
     return cannot_parse("the node's reply to STARLING WHY");
   }
-  KeyReport key_report{.key = *key,
-                       .is_equal = is_true(object, "equal"),
-                       .rule = text_field(object, "rule"),
-                       .is_below_horizon = is_true(object, "below_horizon"),
-                       .horizon = text_field(object, "horizon"),
-                       .holders = {}};
+  KeyReport key_report{
+      .key = *key,
+      .is_equal = is_true(object, "equal"),
+      .rule = text_field(object, "rule"),
+      .is_below_horizon = is_true(object, "below_horizon"),
+      .horizon = text_field(object, "horizon"),
+      .holders = {},
+      .has_elements = object.contains("elements_equal"),
+      .are_elements_equal = !object.contains("elements_equal") || is_true(object, "elements_equal"),
+      .are_elements_partial = is_true(object, "elements_partial"),
+      .is_element = object.contains("key_type")};
   for (const auto& row : object["members"]) {
     if (row.is_object()) key_report.holders.push_back(holder_of(row));
   }
@@ -146,7 +165,9 @@ Outcome<KeyReport> parse_key_report(const std::string& json) {
 
 std::vector<std::string> row_of(const Holder& holder) {
   const bool has_record = !holder.hlc.empty();
-  const auto bytes = holder.is_tombstone ? std::string{"deleted"} : grouped(holder.bytes);
+  const auto bytes = holder.is_life_time   ? "life time"
+                     : holder.is_tombstone ? "deleted"
+                                           : grouped(holder.bytes);
   return {escaped(holder.name),
           has_record ? stamp_text(holder.hlc, Milliseconds{holder.age_ms}) : "–",
           has_record ? shortened(holder.origin, origin_columns_max) : "–",
@@ -170,6 +191,12 @@ std::vector<std::string> plain_row(const Holder& holder) {
           holder.expiry_ms == 0 ? "" : std::to_string(holder.expiry_ms)};
 }
 
+std::string elements_cell(const Holder& holder) {
+  if (holder.elements == 0) return "–";
+  return grouped(holder.elements) + "  " +
+         escaped(holder.elements_hash.substr(0, hash_digits_shown)) + "…";
+}
+
 std::vector<std::string> verdict_lines(const KeyReport& key_report) {
   std::vector<std::string> lines{headline(key_report)};
   const auto takers =
@@ -191,6 +218,14 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
     lines.push_back(s_of(frozen, " is frozen and gets no records until `starling thaw`.",
                          " are frozen and get no records until `starling thaw`."));
   }
+  if (key_report.has_elements) {
+    lines.push_back(
+        !key_report.are_elements_equal
+            ? "The members hold different elements or increments. Each of these merges by itself."
+        : key_report.are_elements_partial
+            ? "The first elements are equal. The key has more, which starling diff compares."
+            : "All members that answered hold the same elements and increments.");
+  }
   if (!unknown.empty()) {
     lines.push_back(s_of(unknown, " could not be asked: ", " could not be asked; the first: ") +
                     why_unknown(*unknown.front()) + ".");
@@ -210,6 +245,9 @@ std::string next_step(const KeyReport& key_report) {
     return nullptr;
   }();
   if (key_report.is_equal) return "";
+  if (!key_report.are_elements_equal) {
+    return "starling diff --all --prefix " + shell_word(key_report.key);
+  }
   if (differs == nullptr) return "starling check --all --within 30s";  // This node differs.
   if (differs->verdict == "unknown") return "starling members";
   return "starling check --all --within 30s        starling diff " + escaped(differs->name);

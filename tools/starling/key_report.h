@@ -27,6 +27,10 @@ struct Holder {
   bool is_rescued = false;
   bool is_frozen = false;
   bool is_behind = false;
+  bool is_life_time = false;  // See Side.
+  // The live elements and shares of the key.
+  std::uint64_t elements = 0;
+  std::string elements_hash{};
 };
 
 struct KeyReport {
@@ -39,6 +43,10 @@ struct KeyReport {
   bool is_below_horizon = false;
   std::string horizon;
   std::vector<Holder> holders;
+  bool has_elements = false;  // Some member holds elements or shares.
+  bool are_elements_equal = true;
+  bool are_elements_partial = false;  // There are too many, and only the first were compared.
+  bool is_element = false;            // The report is about one of them.
 };
 
 Outcome<KeyReport> parse_key_report(const std::string& json);
@@ -47,6 +55,8 @@ Outcome<KeyReport> parse_key_report(const std::string& json);
 std::vector<std::string> row_of(const Holder& holder);
 // Name, answer, verdict, because, stamp, origin, bytes, hash, tombstone, expiry.
 std::vector<std::string> plain_row(const Holder& holder);
+// Number and hash of the elements, for people.
+std::string elements_cell(const Holder& holder);
 // "rule: …": the rule that decided, and which members will take the winning record.
 std::vector<std::string> verdict_lines(const KeyReport& key_report);
 // The command to type next; empty if there is nothing to do.

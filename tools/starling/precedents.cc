@@ -147,6 +147,8 @@ Outcome<Exit> adopt_precedent(const Precedents& command, Context context) {
                            ? std::string{"all keys"}
                            : "keys that begin with " + escaped(*command.prefix)) +
                       " now follow the rule " + command.word + " on all members");
+  context.output.note(
+      "the rule is for strings only; hashes, sets and sorted sets merge by element");
   context.output.next("starling precedents revoke " + reply->text);
   return Exit::yes;
 }

@@ -6,6 +6,8 @@
 #include <ranges>
 #include <utility>
 
+#include "tools/starling/element_reader.h"
+
 namespace starling::cli {
 namespace {
 
@@ -56,6 +58,19 @@ Outcome<Reply> ask_server(Client& client, const std::vector<std::vector<std::str
                               "keys and use INFO, MULTI, SUBSCRIBE and CLIENT");
   }
   return reply;
+}
+
+// One step of SCAN. Advances `cursor`.
+Outcome<std::vector<std::string>> scan_server(Client& client, unsigned database,
+                                              std::string& cursor) {
+  auto page =
+      ask_server(client, {{"SELECT", std::to_string(database)}, {"SCAN", cursor, "COUNT", "1000"}});
+  if (!page) return std::unexpected(page.error());
+  if (page->elements.size() != 2) return server_is_odd();
+  cursor = page->elements[0].text;
+  std::vector<std::string> keys;
+  for (auto& key : page->elements[1].elements) keys.push_back(std::move(key.text));
+  return keys;
 }
 
 Outcome<Client> log_in(const RedisUrl& url, const Access& access) {
@@ -151,9 +166,39 @@ Outcome<void> RedisSource::look_at_databases() {
   return {};
 }
 
+// Changes the selected database of `reader_`.
+Outcome<void> RedisSource::hear_changes() {
+  if (auto heard = hear_messages(); !heard) return heard;
+  while (since_flush_) {
+    const auto flushes = flushes_;
+    for (const auto database : read_from_) {
+      const auto has_key = has_key_from_before_flush(database);
+      if (!has_key) return std::unexpected(has_key.error());
+      if (*has_key) continue;
+      return trouble(
+          "database " + std::to_string(database) + " of the Redis server was emptied meanwhile",
+          "delete the imported keys, and import again");
+    }
+    if (flushes == flushes_) since_flush_.reset();
+  }
+  return {};
+}
+
+Outcome<bool> RedisSource::has_key_from_before_flush(unsigned database) {
+  std::string cursor = "0";
+  do {
+    const auto keys = scan_server(reader_, database, cursor);
+    if (!keys) return std::unexpected(keys.error());
+    if (auto heard = hear_messages(); !heard) return std::unexpected(heard.error());
+    const auto is_older = [this](const std::string& key) { return !since_flush_->contains(key); };
+    if (std::ranges::any_of(*keys, is_older)) return true;
+  } while (cursor != "0");
+  return false;
+}
+
 // The server tells of a change before it answers the client that made it. So the answer to this
 // PING follows all changes that were answered so far.
-Outcome<void> RedisSource::hear_changes() {
+Outcome<void> RedisSource::hear_messages() {
   if (auto sent = listener_.send({"PING"}); !sent) return server_is_lost(sent.error());
   for (;;) {
     auto message = listener_.receive();
@@ -162,10 +207,13 @@ Outcome<void> RedisSource::hear_changes() {
     if (message->elements.front().text == "pong") return {};
     auto& keys = message->elements.back();
     if (keys.kind == Reply::Kind::nothing) {
-      return trouble("a database of the Redis server was emptied meanwhile",
-                     "delete the imported keys, and import again");
+      since_flush_.emplace();
+      ++flushes_;
     }
-    for (auto& key : keys.elements) changed_.insert(std::move(key.text));
+    for (auto& key : keys.elements) {
+      if (since_flush_) since_flush_->insert(key.text);
+      changed_.insert(std::move(key.text));
+    }
   }
 }
 
@@ -185,31 +233,50 @@ Outcome<void> RedisSource::read(unsigned database, const std::vector<std::string
     auto& replies = reply->elements;
     if (replies.size() != 1 + 2 * some.size() || replies[0].elements.size() != some.size())
       return server_is_odd();
+    std::vector<KeyPart> collections;
     for (std::size_t at = 0; const auto& key : some) {
       SourceKey found{database, key, replies[1 + 2 * at].text,
                       std::move(replies[0].elements[at].text)};
       if (const auto ms = replies[2 + 2 * at].integer; ms >= 0) found.life_time = Milliseconds{ms};
-      if (auto taken = take(std::move(found)); !taken) return taken;
       ++at;
+      if (found.type != "none") read_from_.insert(database);
+      if (const auto* type = collection_type(found.type)) {
+        collections.push_back({key, type});
+      } else if (auto taken = take(std::move(found)); !taken) {
+        return taken;
+      }
     }
+    if (auto done = read_collections(database, std::move(collections), take); !done) return done;
     // A server disconnects a listener that leaves too much unread.
     if (auto heard = hear_changes(); !heard) return heard;
   }
   return {};
 }
 
+Outcome<void> RedisSource::read_collections(unsigned database, std::vector<KeyPart> keys,
+                                            const Take& take) {
+  const auto on_part = [&](KeyPart part) -> Outcome<void> {
+    // Reading a large key takes long, and the server's messages must not pile up meanwhile.
+    if (auto heard = part.is_first ? Outcome<void>{} : hear_messages(); !heard) return heard;
+    return take({database, part.key, std::string{part.type->name}, {}, {}, std::move(part)});
+  };
+  const auto on_miss = [&](const std::string& key, const std::string& error) -> Outcome<void> {
+    if (error.empty()) return take({database, key, "none"});
+    if (error.starts_with("WRONGTYPE")) return {};  // The server tells of that change.
+    return trouble(
+        "the Redis server has refused to read " + escaped(key) + ": " + shortened(error, 200),
+        "check that this user may read all keys");
+  };
+  return ElementReader{reader_, LifeTimes::as_durations}.read(std::move(keys), {on_part, on_miss});
+}
+
 Outcome<void> RedisSource::read_all(const Take& take) {
   for (const auto database : std::set{databases_}) {
     std::string cursor = "0";
     do {
-      auto page = ask_server(
-          reader_, {{"SELECT", std::to_string(database)}, {"SCAN", cursor, "COUNT", "1000"}});
-      if (!page) return std::unexpected(page.error());
-      if (page->elements.size() != 2) return server_is_odd();
-      cursor = page->elements[0].text;
-      std::vector<std::string> keys;
-      for (auto& key : page->elements[1].elements) keys.push_back(std::move(key.text));
-      if (auto done = read(database, keys, take); !done) return done;
+      const auto keys = scan_server(reader_, database, cursor);
+      if (!keys) return std::unexpected(keys.error());
+      if (auto done = read(database, *keys, take); !done) return done;
       if (changed_.size() <= changed_keys_max) continue;
       if (auto done = read_changed(take); !done) return std::unexpected(done.error());
     } while (cursor != "0");

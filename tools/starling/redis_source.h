@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "tools/starling/client.h"
+#include "tools/starling/elements.h"
 
 namespace starling::cli {
 
@@ -27,13 +28,15 @@ bool is_redis_url(std::string_view text);
 // The error does not repeat the text, which may contain a password.
 Outcome<RedisUrl> parse_redis_url(std::string_view text);
 
-// A key as the server held it at one moment.
+// A key as the server held it at one moment, or a part of a hash, set or sorted set. If a key
+// changes between its parts, it comes again.
 struct SourceKey {
   unsigned database = 0;
   std::string key;
   std::string type;  // As TYPE says it; "none": there is no such key. Only a "string" has a value.
   std::string value{};
   std::optional<Milliseconds> life_time{};  // What was left of it.
+  std::optional<KeyPart> part{};            // With life times as durations.
 };
 
 class RedisSource {
@@ -62,6 +65,9 @@ class RedisSource {
   Outcome<void> begin_tracking();
   Outcome<void> look_at_databases();
   Outcome<void> hear_changes();
+  Outcome<void> hear_messages();
+  Outcome<bool> has_key_from_before_flush(unsigned database);
+  Outcome<void> read_collections(unsigned database, std::vector<KeyPart> keys, const Take& take);
   Outcome<void> read(unsigned database, const std::vector<std::string>& keys, const Take& take);
 
   Client reader_;
@@ -70,6 +76,11 @@ class RedisSource {
   std::set<unsigned> databases_;
   std::uint64_t keys_ = 0;
   std::unordered_set<std::string> changed_;
+  std::set<unsigned> read_from_;  // Databases in which a key was found.
+  // The server has told of FLUSHDB or FLUSHALL, but never tells of which database. While that is
+  // being found out: the keys that have changed since.
+  std::optional<std::unordered_set<std::string>> since_flush_;
+  std::uint64_t flushes_ = 0;
 };
 
 }

@@ -128,7 +128,8 @@ std::string command_of(const Rescue& command) {
 
 std::string question_of(const Rescue& command, std::uint64_t waiting) {
   const auto count = command.is_all ? waiting : command.keys.size();
-  const auto records = plural(count, "record", "records");
+  const auto records = command.is_all ? plural(count, "record", "records")
+                                      : "The records of " + plural(count, "key", "keys");
   if (command.action == Rescue::Action::apply) {
     return records + " will be written again, here and then on every member, except where this " +
            "node holds a newer record. Keys that were deleted and purged meanwhile come back.";

@@ -24,12 +24,13 @@ std::string present_text(const Rescued& one) {
   if (one.outcome == "corrupt") return "the rescued record is corrupt";
   if (one.outcome == "written") return "applied";
   if (one.outcome == "discarded") return "discarded";
-  if (!one.present) return "nothing";
+  if (one.outcome == "misfit") return "another type, or no number";
+  if (!one.present) return one.outcome == "newer_here" ? "a newer write of the key" : "nothing";
   const auto& there = *one.present;
   const std::string age = one.outcome == "waits"   ? "older: "
                           : one.outcome == "ahead" ? "stamped in the future: "
                                                    : "newer: ";
-  return age + (there.is_tombstone ? "deleted" : size_text(there.bytes)) + ", " +
+  return age + (there.is_tombstone ? there.tombstone_text() : size_text(there.bytes)) + ", " +
          age_text(Milliseconds{there.age_ms}) + " ago by " + escaped(there.origin);
 }
 
@@ -47,6 +48,7 @@ Outcome<RescueItem> parse_rescue_item(const std::string& json) {
   }
   return RescueItem{.rescued = Rescued{.space = space_field(object),
                                        .key = *std::move(key),
+                                       .element = element_field(object),
                                        .outcome = text_field(object, "outcome"),
                                        .rescued = side_field(object, "rescued"),
                                        .present = side_field(object, "present")},
@@ -55,10 +57,10 @@ Outcome<RescueItem> parse_rescue_item(const std::string& json) {
 
 std::vector<std::string> row_of(const Rescued& one) {
   const auto& side = one.rescued;
-  return {shortened_key(one.space, one.key), side ? stamp_of(*side) : "–",
+  return {one.element.behind(shortened_key(one.space, one.key)), side ? stamp_of(*side) : "–",
           side ? shortened(side->origin, origin_columns_max) : "–",
           !side                ? "–"
-          : side->is_tombstone ? "deleted"
+          : side->is_tombstone ? side->tombstone_text()
                                : grouped(side->bytes),
           present_text(one)};
 }
@@ -66,14 +68,10 @@ std::vector<std::string> row_of(const Rescued& one) {
 std::vector<std::string> plain_row(const Rescued& one) {
   const auto stamp = [](const auto& side) { return side ? escaped(side->hlc) : ""; };
   const auto origin = [](const auto& side) { return side ? escaped(side->origin) : ""; };
-  return {escaped(one.key),
-          escaped(one.outcome),
-          stamp(one.rescued),
-          origin(one.rescued),
-          one.rescued ? std::to_string(one.rescued->bytes) : "",
-          stamp(one.present),
-          origin(one.present),
-          escaped(one.space)};
+  return one.element.added_to({escaped(one.key), escaped(one.outcome), stamp(one.rescued),
+                               origin(one.rescued),
+                               one.rescued ? std::to_string(one.rescued->bytes) : "",
+                               stamp(one.present), origin(one.present), escaped(one.space)});
 }
 
 std::string totals_text(const RescueTotals& totals) {

@@ -14,7 +14,8 @@ namespace starling::cli {
 struct Rescued {
   std::string space{};  // See space_field.
   std::string key;
-  std::string outcome;  // waits newer_here ahead corrupt written discarded not_listed
+  ElementName element{};
+  std::string outcome;  // waits newer_here ahead misfit corrupt written discarded not_listed
   std::optional<Side> rescued;
   std::optional<Side> present;
 };
@@ -41,6 +42,7 @@ Outcome<RescueItem> parse_rescue_item(const std::string& json);
 // Key, stamp, origin, bytes, and the record that the node holds now.
 std::vector<std::string> row_of(const Rescued& rescued);
 // Key, outcome, stamp, origin, bytes, and stamp and origin of the record that the node holds now.
+// For an element, see ElementName::added_to.
 std::vector<std::string> plain_row(const Rescued& rescued);
 // "312 applied, 4 not on the list; 4 left on the list"
 std::string totals_text(const RescueTotals& totals);

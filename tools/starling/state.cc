@@ -110,10 +110,12 @@ std::vector<std::vector<std::string>> rows_of(const Json& status, const Output& 
                          : output.painted(Paint::bad, "not ready") + ", " +
                                plural(number_field(status, "records_loaded"), "record", "records") +
                                " loaded so far";
+  const auto elements = number_field(status, "elements");
   std::vector<std::vector<std::string>> rows{
       {"node", text(status, "name") + "   id " + text(status, "id")},
       {"state", state + ", up " + age_text(Milliseconds{number_field(status, "uptime_ms")})},
       {"keys", grouped(number_field(status, "keys")) + " live, " +
+                   (elements == 0 ? "" : plural(elements, "element", "elements") + ", ") +
                    plural(number_field(status, "tombstones"), "tombstone", "tombstones") + ", in " +
                    plural(number_field(status, "leaves"), "leaf", "leaves")},
       {"root", root_text(status)},

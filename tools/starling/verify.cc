@@ -16,8 +16,10 @@ struct Findings {
   std::uint64_t records = 0;
   std::uint64_t bytes = 0;
   std::uint64_t corrupt = 0;
+  std::uint64_t counts = 0;  // Keys whose elements were counted.
+  std::uint64_t counts_wrong = 0;
 
-  bool is_sound() const { return leaves_wrong == 0 && corrupt == 0; }
+  bool is_sound() const { return leaves_wrong == 0 && corrupt == 0 && counts_wrong == 0; }
 };
 
 Outcome<Findings> verify(const Verify& command, Client& client, std::uint64_t leaves,
@@ -37,6 +39,8 @@ Outcome<Findings> verify(const Verify& command, Client& client, std::uint64_t le
     all.records += number_field(piece, "records");
     all.bytes += number_field(piece, "bytes");
     all.corrupt += number_field(piece, "corrupt");
+    all.counts += number_field(piece, "counts");
+    all.counts_wrong += number_field(piece, "counts_wrong");
     cursor = text_field(piece, "cursor");
     const auto of_all = command.prefix.empty() ? " of " + grouped(leaves) : std::string{};
     output.progress(grouped(all.leaves) + of_all + " leaves, " + size_text(all.bytes));
@@ -59,8 +63,13 @@ void report(const Findings& all, const Verify& command, Milliseconds took, Outpu
     output.line(" !  " + plural(all.leaves_wrong, "leaf", "leaves") + " did not match the records" +
                 (command.repairs ? "; recomputed" : ""));
   }
+  if (all.counts_wrong > 0) {
+    output.line(" !  " + plural(all.counts_wrong, "key", "keys") +
+                " had a wrong number of elements" + (command.repairs ? "; counted again" : ""));
+  }
   if (all.corrupt > 0) output.next("starling check --within 30s");
-  if (all.leaves_wrong > 0 && !command.repairs) output.next("starling verify --repair");
+  if (all.leaves_wrong + all.counts_wrong > 0 && !command.repairs)
+    output.next("starling verify --repair");
 }
 
 }
@@ -83,6 +92,8 @@ Outcome<Exit> run(const Verify& command, Context context) {
         {"records", all->records},
         {"bytes", all->bytes},
         {"corrupt", all->corrupt},
+        {"counts", all->counts},
+        {"counts_wrong", all->counts_wrong},
         {"took_ms",
          took.count()}}.dump());
   } else {

@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/starling/element_reader.h"
 #include "tools/starling/fields.h"
 #include "tools/starling/files.h"
 #include "tools/starling/invocation.h"
@@ -46,6 +47,8 @@ constexpr auto retry_least = 1s;
 constexpr auto filling_max = 30s;
 constexpr auto retry_most = 60s;
 constexpr auto long_run = 60s;  // After this time a running command is mentioned.
+constexpr std::string_view events_of_same_value[] = {"new", "expire", "persist", "hexpire",
+                                                     "hpersist"};
 
 // ---- the running command ------------------------------------------------------------------------
 // It must end before this program does. Otherwise the next one could start a second command beside
@@ -197,7 +200,7 @@ class Watcher {
       if (words.size() != 4) continue;
       if (keys.empty()) begin = Clock::now();
       const auto& event = words[3].text;
-      keys[words[2].text.substr(prefix)] += event == "set" || event == "del" || event == "expired";
+      keys[words[2].text.substr(prefix)] += !std::ranges::contains(events_of_same_value, event);
     }
     return keys;
   }
@@ -297,21 +300,45 @@ class Watcher {
       for (std::size_t asked = 0; end != keys.end() && asked < asked_at_once_max; ++end, ++asked) {
         if (auto sent = data.send({"GET", end->first}); !sent) return sent;
       }
+      Burst collections;
       for (; begin != end; ++begin) {
         const auto& [key, changes] = *begin;
         auto reply = data.receive();
         if (!reply) return std::unexpected(reply.error());
-        if (reply->kind == Reply::Kind::error) {
-          const auto why = trouble_of_error(reply->text);
-          // One value that the node cannot return must not hide the changes of all others.
-          if (!reply->text.starts_with("ERR ")) return std::unexpected(why);
-          output_.note(escaped(key) + ": " + why.what);
-          continue;
+        if (reply->kind != Reply::Kind::error) {
+          const bool is_there = reply->kind == Reply::Kind::text;
+          see(key, is_there ? Watched::Value{std::move(reply->text)} : std::nullopt, changes > 1);
+        } else if (reply->text.starts_with("WRONGTYPE")) {
+          collections.insert(*begin);
+        } else if (auto noted = note_refusal(key, reply->text); !noted) {
+          return noted;
         }
-        const bool is_there = reply->kind == Reply::Kind::text;
-        see(key, is_there ? std::optional{std::move(reply->text)} : std::nullopt, changes > 1);
+      }
+      if (auto read = read_collections(data, collections); !read) return read;
+    }
+    return {};
+  }
+
+  // A key that has become a string meanwhile counts as deleted until its event is handled.
+  Outcome<void> read_collections(Client& data, const Burst& keys) {
+    for (const auto& [key, changes] : keys) {
+      std::string refusal;
+      const auto whole = read_collection(data, key, refusal);
+      if (!whole) return std::unexpected(whole.error());
+      if (refusal.empty()) {
+        see(key, Watched::Value{*whole}, changes > 1);
+      } else if (auto noted = note_refusal(key, refusal); !noted) {
+        return noted;
       }
     }
+    return {};
+  }
+
+  // One value that the node cannot return must not hide the changes of all others.
+  Outcome<void> note_refusal(const std::string& key, const std::string& error) {
+    const auto why = trouble_of_error(error);
+    if (!error.starts_with("ERR ")) return std::unexpected(why);
+    output_.note(escaped(key) + ": " + why.what);
     return {};
   }
 
@@ -348,8 +375,9 @@ class Watcher {
       return output_.flush();
     }
     for (const auto& [key, value] : watched_.changes()) {
-      const auto shown = value ? output_.is_plain() ? escaped(*value) : shortened(*value, 100)
-                               : output_.painted(Paint::dim, "(deleted)");
+      const auto shown = !value               ? output_.painted(Paint::dim, "(deleted)")
+                         : output_.is_plain() ? escaped(value->bytes)
+                                              : shortened(value->bytes, 100);
       output_.line(escaped(key) + (output_.is_plain() ? "\t" : "  ") + shown);
     }
     if (watched_.has_more()) {

@@ -17,10 +17,11 @@ constexpr const char* unknown_value = "?";
 constexpr const char* node_word = "node";
 constexpr const char* more_word = "more";  // More keys have changed than could be listed.
 
-std::string fingerprint_of(const std::string& value) {
+std::string fingerprint_of(const Watched::Contents& contents) {
+  const auto& value = contents.bytes;
   std::array<unsigned char, EVP_MAX_MD_SIZE> hash{};
   EVP_Digest(value.data(), value.size(), hash.data(), nullptr, EVP_sha256(), nullptr);
-  return to_base64({reinterpret_cast<const char*>(hash.data()), fingerprint_bytes});
+  return to_base64({reinterpret_cast<const char*>(hash.data()), fingerprint_bytes}) + contents.type;
 }
 
 }
@@ -40,7 +41,9 @@ void Watched::see(const std::string& key, const Value& value, bool was_changed_b
                              : known == seen_.end();
   if (is_same && !was_changed_back) return;
   accept(key, value);
-  const auto bytes_of = [&](const Value& one) { return key.size() + (one ? one->size() : 0); };
+  const auto bytes_of = [&](const Value& one) {
+    return key.size() + (one ? one->bytes.size() : 0);
+  };
   if (const auto earlier = changes_.find(key); earlier != changes_.end()) {
     changes_bytes_ -= bytes_of(earlier->second);
     changes_.erase(earlier);
@@ -69,10 +72,13 @@ std::string Watched::changes_as_json() const {
   for (const auto& [key, value] : changes_) {
     Json object{{"type", "change"}};
     put_bytes(object, "key", key);
-    if (value) {
-      put_bytes(object, "value", *value);
-    } else {
+    if (!value) {
       object["deleted"] = true;
+    } else if (value->type.empty()) {
+      put_bytes(object, "value", value->bytes);
+    } else {
+      object["key_type"] = value->type;
+      object["elements"] = Json::parse(value->bytes);
     }
     lines += object.dump() + "\n";
   }

@@ -8,7 +8,9 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 
+#include "tools/starling/elements.h"
 #include "tools/starling/trouble.h"
 
 namespace starling::cli {
@@ -18,7 +20,15 @@ inline constexpr std::size_t changes_bytes_max = 1 << 20;
 
 class Watched {
  public:
-  using Value = std::optional<std::string>;  // None: there is no such key.
+  struct Contents {
+    Contents(const char* text) : bytes{text} {}
+    Contents(std::string text) : bytes{std::move(text)} {}
+    explicit Contents(const KeyPart& whole) : bytes{elements_json(whole)}, type{whole.type->name} {}
+
+    std::string bytes;   // A string, or the elements as JSON.
+    std::string type{};  // Empty: a string.
+  };
+  using Value = std::optional<Contents>;  // None: there is no such key.
 
   // The key is like this now. It becomes a change if that is news, or if it has changed since and
   // was changed back: somebody may have read it in between.

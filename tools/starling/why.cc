@@ -1,12 +1,48 @@
 // why: shows what every member holds for one key, which record wins, and by which rule.
 
+#include "tools/starling/elements.h"
 #include "tools/starling/invocation.h"
 #include "tools/starling/key_report.h"
 
 namespace starling::cli {
+namespace {
+
+Outcome<Reply> ask_why(const Why& command, const Access& access) {
+  if (!command.element) return ask(access, {"STARLING", "WHY", command.key});
+  auto type = command.type;
+  if (type.empty()) {
+    const auto here = ask(access, {"TYPE", command.key});
+    if (!here) return here;
+    type = here->text;
+  }
+  if (collection_type(type) == nullptr) {
+    return trouble(escaped(command.key) + " is no hash, set or sorted set on this node",
+                   "the same command with --type hash, --type set or --type zset");
+  }
+  return ask(access, {"STARLING", "WHY", command.key, type, *command.element});
+}
+
+void show_holders(const KeyReport& key_report, Output& output) {
+  std::vector<std::string> header{"NODE", "STAMP", "ORIGIN", "BYTES", "HASH", ""};
+  if (key_report.has_elements) header.insert(header.begin() + 1, "ELEMENTS");
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& holder : key_report.holders) {
+    auto& row = rows.emplace_back(output.is_plain() ? plain_row(holder) : row_of(holder));
+    if (!key_report.has_elements) continue;
+    if (output.is_plain()) {
+      row.insert(row.end(), {std::to_string(holder.elements), escaped(holder.elements_hash)});
+      continue;
+    }
+    if (holder.verdict == "agrees") row.back().clear();  // Such a key needs no record of its own.
+    row.insert(row.begin() + 1, elements_cell(holder));
+  }
+  output.table(header, rows);
+}
+
+}
 
 Outcome<Exit> run(const Why& command, Context context) {
-  const auto reply = ask(context.access, {"STARLING", "WHY", command.key});
+  const auto reply = ask_why(command, context.access);
   if (!reply) return std::unexpected(reply.error());
   const auto key_report = parse_key_report(reply->text);
   if (!key_report) return std::unexpected(key_report.error());
@@ -14,11 +50,7 @@ Outcome<Exit> run(const Why& command, Context context) {
   if (output.is_json()) {
     output.line(reply->text);
   } else {
-    std::vector<std::vector<std::string>> rows;
-    for (const auto& holder : key_report->holders) {
-      rows.push_back(output.is_plain() ? plain_row(holder) : row_of(holder));
-    }
-    output.table({"NODE", "STAMP", "ORIGIN", "BYTES", "HASH", ""}, rows);
+    show_holders(*key_report, output);
   }
   if (output.shape() == Shape::people) {
     for (const auto& line : verdict_lines(*key_report)) output.line(line);

@@ -67,6 +67,20 @@ TEST_CASE("a file that was cut anywhere gives its complete keys, and is called i
   CHECK(read_all(file).trouble.empty());
 }
 
+TEST_CASE("a key with elements is read back part by part, and counts once") {
+  const KeyPart first{"h", &hash_type, true, {{"f", "v", 1500}, {"g", ""}}, 1700};
+  const KeyPart second{"h", &hash_type, false, {{"i", "w"}}, 1700};
+  const KeyPart scored{"z", &zset_type, true, {{"m", "-inf"}}};
+  const auto file = command_of(first) + command_of(second) + command_of(scored) + end_mark(2);
+  auto reader = reader_of(file);
+  for (const auto& part : {first, second, scored}) {
+    CHECK(command_of(std::get<KeyPart>(reader.next().value())) == command_of(part));
+  }
+  CHECK(std::holds_alternative<ExportEnd>(reader.next().value()));
+  CHECK(read_all(command_of(second)).trouble.contains("\"HSET\""));
+  CHECK(read_all(command_of(scored) + command_of(second)).trouble.contains("\"HSET\""));
+}
+
 TEST_CASE("anything else is refused, with its name and its position") {
   const auto refusal = [](const std::string& text) {
     return read_all(command_of(ExportedDatabase{0}) + text).trouble;

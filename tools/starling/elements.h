@@ -1,0 +1,77 @@
+#pragma once
+// Hashes, sets and sorted sets: their elements, the commands that write them, and how they are
+// shown. Pure.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace starling::cli {
+
+struct CollectionType {
+  std::string_view name;  // As TYPE says it.
+  std::string_view adds;  // The commands that add elements, list them, and count them.
+  std::string_view scans;
+  std::string_view counts;
+  std::string_view element;  // What users call an element, and its value if it has one.
+  std::string_view value;
+};
+inline constexpr CollectionType hash_type{"hash", "HSET", "HSCAN", "HLEN", "field", "value"};
+inline constexpr CollectionType set_type{"set", "SADD", "SSCAN", "SCARD", "member", ""};
+inline constexpr CollectionType zset_type{"zset", "ZADD", "ZSCAN", "ZCARD", "member", "score"};
+inline constexpr const CollectionType* collection_types[] = {&hash_type, &set_type, &zset_type};
+// Null: a key of this type has no elements, or Starling does not have the type.
+const CollectionType* collection_type(std::string_view name);
+
+// Life times are milliseconds: either the Unix time at which they end, or what is left of them.
+enum class LifeTimes : std::uint8_t { as_ends, as_durations };
+
+struct Element {
+  std::string name;
+  std::string value{};                       // Of a field; the score of a member of a sorted set.
+  std::optional<std::uint64_t> life_time{};  // Of a field.
+};
+
+// Some elements of one key. A key of any size is read and written as a series of parts.
+struct KeyPart {
+  std::string key;
+  const CollectionType* type = nullptr;
+  bool is_first = true;
+  std::vector<Element> elements{};
+  std::optional<std::uint64_t> life_time{};  // Of the key.
+
+  std::size_t bytes() const;
+};
+// A node takes a part in one transaction. Only a part with one element may have more bytes.
+inline constexpr std::size_t part_elements_max = 500;
+inline constexpr std::size_t part_bytes_max = 256 << 10;
+
+// The commands that add the elements and set the life times. Each part sets the life time of the
+// key, so that a key which expires between two parts does not come back without one.
+std::vector<std::vector<std::string>> commands_of(const KeyPart& part, LifeTimes life_times);
+
+// Sorts the elements by name, or by score, and removes those that a scan has listed twice.
+void put_in_order(KeyPart& whole);
+// An array with one object for each element: {"field": …, "value": …, "expiry": …}, {"member": …}
+// or {"member": …, "score": …}. A score is a text, because JSON has no infinity.
+std::string elements_json(const KeyPart& whole);
+
+// The part of a key that a record of a node belongs to.
+struct ElementName {
+  std::string type{};                 // Of the key. Empty: the record is the key itself.
+  std::optional<std::string> name{};  // Of the field or member. None: the key is a counter.
+  std::string share_of{};             // The record holds the increments of this member.
+
+  bool is_of_key() const { return type.empty(); }
+  // "field price", "member tea", "score of ada", "increments of edge-a". Escaped.
+  std::string text() const;
+  // `key`, which is escaped, followed by text() in brackets.
+  std::string behind(const std::string& key) const;
+  // The row with type, name and `share_of` as further columns, unless is_of_key().
+  std::vector<std::string> added_to(std::vector<std::string> row) const;
+};
+
+}
