@@ -20,9 +20,9 @@ from resp import Connection  # noqa: E402
 UNITS = ("type/string", "type/incr", "type/hash", "type/set", "type/zset", "geo", "expire", "keyspace", "scan", "multi", "pubsub",
          "scripting")
 SHARE_LEAST = 0.95
-# By redis-server; by a node, which refuses CONFIG SET of most settings, and inline commands over TCP.
-REFUSAL = re.compile(r"^\[err\]: (.*) in tests/.*\n.*(?:has no permissions to run|cannot be set: settings|expected '\*', got)",
-                     re.MULTILINE)
+# By redis-server; by a node, which also refuses CONFIG SET of most settings, and inline commands over TCP.
+REFUSAL = re.compile(r"^\[err\]: (.*) in tests/.*\n.*(?:has no permissions to run|' is not supported: |"
+                     r"cannot be set: settings|expected '\*', got)", re.MULTILINE)
 OPTIONS = ("--singledb", "--durable", "--ignore-encoding", "--ignore-digest", "--no-latency", "--clients", "1",
            "--timeout", "30", "--tags", "-needs:debug -needs:repl -needs:save -slow")
 # Tests of blocking commands, which are refused. Each would wait for the timeout.
@@ -92,6 +92,7 @@ def main():
             print(f"    {name}: {why[1][:200] if why else 'not finished'}")
         for line in re.findall(r"^\[exception\].*", text, re.MULTILINE):
             print(f"    {line}")
+        print("    left out:", "; ".join(sorted(refused)) or "none", flush=True)
         is_good &= len(ours & theirs) >= SHARE_LEAST * len(theirs) > 0
     sys.exit(not is_good)
 
