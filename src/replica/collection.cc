@@ -37,12 +37,10 @@ Collection::Collection(Replica& replica, Transaction& transaction, core::BytesVi
     entry_ = types::DirectoryEntry::decode(stored->record.value);
     was_key_ = entry_.is_key();
   }
+  // Nothing tells which generations of orders are stored. Following the root may end the doubt.
+  if (entry_.is_doubted) entry_.generation = std::max(entry_.generation, replica.hlc().value);
   follow_root();
-  if (entry_.is_doubted) {
-    // Nothing tells which generations of orders are stored.
-    entry_.generation = std::max(entry_.generation, replica.hlc().value);
-    entry_.begin_count(entry_.counted_above);
-  }
+  if (entry_.is_doubted) entry_.begin_count(entry_.counted_above);
   if (entry_.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
 }
 
