@@ -20,6 +20,17 @@ using types::Reading;
 using types::Row;
 using types::Type;
 
+namespace {
+
+void note_writer(core::Context& writers, const core::Stamp& written) {
+  core::add_to(writers, written);
+  if (writers.size() > core::limits::context_entries_max) {
+    writers.erase(std::ranges::min_element(writers));
+  }
+}
+
+}
+
 ScoreRange ScoreRange::all() {
   constexpr auto infinity = std::numeric_limits<double>::infinity();
   return {{-infinity}, {infinity, std::nullopt, true}};
@@ -245,13 +256,7 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
   newest = counted == 0 ? reading.newest : std::max(newest, reading.newest);
   entry_.newest_element = std::max(entry_.newest_element, reading.written);
   entry_.newest_share = std::max(entry_.newest_share, reading.newest_share);
-  if (reading.written.origin) {
-    auto& writers = entry_.writers;
-    core::add_to(writers, reading.written);
-    if (writers.size() > core::limits::context_entries_max) {
-      writers.erase(std::ranges::min_element(writers));
-    }
-  }
+  if (reading.written.origin) note_writer(entry_.writers, reading.written);
   if (const auto place = place_in_order(key, reading)) {
     core::Bytes long_name{key.kind == Kind::scored ? reading.long_name : core::BytesView{}};
     if (key.kind == Kind::field) {
@@ -554,12 +559,12 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead) {
   const auto& stamp = dead.head.stamp;
   const bool is_deleted = root_ && !core::is_reserved(root_->stamp.origin) && stamp < root_->stamp;
   if (!is_deleted || core::is_share(key) || dead.head.is_expired(now_ms_)) return;
-  // The horizon passes a write only when no write that had not seen it can come any more.
+  // A context leaves out what all members hold. Such a write has met the delete on the node that
+  // made it, or on its own.
   const auto& stability = replica_.stability;
-  if (stamp.hlc <= stability.horizon() &&
-      stability.membership_history().covers(stamp.origin, stamp.hlc)) {
-    return;
-  }
+  const auto held =
+      std::max(stability.horizon(), stability.held_by_all(root_->stamp.origin, stamp.origin));
+  if (stamp.hlc <= held && stability.membership_history().covers(stamp.origin, stamp.hlc)) return;
   auto root = root_record();
   if (!core::has_seen(root, stamp)) journal(key, dead, std::move(root));
 }
@@ -624,6 +629,8 @@ void Collection::foresee(core::BytesView key, const core::Record& record) {
     entry_.has_elements |= !split.is_share && !record.head.tombstone;
     if (record.head.tombstone) {
       entry_.removed_at = std::max(entry_.removed_at, record.head.stamp.hlc);
+    } else if (!split.is_share) {
+      note_writer(entry_.writers, record.head.stamp);  // Also if it has expired with its key.
     }
   });
   const bool is_hidden = entry_.has_two_types() && !entry_.is_counting &&

@@ -149,7 +149,6 @@ void DirectoryEntry::count_nothing(const Floors& floors) {
   newest_element = {};
   newest_share = {};
   expiring = last_expiry_ms = 0;
-  writers.clear();
   ++generation;
   ++changes;
   has_uncounted = true;
