@@ -207,6 +207,10 @@ void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
   if (collection.is_dead(split, record.head)) return refuse_dead(work, incoming, collection);
   const bool is_found = stored->presence == ports::Presence::found;
   const auto& ours = stored->record;
+  // An older version of a share may still be the newest one of some cut.
+  const bool is_older = is_found && split.is_share && record.head < ours.head &&
+                        record.head.made() != ours.head.made();
+  const auto older = is_older ? std::optional{record} : std::nullopt;
   if (is_found && split.is_share && ours.head.stamp == record.head.stamp) {
     record = types::join_shares(split, ours, record);
   } else if (record.is_bare && amends(record.head, *stored)) {
@@ -218,6 +222,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
   const bool is_stored_dead = is_found && wins && collection.is_covered(split, ours.head);
   if (wins) collection.foresee(key, record);
   if (!transaction.finish()) return take_again(work, std::move(incoming));
+  if (older) replica_.records.merge_in(key, *older);
   const bool is_stored = split.is_share ? wins && take_share(work, std::move(incoming))
                                         : take_record(work, std::move(incoming), is_stored_dead);
   is_stored ? void(transaction.commit()) : transaction.drop();
@@ -226,6 +231,12 @@ void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
 void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection) {
   auto& transaction = replica_.transaction;
   if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record);
+  // Nodes that got the element before its end have lost the tombstone that it replaces.
+  const auto& ours = replica_.records.pinned(incoming.key);
+  if (ours.presence == ports::Presence::found && ours.record.head.tombstone &&
+      ours.record.head < incoming.record.head) {
+    transaction.remove(incoming.key);
+  }
   if (!transaction.finish()) return take_again(work, incoming);
   transaction.commit();
   // A root that the horizon has passed is hidden from the peer. If the current members hold an
