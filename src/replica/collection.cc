@@ -10,7 +10,7 @@
 #include "merkle/hash.h"
 #include "replica/replica.h"
 #include "replica/transaction.h"
-#include "types/ended_shares.h"
+#include "types/other_horizon.h"
 
 namespace starling::replica {
 
@@ -496,8 +496,7 @@ void Collection::replace(core::Record root) {
   for (const auto& [hlc, origin] : entry_.writers) {
     root.context.push_back({std::min(hlc, replica_.heard_up_to(origin)), origin});
   }
-  if (entry_.has_shares && root_ &&
-      types::keeps_ended_shares(*root_, now_ms_, replica_.stability.horizon())) {
+  if (root_ && types::keeps_ended_shares(*root_, now_ms_, replica_.stability.horizon())) {
     root.context.push_back(types::stamp_of_ended_shares(*root_));
   }
   const auto* const written = transaction_.write(key_, std::move(root), stamps_above());

@@ -14,7 +14,7 @@
 #include "replica/merge_decision.h"
 #include "replica/replica.h"
 #include "stability/rules.h"
-#include "types/ended_shares.h"
+#include "types/other_horizon.h"
 
 namespace starling::replica {
 namespace {
@@ -151,7 +151,9 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
   }
   replica_.origins.note(incoming.record.head);
   const auto& stored = records.pinned(incoming.key);
-  if (!may_take(work, incoming, stored)) {
+  if (!work.terms && types::is_beyond(incoming.record.head, replica_.stability.horizon())) {
+    wait_for_horizon(work, std::move(incoming));
+  } else if (!may_take(work, incoming, stored)) {
     ++work.merged.refused;
   } else if (core::space_of(incoming.key) == core::siblings) {
     take_sibling(work, std::move(incoming));
@@ -187,8 +189,8 @@ void Merger::take_root(Work& work, ports::KeyedRecord incoming) {
   if (!work.terms && is_found && collection.entry().has_shares &&
       types::may_revive_shares(incoming.record, stored.record.head, replica_.stability.horizon(),
                                replica_.stability.completeness())) {
-    ++work.merged.refused;
-    return transaction.drop();
+    transaction.drop();
+    return wait_for_horizon(work, std::move(incoming));
   }
   if (!is_found || incoming.record.head > stored.record.head) {
     collection.foresee(incoming.key, incoming.record);
@@ -423,15 +425,37 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
     if (ours == head || is_newer) return true;
   }
   if (!work.terms) {
-    if (types::is_beyond(head, stability.horizon())) return false;
     const auto is_covered = [&](const core::Stamp& stamp) {
       return stability.membership_history().covers(stamp.origin, stamp.hlc);
     };
+    if (is_fresh_amendment(incoming, stored) && is_covered(head.made())) return true;
     return stability::takes_rumour(
         stability.horizon(), head.stamp.hlc, amends_ours,
         (amends_ours || is_covered(head.stamp)) && is_covered(head.made()));
   }
   return terms_now(*work.terms).may_take(head, amends_ours);
+}
+
+// The horizon has passed the record that this one amends, but its writer had not heard of that.
+bool Merger::is_fresh_amendment(const ports::KeyedRecord& incoming,
+                                const ports::ReadResult& stored) const {
+  const auto& [key, record] = incoming;
+  const auto& stability = replica_.stability;
+  const bool is_gone = stored.presence == ports::Presence::absent ||
+                       replica_.index.has_passed(key, stored.record.head);
+  return is_gone && stability.is_current() && record.head.stamp.hlc <= stability.horizon() &&
+         types::is_fresh_amendment(record.head, core::is_share(key), stability.completeness());
+}
+
+// It counts as refused: if the horizon does not move soon, repair brings it.
+void Merger::wait_for_horizon(Work& work, ports::KeyedRecord incoming) {
+  ++work.merged.refused;
+  if (beyond_horizon_.records() == 0) waiting_at_ = replica_.stability.horizon();
+  beyond_horizon_.add(std::move(incoming));
+}
+
+bool Merger::has_horizon_moved() const {
+  return beyond_horizon_.records() > 0 && waiting_at_ != replica_.stability.horizon();
 }
 
 // A peer that was current under an old horizon need not be current now.
@@ -499,13 +523,16 @@ void Merger::on_time() {
     merge_slice(std::move(work));
   }
   auto due = future_records_.take_up_to(replica_.newest_acceptable());
+  if (has_horizon_moved()) {
+    std::ranges::move(beyond_horizon_.take_up_to({~std::uint64_t{0}}), std::back_inserter(due));
+  }
   // The terms under which they arrived are not kept. The rules for rumours are the strictest; a
   // later session brings again what they refuse.
   if (!due.empty()) merge(std::move(due), std::nullopt, [](Merged) {});
 }
 
 std::optional<core::Instant> Merger::next_deadline() const {
-  if (!sliced_.empty()) return replica_.next_turn();
+  if (!sliced_.empty() || has_horizon_moved()) return replica_.next_turn();
   const auto oldest = future_records_.oldest();
   if (!oldest) return std::nullopt;
   const auto common_ms = core::hlc_of(replica_.common()).ms();

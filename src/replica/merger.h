@@ -86,6 +86,10 @@ class Merger {
   void remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings);
   bool may_take(const Work& work, const ports::KeyedRecord& incoming,
                 const ports::ReadResult& stored) const;
+  bool is_fresh_amendment(const ports::KeyedRecord& incoming,
+                          const ports::ReadResult& stored) const;
+  void wait_for_horizon(Work& work, ports::KeyedRecord incoming);
+  bool has_horizon_moved() const;
   stability::RepairTerms terms_now(stability::RepairTerms terms) const;
   bool knows_better(const Work& work) const;
   bool was_lost(const Work& work, const core::RecordHead& head,
@@ -96,6 +100,8 @@ class Merger {
   Replica& replica_;
   std::deque<Work> sliced_;  // Large batches, each waiting for a turn of the loop.
   FutureRecords future_records_;
+  FutureRecords beyond_horizon_;  // Rumours that need a later horizon than `waiting_at_`.
+  core::Hlc waiting_at_;
   std::map<core::Bytes, core::Context> lost_contexts_;
   std::size_t lost_context_bytes_ = 0;
 };

@@ -413,7 +413,7 @@ core::Context Replica::context_of(const RecordTable::Pin& pin,
   core::shorten(context, options.id, [&](const core::Stamp& one) {
     return one.hlc <= context_bound(one.origin) && members.covers(one.origin, one.hlc);
   });
-  // It stands for no write: see types/ended_shares.h.
+  // It stands for no write: see types/other_horizon.h.
   const auto ended = std::ranges::find(beside, core::origin_of_expiry, &core::Stamp::origin);
   if (ended != beside.end() && context.size() < core::limits::context_entries_max) {
     core::add_to(context, *ended);

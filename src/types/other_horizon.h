@@ -1,15 +1,17 @@
 #pragma once
+// Rumours whose writer had another horizon than their receiver. That happens at each of its steps.
+//
 // A SET or DEL has no floor for shares: it amends those that its node holds. But a node whose
 // horizon has passed an expired root has removed the shares that it ended, and amends none of them.
-// On a node that has not heard of this horizon yet, that SET would let them count again.
-//
-// So a SET or DEL tells in its context that it has amended the shares of an expired root. Without
-// that its rumour is not taken. Repair brings it, under the horizon of its writer.
+// On a node that has not heard of this horizon yet, that SET would let them count again. So a SET
+// or DEL tells in its context that it has amended the shares of an expired root. Without that its
+// rumour waits for the next horizon, as does one for which is_beyond() holds.
 
 #include <algorithm>
 
 #include "core/record.h"
 #include "types/floors.h"
+#include "types/share.h"
 
 namespace starling::types {
 
@@ -32,6 +34,15 @@ inline bool may_revive_shares(const core::Record& theirs, const core::RecordHead
   return final_floors(ours, complete).shares > final_floors(ours, horizon).shares &&
          stamp > ended && !core::is_reserved(stamp.origin) &&
          !std::ranges::contains(theirs.context, ended);
+}
+
+// The record is stamped below our horizon, and we do not hold its version. Its rumour may be taken
+// all the same if it has no value that could come back, and was made after `complete`. Then it is
+// no late copy of something that we have purged, and its writer knew all that we have purged.
+inline bool is_fresh_amendment(const core::RecordHead& head, bool is_share, core::Hlc complete) {
+  const bool has_value =
+      !head.tombstone && !(is_share && head.expiry_ms == Share{}.record_expiry_ms());
+  return !has_value && head.is_amended() && head.amended.hlc > complete;
 }
 
 }
