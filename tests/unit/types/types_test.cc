@@ -1,0 +1,221 @@
+// Numbers, shares, keys of elements, floors and entries of the directory, each by itself. How they
+// work together between hosts is in tests/model/one_key_test.cc.
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <array>
+#include <limits>
+
+#include "core/limits.h"
+#include "core/prng.h"
+#include "types/directory_entry.h"
+#include "types/element.h"
+#include "types/other_horizon.h"
+
+namespace starling::types::types_test {
+namespace {
+
+using namespace std::string_view_literals;
+using core::Hlc;
+using core::Kind;
+
+constexpr core::NodeId node_a{0xA0000};
+constexpr core::NodeId node_b{0xB0000};
+
+core::Stamp at(std::uint64_t ms, core::NodeId origin = node_a) {
+  return {Hlc::from_ms(ms), origin};
+}
+
+core::Bytes reread(core::BytesView text) {
+  const auto number = Decimal::parse(text);
+  return number ? number->text() : "none";
+}
+
+// Few readings and sums, so that ties are common.
+Share some_share(core::Prng& prng) {
+  const auto sum = [&] {
+    return Decimal::from_integer(static_cast<std::int64_t>(prng.below(3)) - 1);
+  };
+  const auto reading = [&] { return Hlc{1 + prng.below(3)}; };
+  Share share{sum(), reading()};
+  if (prng.chance(1, 2)) share = {sum(), reading(), sum(), reading()};
+  if (prng.chance(1, 2)) {
+    share.expiry_ms = prng.below(3);
+    share.expiry_set_at = reading();
+  }
+  return share;
+}
+
+}
+
+TEST_CASE("a decimal reads the numbers of Redis, and prints them without an exponent") {
+  CHECK(reread("0") == "0");
+  CHECK(reread("-0.0") == "0");
+  CHECK(reread("+10.50") == "10.5");
+  CHECK(reread(".5") == "0.5");
+  CHECK(reread("5.0e3") == "5000");
+  CHECK(reread("-25E-3") == "-0.025");
+  CHECK(reread("0.000000000000000005") == "0.00000000000000001");
+  CHECK(reread("0.000000000000000004") == "0");
+  CHECK(reread("100000000000000000") == "100000000000000000");
+  CHECK(reread("1.7e21") == "1700000000000000000000");
+  for (const auto* text :
+       {"", "-", ".", "e1", "1e", "1.2.3", " 1", "1 ", "0x1", "nan", "inf", "1.8e21", "1e99999"}) {
+    CHECK_MESSAGE(reread(text) == "none", text);
+  }
+}
+
+TEST_CASE("decimals hold every integer of 64 bits, add exactly, and tell of an overflow") {
+  for (const auto number :
+       {std::numeric_limits<std::int64_t>::min(), std::numeric_limits<std::int64_t>::max()}) {
+    CHECK(Decimal::from_integer(number).text() == std::to_string(number));
+  }
+  CHECK((*Decimal::parse("0.1") + *Decimal::parse("0.2")).text() == "0.3");
+  const auto large = *Decimal::parse("1e21");
+  CHECK_FALSE(large.checked_sum(large).has_value());
+  CHECK((large + large) - large == large);
+}
+
+TEST_CASE("the join of shares is commutative, associative and idempotent, and survives encoding") {
+  core::Prng prng{1};
+  for (int i = 0; i < 2'000; ++i) {
+    const auto a = some_share(prng);
+    const auto b = some_share(prng);
+    const auto c = some_share(prng);
+    REQUIRE(join(a, b) == join(b, a));
+    REQUIRE(join(join(a, b), c) == join(a, join(b, c)));
+    REQUIRE(join(a, a) == a);
+    REQUIRE(Share::decode(a.encode()) == a);
+    REQUIRE_FALSE(Share::decode(a.encode() + 'x').has_value());
+  }
+}
+
+TEST_CASE("a replacement takes the increments that it has seen, and no later one") {
+  Share seen{Decimal::from_integer(5), Hlc{1}};
+  const Share later{Decimal::from_integer(7), Hlc{2}};
+  seen.take_all();
+  CHECK_FALSE(seen.has_gain());
+  CHECK(join(seen, later).gain() == Decimal::from_integer(2));
+  CHECK(join(seen, later).record_expiry_ms() == 0);
+}
+
+TEST_CASE("keys of elements sort by root, kind and name, and shares follow their element") {
+  core::Bytes before;
+  for (const auto key : {""sv, "\0"sv, "a"sv, "a\0"sv, "a\x01"sv}) {
+    const auto root = core::encode_key(key);
+    for (const auto kind : {Kind::field, Kind::member, Kind::scored}) {
+      for (const auto name : {""sv, "\0"sv, "\0\x01"sv, "a"sv, "a\xFF"sv}) {
+        const auto element = element_key(root, kind, name);
+        const auto share = core::encode_share(element, node_a, 0x0100);
+        CHECK(before < element);
+        CHECK(range_of_element(element).contains(share));
+        CHECK(core::is_encoded_key(element));
+        CHECK_FALSE(core::is_share(element));
+        CHECK(core::split_element(share).element == element);
+        CHECK(core::key_for_users(share) == root);
+        CHECK(name_of(core::split_element(element), "") == name);
+        before = share;
+      }
+    }
+  }
+}
+
+TEST_CASE("a long name stands in the value, and must belong to the key of its record") {
+  const core::Bytes name(core::limits::short_name_bytes_max + 1, '\0');
+  const auto key = element_key(core::encode_key("k"), Kind::field, name);
+  const auto split = core::split_element(key);
+  const auto value = element_value(name, "payload");
+  CHECK(name_of(split, value) == name);
+  CHECK(split_value(split, value).payload == "payload");
+  CHECK(is_well_formed(split, {{.stamp = at(1)}, value}));
+  CHECK_FALSE(is_well_formed(split, {{.stamp = at(1)}, element_value(name + 'x', "payload")}));
+  CHECK_FALSE(is_well_formed(split, {{.stamp = at(1)}, "x"}));
+}
+
+TEST_CASE("ranks are in the order of their scores") {
+  using Limits = std::numeric_limits<double>;
+  constexpr std::array scores{-Limits::infinity(),
+                              Limits::lowest(),
+                              -1.0,
+                              -Limits::denorm_min(),
+                              0.0,
+                              Limits::denorm_min(),
+                              1.0,
+                              Limits::max(),
+                              Limits::infinity()};
+  CHECK(std::ranges::is_sorted(scores, std::less_equal{}, rank_of_score));
+  for (const auto score : scores) CHECK(score_of_rank(rank_of_score(score)) == score);
+  CHECK(rank_of_score(-0.0) == rank_of_score(0.0));
+  CHECK(rank_of_score(Limits::infinity()) < ~std::uint64_t{0});
+}
+
+TEST_CASE("an expiry ends what is older at once, and for good when the horizon has passed it") {
+  const core::RecordHead root{
+      .stamp = at(20), .tombstone = true, .expiry_ms = 32, .amended = at(22)};
+  CHECK(floors_at(root, 31) == Floors{at(20), {}});
+  CHECK(floors_at(root, 32).ends(false, at(31)));
+  CHECK(floors_at(root, 32).ends(true, at(31)));
+  CHECK_FALSE(floors_at(root, 32).ends(false, at(32)));
+  CHECK(final_floors(root, Hlc::from_ms(31)) == floors_at(root, 31));
+  CHECK(final_floors(root, Hlc::from_ms(32)) == floors_at(root, 32));
+}
+
+TEST_CASE("the rumour of a SET waits if its writer may have removed expired shares") {
+  const core::RecordHead ours{
+      .stamp = at(20), .tombstone = true, .expiry_ms = 32, .amended = at(22)};
+  core::Record set{{.stamp = at(60, node_b)}};
+  const auto before = Hlc::from_ms(30);
+  const auto after = Hlc::from_ms(40);
+  CHECK(may_revive_shares(set, ours, before, after));
+  CHECK_FALSE(may_revive_shares(set, ours, before, before));
+  CHECK_FALSE(may_revive_shares(set, ours, after, after));
+  CHECK(keeps_ended_shares(ours, 60, before));
+  CHECK_FALSE(keeps_ended_shares(ours, 60, after));
+  set.context = {at(50, core::origin_of_expiry)};
+  CHECK(may_revive_shares(set, ours, before, after));
+  set.context = {stamp_of_ended_shares(ours)};
+  CHECK_FALSE(may_revive_shares(set, ours, before, after));
+}
+
+TEST_CASE(
+    "an entry ends the shares of an old expiry, also if the root was purged before the sweep") {
+  const auto expired_at = Hlc{Hlc::from_ms(32).value - 1};
+  DirectoryEntry entry;
+  entry.has_shares = true;
+  entry.follow(
+      core::RecordHead{
+          .stamp = {expired_at, core::origin_of_expiry}, .tombstone = true, .amended = at(40)},
+      41, {});
+  CHECK(entry.dead.shares == Hlc{});
+  entry.follow(std::nullopt, 100, Hlc::from_ms(60));
+  CHECK(entry.dead.shares == expired_at);
+}
+
+TEST_CASE("an entry of the directory survives encoding, and a cut one has its key counted again") {
+  DirectoryEntry entry;
+  entry.of(Type::zset) = {3, at(9)};
+  entry.counted_above = {at(4), Hlc{5}};
+  entry.dead = {at(2), Hlc{3}};
+  entry.writers = {at(7), at(9, node_b)};
+  entry.root_made = Hlc{6};
+  entry.generation = 2;
+  entry.has_elements = entry.has_old_orders = entry.is_counting = true;
+  entry.counted_to = "key";
+  entry.journaled_for = Type::hash;
+  const auto bytes = entry.encode();
+  const auto read = DirectoryEntry::decode(bytes);
+  CHECK(read.encode() == bytes);
+  CHECK(read.of(Type::zset).count == 3);
+  CHECK(read.counted_above == entry.counted_above);
+  CHECK(read.dead == entry.dead);
+  CHECK(read.writers == entry.writers);
+  CHECK(read.counted_to == "key");
+  CHECK(DirectoryEntry::is_key(bytes));
+  CHECK_FALSE(read.is_doubted);
+  for (std::size_t size = 0; size < bytes.size() - entry.counted_to.size(); ++size) {
+    REQUIRE(DirectoryEntry::decode(bytes.substr(0, size)).is_doubted);
+  }
+}
+
+}
