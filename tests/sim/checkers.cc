@@ -15,7 +15,7 @@ bool has_passed(core::Hlc horizon, const core::RecordHead& head) {
 
 namespace {
 
-std::string text_of(const core::Bytes& key) { return core::decode_key(key).value_or(key); }
+std::string text_of(const core::Bytes& key) { return text_of_key(key); }
 
 std::string text_of(const Write& write) {
   return std::format("write {} ({} {} on host {}, {})", write.id,

@@ -4,8 +4,18 @@
 #include <format>
 
 #include "core/key.h"
+#include "sim/type_book.h"
+#include "types/floors.h"
 
 namespace starling::sim {
+namespace {
+
+std::uint64_t count_losers(const auto& losers, bool of_typed_keys) {
+  return static_cast<std::uint64_t>(std::ranges::count_if(
+      losers, [&](const auto& loser) { return is_typed(loser.first) == of_typed_keys; }));
+}
+
+}
 
 void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::Hlc now) {
   // The clock of the node may be ahead of that of its host.
@@ -19,7 +29,17 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours,
                  may_end_elements] = change;
     const auto& head = after.head;
-    if (is_ours && !head.is_amended()) {
+    if (core::is_share(key)) continue;  // Its versions join.
+    if (!core::is_element(key)) {
+      auto& floor = floors_[{key, host}];
+      if (before) floor = std::max(floor, types::floors_at(*before, soon_ms).elements);
+      floor = std::max(floor, types::floors_at(head, soon_ms).elements);
+      roots_[{key, host}] = head;
+    }
+    // One transaction may write a record and amend it.
+    const bool is_new =
+        head.stamp.origin == head.amended.origin && !seen_.contains({key, head.stamp});
+    if (is_ours && (!head.is_amended() || is_new)) {
       auto& seen = seen_[{key, head.stamp}];
       const auto add = [&](const core::Stamp& stamp) {
         const auto theirs = seen_.find({key, stamp});
@@ -35,6 +55,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     held_[{key, host}] = head.stamp;
     // A corrupt record may be replaced by an older one.
     if (is_ours || !before || before->stamp >= head.stamp || before->is_expired(soon_ms)) continue;
+    if (core::is_reserved(before->stamp.origin) || has_ended(host, key, *before, soon_ms)) continue;
     const bool is_equal =
         before->value_hash == head.value_hash && before->tombstone == head.tombstone;
     if (!is_equal && !has_seen({key, head.stamp}, before->stamp)) {
@@ -50,9 +71,26 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
   }
 }
 
+// Then the element has lost to the root of its key before. TypeBook checks that.
+bool ConflictBook::has_ended(std::size_t host, const core::Bytes& key, const core::RecordHead& head,
+                             std::uint64_t now_ms) const {
+  if (!core::is_element(key)) return false;
+  const auto root = roots_.find({core::Bytes{core::key_for_users(key)}, host});
+  return root != roots_.end() && (head.stamp <= floors_.at(root->first) ||
+                                  types::floors_at(root->second, now_ms).ends(false, head.stamp));
+}
+
 bool ConflictBook::has_seen(const Write& later, const core::Stamp& earlier) const {
   const auto found = seen_.find(later);
   return found != seen_.end() && found->second.contains(earlier);
+}
+
+std::uint64_t ConflictBook::journaled(bool of_typed_keys) const {
+  return count_losers(journaled_, of_typed_keys);
+}
+
+std::uint64_t ConflictBook::false_ones(bool of_typed_keys) const {
+  return count_losers(false_ones_, of_typed_keys);
 }
 
 Violations ConflictBook::violations() const {
@@ -60,9 +98,9 @@ Violations ConflictBook::violations() const {
   for (const auto& [loser, winner] : expected_) {
     if (journaled_.contains(loser)) continue;
     violations.push_back(
-        {"no loser in silence", std::format("{} of {} lost to {}, which had not seen it",
-                                            core::decode_key(loser.first).value_or(loser.first),
-                                            stamp_text(loser.second), stamp_text(winner))});
+        {"no loser in silence",
+         std::format("{} of {} lost to {}, which had not seen it", text_of_key(loser.first),
+                     stamp_text(loser.second), stamp_text(winner))});
   }
   return violations;
 }

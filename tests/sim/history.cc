@@ -4,6 +4,7 @@
 #include <format>
 
 #include "core/assert.h"
+#include "core/key.h"
 #include "core/prng.h"
 
 namespace starling::sim {
@@ -23,6 +24,13 @@ std::size_t length_of(std::uint64_t write) {
 
 std::string stamp_text(const core::Stamp& stamp) {
   return std::format("{}.{}@{}", stamp.hlc.ms(), stamp.hlc.logical(), core::to_text(stamp.origin));
+}
+
+std::string text_of_key(core::BytesView key) {
+  if (!core::is_element(key)) return core::decode_key(key).value_or(core::Bytes{key});
+  const auto split = core::split_element(key);
+  return std::format("{} {}:{:.1}{}", text_of_key(split.root), static_cast<char>(split.kind),
+                     split.escaped, split.is_share ? " share" : "");
 }
 
 std::string rank_text(const Rank& rank) {

@@ -15,13 +15,20 @@ namespace starling::sim {
 namespace {
 
 std::string text_of(const core::Bytes& key, const Rank& rank) {
-  return core::decode_key(key).value_or(key) + " of " + rank_text(rank);
+  return text_of_key(key) + " of " + rank_text(rank);
 }
 
 }
 
 void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Batch& changes) {
   for (const auto& removal : changes.removals) remove(node, batch, removal, changes);
+  for (const auto& one : changes.records) {
+    // A share counts again under a SET that had not seen it.
+    const bool is_back =
+        !core::is_share(one.key) &&
+        is_dead(nodes_[node].newest, nodes_[node].horizon, one.key, one.after.head);
+    if (is_back) add("nothing dead comes back", node, text_of(one.key, Rank{one.after.head}));
+  }
   for (const auto& one : changes.records) change(node, batch, one);
   for (const auto& key : changes.rescues_dropped) nodes_[node].rescued.erase(key);
   for (const auto& [key, record] : changes.rescues) {
@@ -55,22 +62,39 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
   }
 }
 
+bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
+                       const core::RecordHead& head) {
+  if (!core::is_element(key) || head.tombstone) return false;
+  const auto root = versions.find(core::Bytes{core::key_for_users(key)});
+  if (root == versions.end()) return false;
+  return higher(root->second.ended, types::final_floors(root->second.head, horizon))
+      .ends(core::is_share(key), head.stamp);
+}
+
 void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal& removal,
                       const ports::Batch& changes) {
   auto& node = nodes_[id];
   const auto& [key, head] = removal;
   const Rank rank{head};
+  // The element that has replaced a tombstone may have been dead before the store got it.
+  const core::RecordHead element{.stamp = head.stamp};
+  const auto ends_it = [&](const ports::RecordChange& root) {
+    return is_dead({{root.key, {{}, {}, root.after.head}}}, node.horizon, key, element);
+  };
+  const bool is_swept =
+      core::is_element(key) && (is_dead(node.newest, node.horizon, key, element) ||
+                                std::ranges::any_of(changes.records, ends_it));
   if (has_passed(node.horizon, head)) {
     if (has_passed(node.completeness, head)) {
       node.purged.insert(key);
       return;
     }
-    if (!was_dropped(id, removal)) {
+    if (!is_swept && !was_dropped(id, removal)) {
       return add("no purge above completeness", id, text_of(key, rank));
     }
   }
   const bool is_put_aside = std::ranges::contains(changes.rescues, key, &ports::KeyedRecord::key);
-  if (!is_put_aside && !was_known_elsewhere(id, key, rank)) {
+  if (!is_swept && !is_put_aside && !was_known_elsewhere(id, removal)) {
     add("only known records are removed", id, text_of(key, rank));
   }
   node.newest.erase(key);
@@ -78,7 +102,8 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
 }
 
 // A record may be removed before the horizon has passed it only if a current member holds another
-// version of the key in its tree, or a sibling, which this book does not know.
+// version of the key in its tree, an element of the key, or a sibling, which this book does not
+// know.
 bool Holdings::was_dropped(core::NodeId id, const ports::Removal& removal) const {
   if (is_ruled(removal.key)) return true;
   const auto& ours = nodes_.at(id);
@@ -86,6 +111,9 @@ bool Holdings::was_dropped(core::NodeId id, const ports::Removal& removal) const
     const auto& [other, theirs] = entry;
     const bool is_current = theirs.horizon == ours.horizon && theirs.completeness >= ours.horizon;
     if (other == id || !is_current || !std::ranges::contains(ours.roster, other)) return false;
+    const auto element = theirs.newest.lower_bound(core::begin_of_elements(removal.key));
+    if (element != theirs.newest.end() && core::key_for_users(element->first) == removal.key)
+      return true;
     const auto found = theirs.newest.find(removal.key);
     if (found == theirs.newest.end() || found->second.rank == Rank{removal.before}) return false;
     const auto& may_go = found->second.may_go;
@@ -93,20 +121,23 @@ bool Holdings::was_dropped(core::NodeId id, const ports::Removal& removal) const
   });
 }
 
-bool Holdings::was_known_elsewhere(core::NodeId id, const core::Bytes& key,
-                                   const Rank& rank) const {
+bool Holdings::was_known_elsewhere(core::NodeId id, const ports::Removal& removal) const {
+  const auto& [key, head] = removal;
   return std::ranges::any_of(nodes_, [&](const auto& entry) {
     if (entry.first == id) return false;
     const auto found = entry.second.newest.find(key);
-    return found != entry.second.newest.end() && found->second.rank >= rank;
+    return (found != entry.second.newest.end() && found->second.rank >= Rank{head}) ||
+           is_dead(entry.second.newest, entry.second.horizon, key, head);
   });
 }
 
 void Holdings::change(core::NodeId id, std::uint64_t batch, const ports::RecordChange& change) {
   auto& node = nodes_[id];
   const auto& head = change.after.head;
-  const Version version{Rank{head}, core::purgeable_from(head)};
+  Version version{Rank{head}, core::purgeable_from(head), head};
   const auto [newest, is_new] = node.newest.try_emplace(change.key, version);
+  version.ended =
+      higher(newest->second.ended, types::final_floors(newest->second.head, node.horizon));
   if (!is_new && version.rank < newest->second.rank) {
     add("nothing older comes back", id,
         text_of(change.key, version.rank) + " after that " + text_of({}, newest->second.rank));
@@ -142,7 +173,7 @@ std::vector<const Holdings::Node*> Holdings::holders_of(core::NodeId id) const {
 // any of them may have acknowledged for that member.
 void Holdings::check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc former) {
   const auto roster = nodes_[id].roster;
-  std::map<core::Bytes, Rank> demands;
+  std::map<core::Bytes, core::RecordHead> demands;
   for (const auto member : roster) {
     const auto holders = holders_of(member);
     if (holders.size() != 1 || holders.front()->has_forgotten) continue;
@@ -151,17 +182,20 @@ void Holdings::check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc forme
       const bool is_past =
           (version.may_go && *version.may_go <= former) || holders.front()->purged.contains(key);
       if (is_past || version.rank.made().hlc > horizon) continue;
+      if (is_dead(holders.front()->newest, former, key, version.head)) continue;
       auto& demand = demands[key];
-      demand = std::max(demand, version.rank);
+      demand = std::max(demand, version.head);
     }
   }
   for (const auto member : roster) {
     const auto holders = holders_of(member);
     if (std::ranges::any_of(holders, &Node::has_forgotten)) continue;
-    for (const auto& [key, rank] : demands) {
+    for (const auto& [key, head] : demands) {
+      const Rank rank{head};
       const auto is_held_by = [&](const Node* node) {
         const auto held = node->durable.find(key);
         return node->rotten.contains(key) ||
+               is_dead(node->durable, former, key, {.stamp = head.stamp}) ||
                (held != node->durable.end() && held->second.rank >= rank);
       };
       if (std::ranges::any_of(holders, is_held_by)) continue;

@@ -3,6 +3,7 @@
 // batches. A purge does not remove a version here. It is removed when a node that is behind drops
 // the record, or when a disk is lost. From this the class checks three things: may a node's horizon
 // stand where it is, may a record be removed, and is a new record older than one that was there?
+// An element that its root has ended is removed without a purge: the root stands for it.
 
 #include <cstdint>
 #include <deque>
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "sim/history.h"
+#include "types/floors.h"
 
 namespace starling::sim {
 
@@ -31,6 +33,8 @@ class Holdings {
   struct Version {
     Rank rank;
     std::optional<core::Hlc> may_go;
+    core::RecordHead head{};
+    types::Floors ended{};  // Of a root: what earlier roots of its key have ended on this node.
   };
   using Versions = std::map<core::Bytes, Version>;
   struct Image {
@@ -107,7 +111,10 @@ class Holdings {
   // All hosts that ran under this id: any of them may have sent its acknowledgements.
   std::vector<const Node*> holders_of(core::NodeId id) const;
   bool was_dropped(core::NodeId id, const ports::Removal& removal) const;
-  bool was_known_elsewhere(core::NodeId id, const core::Bytes& key, const Rank& rank) const;
+  bool was_known_elsewhere(core::NodeId id, const ports::Removal& removal) const;
+  // The root among `versions` has ended this element or share for good.
+  static bool is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
+                      const core::RecordHead& head);
   void add(const char* invariant, core::NodeId id, const std::string& detail);
 
   std::map<core::NodeId, Node> nodes_;

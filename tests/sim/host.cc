@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <limits>
 #include <memory>
 #include <utility>
@@ -444,6 +445,18 @@ ports::Listing Host::everything() {
   const store::MemoryStore store{disk_};
   constexpr auto all = std::numeric_limits<std::size_t>::max();
   return store.snapshot()->list(core::all_keys(), {ports::Want::values, all, all}).value();
+}
+
+ports::Listing Host::derived() {
+  const store::MemoryStore store{disk_};
+  constexpr auto all = std::numeric_limits<std::size_t>::max();
+  const auto list = [&](core::BytesView prefix) {
+    const core::Range range{core::Bytes{prefix}, core::Bytes{prefix} + '\xFF'};
+    return store.snapshot()->list(range, {ports::Want::values, all, all}).value();
+  };
+  auto listing = list(core::directory_prefix);
+  std::ranges::move(list(core::order_prefix).records, std::back_inserter(listing.records));
+  return listing;
 }
 
 ports::Listing Host::rescued() {

@@ -145,6 +145,8 @@ class Host {
   bool is_in_step() const;
   // All records in key order, and the keys of unreadable records.
   ports::Listing everything();
+  // The directory and the orders.
+  ports::Listing derived();
   ports::Listing rescued();
   // By the key that users know: what is on the rescue list, and siblings that were set aside.
   std::set<std::pair<core::Bytes, core::Stamp>> set_aside();

@@ -299,6 +299,11 @@ Plan make_plan(const PlanOptions& options) {
   plan.is_calm = prng.chance(1, 8);
   plan.knobs = plan.is_calm ? calm_knobs(prng) : wild_knobs(prng);
   if (plan.trouble > 45s) plan.knobs.think_time *= 3;
+  // Not in all plans: it makes a run half as long again.
+  if (core::Prng{options.seed}.fork("types").chance(2, 5)) {
+    plan.knobs.typed_think_time =
+        plan.knobs.think_time * 3 / static_cast<std::int64_t>(plan.knobs.clients_per_host);
+  }
   plan.changes_keys = !prng.chance(1, 8);
   const auto faults = plan.is_calm ? 0 : prng.below(10);
   for (std::uint64_t i = 0; i < faults; ++i) plan.faults.push_back(make_fault(prng, plan));
@@ -347,6 +352,10 @@ std::string Plan::text() const {
       static_cast<double>(knobs.refusals_per_1000) / 10, ms_of(knobs.work_spread), knobs.skew_ms,
       knobs.clients_per_host, ms_of(knobs.think_time), knobs.keys, knobs.erases_per_100,
       knobs.expiring_per_100, knobs.horizon_step_seconds);
+  if (knobs.typed_think_time != core::Duration{}) {
+    text += std::format("  typed keys: one call in {:.0f} ms on each host\n",
+                        ms_of(knobs.typed_think_time));
+  }
   for (const auto& fault : faults) {
     text += std::format("  {:5.1f} s: {} of", ms_of(fault.from) / 1000, name_of(fault.kind));
     for (const auto host : fault.hosts) text += std::format(" {}", host);

@@ -83,6 +83,7 @@ struct Knobs {
   std::uint64_t expiring_per_100 = 10;  // Of its writes.
   std::uint64_t horizon_step_seconds = 30;
   std::size_t recent_records_bytes = 0;
+  core::Duration typed_think_time{};  // Of the clients that use typed keys; zero: there are none.
 };
 
 struct PlanOptions {

@@ -47,8 +47,14 @@ void add(Sum& sum, const Outcome& outcome) {
       !std::ranges::contains(outcome.plan.faults, FaultKind::put_back, &Fault::kind)) {
     sum.judged_conflicts += one.conflicts;
     all.false_conflicts += one.false_conflicts;
+    all.typed_conflicts += one.typed_conflicts;
+    all.false_typed_conflicts += one.false_typed_conflicts;
   }
   all.siblings += one.siblings;
+  all.typed_commands += one.typed_commands;
+  all.elements += one.elements;
+  all.lost_to_deletes += one.lost_to_deletes;
+  all.falsely_lost_to_deletes += one.falsely_lost_to_deletes;
   sum.calm += outcome.plan.is_calm ? 1 : 0;
   sum.slowest = std::max(sum.slowest, one.equal_after);
 }
@@ -95,6 +101,12 @@ TEST_CASE("200 clusters of four hosts keep all promises and reach every rare pat
   CHECK(sum.calm > 10);
   CHECK(sum.figures.conflicts > 1'000);
   CHECK(sum.figures.siblings > 1'000);
+  CHECK(sum.figures.typed_commands > 10'000);
+  CHECK(sum.figures.elements > 500);
+  CHECK(sum.figures.lost_to_deletes > sum.figures.falsely_lost_to_deletes + 50);
+  CHECK(sum.figures.false_typed_conflicts * 20 <= sum.figures.typed_conflicts);
+  // A delete cannot tell what it had seen for some seconds after rumours were missed.
+  CHECK(sum.figures.falsely_lost_to_deletes * 25 <= sum.figures.typed_commands);
   CHECK(sum.figures.false_conflicts * 200 <= sum.judged_conflicts);
   CHECK(sum.figures.keys_changed > 100);
 }

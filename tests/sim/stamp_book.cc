@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <format>
 
+#include "core/key.h"
+
 namespace starling::sim {
 namespace {
 
 // The record that a stamp was issued for: its key and its head.
 core::Bytes content_of(const core::Bytes& key, const core::RecordHead& head) {
+  if (core::is_share(key)) return key;  // A join changes its value, and issues no stamp.
   return key + std::format("/{}/{}/{}", head.value_hash, head.tombstone, head.expiry_ms);
 }
 
@@ -24,6 +27,7 @@ void StampBook::on_batch(std::size_t host, core::NodeId id, std::uint64_t batch,
       on_seen_elsewhere(issued);
       continue;
     }
+    if (core::is_share(change.key) && !change.is_ours) continue;
     // A peer may return a record that this host wrote and lost in a crash.
     if (known_.contains(head.made())) {
       check_content(issued.stamp, issued.content);

@@ -46,16 +46,16 @@ std::string Outcome::text() const {
   auto text = std::format(
       "  {} writes acknowledged, {} calls refused, {} writes taken by power loss; {} records\n"
       "  equal {:.1f} s after healing; {} sessions repaired {} records, {} failed; {} by rumour\n"
-      "  {} conflicts, {} of them false\n"
+      "  {} conflicts, {} of them false; {} commands on typed keys, {} elements\n"
       "  {} crashes, {} records held for their time, {} rotten found; {} roots checked\n"
       "  {} moves of a horizon, {} records purged, {} corrections\n"
       "  {} datagrams, {} frames; trace {}\n",
       figures.acknowledged, figures.refused, figures.may_be_lost, figures.records,
       seconds_of(figures.equal_after), figures.sessions_repaired, figures.records_repaired,
       figures.sessions_failed, figures.records_by_rumour, figures.conflicts,
-      figures.false_conflicts, figures.crashes, figures.future_records, figures.corrupt_found,
-      figures.root_checks, figures.horizon_moves, figures.purged, figures.corrections,
-      figures.datagrams, figures.frames, core::to_hex(trace));
+      figures.false_conflicts, figures.typed_commands, figures.elements, figures.crashes,
+      figures.future_records, figures.corrupt_found, figures.root_checks, figures.horizon_moves,
+      figures.purged, figures.corrections, figures.datagrams, figures.frames, core::to_hex(trace));
   for (const auto& [invariant, detail] : violations) {
     text += std::format("  VIOLATED {}: {}\n", invariant, detail);
   }
@@ -69,14 +69,8 @@ World::World(Plan plan, bool story)
       prng_{core::Prng{plan_.seed}.fork("world")},
       network_{timeline_, *this, plan_.knobs, plan_.hosts + plan_.spares + plan_.thieves,
                prng_.fork("network")},
-      clients_{
-          timeline_,
-          plan_,
-          prng_.fork("clients"),
-          {[this](std::size_t host, node::Event event) { hosts_[host]->deliver(std::move(event)); },
-           [this](std::size_t host, node::ClientId client, std::uint64_t ticket) {
-             return hosts_[host]->asker(client, ticket);
-           }}},
+      clients_{timeline_, plan_, prng_.fork("clients"), seams_of_clients()},
+      typed_{timeline_, plan_, prng_.fork("typed clients"), seams_of_clients()},
       links_(plan_.hosts + plan_.spares + plan_.thieves),
       dials_(links_.size()),
       addresses_had_(links_.size(), 1),
@@ -104,12 +98,21 @@ World::World(Plan plan, bool story)
   }
 }
 
+Clients::Seams World::seams_of_clients() {
+  return {[this](std::size_t host, node::Event event) { hosts_[host]->deliver(std::move(event)); },
+          [this](std::size_t host, node::ClientId client, std::uint64_t ticket) {
+            return hosts_[host]->asker(client, ticket);
+          }};
+}
+
 Outcome World::run() {
   for (std::size_t i = 0; i < plan_.hosts; ++i) {
     timeline_.after(core::Duration{static_cast<std::int64_t>(prng_.below(2'000'000'000))},
                     [this, i] { start(i); });
   }
   clients_.start();
+  typed_.start();
+  look_at_directories();
   keep_rules();
   if (plan_.changes_keys) timeline_.after(keys_last, [this] { change_keys(); });
   follow_advice();
@@ -122,14 +125,13 @@ Outcome World::run() {
   if (plan_.is_calm) {
     timeline_.run_until(began_ + settled_after);
     settled = statuses();
-    refused = clients_.refused();
+    refused = clients_.refused() + typed_.refused();
   }
   timeline_.run_until(began_ + plan_.trouble);
   if (plan_.is_calm) {
     // There may be a stranger: it must not stop any write.
-    if (clients_.refused() > refused) {
-      add({{"no call is refused without a fault",
-            std::format("{} were", clients_.refused() - refused)}});
+    if (const auto all = clients_.refused() + typed_.refused(); all > refused) {
+      add({{"no call is refused without a fault", std::format("{} were", all - refused)}});
     }
     auto busy = statuses();
     for (std::size_t i = 0; i < busy.size(); ++i) {
@@ -147,6 +149,7 @@ Outcome World::run() {
   if (wait_until_equal()) {
     check_quiet();
     check_comparison();
+    check_types();
   }
   audit();
   return std::move(outcome_);
@@ -166,15 +169,19 @@ void World::start(std::size_t host) {
   hosts_[host]->start();
   check_still_forgotten(host, former_roster);
   hosts_[host]->deliver(node::Combine{conflict_rules()});
-  siblings_.on_start(host, contents_of(host));
+  const auto contents = contents_of(host);
+  siblings_.on_start(host, contents);
+  typed_.book().on_start(host, contents);
   next_batch_[host] = hosts_[host]->batches_written() + 1;
   tell(std::format("host {} starts as {}", host, core::to_text(hosts_[host]->id())));
   if (hosts_[host]->id() != former) {
     ++outcome_.figures.ids_changed;
+    typed_.book().distrust(host);
     on_renewed(host, former, former_book);
   }
   note_set_aside(host);
   clients_.on_host_up(host);
+  typed_.on_host_up(host);
   note_who_knows();
   if (retired_.empty()) {
     add(check_roster(host, roster_members_[host], hosts_[host]->status()->roster_members));
@@ -212,6 +219,7 @@ void World::take_down(std::size_t host, FaultKind how) {
   dials_[host].clear();
   correctors_.erase(host);
   clients_.on_host_down(host, left, has_lost_power);
+  typed_.on_host_down(host, left);
   network_.host_down(host, !has_lost_power);
   note_who_knows();
 }
@@ -441,6 +449,7 @@ void World::keep_rules() {
 void World::heal() {
   tell("all faults have ended, and clients stop writing");
   clients_.stop();
+  typed_.stop();
   network_.heal();
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (!hosts_[i]->has_lived()) continue;  // A spare host that no act needed.
@@ -479,6 +488,7 @@ void World::make_room() {
     for (std::size_t host = 0; host < hosts_.size(); ++host) {
       for (const auto& [key, record] : contents_of(host)) {
         if (record.value.size() < large_value_bytes || !hosts_[host]->is_up()) continue;
+        if (is_typed(key)) continue;
         const bool is_known = known.contains(key) && known.at(key).head >= record.head;
         if (host == first || !is_known) clients_.erase(host, core::Bytes{core::key_for_users(key)});
       }
@@ -517,6 +527,21 @@ Contents World::contents_of(std::size_t host) {
     contents.emplace(std::move(listed.key), std::move(listed.record));
   }
   return contents;
+}
+
+std::optional<Stored> World::stored_on(std::size_t host) {
+  auto everything = hosts_[host]->everything();
+  if (!everything.corrupt.empty()) return std::nullopt;
+  Stored stored;
+  stored.now_ms = std::max(newest_wall_, core::hlc_of(hosts_[host]->wall())).ms();
+  for (auto& listed : everything.records) {
+    if (is_typed(listed.key))
+      stored.records.emplace(std::move(listed.key), std::move(listed.record));
+  }
+  for (auto& listed : hosts_[host]->derived().records) {
+    stored.derived.emplace(std::move(listed.key), std::move(listed.record));
+  }
+  return stored;
 }
 
 // ---- between hosts ------------------------------------------------------------------------------
@@ -568,8 +593,10 @@ void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
   auto frame = wire::decode_frame(bytes, at(to).cluster());
   if (!frame) return add(check_wire("a frame", frame.error().detail));
   siblings_.on_received(to, given_records(*frame));
+  typed_.book().on_received(to, given_records(*frame));
   if (const auto* rumours = std::get_if<gossip::Rumours>(&frame->body)) {
     siblings_.on_received(to, *rumours->records);
+    typed_.book().on_received(to, *rumours->records);
   }
   const auto sender = linked_as(to, from);
   if (sender) at(to).deliver(node::FrameReceived{sender, std::move(*frame)});
@@ -790,6 +817,7 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
     if (doomed_.contains(host)) {
       timeline_.after(0s, [this, host] { take_down(host, FaultKind::power_loss); });
     }
+    if (client == TypedClients::id) return typed_.on_reply(host, ticket, reply);
     return clients_.on_reply(host, ticket, reply, hosts_[host]->batches_written());
   }
   if (auto* summary = std::get_if<node::CompareSummary>(&reply)) comparison_ = *summary;
@@ -843,6 +871,7 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
     has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);
   }
   holdings_.on_batch(book_of(host), next_batch_[host], changes);
+  typed_.book().on_batch(host, next_batch_[host], changes, core::hlc_of(hosts_[host]->wall()));
   // Two hosts under one id issue stamps independently: these only have to differ.
   const bool is_one_of_two = std::ranges::any_of(
       twins_, [&](std::size_t twin) { return hosts_[twin]->id() == hosts_[host]->id(); });
@@ -859,6 +888,7 @@ void World::on_synced(std::size_t host) {
   if (is_thief(host)) return;
   holdings_.on_synced(book_of(host), hosts_[host]->batches_synced());
   stamps_.on_synced(host, hosts_[host]->batches_synced());
+  typed_.book().on_synced(host, hosts_[host]->batches_synced());
 }
 
 void World::on_event(std::size_t host, const node::Event& event) {

@@ -18,6 +18,7 @@
 #include "sim/checkers.h"
 #include "sim/clients.h"
 #include "sim/conflict_book.h"
+#include "sim/directory_check.h"
 #include "sim/holdings.h"
 #include "sim/host.h"
 #include "sim/leaks.h"
@@ -27,6 +28,7 @@
 #include "sim/stamp_book.h"
 #include "sim/timeline.h"
 #include "sim/trace.h"
+#include "sim/typed_clients.h"
 #include "wire/hello.h"
 
 namespace starling::sim {
@@ -45,6 +47,12 @@ struct Figures {
   std::uint64_t false_conflicts = 0;  // Of these, writes that the winner's writer had seen.
   std::uint64_t context_bytes = 0;    // Of the records on one host, at the end.
   std::uint64_t siblings = 0;         // Stored by all hosts, under a conflict rule.
+  std::uint64_t typed_commands = 0;
+  std::uint64_t elements = 0;               // And shares: on each host, at the end.
+  std::uint64_t typed_conflicts = 0;        // Counted apart from those of strings.
+  std::uint64_t false_typed_conflicts = 0;  // Between writes of one element or root.
+  std::uint64_t lost_to_deletes = 0;        // Elements in the journals that lost to a SET or DEL.
+  std::uint64_t falsely_lost_to_deletes = 0;
   std::uint64_t corrupt_found = 0;
   std::uint64_t datagrams = 0;
   std::uint64_t frames = 0;
@@ -187,11 +195,17 @@ class World final : private Receiver, private Surroundings {
   void check_has_ended(std::size_t host, const core::RecordHead& purged);
   void check_quiet();
   void check_comparison();
+  void look_at_directories();
+  void check_types();
+  bool has_acts() const;
   void audit();
   void add(const Violations& violations);
   void tell_standing(std::size_t host, const ports::Batch& changes) const;
   void tell(const std::string& text) const;
   Contents contents_of(std::size_t host);
+  // None: a record is unreadable.
+  std::optional<Stored> stored_on(std::size_t host);
+  Clients::Seams seams_of_clients();
 
   // Members, spares and thieves, as the network numbers them.
   Host& at(std::size_t host) {
@@ -208,6 +222,7 @@ class World final : private Receiver, private Surroundings {
   core::Prng prng_;
   Network network_;
   Clients clients_;
+  TypedClients typed_;
   std::vector<std::unique_ptr<Host>> hosts_;
   std::vector<std::unique_ptr<Host>> thieves_;  // Hosts of attackers; see at().
   // By host: the node ids it is linked to, and the host behind each.
@@ -224,6 +239,7 @@ class World final : private Receiver, private Surroundings {
   Apart apart_;
   std::vector<std::pair<std::size_t, core::Bytes>> rotten_;
   core::Instant next_look_;
+  std::size_t directories_seen_ = 0;
   std::optional<node::CompareSummary> comparison_;
   struct Image {
     Host::Image data;

@@ -22,6 +22,11 @@ constexpr core::Duration equal_again_within = 8s;
 // Unchanged roots are sent at every 8th cut only. Acknowledgements need two more rounds, and the
 // purge runs once a second. Before the first step of the horizon all of this happens twice.
 constexpr core::Duration acknowledged_within = 35s;
+constexpr core::Duration directories_seen_every = 1100ms;  // One host each time.
+
+bool changes_members(FaultKind kind) {
+  return is_act(kind) || kind == FaultKind::expel || kind == FaultKind::thief;
+}
 
 }
 
@@ -162,6 +167,49 @@ void World::check_comparison() {
   add(sim::check_comparison(comparison_));
 }
 
+void World::look_at_directories() {
+  if (plan_.knobs.typed_think_time == core::Duration{}) return;
+  if (timeline_.time() > began_ + plan_.trouble) return;
+  const auto host = directories_seen_++ % hosts_.size();
+  if (const auto stored = stored_on(host)) add(check_directory(host, *stored));
+  timeline_.after(directories_seen_every, [this] { look_at_directories(); });
+}
+
+bool World::has_acts() const {
+  return std::ranges::any_of(plan_.faults,
+                             [](const Fault& fault) { return changes_members(fault.kind); });
+}
+
+// Each host is asked for all typed keys, as a client would ask.
+void World::check_types() {
+  auto& book = typed_.book();
+  for (const auto& fault : plan_.faults) {
+    if (!changes_members(fault.kind) && (fault.kind != FaultKind::rot || !has_acts())) continue;
+    for (const auto host : fault.hosts) book.distrust(host);
+  }
+  for (std::size_t host = 0; host < hosts_.size(); ++host) {
+    typed_.read_all(host);
+    book.on_synced(host, hosts_[host]->batches_written());
+  }
+  for (int i = 0; i < 100 && typed_.snapshots().size() < members_; ++i) {
+    timeline_.run_until(timeline_.time() + 100ms);
+  }
+  if (typed_.snapshots().size() < members_)
+    add({{"answers", "a read of all typed keys got no reply"}});
+  for (const auto& [host, snapshot] : typed_.snapshots()) {
+    const auto violations_before = outcome_.violations.size();
+    for (const auto& [key, view] : snapshot.views) {
+      add(book.check(key, view, snapshot.now_ms));
+      if (!has_acts()) add(book.check_journals(key, view, snapshot.now_ms));
+    }
+    if (const auto stored = stored_on(host)) {
+      add(check_directory(host, *stored));
+      add(check_swept(host, *stored));
+    }
+    if (outcome_.violations.size() > violations_before) break;  // The others hold the same records.
+  }
+}
+
 void World::audit() {
   auto& figures = outcome_.figures;
   const auto contents = contents_of(0);
@@ -172,8 +220,8 @@ void World::audit() {
     const auto held = contents_of(i);
     auto safe = holdings_.rescued();
     add_siblings(safe, held);
-    auto found =
-        check_promises(clients_.history(), without_siblings(held), horizon, safe, retired_);
+    auto found = check_promises(clients_.history(), without_typed_keys(without_siblings(held)),
+                                horizon, safe, retired_);
     if (!found.empty()) tell(std::format("host {} breaks promises", i));
     add(found);
     if (!found.empty()) break;  // The other hosts hold the same records.
@@ -183,11 +231,9 @@ void World::audit() {
   add(holdings_.violations());
   add(clients_.reads().violations());
   add(leaks_.violations());
-  // After acts, a host may receive messages for another node that had its address before.
-  const bool has_acts = std::ranges::any_of(plan_.faults, [](const Fault& fault) {
-    return is_act(fault.kind) || fault.kind == FaultKind::expel || fault.kind == FaultKind::thief;
-  });
-  if (!has_acts) {
+  add(typed_.violations());
+  add(typed_.book().violations());
+  if (!has_acts()) {
     add(conflicts_.violations());
     std::set<SiblingBook::Write> set_aside;
     for (auto& host : hosts_) set_aside.merge(host->set_aside());
@@ -203,6 +249,11 @@ void World::audit() {
   figures.siblings = siblings_.siblings();
   figures.conflicts = conflicts_.journaled();
   figures.false_conflicts = conflicts_.false_ones();
+  figures.typed_conflicts = conflicts_.journaled(true);
+  figures.false_typed_conflicts = conflicts_.false_ones(true);
+  figures.falsely_lost_to_deletes = typed_.book().false_ones();
+  figures.lost_to_deletes = typed_.book().journaled_by_deletes();
+  figures.typed_commands = typed_.book().commands_run();
   for (const auto& status : statuses()) {
     const auto& counters = status.counters;
     if (counters.same_stamp_conflicts > 0 && !had_twins_) {
@@ -212,8 +263,9 @@ void World::audit() {
       add({{"no record below the horizon is lost",
             std::format("{} gained {} records", status.name, counters.lost_below_horizon)}});
     }
+    // After acts, a host may receive messages for another node that had its address before.
     // A host whose clock is right meets horizons in the future while the others are ahead.
-    if (counters.protocol_errors > 0 && !has_acts && !are_clocks_ahead) {
+    if (counters.protocol_errors > 0 && !has_acts() && !are_clocks_ahead) {
       add({{"protocol", std::format("{} met {} messages that made no sense", status.name,
                                     counters.protocol_errors)}});
     }
@@ -227,6 +279,7 @@ void World::audit() {
   figures.records = contents.size();
   for (const auto& [key, record] : contents) {
     figures.context_bytes += core::encoded_size(record.context);
+    if (core::is_element(key)) ++figures.elements;
   }
   figures.acknowledged = clients_.acknowledged();
   figures.refused = clients_.refused();

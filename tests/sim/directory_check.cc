@@ -1,0 +1,117 @@
+#include "sim/directory_check.h"
+
+#include <algorithm>
+#include <format>
+#include <ranges>
+
+#include "core/key.h"
+#include "types/directory_entry.h"
+
+namespace starling::sim {
+namespace {
+
+using core::Kind;
+using types::DirectoryEntry;
+using types::Type;
+
+auto beginning_with(const Contents& contents, const core::Bytes& prefix) {
+  return std::ranges::subrange{contents.lower_bound(prefix),
+                               contents.lower_bound(core::end_of_prefix(prefix))};
+}
+
+std::set<core::Bytes> keys_beginning(const Contents& contents, const core::Bytes& prefix) {
+  const auto keys = beginning_with(contents, prefix) | std::views::keys;
+  return {keys.begin(), keys.end()};
+}
+
+// By the key of the element.
+std::map<core::Bytes, types::Reading> readings_of(const Stored& stored, const core::Bytes& root,
+                                                  const types::Floors& floors) {
+  std::map<core::Bytes, types::Reading> readings;
+  for (const auto& [key, record] : beginning_with(stored.records, core::begin_of_elements(root))) {
+    if (record.head.tombstone) continue;
+    const auto split = core::split_element(key);
+    readings[core::Bytes{split.element}].add(
+        split, {key, record.value, record.head.stamp, record.head.expiry_ms}, floors, 0);
+  }
+  return readings;
+}
+
+// Empty: nothing is wrong. A field that has expired is counted for as long as it has its place in
+// the order, with or without its record.
+std::string fault_of(const Stored& stored, const core::Bytes& root, const DirectoryEntry& entry) {
+  const auto by_score = types::begin_of_order(root, entry.generation, Kind::scored);
+  const auto by_expiry = types::begin_of_order(root, entry.generation, Kind::field);
+  const auto expiring = keys_beginning(stored.derived, by_expiry);
+  std::map<Type, std::uint64_t> counts{{Type::hash, expiring.size()}};
+  std::set<core::Bytes> scored;
+  for (const auto& [element, reading] : readings_of(stored, root, entry.counted_above)) {
+    if (!reading.is_counted) continue;
+    const auto key = core::split_element(element);
+    const auto sub_key = core::unescape(key.escaped);
+    if (key.kind == Kind::scored) {
+      scored.insert(types::order_key(by_score, types::rank_of_score(reading.score), sub_key));
+    }
+    if (reading.expiry_ms == 0) {
+      ++counts[types::type_of(key.kind)];
+    } else if (reading.expiry_ms > stored.now_ms &&
+               !expiring.contains(types::order_key(by_expiry, reading.expiry_ms, sub_key))) {
+      return "a field is missing in the order of expiries";
+    }
+  }
+  for (const auto type : {Type::string, Type::hash, Type::set, Type::zset}) {
+    if (entry.of(type).count == counts[type]) continue;
+    return std::format("it counts {} of the type {}, and has {}", entry.of(type).count,
+                       types::name_of(type), counts[type]);
+  }
+  if (entry.expiring != expiring.size()) return "it counts other expiring fields than it sorts";
+  return scored == keys_beginning(stored.derived, by_score) ? "" : "its order of scores is wrong";
+}
+
+std::set<core::Bytes> roots_in(const Stored& stored) {
+  std::set<core::Bytes> roots;
+  for (const auto& [key, record] : stored.records) {
+    if (core::is_element(key) && !record.head.tombstone) roots.emplace(core::key_for_users(key));
+  }
+  for (const auto& [key, record] : stored.derived) roots.emplace(core::root_of_derived(key));
+  return roots;
+}
+
+Violations for_each_entry(std::size_t host, const Stored& stored, const auto& fault_of_entry) {
+  Violations violations;
+  for (const auto& root : roots_in(stored)) {
+    const auto found = stored.derived.find(core::directory_key(root));
+    const std::string fault =
+        found == stored.derived.end()
+            ? "it has elements or an order, but no entry"
+            : fault_of_entry(root, DirectoryEntry::decode(found->second.value));
+    if (fault.empty()) continue;
+    violations.push_back({"the directory follows the records",
+                          std::format("host {}, {}: {}", host, text_of_key(root), fault)});
+  }
+  return violations;
+}
+
+}
+
+Violations check_directory(std::size_t host, const Stored& stored) {
+  return for_each_entry(host, stored, [&](const core::Bytes& root, const DirectoryEntry& entry) {
+    return entry.is_doubted || entry.is_counting ? "" : fault_of(stored, root, entry);
+  });
+}
+
+Violations check_swept(std::size_t host, const Stored& stored) {
+  return for_each_entry(host, stored, [&](const core::Bytes& root, const DirectoryEntry& entry) {
+    if (entry.needs_sweep()) return "its sweep has not ended";
+    const auto orders = keys_beginning(stored.derived, core::Bytes{core::order_prefix} + root);
+    if (orders.size() != entry.of(Type::zset).count + entry.expiring) return "an old order is left";
+    const auto found = stored.records.find(root);
+    if (found == stored.records.end()) return "";
+    const auto readings = readings_of(stored, root, types::final_floors(found->second.head, {}));
+    const bool has_dead =
+        std::ranges::any_of(readings | std::views::values, &types::Reading::has_dead);
+    return has_dead ? "a deleted element is left" : "";
+  });
+}
+
+}

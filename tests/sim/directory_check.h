@@ -1,0 +1,22 @@
+#pragma once
+// Compares the directory and the orders of one store with its records. They change in one batch, so
+// they must agree at any time.
+
+#include <cstddef>
+#include <cstdint>
+
+#include "sim/checkers.h"
+
+namespace starling::sim {
+
+struct Stored {
+  Contents records;
+  Contents derived;
+  std::uint64_t now_ms = 0;  // No node has seen a later time.
+};
+
+Violations check_directory(std::size_t host, const Stored& stored);
+// After a long quiet time: no sweep is left, and no element that a delete has ended.
+Violations check_swept(std::size_t host, const Stored& stored);
+
+}

@@ -1,0 +1,145 @@
+#pragma once
+// All commands on hashes, sets, sorted sets and counters, and the laws of src/types/README.md.
+// Write number i of a key writes or adds 2^i, so each value tells which writes count.
+//
+// In the end a host must read what one Redis server would hold that had run the commands in the
+// order of their stamps, with each increment behind the replacements that had not seen it. A
+// command that may have been lost with a disk may count or not.
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "sim/checkers.h"
+#include "sim/history.h"
+#include "types/element.h"
+
+namespace starling::sim {
+
+// The keys of this book, with their elements. The other books know only their single records.
+inline constexpr core::BytesView typed_prefix = "typed-";
+bool is_typed(core::BytesView key);
+Contents without_typed_keys(Contents contents);
+
+using Writes = std::uint64_t;  // A set of the writes of one key: the sum of their amounts.
+inline constexpr std::size_t writes_of_key_max = 48;  // A score holds their sum exactly.
+
+// The key itself if `type` is string, else one of its elements.
+struct Item {
+  types::Type type = types::Type::string;
+  core::Bytes name{};
+
+  friend auto operator<=>(const Item&, const Item&) = default;
+};
+
+struct Command {
+  // `put` and `erase` of the string are SET and DEL: they replace a key of any type.
+  enum class Act { put, add, erase, expire };
+
+  core::Bytes key;  // Encoded.
+  Act act;
+  Item item{};
+  Writes amount = 0;  // Of `put` and `add`.
+};
+
+// What a host reads of a key.
+struct KeyView {
+  types::Type type = types::Type::none;
+  std::map<core::Bytes, Writes> values{};  // By name; zero for a member of a set.
+
+  Writes all() const;
+  friend bool operator==(const KeyView&, const KeyView&) = default;
+};
+
+class TypeBook {
+ public:
+  // ---- clients: each host has one call at a time ------------------------------------------------
+  void begin(std::size_t host, const std::vector<Command>& commands);
+  // The body has run; it may run again. For each command what its item or key had read as; none:
+  // the command did nothing.
+  void ran(std::size_t host, std::span<const std::optional<Writes>> read);
+  void acknowledged(std::size_t host, node::Ack level);
+  void refused(std::size_t host);
+  void on_read(std::size_t host, const core::Bytes& key, const KeyView& view);
+
+  // ---- hosts ------------------------------------------------------------------------------------
+  void on_start(std::size_t host, const Contents& contents);
+  // The host may take these records, and replace them before it stores them.
+  void on_received(std::size_t host, std::span<const ports::KeyedRecord> records);
+  // `batch` is the number that store::Disk gives it. `now`: by the clock of the host.
+  void on_batch(std::size_t host, std::uint64_t batch, const ports::Batch& changes, core::Hlc now);
+  void on_synced(std::size_t host, std::uint64_t batches);
+  void on_down(std::size_t host, std::uint64_t batches_left);
+  // The host loses or changes its disk or its id in this run. So it proves nothing that it has
+  // stored a record.
+  void distrust(std::size_t host) { distrusted_ |= host_bit(host); }
+
+  // ---- the end ----------------------------------------------------------------------------------
+  std::vector<core::Bytes> keys() const;
+  // Laws 1 to 4. `view`: of one host at `now_ms`, after all hosts have become equal.
+  Violations check(const core::Bytes& key, const KeyView& view, std::uint64_t now_ms) const;
+  // Law 5: deletes of keys and second types. ConflictBook checks writes of one element.
+  Violations check_journals(const core::Bytes& key, const KeyView& view,
+                            std::uint64_t now_ms) const;
+  const Violations& violations() const { return violations_; }
+
+  std::uint64_t commands_run() const;
+  // Elements that lost to a SET or DEL of their key, and those of them that its host had held.
+  std::uint64_t journaled_by_deletes() const { return by_deletes_.size(); }
+  std::uint64_t false_ones() const { return false_ones_.size(); }
+
+ private:
+  using Hosts = std::uint32_t;
+  static constexpr Hosts host_bit(std::size_t host) { return Hosts{1} << host; }
+
+  struct Entry : Command {
+    std::size_t host = 0;
+    core::Bytes place{};  // The key of its record; of its element, for an increment.
+    bool has_run = false;
+    bool is_durable = false;             // Its client was told so.
+    bool has_met_batch = false;          // Its host has stored its record, or one that beats it.
+    bool is_set_aside = false;           // On a rescue list.
+    std::optional<core::Stamp> stamp{};  // Of an increment: that of its share.
+    Writes read = 0;                     // What it has replaced.
+    Writes held = 0;                     // Writes that its host had stored by then.
+    Writes heard_of = 0;                 // Or received.
+    Hosts stored_by = 0;
+    Hosts kept_by = 0;  // Durably.
+  };
+  struct Key {
+    std::deque<Entry> entries;
+    std::map<std::size_t, Writes> stored;  // By host.
+    std::map<std::size_t, Writes> received;
+    std::map<std::size_t, core::RecordHead> roots;
+    std::optional<core::RecordHead> newest_root;
+    Hosts newest_root_on = 0;
+    core::Hlc seen_expired;  // Some host has held a life time that ends everything up to here.
+    std::set<core::Bytes> expiring_fields;
+  };
+  class Judge;
+
+  void on_record(std::size_t host, std::uint64_t batch, const ports::RecordChange& change);
+  void on_root(std::size_t host, Key& key, const core::RecordHead& root);
+  void on_conflict(const ports::Conflict& conflict);
+  void note_life_time(std::size_t host, Key& key, const core::RecordHead& root);
+  static std::string text_of(const Entry& write);
+  static bool is_in(const Entry& entry, core::BytesView place, const core::Record& record);
+
+  std::map<core::Bytes, Key, std::less<>> keys_;
+  std::map<std::size_t, std::vector<Entry*>> calls_;  // By host.
+  std::map<std::size_t, std::deque<std::pair<std::uint64_t, Entry*>>> unsynced_;
+  std::map<std::size_t, core::Hlc> clocks_;
+  Hosts distrusted_ = 0;
+  using Loser = std::pair<core::Bytes, core::Stamp>;
+  std::set<Loser> journaled_;
+  std::set<Loser> by_deletes_;
+  std::set<Loser> false_ones_;
+  Violations violations_;
+};
+
+}

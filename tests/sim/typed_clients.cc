@@ -1,0 +1,243 @@
+#include "sim/typed_clients.h"
+
+#include <algorithm>
+#include <charconv>
+#include <format>
+#include <utility>
+
+#include "core/key.h"
+#include "core/limits.h"
+
+namespace starling::sim {
+namespace {
+
+using Act = Command::Act;
+using types::Type;
+
+constexpr std::array typed_kinds{Type::string, Type::hash, Type::set, Type::zset};
+constexpr std::uint64_t ticket_of_commands = 1;
+constexpr std::uint64_t ticket_of_snapshot = 2;
+
+// A text that is no number contains writes that no client has made.
+Writes writes_in(core::BytesView text) {
+  Writes writes = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), writes);
+  return error == std::errc{} && end == text.data() + text.size() ? writes : ~Writes{0};
+}
+
+Writes writes_in(Type type, const replica::Element& element) {
+  if (type == Type::set) return 0;
+  return type == Type::zset ? static_cast<Writes>(element.score) : writes_in(element.value);
+}
+
+}
+
+TypedClients::TypedClients(Timeline& timeline, const Plan& plan, core::Prng prng,
+                           Clients::Seams seams)
+    : timeline_{timeline},
+      knobs_{plan.knobs},
+      hosts_{plan.hosts + plan.spares},
+      prng_{prng},
+      seams_{std::move(seams)} {}
+
+void TypedClients::start() {
+  if (knobs_.typed_think_time == core::Duration{}) return;
+  for (std::size_t host = 0; host < hosts_; ++host) act_later(host);
+}
+
+void TypedClients::act_later(std::size_t host) {
+  const auto longest = static_cast<std::uint64_t>(2 * knobs_.typed_think_time.count());
+  timeline_.after(core::Duration{static_cast<std::int64_t>(prng_.below(longest))},
+                  [this, host] { act(host); });
+}
+
+void TypedClients::act(std::size_t host) {
+  if (is_stopped_) return;
+  if (!up_.contains(host)) return act_later(host);
+  std::vector<Order> orders;
+  const auto slot = prng_.below(slots_.size());
+  add_orders(orders, slot);
+  if (prng_.chance(1, 6))
+    add_orders(orders, (slot + 1 + prng_.below(slots_.size() - 1)) % slots_.size());
+
+  node::LocalCall call;
+  call.asker = seams_.asker(host, id, ticket_of_commands);
+  call.is_write = call.may_run_again = true;
+  call.ack = prng_.chance(1, 3) ? node::Ack::durable : node::Ack::fast;
+  std::vector<Command> commands;
+  for (const auto& order : orders) commands.push_back(order.command);
+  // A script need not name its keys.
+  if (prng_.chance(3, 4)) call.keys = {commands.front().key};
+  call.body = [this, host, orders](node::RecordAccess& records) -> core::Bytes {
+    std::vector<std::optional<Writes>> read;
+    for (const auto& order : orders) read.push_back(run(host, records, order));
+    if (!records.lacks_records()) book_.ran(host, read);
+    return {};
+  };
+  book_.begin(host, commands);
+  waiting_[host] = call.ack;
+  seams_.deliver(host, std::move(call));
+}
+
+// One command, or a transaction that goes on after a DEL or ends with a life time.
+void TypedClients::add_orders(std::vector<Order>& orders, std::size_t slot) {
+  auto& [generation, writes] = slots_[slot];
+  if (writes + 2 > writes_of_key_max) slots_[slot] = {generation + 1, 0};
+  const auto first = some_order(slot);
+  orders.push_back(first);
+  if (!prng_.chance(1, 2)) return;
+  const auto second = some_order(slot);
+  const bool is_delete = first.command.act == Act::erase && first.command.item == Item{};
+  const bool is_set = second.command.act == Act::put && second.command.item == Item{};
+  const bool creates = is_delete && second.command.amount != 0 && !is_set;
+  const bool limits = first.command.amount != 0 && second.command.act == Act::expire;
+  if (creates || limits) orders.push_back(second);
+}
+
+TypedClients::Order TypedClients::some_order(std::size_t slot) {
+  const bool has_life_times = slot % 2 == 1;
+  const bool has_all_types = slot / 2 == typed_kinds.size();
+  const auto type = typed_kinds[has_all_types ? prng_.below(typed_kinds.size()) : slot / 2];
+  const auto key =
+      core::encode_key(std::format("{}{}-{}", typed_prefix, slot, slots_[slot].generation));
+  Item item{type};
+  if (type != Type::string) {
+    // One name needs escaping, and one is too long for a key.
+    const auto number = prng_.below(4);
+    item.name = number == 3 && has_all_types
+                    ? core::Bytes(core::limits::short_name_bytes_max + 1, 'n')
+                    : core::Bytes{static_cast<char>('a' + number), number == 2 ? '\0' : 'x'};
+  }
+  const auto dice = prng_.below(100);
+  if (has_life_times && prng_.chance(1, 4)) {
+    const std::uint64_t longest[] = {1, 2'000, 8'000, 20'000, 3'600'000};
+    const auto lifetime_ms = prng_.below(longest[prng_.below(std::size(longest))]);
+    return {{key, Act::expire, type == Type::hash && dice < 25 ? item : Item{}},
+            dice < 85 ? std::optional{lifetime_ms} : std::nullopt};
+  }
+  if (dice < 8) return {{key, Act::erase}};
+  if (dice < 24 && type != Type::string) return {{key, Act::erase, item}};
+  const bool adds = type != Type::set && dice >= (type == Type::string ? 24 : 60);
+  return {{key, adds ? Act::add : Act::put, item, Writes{1} << slots_[slot].writes++}};
+}
+
+std::optional<Writes> TypedClients::run(std::size_t host, node::RecordAccess& records,
+                                        const Order& order) {
+  const auto& [key, act, item, amount] = order.command;
+  const auto& [type, name] = item;
+  const auto view = view_of(host, records, key);
+  const auto done = [](bool is_done, Writes read) {
+    return is_done ? std::optional{read} : std::nullopt;
+  };
+  const auto expiry_ms = order.lifetime_ms ? records.now_ms() + *order.lifetime_ms : 0;
+  const auto text = std::to_string(amount);
+  if (type == Type::string && act != Act::add) {
+    if (act == Act::expire) return done(records.amend(key, expiry_ms), 0);
+    if (act == Act::erase) return done(records.erase(key), view.all());
+    records.put(key, text, 0);
+    return view.all();
+  }
+  const bool is_there = view.values.contains(name);
+  if ((view.type != Type::none && view.type != type) || (amount == 0 && !is_there)) return {};
+  auto& collection = records.collection(key);
+  const auto gain = types::Decimal::from_integer(static_cast<std::int64_t>(amount));
+  const auto score = static_cast<double>(amount);
+  if (act == Act::expire) {
+    collection.amend_field(name, expiry_ms);
+  } else if (act == Act::erase) {
+    collection.erase(type, name);
+  } else if (act == Act::put) {
+    collection.put(type, {name, type == Type::hash ? text : core::BytesView{}, score});
+  } else if (type == Type::zset) {
+    collection.add_to_score(name, score);
+  } else {
+    type == Type::hash ? collection.add_to_field(name, gain) : collection.add(gain);
+  }
+  return is_there ? view.values.at(name) : 0;
+}
+
+// Reads the key in all ways that there are.
+KeyView TypedClients::view_of(std::size_t host, node::RecordAccess& records,
+                              const core::Bytes& key) {
+  const auto [type, expiry_ms, size] = records.describe(key);
+  KeyView view{type};
+  bool is_sound = true;
+  if (type == Type::string) {
+    const auto* const record = records.get(key);
+    view.values[{}] = record == nullptr ? ~Writes{0} : writes_in(record->value);
+  } else if (type != Type::none) {
+    auto& collection = records.collection(key);
+    collection.each(type, {}, 0, [&](const replica::Element& element) {
+      view.values[core::Bytes{element.name}] = writes_in(type, element);
+      return true;
+    });
+    is_sound = view.values.size() == size;
+    std::vector<std::pair<Writes, core::Bytes>> by_score;
+    for (const auto& [name, value] : view.values) {
+      const auto found = collection.find(type, name);
+      is_sound &= found && writes_in(type, *found) == value;
+      if (type == Type::zset) by_score.emplace_back(value, name);
+    }
+    std::ranges::sort(by_score);
+    std::vector<std::pair<Writes, core::Bytes>> listed;
+    const auto list = [&](const replica::Element& member) {
+      listed.emplace_back(writes_in(type, member), member.name);
+      return true;
+    };
+    if (type == Type::zset) {
+      collection.each_by_score(replica::ScoreRange::all(), core::Direction::forwards, 0, list);
+    }
+    is_sound &= listed == by_score;
+  }
+  if (records.lacks_records()) return view;
+  book_.on_read(host, key, view);
+  if (!is_sound) {
+    violations_.push_back(
+        {"the directory follows the records",
+         std::format(
+             "host {} at {} ms: {} has the size {} and lists {}, or finds or sorts other elements",
+             host, records.now_ms(), text_of_key(key), size, view.values.size())});
+  }
+  return view;
+}
+
+void TypedClients::read_all(std::size_t host) {
+  node::LocalCall call;
+  call.asker = seams_.asker(host, id, ticket_of_snapshot);
+  call.may_run_again = true;
+  call.body = [this, host](node::RecordAccess& records) -> core::Bytes {
+    Snapshot snapshot{.views = {}, .now_ms = records.now_ms()};
+    for (const auto& key : book_.keys()) snapshot.views[key] = view_of(host, records, key);
+    if (!records.lacks_records()) snapshots_[host] = std::move(snapshot);
+    return {};
+  };
+  seams_.deliver(host, std::move(call));
+}
+
+void TypedClients::on_reply(std::size_t host, std::uint64_t ticket, const node::LocalReply& reply) {
+  if (ticket != ticket_of_commands) return;
+  const auto level = waiting_.extract(host).mapped();
+  if (std::holds_alternative<node::Refused>(reply)) {
+    ++refused_;
+    book_.refused(host);
+  } else {
+    book_.acknowledged(host, level);
+  }
+  act_later(host);
+}
+
+void TypedClients::on_host_down(std::size_t host, std::uint64_t batches_left) {
+  up_.erase(host);
+  book_.on_down(host, batches_left);
+  if (waiting_.erase(host) > 0) act_later(host);
+}
+
+Violations TypedClients::violations() const {
+  auto all = violations_;
+  for (const auto& [host, level] : waiting_) {
+    all.push_back({"answers", std::format("a call on typed keys got no reply from host {}", host)});
+  }
+  return all;
+}
+
+}

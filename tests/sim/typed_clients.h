@@ -1,0 +1,79 @@
+#pragma once
+// One more application on each host. It uses hashes, sets, sorted sets and counters, on keys of its
+// own, and tells a TypeBook what it does and reads.
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "core/prng.h"
+#include "sim/clients.h"
+#include "sim/type_book.h"
+
+namespace starling::sim {
+
+class TypedClients {
+ public:
+  static constexpr node::ClientId id{~std::uint64_t{1}};
+
+  struct Snapshot {
+    std::map<core::Bytes, KeyView> views;
+    std::uint64_t now_ms = 0;
+  };
+
+  // Answers must come to on_reply().
+  TypedClients(Timeline& timeline, const Plan& plan, core::Prng prng, Clients::Seams seams);
+
+  void start();
+  void stop() { is_stopped_ = true; }
+  // Reads all keys. The answer appears in snapshots().
+  void read_all(std::size_t host);
+
+  void on_reply(std::size_t host, std::uint64_t ticket, const node::LocalReply& reply);
+  void on_host_up(std::size_t host) { up_.insert(host); }
+  void on_host_down(std::size_t host, std::uint64_t batches_left);
+
+  TypeBook& book() { return book_; }
+  const std::map<std::size_t, Snapshot>& snapshots() const { return snapshots_; }  // By host.
+  std::uint64_t refused() const { return refused_; }
+  // Calls without a reply, and ways to read one key that contradict each other.
+  Violations violations() const;
+
+ private:
+  // One key is in use for each type and one for all types, each with and without life times.
+  struct Slot {
+    std::uint64_t generation = 0;
+    std::size_t writes = 0;
+  };
+  struct Order {
+    Command command;
+    std::optional<std::uint64_t> lifetime_ms{};  // None: no end.
+  };
+
+  void act_later(std::size_t host);
+  void act(std::size_t host);
+  void add_orders(std::vector<Order>& orders, std::size_t slot);
+  Order some_order(std::size_t slot);
+  // What the command has replaced; none: it did nothing.
+  std::optional<Writes> run(std::size_t host, node::RecordAccess& records, const Order& order);
+  KeyView view_of(std::size_t host, node::RecordAccess& records, const core::Bytes& key);
+
+  Timeline& timeline_;
+  Knobs knobs_;
+  std::size_t hosts_;
+  core::Prng prng_;
+  Clients::Seams seams_;
+  TypeBook book_;
+  std::array<Slot, 10> slots_;
+  std::set<std::size_t> up_;
+  std::map<std::size_t, node::Ack> waiting_;  // By host.
+  std::map<std::size_t, Snapshot> snapshots_;
+  std::uint64_t refused_ = 0;
+  Violations violations_;
+  bool is_stopped_ = false;
+};
+
+}
