@@ -439,8 +439,13 @@ void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head
   if (stored.bytes_left_out > 0) return;
   // A share holds the increments up to its amendment.
   const auto& written = core::is_share(key) ? head.made() : head.stamp;
-  const bool is_covered = stability.membership_history().covers(written.origin, written.hlc);
-  const auto fence = stability::fence_for(stability.horizon(), stability.since(), is_covered);
+  const auto covers = [this](const core::Stamp& stamp) {
+    return stability.membership_history().covers(stamp.origin, stamp.hlc);
+  };
+  const bool is_covered = covers(head.stamp) && covers(written);
+  // The fence is that of the session. With another one the record would neither move nor leave.
+  const auto fence =
+      stability::fence_for(stability.horizon(), stability.since(), covers(head.stamp));
   const bool is_unheard =
       stability::is_unheard(written, shared_since_.origin, stability.acknowledged());
   const auto fate = stability::fate_of(fence, head.stamp.hlc, is_covered && !is_unheard);
