@@ -533,7 +533,11 @@ std::optional<Stored> World::stored_on(std::size_t host) {
   auto everything = hosts_[host]->everything();
   if (!everything.corrupt.empty()) return std::nullopt;
   Stored stored;
-  stored.now_ms = std::max(newest_wall_, core::hlc_of(hosts_[host]->wall())).ms();
+  // Life times follow the clock of the node, which peers and earlier clock steps have moved ahead.
+  constexpr std::uint64_t lead_ms_max = 10'000;
+  auto newest = newest_wall_;
+  for (const auto& each : hosts_) newest = std::max(newest, core::hlc_of(each->wall()));
+  stored.now_ms = newest.ms() + lead_ms_max;
   for (auto& listed : everything.records) {
     if (is_typed(listed.key))
       stored.records.emplace(std::move(listed.key), std::move(listed.record));
