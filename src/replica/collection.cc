@@ -10,7 +10,7 @@
 #include "merkle/hash.h"
 #include "replica/replica.h"
 #include "replica/transaction.h"
-#include "types/ended_shares.h"
+#include "types/other_horizon.h"
 
 namespace starling::replica {
 
@@ -19,6 +19,17 @@ using core::Kind;
 using types::Reading;
 using types::Row;
 using types::Type;
+
+namespace {
+
+void note_writer(core::Context& writers, const core::Stamp& written) {
+  core::add_to(writers, written);
+  if (writers.size() > core::limits::context_entries_max) {
+    writers.erase(std::ranges::min_element(writers));
+  }
+}
+
+}
 
 ScoreRange ScoreRange::all() {
   constexpr auto infinity = std::numeric_limits<double>::infinity();
@@ -37,12 +48,10 @@ Collection::Collection(Replica& replica, Transaction& transaction, core::BytesVi
     entry_ = types::DirectoryEntry::decode(stored->record.value);
     was_key_ = entry_.is_key();
   }
+  // Nothing tells which generations of orders are stored. Following the root may end the doubt.
+  if (entry_.is_doubted) entry_.generation = std::max(entry_.generation, replica.hlc().value);
   follow_root();
-  if (entry_.is_doubted) {
-    // Nothing tells which generations of orders are stored.
-    entry_.generation = std::max(entry_.generation, replica.hlc().value);
-    entry_.begin_count(entry_.counted_above);
-  }
+  if (entry_.is_doubted) entry_.begin_count(entry_.counted_above);
   if (entry_.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
 }
 
@@ -247,13 +256,7 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
   newest = counted == 0 ? reading.newest : std::max(newest, reading.newest);
   entry_.newest_element = std::max(entry_.newest_element, reading.written);
   entry_.newest_share = std::max(entry_.newest_share, reading.newest_share);
-  if (reading.written.origin) {
-    auto& writers = entry_.writers;
-    core::add_to(writers, reading.written);
-    if (writers.size() > core::limits::context_entries_max) {
-      writers.erase(std::ranges::min_element(writers));
-    }
-  }
+  if (reading.written.origin) note_writer(entry_.writers, reading.written);
   if (const auto place = place_in_order(key, reading)) {
     core::Bytes long_name{key.kind == Kind::scored ? reading.long_name : core::BytesView{}};
     if (key.kind == Kind::field) {
@@ -493,8 +496,7 @@ void Collection::replace(core::Record root) {
   for (const auto& [hlc, origin] : entry_.writers) {
     root.context.push_back({std::min(hlc, replica_.heard_up_to(origin)), origin});
   }
-  if (entry_.has_shares && root_ &&
-      types::keeps_ended_shares(*root_, now_ms_, replica_.stability.horizon())) {
+  if (root_ && types::keeps_ended_shares(*root_, now_ms_, replica_.stability.horizon())) {
     root.context.push_back(types::stamp_of_ended_shares(*root_));
   }
   const auto* const written = transaction_.write(key_, std::move(root), stamps_above());
@@ -556,12 +558,12 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead) {
   const auto& stamp = dead.head.stamp;
   const bool is_deleted = root_ && !core::is_reserved(root_->stamp.origin) && stamp < root_->stamp;
   if (!is_deleted || core::is_share(key) || dead.head.is_expired(now_ms_)) return;
-  // The horizon passes a write only when no write that had not seen it can come any more.
+  // A context leaves out what all members hold. Such a write has met the delete on the node that
+  // made it, or on its own.
   const auto& stability = replica_.stability;
-  if (stamp.hlc <= stability.horizon() &&
-      stability.membership_history().covers(stamp.origin, stamp.hlc)) {
-    return;
-  }
+  const auto held =
+      std::max(stability.horizon(), stability.held_by_all(root_->stamp.origin, stamp.origin));
+  if (stamp.hlc <= held && stability.membership_history().covers(stamp.origin, stamp.hlc)) return;
   auto root = root_record();
   if (!core::has_seen(root, stamp)) journal(key, dead, std::move(root));
 }
@@ -626,6 +628,8 @@ void Collection::foresee(core::BytesView key, const core::Record& record) {
     entry_.has_elements |= !split.is_share && !record.head.tombstone;
     if (record.head.tombstone) {
       entry_.removed_at = std::max(entry_.removed_at, record.head.stamp.hlc);
+    } else if (!split.is_share) {
+      note_writer(entry_.writers, record.head.stamp);  // Also if it has expired with its key.
     }
   });
   const bool is_hidden = entry_.has_two_types() && !entry_.is_counting &&
