@@ -257,7 +257,9 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
 // Versions of a share are no conflict: they join, or the later one has begun the share again.
 bool Merger::take_share(Work& work, ports::KeyedRecord incoming) {
   auto& [key, record] = incoming;
-  if (!replica_.has_room_for(record.head, record.value.size())) {
+  // A share that has ended is part of a delete, which a full disk takes, too.
+  const core::RecordHead change{.tombstone = record.head.is_expired(replica_.life_time().ms())};
+  if (!replica_.has_room_for(change, record.value.size())) {
     ++work.merged.refused;
     return false;
   }
