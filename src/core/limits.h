@@ -447,6 +447,12 @@ inline constexpr std::size_t scans_at_once_max = 4;
 inline constexpr std::size_t scan_looked_at_max = 16 * 1024;
 // The same within one leaf.
 inline constexpr std::size_t scan_in_leaf_max = 1024 * 1024;
+// HSCAN, SSCAN and ZSCAN list a key with so few elements in one answer, whatever COUNT says.
+inline constexpr std::size_t scan_whole_elements_max = 1'000;
+// A long name and its value together. The record has some more bytes, and must fit into one frame.
+inline constexpr std::size_t element_bytes_max = value_bytes_max - 1024;
+// Single elements that an intersection or a random choice may look up: some 100 ms.
+inline constexpr std::size_t call_lookups_max = 256 * 1024;
 // Patterns of KEYS, SCAN, CONFIG GET and COMMAND LIST. A match may take as many steps as the
 // pattern has bytes times the bytes of the text.
 inline constexpr std::size_t pattern_bytes_max = 1024;

@@ -6,19 +6,6 @@
 
 #include "core/limits.h"
 
-namespace starling::core::limits {
-
-// Records and derived entries that one call may change, or wait for. Each takes some 700 bytes
-// until the store has it, and the call holds up all other clients for 3 µs each.
-// HSCAN, SSCAN and ZSCAN list a key with so few elements in one answer, whatever COUNT says.
-inline constexpr std::size_t scan_whole_elements_max = 1'000;
-// A long name and its value together. The record has some more bytes, and must fit into one frame.
-inline constexpr std::size_t element_bytes_max = value_bytes_max - 1024;
-// Single elements that an intersection or a random choice may look up: some 100 ms.
-inline constexpr std::size_t call_lookups_max = 256 * 1024;
-
-}
-
 namespace starling::resp::texts {
 
 // The version of Redis whose behaviour we follow. Clients choose their features by it.
