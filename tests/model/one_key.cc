@@ -428,6 +428,11 @@ void State::finish(Rule left_out) {
   for_all(Act::repair);
   for_all(Act::sweep);
   for_all(Act::repair);
+  if (are_equal()) return;
+  // A share may be dead only on the hosts that still have the root.
+  for_all(Act::purge);
+  for_all(Act::sweep);
+  for_all(Act::repair);
 }
 
 void State::pass_everything(Rule left_out) {

@@ -189,7 +189,12 @@ std::string walk(std::uint64_t walks) {
 }
 
 TEST_CASE("all small histories of one key keep the laws of types") {
-  for (const auto* commands : {&counter, &hash}) {
+  const Steps of_counter{{Act::increment, 0, number}, {Act::set, 0, number}, {Act::expire, 0, 1}};
+  const Steps of_hash{{Act::set, 0, field_f},
+                      {Act::erase, 0, field_f},
+                      {Act::erase, 0, number},
+                      {Act::expire, 0, 1}};
+  for (const auto* commands : {&of_counter, &of_hash}) {
     const Search search{*commands, searched_commands_max};
     std::printf("one key: %zu states\n", search.states());
     CHECK_MESSAGE(search.broken().empty(), search.broken());

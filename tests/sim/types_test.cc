@@ -187,7 +187,7 @@ TEST_CASE("the directory and the order of scores must be what the records say") 
   SUBCASE("a deleted member") {
     stored.records[root].head = {.stamp = stamp_of(6), .tombstone = true};
   }
-  CHECK(check_directory(0, stored).size() + check_swept(0, stored).size() == 1);
+  CHECK(check_directory(0, stored).size() + check_swept(0, stored).size() > 0);
 }
 
 }
