@@ -138,7 +138,11 @@ void Collection::remove_old_orders() {
 // Takes expired fields out of the count. False: there were none.
 bool Collection::reap() {
   if (entry_.expiring == 0) return false;
-  const auto reaped = remove_orders(expired_fields());
+  // Until the horizon has passed it, a field lives again if the clock is set back.
+  auto passed = expired_fields();
+  passed.end =
+      std::min(passed.end, types::order_key(passed.begin, replica_.stability.horizon().ms() + 1));
+  const auto reaped = remove_orders(passed);
   if (reaped == 0) return false;
   entry_.expiring -= std::min<std::uint64_t>(entry_.expiring, reaped);
   auto& fields = entry_.of(types::Type::hash).count;
