@@ -155,7 +155,8 @@ ElementKey split_element(BytesView encoded) {
   const auto end = encoded.find(end_mark, begin);
   STARLING_ASSERT(end != BytesView::npos);
   const auto element = encoded.substr(0, end + end_mark.size());
-  return {root, Kind{encoded[begin - 1]}, encoded.substr(begin, end - begin), element,
+  const Kind kind{encoded[begin - 1]};
+  return {root, kind, encoded.substr(begin, end - begin), kind == Kind::number ? encoded : element,
           element.size() < encoded.size()};
 }
 

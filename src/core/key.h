@@ -70,7 +70,8 @@ struct ElementKey {
   BytesView root;
   Kind kind;
   BytesView escaped;  // The sub-key as it is encoded: see unescape().
-  BytesView element;  // The whole key, without what a share adds.
+  // The whole key, without what a share adds. But each share of a counter is an element by itself.
+  BytesView element;
   bool is_share;
 };
 // Requires that is_encoded_key() holds for the key, and that it is in the space `elements`.

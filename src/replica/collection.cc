@@ -112,13 +112,13 @@ std::uint64_t Collection::version() {
 Reading Collection::read(core::BytesView element) {
   Reading reading;
   const auto key = core::split_element(element);
-  if (entry_.has_shares && key.kind != Kind::member) {
+  if (entry_.has_element_shares && (key.kind == Kind::field || key.kind == Kind::scored)) {
     transaction_.each(
         types::range_of_element(element), Direction::forwards, 0, [&](const Row& row) {
           reading.add(core::split_element(row.key), row, entry_.counted_above, now_ms_);
           return true;
         });
-  } else if (entry_.has_elements && key.kind != Kind::number) {
+  } else if (key.is_share ? entry_.has_shares : entry_.has_elements) {
     const auto* const stored = transaction_.read(element, ports::Want::values);
     if (stored == nullptr || stored->presence != ports::Presence::found) return reading;
     const auto& [head, value, is_bare, context] = stored->record;
@@ -216,7 +216,7 @@ std::uint64_t Collection::count(const ScoreRange& range) {
 
 std::optional<types::Decimal> Collection::gain() {
   if (entry_.of(Type::string).count == 0) return std::nullopt;
-  return read(core::encode_element(key_, Kind::number, {})).gain;
+  return entry_.gain;
 }
 
 // ---- following a change of one element ----------------------------------------------------------
@@ -245,6 +245,7 @@ void Collection::uncount(const core::ElementKey& key, const Reading& reading) {
     if (key.kind == Kind::field) --entry_.expiring;
     transaction_.set_derived(*place, std::nullopt, Transaction::Known::present);
   }
+  if (key.kind == Kind::number) entry_.gain = entry_.gain - *reading.gain;
   auto& counted = entry_.of(types::type_of(key.kind)).count;
   counted -= std::min<std::uint64_t>(counted, 1);
 }
@@ -267,6 +268,7 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
     entry_.has_order = true;
     transaction_.set_derived(*place, std::move(long_name), Transaction::Known::absent);
   }
+  if (key.kind == Kind::number) entry_.gain = entry_.gain + *reading.gain;
   ++counted;
 }
 
@@ -275,9 +277,7 @@ bool Collection::change_element(core::BytesView element,
   const auto key = core::split_element(element);
   if (entry_.is_clearing) transaction_.refuse(Refusal::too_many_elements);
   // It will be changed or read again, so it is read from the store only once.
-  if (key.kind != Kind::number && entry_.has_elements) {
-    transaction_.hold(element, ports::Want::values);
-  }
+  if (key.is_share || entry_.has_elements) transaction_.hold(element, ports::Want::values);
   const auto before = read(element);
   const bool had_two_types = entry_.has_two_types();
   change(before);
@@ -436,12 +436,12 @@ void Collection::add_to_share(core::BytesView element, core::BytesView name,
                               core::FunctionRef<void(types::Share&)> add) {
   before_creating();
   const auto key = core::encode_share(element, replica_.options.id, replica_.series());
-  change_element(element, [&](const Reading& before) {
+  const auto split = core::split_element(key);
+  change_element(split.element, [&](const Reading& before) {
     const auto* const stored = transaction_.hold(key, ports::Want::values);
     if (stored == nullptr) return;
     const auto head = stored->record.head;
     const auto now = transaction_.stamp_above(std::max(stamps_above(), head.made().hlc));
-    const auto split = core::split_element(key);
     // A share that counts nothing any more begins again.
     const bool goes_on = stored->presence == ports::Presence::found && head.is_live(now_ms_) &&
                          !entry_.counted_above.ends(true, head.stamp);
@@ -579,12 +579,14 @@ void Collection::journal_if_dead(core::BytesView key) {
 // Increments that a text hides: the text is no number, and its writer had not seen them.
 void Collection::journal_gains(core::BytesView element) {
   const auto key = core::split_element(element);
-  if (!entry_.has_shares || key.kind == Kind::scored || !read(element).gain) return;
+  const bool is_number = key.kind == Kind::number;
+  if (!entry_.has_shares || key.kind == Kind::scored || !(is_number ? gain() : read(element).gain)) {
+    return;
+  }
   const auto* const stored =
-      transaction_.hold(key.kind == Kind::number ? key_ : element, ports::Want::values);
+      transaction_.hold(is_number ? key_ : element, ports::Want::values);
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
   const auto& text = stored->record;
-  const bool is_number = key.kind == Kind::number;
   if (!text.head.is_live(now_ms_) || (!is_number && is_covered(key, text.head))) return;
   if (types::Decimal::parse(is_number ? text.value : types::split_value(key, text.value).payload)) {
     return;

@@ -12,6 +12,7 @@ namespace {
 using core::limits::run_rows;
 
 constexpr std::size_t evictions_at_once_max = 4096;
+constexpr std::size_t idle_calls_max = 4096;
 
 // Without its rows; with the node of the map and the blocks of the shared pointers.
 std::size_t memory_of(const RangeCache::Run& run) {
@@ -51,6 +52,7 @@ RangeCache::ByBegin::iterator RangeCache::run_of(core::BytesView key) {
 }
 
 RangeCache::Run* RangeCache::find(core::BytesView place, core::Direction direction) {
+  idle_calls_ = 0;
   auto at = runs_.end();
   if (direction == core::Direction::forwards) {
     at = run_of(place);
@@ -157,6 +159,7 @@ void RangeCache::forget(core::BytesView key) {
 }
 
 void RangeCache::limit(std::size_t bytes_max) {
+  if (++idle_calls_ > idle_calls_max) bytes_max = 0;
   if (bytes_ <= bytes_max) return;
   auto at = runs_.lower_bound(hand_);
   auto steps = std::min(evictions_at_once_max, 2 * runs_.size());

@@ -67,7 +67,8 @@ class RangeCache {
   void on_change(core::BytesView key, bool was_there, const core::Record* after);
   // Drops the run of this key.
   void forget(core::BytesView key);
-  // Evicts some of what is too much; call it regularly, but not while runs are being read.
+  // Evicts some of what is too much; call it regularly, but not while runs are being read. If no
+  // run has been read for many calls, all are too much.
   void limit(std::size_t bytes_max);
 
   std::size_t bytes() const { return bytes_; }
@@ -83,6 +84,7 @@ class RangeCache {
   ByBegin runs_;
   ByBegin::iterator last_ = runs_.end();  // A command uses one run several times.
   std::size_t bytes_ = 0;
+  std::size_t idle_calls_ = 0;  // Of limit().
   core::Bytes hand_;  // Where the eviction goes on (the CLOCK algorithm).
 };
 

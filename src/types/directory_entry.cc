@@ -22,7 +22,8 @@ auto flags_of(auto& entry) {
                     &entry.has_element_shares, &entry.is_clearing};
 }
 
-void visit_numbers(auto& entry, const auto& visit) {
+// `gain`: the low and the high half of that of the entry.
+void visit_numbers(auto& entry, std::array<std::uint64_t, 2>& gain, const auto& visit) {
   const auto stamp = [&](auto& one) {
     visit(one.hlc.value);
     visit(one.origin.value);
@@ -36,6 +37,8 @@ void visit_numbers(auto& entry, const auto& visit) {
     visit(floors->shares.value);
   }
   stamp(entry.newest_element);
+  visit(gain[0]);
+  visit(gain[1]);
   for (auto* number :
        {&entry.newest_share.value, &entry.expiring, &entry.last_expiry_ms, &entry.removed_at.value,
         &entry.generation, &entry.changes, &entry.root_expiry_ms, &entry.root_made.value}) {
@@ -145,6 +148,7 @@ void DirectoryEntry::follow(const std::optional<core::RecordHead>& root, std::ui
 
 void DirectoryEntry::count_nothing(const Floors& floors) {
   types = {};
+  gain = {};
   counted_above = floors;
   newest_element = {};
   newest_share = {};
@@ -171,7 +175,9 @@ core::Bytes DirectoryEntry::encode() const {
     fixed |= static_cast<std::uint64_t>(journaled_for) << 16 | writers.size() << 24;
     bit = 32;
     char* end = begin + fixed_entry_bytes;
-    visit_numbers(*this, [&](std::uint64_t number) {
+    std::array halves{static_cast<std::uint64_t>(gain.bits()),
+                      static_cast<std::uint64_t>(gain.bits() >> 64)};
+    visit_numbers(*this, halves, [&](std::uint64_t number) {
       fixed |= std::uint64_t{number != 0} << bit++;
       if (number != 0) end = core::put_little_endian(end, number);
     });
@@ -202,9 +208,11 @@ DirectoryEntry DirectoryEntry::decode(core::BytesView bytes) {
   for (auto* flag : flags_of(entry)) *flag = (fixed >> bit++ & 1) != 0;
   entry.journaled_for = static_cast<Type>(fixed >> 16 & 0xFF);
   bit = 32;
-  visit_numbers(entry, [&](std::uint64_t& number) {
+  std::array<std::uint64_t, 2> halves{};
+  visit_numbers(entry, halves, [&](std::uint64_t& number) {
     if ((fixed >> bit++ & 1) != 0) number = take();
   });
+  entry.gain = Decimal::from_bits(Decimal::Bits{halves[1]} << 64 | halves[0]);
   entry.writers.resize(fixed >> 24 & 0xFF);
   for (auto& writer : entry.writers) writer = {{take()}, {take()}};
   entry.counted_to = bytes;

@@ -20,7 +20,8 @@ struct DirectoryEntry {
   };
 
   // ---- what is counted
-  std::array<OfType, 4> types{};  // A counter is one element of the type `string`.
+  std::array<OfType, 4> types{};  // The shares of a counter count as elements of `string`.
+  Decimal gain{};  // Of these shares.
   Floors counted_above{};
   core::Stamp newest_element{};  // Upper bounds for the stamps of counted elements and shares.
   core::Hlc newest_share{};

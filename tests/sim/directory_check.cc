@@ -45,10 +45,12 @@ std::string fault_of(const Stored& stored, const core::Bytes& root, const Direct
   const auto expiring = keys_beginning(stored.derived, by_expiry);
   std::map<Type, std::uint64_t> counts{{Type::hash, expiring.size()}};
   std::set<core::Bytes> scored;
+  types::Decimal gain;
   for (const auto& [element, reading] : readings_of(stored, root, entry.counted_above)) {
     if (!reading.is_counted) continue;
     const auto key = core::split_element(element);
     const auto sub_key = core::unescape(key.escaped);
+    if (key.kind == Kind::number) gain = gain + *reading.gain;
     if (key.kind == Kind::scored) {
       scored.insert(types::order_key(by_score, types::rank_of_score(reading.score), sub_key));
     }
@@ -64,6 +66,7 @@ std::string fault_of(const Stored& stored, const core::Bytes& root, const Direct
     return std::format("it counts {} of the type {}, and has {}", entry.of(type).count,
                        types::name_of(type), counts[type]);
   }
+  if (entry.gain != gain) return "its total is not that of the shares";
   if (entry.expiring != expiring.size()) return "it counts other expiring fields than it sorts";
   return scored == keys_beginning(stored.derived, by_score) ? "" : "its order of scores is wrong";
 }

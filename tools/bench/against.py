@@ -42,7 +42,7 @@ def throughput(builds, pairs, requests):
         ratios = {}
         for name, command, options in LOADS:
             def rate(node):
-                return float(row_of_benchmark(node.redis_port, command, requests * (4 if options else 1), *options)["rps"])
+                return float(row_of_benchmark(node.redis_port, requests * (4 if options else 1), "-t", command, *options)["rps"])
 
             rate(ours), rate(theirs)  # Fills caches.
             ratios[name] = []
@@ -64,9 +64,9 @@ def instructions(build, requests=20_000):
             counts = {}
             for number, command in enumerate(("SET", "GET"), 1):
                 load = ("-c", "1", "-P", "200")
-                row_of_benchmark(node.redis_port, command, requests, *load)
+                row_of_benchmark(node.redis_port, requests, "-t", command, *load)
                 control("--zero")
-                row_of_benchmark(node.redis_port, command, requests, *load)
+                row_of_benchmark(node.redis_port, requests, "-t", command, *load)
                 control("--dump")
                 total = re.search(r"^totals: (\d+)", pathlib.Path(f"{out}.{number}").read_text(), re.MULTILINE)
                 counts[command] = int(total[1]) / requests

@@ -61,7 +61,7 @@ def next_to_redis(table, repetitions):
             ratios = []
             for _ in range(repetitions):
                 ours, theirs = (
-                    50_000 / float(redis_compare.row_of_benchmark(port, command, 50_000, "-c", "1")["rps"])
+                    50_000 / float(redis_compare.row_of_benchmark(port, 50_000, "-t", command, "-c", "1")["rps"])
                     for port in (node.redis_port, redis_port))
                 ratios.append(ours / theirs)
             table.row(f"{command} one at a time, time against redis-server", statistics.median(ratios), bar)
@@ -111,7 +111,7 @@ def beside_a_load(table, repetitions):
         longest = []
         for _ in range(repetitions):
             other = OtherClient(node.redis_port)
-            redis_compare.row_of_benchmark(node.redis_port, "SET", 300_000, "-P", "500")
+            redis_compare.row_of_benchmark(node.redis_port, 300_000, "-t", "SET", "-P", "500")
             longest.append(other.stop()[1])
         table.row("longest wait of another client beside SETs in pipelines of 500", statistics.median(longest), 10, " ms")
 

@@ -13,6 +13,8 @@ PURE = set("""algorithm array bit charconv chrono compare concepts cstddef cstdi
     string string_view tuple type_traits utility variant vector version""".split())
 OF_THE_WORLD = re.compile(  # Forbidden names that need none of the other headers.
     r"\b(now|s?rand|getenv)\(|\b(thread_local|throw|catch|double|float|co_(await|yield|return))\b")
+# Scores of sorted sets are doubles. These files only add and compare them, which IEEE 754 defines to the last bit.
+WITH_SCORES = re.compile(r"src/(types/(element|share)|replica/(collection|rewrite))\.(cc|h)$")
 EVERYWHERE = re.compile(r"\busing namespace\b(?!.*literals)|\bnew[ (]|\bdelete \w")
 
 
@@ -46,6 +48,10 @@ def violations(root):
             code = re.sub(r'"(\\.|[^"\\])*"', '""', line).split("//")[0]
             if EVERYWHERE.search(code) or "TODO(now)" in line:
                 yield path, number, "banned"
+            if WITH_SCORES.search(path.as_posix()):
+                if line == "#include <cmath>":
+                    continue
+                code = re.sub(r"\bdouble\b", "", code)
             if is_pure and OF_THE_WORLD.search(code):
                 yield path, number, "banned in the pure layers"
             include = re.match(r'\s*#\s*include\s*([<"])([^>"]+)[>"]', line)
