@@ -33,9 +33,13 @@ def names(entries):
     return {(one["key"], one.get("key_type"), one.get("element"), one.get("share_of")) for one in entries if "key" in one}
 
 
-def reading(a):
-    run(a, "HSET user name Ada city London", "HPEXPIREAT user 4102444800000 FIELDS 1 city", "SADD tags red blue",
+def write_each_type(node):
+    run(node, "HSET user name Ada city London", "HPEXPIREAT user 4102444800000 FIELDS 1 city", "SADD tags red blue",
         "ZADD board 10 ada 9.5 bob", "INCRBY hits 5", "SET plain v")
+
+
+def reading(a):
+    write_each_type(a)
     with checks.case("get prints each type"):
         contains(says(a, "get", "user"), "FIELD", "EXPIRES", "London", "2100-01-01")
         equal(says(a, "get", "user", "--plain"), "city\tLondon\t4102444800000\nname\tAda\t\n")
@@ -144,14 +148,14 @@ def events(a, b):
                 watcher.terminate()
 
 
-def backup(a, b, folder):
+def backup(a, folder):
     def contents(node):
         return [objects(node, "get", key) for key in ("user", "tags", "board", "hits")], node.redis("DBSIZE")
 
     with checks.case("a backup has all types"):
+        write_each_type(a)
         expected = contents(a)
         says(a, "backup", folder / "backup")
-        says(b, "freeze")  # It sends no records.
         a.stop()
         says(a, "restore", folder / "backup", "--data-dir", folder / "restored")
         a.start(data_dir=str(folder / "restored")).wait_ready()
@@ -159,12 +163,15 @@ def backup(a, b, folder):
         says(a, "verify")
 
 
-with tempfile.TemporaryDirectory(prefix="starling-") as name, Cluster(pathlib.Path(name, "cluster"), 2) as pair:
-    first, second = checks.nodes = pair.nodes
-    pair.wait_linked()
-    reading(first)
-    differences(pair, first, second)
-    conflicts(pair, first, second)
-    events(first, second)
-    backup(first, second, pathlib.Path(name))
+with tempfile.TemporaryDirectory(prefix="starling-") as name:
+    with Cluster(pathlib.Path(name, "pair"), 2) as pair:
+        first, second = checks.nodes = pair.nodes
+        pair.wait_linked()
+        reading(first)
+        differences(pair, first, second)
+        conflicts(pair, first, second)
+        events(first, second)
+    with Cluster(pathlib.Path(name, "alone"), 1) as alone:
+        checks.nodes = alone.nodes
+        backup(alone.nodes[0], pathlib.Path(name))
 checks.end()

@@ -103,7 +103,9 @@ inline node::KeyFinding finding() {
           .value_bytes = 63,
           .is_rescued = true,
           .is_frozen = true,
-          .is_current = false};
+          .is_current = false,
+          .elements = 70,
+          .elements_hash = 71};
 }
 
 struct NamedDatagram {

@@ -125,7 +125,7 @@ TEST_CASE("a node tells of changes by clients and peers while somebody listens")
   pair.b.del("nothing");
   std::map<core::Bytes, std::vector<How>> seen;
   for (const auto& changed : pair.b.changed) {
-    for (const auto& [key, how, expiry_ms] : changed.changes) seen[key].push_back(how);
+    for (const auto& [key, how, expiry_ms, type] : changed.changes) seen[key].push_back(how);
   }
   CHECK(seen[core::encode_key("mine")] == std::vector{How::created, How::deleted});
   CHECK(seen[core::encode_key("theirs")] == std::vector{How::created});

@@ -18,7 +18,7 @@ TEST_CASE("INFO contains the fields that clients read") {
   FakeServer server;
   CHECK(has(server.ask("info"), "loading:1"));
   server.node.status.is_ready = true;
-  server.node.status.live_records[0] = 7;
+  server.node.status.keys[0] = 7;
   server.node.status.expiring_records[0] = 3;
   server.node.status.cached_record_bytes = 345'678;
   server.node.daemon.resident_bytes = 12'345'678;
@@ -96,7 +96,7 @@ TEST_CASE("TIME, DBSIZE and MODULE LIST reply as Redis does") {
   FakeServer server;
   server.node.now += 250;
   CHECK(server.ask("TIME") == "*2\r\n" + bulk("1800000000") + bulk("250000"));
-  server.node.status.live_records[0] = 12;
+  server.node.status.keys[0] = 12;
   CHECK(server.ask("DBSIZE") == ":12\r\n");
   CHECK(server.ask("MODULE LIST") == "*0\r\n");
 }

@@ -138,8 +138,8 @@ TEST_CASE("FLUSHDB deletes one database, FLUSHALL all of them and no document") 
 
 TEST_CASE("DBSIZE and INFO count each database, and no document") {
   Fixture test;
-  test.server.node.status.live_records = {7, 3};
-  test.server.node.status.live_records[core::documents] = 99;
+  test.server.node.status.keys = {7, 3};
+  test.server.node.status.keys[core::documents] = 99;
   test.server.node.status.expiring_records[1] = 2;
   CHECK(test.ask("DBSIZE") == ":7\r\n");
   CHECK(test.ask_in(1, "DBSIZE") == ":3\r\n");

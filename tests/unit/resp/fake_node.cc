@@ -122,7 +122,7 @@ core::Stamp FakeNode::last_change(core::BytesView key) {
 
 std::uint64_t FakeNode::live_records(core::Space database) const {
   const auto is_there = [&](const auto& entry) { return core::space_of(entry.first) == database; };
-  return status.live_records[database] +
+  return status.keys[database] +
          static_cast<std::uint64_t>(std::ranges::count_if(records_, is_there));
 }
 
