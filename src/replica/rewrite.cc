@@ -1,6 +1,5 @@
 #include "replica/rewrite.h"
 
-#include <cmath>
 #include <optional>
 
 namespace starling::replica {
@@ -40,7 +39,8 @@ Rewritten add_gain(Collection& collection, core::Kind kind, core::BytesView name
   const auto present = collection.find(types::type_of(kind), name);
   if (kind == core::Kind::scored) {
     const auto gain = share.gain_of_score();
-    if (std::isnan(gain + (present ? present->score : 0))) return Rewritten::no_number;
+    const auto sum = gain + (present ? present->score : 0);
+    if (sum != sum) return Rewritten::no_number;  // NaN.
     collection.add_to_score(name, gain);
     return Rewritten::done;
   }
