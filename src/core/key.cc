@@ -14,7 +14,6 @@ namespace {
 constexpr char zero_escaped = '\xFF';
 constexpr char terminator = '\x01';
 constexpr std::size_t origin_bytes = 8;
-constexpr std::size_t share_bytes = origin_bytes + 8;
 constexpr BytesView end_mark{"\0\1", 2};
 
 void append_escaped(Bytes& encoded, BytesView text) {

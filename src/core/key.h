@@ -63,6 +63,7 @@ Bytes begin_of_elements(BytesView root);
 Bytes begin_of_elements(BytesView root, Kind kind);
 // Requires: `sub_key` is at most limits::sub_key_bytes_max long.
 Bytes encode_element(BytesView root, Kind kind, BytesView sub_key);
+inline constexpr std::size_t share_bytes = 16;  // What a share adds to the key of its element.
 Bytes encode_share(BytesView element, NodeId origin, std::uint64_t series);
 
 // The parts of a key in the space `elements`. They refer to its bytes.

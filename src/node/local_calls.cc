@@ -265,16 +265,31 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
     for_values_.emplace_back(std::move(call), answer.bytes.size());
     return;
   }
-  Effect reply = Reply{call.asker.answer, std::move(answer)};
-  const bool must_be_safe = call.is_write || replica_.transaction.has_read_unwritten();
-  if (!must_be_safe) {
-    // Not after_written, so that reads are answered even while the store takes no batch.
-    out_.at_once(std::move(reply));
-  } else if (call.is_write && call.ack == Ack::durable) {
-    out_.after_synced(std::move(reply));
-  } else {
-    out_.after_written(std::move(reply));
+  if (call.is_write) {
+    return answer_write(call.asker, call.ack, std::move(answer),
+                        replica_.transaction.being_cleared());
   }
+  Effect reply = Reply{call.asker.answer, std::move(answer)};
+  // At once if possible, so that reads are answered even while the store takes no batch.
+  replica_.transaction.has_read_unwritten() ? out_.after_written(std::move(reply))
+                                            : out_.at_once(std::move(reply));
+}
+
+void LocalCalls::answer_write(Asker asker, Ack ack, Answer answer,
+                              std::vector<core::Bytes> being_cleared) {
+  if (being_cleared.empty()) {
+    Effect reply = Reply{asker.answer, std::move(answer)};
+    return ack == Ack::durable ? out_.after_synced(std::move(reply))
+                               : out_.after_written(std::move(reply));
+  }
+  const auto root = std::move(being_cleared.back());
+  being_cleared.pop_back();
+  replica_.sweeper.when_counted(root, [this, asker = std::move(asker), ack,
+                                       answer = std::move(answer),
+                                       others = std::move(being_cleared)]() mutable {
+    answer.written = replica_.last_stamp();  // WAIT covers what the sweep has written.
+    answer_write(std::move(asker), ack, std::move(answer), std::move(others));
+  });
 }
 
 void LocalCalls::end_turn() {

@@ -64,6 +64,8 @@ class LocalCalls {
   // Requires that the transaction has begun, and ends it. If the run does not count, `lacks` says
   // why. `value_bytes`: as below.
   Outcome run_body(LocalCall& call, std::size_t value_bytes, Answer& answer, replica::Lacks* lacks);
+  // `being_cleared`: see replica::Transaction.
+  void answer_write(Asker asker, Ack ack, Answer answer, std::vector<core::Bytes> being_cleared);
   void admit(LocalCall call);
   void supply(LocalCall call, replica::Lacks lacks);
   // `value_bytes`: size of the large values that the call may read now. Zero: only heads and small

@@ -181,7 +181,7 @@ void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit
   if (entry_.of(type).count == 0) return;
   const auto kind = types::kind_of(type);
   auto range = core::range_beginning(core::begin_of_elements(key_, kind));
-  if (!from.empty()) range.begin = types::element_key(key_, kind, from);
+  if (!from.empty()) range.begin = core::encode_element(key_, kind, from);
   core::Bytes name;
   core::Bytes text;
   each_reading(range, skip, [&](const core::ElementKey& key, const Reading& reading) {
@@ -275,7 +275,6 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
 bool Collection::change_element(core::BytesView element,
                                 core::FunctionRef<void(const Reading&)> change) {
   const auto key = core::split_element(element);
-  if (entry_.is_clearing) transaction_.refuse(Refusal::too_many_elements);
   // It will be changed or read again, so it is read from the store only once.
   if (key.is_share || entry_.has_elements) transaction_.hold(element, ports::Want::values);
   const auto before = read(element);
@@ -380,12 +379,14 @@ core::Range Collection::range_of_shares() const {
                                    : core::begin_of_elements(key_, Kind::number));
 }
 
-// One call could not amend them all.
+// The call cannot amend them all, beside those of its other keys.
 bool Collection::has_many_shares() {
-  bool has_many = false;
   if (!entry_.has_element_shares) return false;
-  transaction_.each(range_of_shares(), Direction::forwards, core::limits::cleared_at_once_max,
-                    [&](const Row&) { return !(has_many = true); });
+  auto& left = transaction_.rows_to_clear_;
+  bool has_many = left == 0;
+  if (has_many) return true;
+  left -= transaction_.each(range_of_shares(), Direction::forwards, left,
+                            [&](const Row&) { return !(has_many = true); });
   return has_many;
 }
 
@@ -490,8 +491,8 @@ double Collection::add_to_score(core::BytesView name, double amount) {
 }
 
 void Collection::replace(core::Record root) {
-  entry_.is_clearing |= has_many_shares();
-  if (!entry_.is_clearing) take_shares(range_of_shares());
+  const bool needs_sweep = entry_.is_clearing() || has_many_shares();
+  needs_sweep ? transaction_.answer_after_sweep(key_) : take_shares(range_of_shares());
   // A write of which this node may lack earlier ones does not count as seen.
   for (const auto& [hlc, origin] : entry_.writers) {
     root.context.push_back({std::min(hlc, replica_.heard_up_to(origin)), origin});
@@ -502,6 +503,7 @@ void Collection::replace(core::Record root) {
   const auto* const written = transaction_.write(key_, std::move(root), stamps_above());
   if (written == nullptr) return;
   root_ = written->head;
+  if (needs_sweep) entry_.clears_up_to = root_->stamp.hlc;
   entry_.count_nothing({});
   follow_own_root();
 }

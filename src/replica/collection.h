@@ -68,7 +68,7 @@ class Collection {
   // ---- elements ---------------------------------------------------------------------------------
   // `type` is hash, set or zset. The caller has checked that the key has this type or none.
   std::optional<Element> find(types::Type type, core::BytesView name);
-  // In order of names, from `from` on. Leaves out about `skip` elements first, mostly without
+  // In order of names, from the sub-key `from` on (types::sub_key_of). Leaves out about `skip` elements first, mostly without
   // reading them: that suits a random choice, and may go beyond the last element.
   void each(types::Type type, core::BytesView from, std::uint64_t skip, Visit visit);
   // Leaves out exactly `skip` members first.
@@ -97,7 +97,7 @@ class Collection {
 
   // ---- the root ---------------------------------------------------------------------------------
   // Replaces the whole key by this string or tombstone, which gets its stamp here. If the key has
-  // very many shares, a sweep amends them, and nothing can be added to the key in this run.
+  // very many shares, a sweep amends them.
   void replace(core::Record root);
   // Changes the life time of the key, which exists.
   void amend(std::uint64_t expiry_ms);

@@ -55,7 +55,7 @@ core::Bytes visit_part(Transaction& transaction, const core::Range& range,
 bool Collection::sweep(SweepProgress& progress) {
   if (!is_stored_) return true;
   is_changed_ = true;
-  if (entry_.is_clearing) {
+  if (entry_.is_clearing()) {
     clear_some(progress);
   } else if (entry_.is_counting) {
     count_some();
@@ -77,8 +77,11 @@ void Collection::clear_some(SweepProgress& progress) {
   auto part = elements_from(key_, progress.cleared_to);
   progress.cleared_to = visit_part(transaction_, part, [](const types::Row&) {});
   if (!progress.cleared_to.empty()) part.end = progress.cleared_to;
-  take_shares(part);
-  entry_.is_clearing = !progress.cleared_to.empty();
+  take_shares(part, entry_.clears_up_to);
+  if (!progress.cleared_to.empty()) return;
+  // No share that began earlier has a gain now, so nothing comes back without this floor.
+  entry_.clears_up_to = {};
+  entry_.counted_above = entry_.floors_under(root_, now_ms_);
 }
 
 void Collection::count_some() {
@@ -144,6 +147,7 @@ bool Collection::reap() {
       std::min(passed.end, types::order_key(passed.begin, replica_.stability.horizon().ms() + 1));
   const auto reaped = remove_orders(passed);
   if (reaped == 0) return false;
+  entry_.reaped_at_ms = now_ms_;
   entry_.expiring -= std::min<std::uint64_t>(entry_.expiring, reaped);
   auto& fields = entry_.of(types::Type::hash).count;
   fields -= std::min<std::uint64_t>(fields, reaped);

@@ -165,7 +165,7 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
     }
     replica_.transaction.begin(Transaction::Role::upkeep);
     // A delete of this node must not take increments that arrive after it.
-    if (replica_.transaction.collection(of_users).entry().is_clearing) {
+    if (replica_.transaction.collection(of_users).entry().is_clearing()) {
       work.lacks.count = of_users;
       return take_again(work, std::move(incoming));
     }

@@ -354,12 +354,11 @@ RangeCache::Changes RecordTable::unwritten_in(const core::Range& range) const {
   return changes;
 }
 
-bool RecordTable::list_now(const core::Range& gap, core::Direction direction) {
+RangeCache::Runs RecordTable::list_now(const core::Range& gap, core::Direction direction) {
   const auto listing = store_.list_in_memory(
       gap, {ports::Want::values, core::limits::run_rows, core::limits::run_bytes, direction, true});
-  if (!listing || is_missing_in(listing->covered)) return false;
-  ranges_.fill(*listing, unwritten_in(listing->covered));
-  return true;
+  if (!listing || is_missing_in(listing->covered)) return {};
+  return ranges_.fill(*listing, unwritten_in(listing->covered));
 }
 
 std::list<RecordTable::RangeWatch>::iterator RecordTable::watch_range(const core::Range& range) {
@@ -375,7 +374,8 @@ RangeCache::Runs RecordTable::fill_range(std::list<RangeWatch>::iterator watch,
 
 // Runs that calls hold cannot be evicted. The other cache makes room for them.
 void RecordTable::limit_cache(std::size_t bytes_max) {
-  ranges_.limit(bytes_max / 2);
+  ranges_bytes_max_ = bytes_max / 2;
+  limit_ranges();
   recent_.limit(bytes_max - std::min(bytes_max, ranges_.bytes()));
 }
 

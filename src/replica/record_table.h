@@ -126,13 +126,15 @@ class RecordTable {
   std::size_t cached_bytes() const { return recent_.bytes() + ranges_.bytes(); }
   // For both caches together.
   void limit_cache(std::size_t bytes_max);
+  // The same for the ranges alone, with the last limit.
+  void limit_ranges() { ranges_.limit(ranges_bytes_max_); }
   // The stored record is unreadable and has not been replaced yet.
   bool is_missing(core::BytesView key) const { return missing_.contains(key); }
 
   // Ranges of elements, and of their orders, with all changes so far.
   RangeCache& ranges() { return ranges_; }
-  // Puts the first records of this gap into the cache. False: they must be read from disk.
-  bool list_now(const core::Range& gap, core::Direction direction);
+  // Puts the first records of this gap into the cache. None: they must be read from disk.
+  RangeCache::Runs list_now(const core::Range& gap, core::Direction direction);
   // Collects the changes that a listing of this range may lack, if that is requested now.
   struct RangeWatch {
     core::Range range;
@@ -233,6 +235,7 @@ class RecordTable {
   SiblingPlaces siblings_;  // With all changes so far.
   Directory directory_;     // Likewise.
   RangeCache ranges_;
+  std::size_t ranges_bytes_max_ = 0;
   std::list<RangeWatch> range_watches_;
   std::map<core::BytesView, BusyRecord> changed_in_ranges_;  // Of `busy_`, in key order.
   std::vector<BusyRecord> derived_;                          // Changed in the open batch.

@@ -329,7 +329,7 @@ std::optional<core::Stamp> Replica::issue_above(core::Hlc floor) {
 void Replica::store_own(RecordTable::Pin pin, core::Record&& record, bool is_write) {
   const auto& key = pin.key();
   ++counters.local_writes;
-  written_here_ = record.head.made().hlc;
+  written_here_ = last_stamp_ = record.head.made().hlc;
   if (!oldest_in_batch_) oldest_in_batch_ = written_here_;
   // An amendment keeps its value, but that of a share changes.
   if (!record.head.tombstone && (is_write || core::is_element(key))) {
@@ -421,7 +421,7 @@ core::Context Replica::context_of(const RecordTable::Pin& pin,
   return context;
 }
 
-// This node gave the key a life time while it was behind, so the root is as old as what it held
+// The key got its life time on a node that was behind, so the root is as old as what that node held
 // then. Now a current member has shown that there is no delete which that root had not seen.
 void Replica::keep_life_time(const core::Bytes& key, core::RecordHead root) {
   root.stamp = types::stamp_without_floor(stability.horizon());
@@ -437,8 +437,9 @@ void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head
   if (stored.presence != ports::Presence::found || stored.record.head != head) return;
   // Without its value the record cannot go to the rescue list; a later session asks again.
   if (stored.bytes_left_out > 0) return;
-  // A share holds the increments up to its amendment.
-  const auto& written = core::is_share(key) ? head.made() : head.stamp;
+  // A share holds the increments up to its amendment. Some roots have nothing but their life time.
+  const bool is_life_time = core::is_reserved(head.stamp.origin) && head.expiry_ms != 0;
+  const auto& written = core::is_share(key) || is_life_time ? head.made() : head.stamp;
   const auto covers = [this](const core::Stamp& stamp) {
     return stability.membership_history().covers(stamp.origin, stamp.hlc);
   };
@@ -451,8 +452,7 @@ void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head
   const auto fate = stability::fate_of(fence, head.stamp.hlc, is_covered && !is_unheard);
   if (fate == stability::Fate::stays) return;
   const bool is_new_life_time = head.stamp.origin == core::origin_without_floor &&
-                                head.stamp.hlc <= horizon && head.made().hlc > horizon &&
-                                head.made().origin == options.id;
+                                head.stamp.hlc <= horizon && head.made().hlc > horizon;
   if (is_new_life_time && !refusal({.needs_room = false}) && can_be_overwritten(head)) {
     return keep_life_time(key, head);
   }

@@ -246,6 +246,8 @@ class Replica {
   // ---- clock ------------------------------------------------------------------------------------
   // The first stamp that was issued since the start.
   const std::optional<core::Hlc>& first_stamp() const { return first_stamp_; }
+  // The newest stamp of a record that this process has written; zero: there is none.
+  core::Hlc last_stamp() const { return last_stamp_; }
   // Whether a write that this store holds is this node's own, and the newest one under its id that
   // this node has made of that key. Certain for writes since the start of the process.
   bool has_written(const core::Stamp& stamp) const;
@@ -318,6 +320,7 @@ class Replica {
   std::uint64_t bytes_before_allowance_ = 0;  // RecordTable::bytes_written() when it began.
   std::uint64_t times_freed_ = 0;             // As measured last.
   std::optional<core::Hlc> first_stamp_;
+  core::Hlc last_stamp_;
   std::optional<core::Hlc> started_at_;
   bool is_confirmed_ = false;  // It has held all that the members held when it started.
   struct Heard {

@@ -18,7 +18,7 @@ using ports::Presence;
 using ports::Want;
 
 constexpr std::size_t few_slots = 8;  // Searched one by one.
-constexpr std::size_t ranges_wanted_max = 8;
+constexpr std::size_t ranges_wanted_max = 32;
 constexpr std::size_t read_bytes_kept_max = 64 * 1024;
 
 bool is_there(const ports::ReadResult& stored) {
@@ -40,7 +40,9 @@ void Transaction::begin(Role role) {
   role_ = role;
   now_ms_ = replica_.life_time().ms();
   has_read_unwritten_ = false;
-  rows_used_ = runs_listed_ = 0;
+  rows_used_ = listed_ = 0;
+  rows_to_clear_ = core::limits::cleared_at_once_max;
+  being_cleared_.clear();
 }
 
 // ---- single records -----------------------------------------------------------------------------
@@ -78,6 +80,11 @@ void Transaction::wait_for_count(core::BytesView root) {
   if (role_ == Role::upkeep) return;
   has_lacks_ = true;
   lacks_.count = root;
+}
+
+void Transaction::answer_after_sweep(core::BytesView root) {
+  if (role_ == Role::newcomer) lack(root);  // Only a call that has waited can be answered later.
+  being_cleared_.emplace_back(root);
 }
 
 Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known) {
@@ -163,8 +170,12 @@ RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool
   if (run != nullptr && (run->rows || !needs_rows)) return run;
   if (run != nullptr) ranges.forget(run->range.begin);
   auto gap = ranges.gap({core::Bytes{rest.begin}, core::Bytes{rest.end}}, direction);
-  const bool may_list = runs_listed_++ < core::limits::runs_at_once_max;
-  if (may_list && records_.list_now(gap, direction)) return ranges.find(place, direction);
+  if (listed_ < core::limits::listed_at_once_max) {
+    const auto runs = records_.list_now(gap, direction);
+    listed_ += 8;
+    for (const auto& listed : runs) listed_ += std::max(listed->count, listed->bytes / 64);
+    if (!runs.empty()) return ranges.find(place, direction);
+  }
   has_lacks_ = true;
   if (lacks_.ranges.size() < ranges_wanted_max) {
     lacks_.ranges.push_back({std::move(gap), direction, needs_rows});
@@ -423,6 +434,7 @@ core::Hlc Transaction::close() {
   is_open_ = false;
   if (read_.record.value.capacity() > read_bytes_kept_max) core::Bytes{}.swap(read_.record.value);
   if (last_ != nullptr || !collections_.empty()) clear();
+  if (listed_ > 0) records_.limit_ranges();  // A turn may have many such runs.
   return {};
 }
 

@@ -66,6 +66,8 @@ class Transaction {
   std::uint64_t now_ms() const { return now_ms_; }
   // Keys and values of the changes.
   std::size_t bytes_to_write() const { return bytes_; }
+  // The keys whose delete a sweep completes. The call is answered after that.
+  const std::vector<core::Bytes>& being_cleared() const { return being_cleared_; }
   std::uint64_t rows_used() const { return rows_used_; }
   // By how much the changes raise the number of keys; counts modulo 2^64.
   std::uint64_t keys_added(core::Space database) const;
@@ -142,6 +144,7 @@ class Transaction {
                              ports::Presence presence = ports::Presence::found);
   RangeCache::Run* run_at(const Span& rest, core::Direction direction, bool needs_rows);
   void wait_for_count(core::BytesView root);
+  void answer_after_sweep(core::BytesView root);
   void refuse(Refusal why);
   void flush_collections();
   core::Hlc apply();
@@ -164,7 +167,9 @@ class Transaction {
   std::size_t element_slots_ = 0;  // Of elements and derived entries.
   std::size_t bytes_ = 0;
   std::uint64_t rows_used_ = 0;
-  std::size_t runs_listed_ = 0;
+  std::size_t listed_ = 0;  // See limits::listed_at_once_max.
+  std::uint64_t rows_to_clear_ = 0;  // What is left of limits::cleared_at_once_max.
+  std::vector<core::Bytes> being_cleared_;
   core::BySpace roots_added_{};
   std::vector<ports::Conflict> conflicts_;
   std::map<core::BytesView, std::unique_ptr<Collection>> collections_;  // By their own keys.

@@ -61,6 +61,7 @@ std::optional<core::Bytes> scan_step(DataCall& call, node::Collection& collectio
   std::size_t looked_at = 0;
   std::size_t bytes = 0;
   std::size_t steps = 0;
+  static_assert(core::limits::pattern_bytes_max <= core::limits::short_name_bytes_max);
   collection.each(type, std::max<core::BytesView>(from, prefix), 0, [&](const Element& element) {
     if (!element.name.starts_with(prefix)) return false;
     bytes += element.name.size() + element.value.size();
@@ -68,7 +69,7 @@ std::optional<core::Bytes> scan_step(DataCall& call, node::Collection& collectio
     const bool is_enough = looked_at == options.count || bytes > core::limits::scan_bytes_max ||
                            steps > core::limits::match_steps_max;
     if (is_enough && looked_at > 0) {
-      next = element.name;
+      next = types::sub_key_of(element.name);
       return false;
     }
     ++looked_at;

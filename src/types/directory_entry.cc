@@ -19,7 +19,7 @@ auto flags_of(auto& entry) {
   return std::array{&entry.has_elements,       &entry.has_shares,  &entry.has_uncounted,
                     &entry.has_order,          &entry.has_string,  &entry.is_doubted,
                     &entry.is_counting,        &entry.is_removing, &entry.has_old_orders,
-                    &entry.has_element_shares, &entry.is_clearing};
+                    &entry.has_element_shares};
 }
 
 // `gain`: the low and the high half of that of the entry.
@@ -41,7 +41,7 @@ void visit_numbers(auto& entry, std::array<std::uint64_t, 2>& gain, const auto& 
   visit(gain[1]);
   for (auto* number :
        {&entry.newest_share.value, &entry.expiring, &entry.last_expiry_ms, &entry.removed_at.value,
-        &entry.generation, &entry.changes, &entry.root_expiry_ms, &entry.root_made.value}) {
+        &entry.generation, &entry.changes, &entry.root_expiry_ms, &entry.root_made.value, &entry.clears_up_to.value, &entry.reaped_at_ms}) {
     visit(*number);
   }
 }
@@ -117,7 +117,8 @@ void DirectoryEntry::follow_final(const Floors& final) {
 
 Floors DirectoryEntry::floors_under(const std::optional<core::RecordHead>& root,
                                     std::uint64_t now_ms) const {
-  return root ? higher(floors_at(*root, now_ms), dead) : dead;
+  const auto own = higher(dead, {{}, clears_up_to});
+  return root ? higher(floors_at(*root, now_ms), own) : own;
 }
 
 void DirectoryEntry::follow(const std::optional<core::RecordHead>& root, std::uint64_t now_ms,
@@ -133,6 +134,8 @@ void DirectoryEntry::follow(const std::optional<core::RecordHead>& root, std::ui
     root_expiry_ms = 1;
     root_made = {root->stamp.hlc.value - 1};
   }
+
+  is_doubted |= now_ms < reaped_at_ms;  // The clock was set back, and reaped fields live again.
 
   const auto floors = floors_under(root, now_ms);
   const bool may_revive = has_uncounted && counted_above.exceeds(floors);
@@ -152,7 +155,7 @@ void DirectoryEntry::count_nothing(const Floors& floors) {
   counted_above = floors;
   newest_element = {};
   newest_share = {};
-  expiring = last_expiry_ms = 0;
+  expiring = last_expiry_ms = reaped_at_ms = 0;
   ++generation;
   ++changes;
   has_uncounted = true;

@@ -27,6 +27,7 @@ struct DirectoryEntry {
   core::Hlc newest_share{};
   std::uint64_t expiring = 0;        // Counted fields with a life time of their own.
   std::uint64_t last_expiry_ms = 0;  // An upper bound for these.
+  std::uint64_t reaped_at_ms = 0;  // Fields that had expired by then may have left the count.
   core::Context writers{};           // The newest element of each of the last writers.
   core::Hlc removed_at{};            // When an element was removed last.
   std::uint64_t generation = 0;      // Of the orders. A new one is empty at once.
@@ -45,7 +46,8 @@ struct DirectoryEntry {
   core::Hlc root_made{};
 
   // ---- what a sweep has to do
-  bool is_clearing = false;  // A SET or DEL of this node has yet to amend the shares.
+  // A SET or DEL of this node has yet to amend the shares that began up to here; zero: none.
+  core::Hlc clears_up_to{};
   bool is_doubted = false;   // Count again before the next use.
   bool is_counting = false;  // Only elements below `counted_to` are counted so far.
   core::Bytes counted_to{};
@@ -63,8 +65,9 @@ struct DirectoryEntry {
   Type newest_type(bool has_fields = true) const;
   // The key counts for DBSIZE, and its root does not.
   bool is_key() const { return !has_string && !is_empty(); }
+  bool is_clearing() const { return clears_up_to != core::Hlc{}; }
   // Calls on the key must wait for a sweep.
-  bool blocks_calls() const { return is_clearing || is_counting; }
+  bool blocks_calls() const { return is_clearing() || is_counting; }
   bool needs_sweep() const;
   // A sweep may find something to do now, even if no change has asked for one.
   bool may_need_sweep(core::Hlc horizon) const;

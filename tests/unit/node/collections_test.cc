@@ -225,10 +225,17 @@ TEST_CASE("DEL takes more shares than one call may change, and none that arrive 
     });
   }
   change(hosts.b, [&](auto& records) { records.collection(k).add_to_field("9", one); });
-  del(hosts.a);
+  change(hosts.a, [&](auto& records) {
+    records.erase(k);
+    records.collection(k).add_to_field("5", one);
+  });
+  // The answer has waited for all of it.
+  CHECK(std::ranges::count_if(hosts.a.store.records, [](const auto& entry) {
+          return core::is_element(entry.first) && entry.second.head.expiry_ms == 0;
+        }) == 1);
   hosts.link();
   hosts.pass(60s, 50ms);
-  CHECK(hosts.read_both() == "hash 1 9=1");
+  CHECK(hosts.read_both() == "hash 2 5=1 9=1");
 }
 
 TEST_CASE("increments that a text hides are in the journal") {
