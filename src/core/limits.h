@@ -33,8 +33,7 @@ inline constexpr std::size_t address_bytes_max = 256;  // Room for the longest D
 // Records and derived entries that one call may change, or wait for. Each takes some 700 bytes
 // until the store has it, and the call holds up all other clients for 3 µs each.
 inline constexpr std::size_t call_records_max = 32 * 1024;
-// A SET or DEL amends the shares among so many records itself. Of a larger key, a sweep
-// does.
+// A SET or DEL amends the shares among so many records itself. Beyond that, a sweep does.
 inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
 // Elements that one run of a call may look at: some 50 ms.
 inline constexpr std::size_t call_rows_max = 2'000'000;
@@ -42,8 +41,8 @@ inline constexpr std::size_t call_rows_max = 2'000'000;
 inline constexpr std::size_t run_rows = 128;
 // One listing of elements. A call that reads many gets longer ones, see replica/range_loader.h.
 inline constexpr std::size_t run_bytes = 64 * 1024;
-// One run of a call lists so many elements from the memory of the store: some 10 ms. A listing counts
-// as 8 more, and 64 bytes count as one. Then a worker goes on.
+// One run of a call lists so many elements from the memory of the store: some 10 ms. A listing
+// counts as 8 more, and 64 bytes count as one. Then a worker goes on.
 inline constexpr std::size_t listed_at_once_max = 24 * 1024;
 // A call that waits may keep so many bytes of elements in memory. Only one call may keep more.
 inline constexpr std::size_t held_rows_bytes_free = 16 * 1024;

@@ -61,8 +61,7 @@ void put_key(Json& json, core::BytesView encoded, const MemberNames& names, core
     put_bytes(json, "element", types::name_of(element, value));
   if (element.is_share)
     json["share_of"] = name_in(
-        names,
-        {core::from_little_endian(encoded.substr(encoded.size() - core::share_bytes))});
+        names, {core::from_little_endian(encoded.substr(encoded.size() - core::share_bytes))});
 }
 
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,

@@ -75,6 +75,15 @@ void CutSums::on_change(core::BytesView key, const std::optional<RecordHead>& be
   make_room();
 }
 
+void CutSums::on_ended(core::BytesView key, const RecordHead& before, core::Cut cut,
+                       const Summary& delta) {
+  auto& window = window_of(cut);
+  window.sum += delta;
+  ++window.changes;
+  tree_.add(delta, {key, before, std::nullopt, cut});
+  make_room();
+}
+
 ChangeLog::Place CutSums::place_of(core::BytesView key, const RecordHead& added) {
   const auto place = added_at_[slot_of(added, added_at_.size())];
   const auto change = tree_.changes().find(place);
@@ -97,7 +106,9 @@ void CutSums::insert(core::BytesView key, const RecordHead& newest, const Record
                                   if (change.key == key) visitor(change, place);
                                 });
   };
+  std::optional<RecordHead> ended;
   visit([&](const Change& change, auto) {
+    if (!change.added && change.cut <= cut) ended = std::max(ended, change.removed);
     for (const auto& head : {change.removed, change.added}) {
       if (!head) continue;
       if (cut_of(*head) > cut) {
@@ -108,6 +119,7 @@ void CutSums::insert(core::BytesView key, const RecordHead& newest, const Record
     }
   });
   if (hidden >= late) return;
+  if (hidden <= ended) hidden.reset();
   // The later cuts are described anew. A version that is older than `late` is in none of them, even
   // if it was amended after `late` was written.
   visit([&](const Change& change, auto place) {

@@ -37,6 +37,10 @@ class CutSums {
                  const core::RecordHead& after, const Summary& delta);
   // `loser` lost the merge against `stored`, the newest version of `key`.
   void on_loser(core::BytesView key, const core::RecordHead& stored, const core::RecordHead& loser);
+  // The key is absent from `cut` on. Adds `delta` to the tree. Requires can_end_at(cut).
+  void on_ended(core::BytesView key, const core::RecordHead& before, core::Cut cut,
+                const Summary& delta);
+  bool can_end_at(core::Cut cut) const { return cut > newest_ && bytes() < bytes_max_ / 2; }
   // Removes the key from every cut.
   void on_removed(core::BytesView key);
   // Removes versions at or before `point` from every cut: the key is absent there. They still hide

@@ -224,10 +224,19 @@ void Index::on_loser(BytesView key, const RecordHead& stored, const RecordHead& 
   if (!has_passed(key, stored)) inside_->settling.on_loser(key, stored, loser);
 }
 
-void Index::on_removed(BytesView key, const RecordHead& stored) {
+void Index::on_removed(BytesView key, const RecordHead& stored, core::Hlc ended_at) {
   if (has_passed(key, stored)) return;
-  inside_->leave(key, stored);
-  inside_->sketch.on_change(key, &stored, nullptr);
+  auto& in = *inside_;
+  const auto cut = core::cut_of(ended_at);
+  if (stored.made().hlc <= ended_at && is_counted() && in.settling.can_end_at(cut)) {
+    const auto delta = Summary{} - in.summary_of(key, &stored);
+    in.settling.on_ended(key, stored, cut, delta);
+    in.splits.on_change(key, delta);
+    if (in.is_boundary(key)) in.splits.on_boundary_removed(key);
+  } else {
+    in.leave(key, stored);
+  }
+  in.sketch.on_change(key, &stored, nullptr);
 }
 
 // ---- cuts ---------------------------------------------------------------------------------------

@@ -115,8 +115,10 @@ class Index {
   // `loser` lost the merge against the stored version. It may still be the newest version of some
   // cut.
   void on_loser(core::BytesView key, const core::RecordHead& stored, const core::RecordHead& loser);
-  // The stored record is gone or unreadable. Removes it from every cut.
-  void on_removed(core::BytesView key, const core::RecordHead& stored);
+  // The stored record is gone or unreadable. Removes it from every cut. `ended_at`: the stamp of
+  // the delete that has removed it, if that is another record. Cuts before that keep the record, so
+  // they do not depend on when a node gets to remove it; unless that is late, or memory is short.
+  void on_removed(core::BytesView key, const core::RecordHead& stored, core::Hlc ended_at = {});
 
   // ---- cuts -----------------------------------------------------------------------------------
   // Reports the time. A cut is applied when `hlc` is `settle_ms` beyond its end. Frees changes that

@@ -134,12 +134,14 @@ class Shown {
   void on_change(const Change& change) {
     on_version(change.removed);
     on_version(change.added);
+    if (!change.added && change.cut <= cut_) ended_ = std::max(ended_, change.removed);
   }
-  const std::optional<RecordHead>& head() const { return head_; }
+  std::optional<RecordHead> head() const { return head_ > ended_ ? head_ : std::nullopt; }
 
  private:
   Cut cut_;
   std::optional<RecordHead> head_;
+  std::optional<RecordHead> ended_;  // This version has left the cut, without a tombstone.
 };
 
 }
@@ -174,7 +176,7 @@ std::optional<RecordHead> Index::version_at(BytesView key, const std::optional<R
                              [&](const auto& change, auto) {
                                if (change.key == key) shown.on_change(change);
                              });
-  const auto& head = shown.head();
+  const auto head = shown.head();
   return head && !has_passed(key, *head) ? head : std::nullopt;
 }
 

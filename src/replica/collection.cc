@@ -582,11 +582,11 @@ void Collection::journal_if_dead(core::BytesView key) {
 void Collection::journal_gains(core::BytesView element) {
   const auto key = core::split_element(element);
   const bool is_number = key.kind == Kind::number;
-  if (!entry_.has_shares || key.kind == Kind::scored || !(is_number ? gain() : read(element).gain)) {
+  if (!entry_.has_shares || key.kind == Kind::scored ||
+      !(is_number ? gain() : read(element).gain)) {
     return;
   }
-  const auto* const stored =
-      transaction_.hold(is_number ? key_ : element, ports::Want::values);
+  const auto* const stored = transaction_.hold(is_number ? key_ : element, ports::Want::values);
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
   const auto& text = stored->record;
   if (!text.head.is_live(now_ms_) || (!is_number && is_covered(key, text.head))) return;

@@ -68,8 +68,9 @@ class Collection {
   // ---- elements ---------------------------------------------------------------------------------
   // `type` is hash, set or zset. The caller has checked that the key has this type or none.
   std::optional<Element> find(types::Type type, core::BytesView name);
-  // In order of names, from the sub-key `from` on (types::sub_key_of). Leaves out about `skip` elements first, mostly without
-  // reading them: that suits a random choice, and may go beyond the last element.
+  // In order of names, from the sub-key `from` on (types::sub_key_of). Leaves out about `skip`
+  // elements first, mostly without reading them: that suits a random choice, and may go beyond the
+  // last element.
   void each(types::Type type, core::BytesView from, std::uint64_t skip, Visit visit);
   // Leaves out exactly `skip` members first.
   void each_by_score(const ScoreRange& range, core::Direction direction, std::uint64_t skip,
@@ -111,6 +112,8 @@ class Collection {
   bool is_covered(const core::ElementKey& key, const core::RecordHead& head) const;
   // Puts a dead element into the journal, if the delete that has ended it had not seen it.
   void journal_dead(core::BytesView key, const core::Record& dead);
+  // Removes the record at this place from the node.
+  void remove_dead(core::BytesView key);
   // The caller is about to store this root, element or share.
   void foresee(core::BytesView key, const core::Record& record);
 

@@ -104,6 +104,15 @@ void Collection::count_some() {
   entry_.counted_to = std::move(next);
 }
 
+// A root that an expiry has made is in the cuts from its amendment on.
+void Collection::remove_dead(core::BytesView key) {
+  const auto& floor = entry_.dead.elements;
+  const bool is_of_expiry =
+      root_ && root_->stamp.origin == core::origin_of_expiry && root_->stamp.hlc == floor.hlc;
+  const bool has_passed = root_ && replica_.index.has_passed(key_, *root_);
+  transaction_.remove(key, is_of_expiry && !has_passed ? root_->made().hlc : floor.hlc);
+}
+
 void Collection::remove_some(SweepProgress& progress) {
   if (std::exchange(progress.removing, entry_.dead) != entry_.dead) progress.removed_to.clear();
   std::vector<core::Bytes> dead;
@@ -113,7 +122,7 @@ void Collection::remove_some(SweepProgress& progress) {
       });
   for (const auto& key : dead) {
     journal_if_dead(key);
-    transaction_.remove(key);
+    remove_dead(key);
   }
   if (!progress.removed_to.empty()) return;
   entry_.is_removing = false;
@@ -147,7 +156,6 @@ bool Collection::reap() {
       std::min(passed.end, types::order_key(passed.begin, replica_.stability.horizon().ms() + 1));
   const auto reaped = remove_orders(passed);
   if (reaped == 0) return false;
-  entry_.reaped_at_ms = now_ms_;
   entry_.expiring -= std::min<std::uint64_t>(entry_.expiring, reaped);
   auto& fields = entry_.of(types::Type::hash).count;
   fields -= std::min<std::uint64_t>(fields, reaped);

@@ -237,7 +237,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
   const auto& ours = replica_.records.pinned(incoming.key);
   if (ours.presence == ports::Presence::found && ours.record.head.tombstone &&
       ours.record.head < incoming.record.head) {
-    transaction.remove(incoming.key);
+    collection.remove_dead(incoming.key);
   }
   if (!transaction.finish()) return take_again(work, incoming);
   transaction.commit();

@@ -85,7 +85,7 @@ class RangeCache {
   ByBegin::iterator last_ = runs_.end();  // A command uses one run several times.
   std::size_t bytes_ = 0;
   std::size_t idle_calls_ = 0;  // Of limit().
-  core::Bytes hand_;  // Where the eviction goes on (the CLOCK algorithm).
+  core::Bytes hand_;            // Where the eviction goes on (the CLOCK algorithm).
 };
 
 }

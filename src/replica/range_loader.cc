@@ -50,8 +50,8 @@ void RangeLoader::start(Load started) {
   const auto doublings = std::min(load->held->listings++, doublings_max);
   const bool is_large = large_.lock() == load->held;
   for (const auto& [range, direction, needs_rows] : load->ranges) {
-    const auto bytes_max =
-        (core::limits::run_bytes << (is_large || !needs_rows ? doublings : 0)) / load->ranges.size();
+    const auto bytes_max = (core::limits::run_bytes << (is_large || !needs_rows ? doublings : 0)) /
+                           load->ranges.size();
     const ports::ListOptions options{ports::Want::values, core::limits::run_rows << doublings,
                                      bytes_max, direction, true};
     const auto watch = replica_.records.watch_range(range);

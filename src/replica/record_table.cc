@@ -258,7 +258,7 @@ void RecordTable::take_out(BusyRecord at, const core::RecordHead& head) {
 
 // The store applies the removals of a batch before its writes, so a write of this turn is taken
 // back.
-void RecordTable::remove_pinned(const core::Bytes& key) {
+void RecordTable::remove_pinned(const core::Bytes& key, core::Hlc ended_at) {
   const auto pin = pin_of(key);
   const auto head = pin.stored().record.head;
   // An unreadable head has an unknown place in the purge index.
@@ -271,6 +271,7 @@ void RecordTable::remove_pinned(const core::Bytes& key) {
     std::erase_if(batch_.records, [&](const auto& change) { return change.key == key; });
   }
   take_out(pin.at_, head);
+  moves_.back().ended_at = ended_at;
   if (before) {
     batch_.removals.back().before = *before;
   } else {
@@ -431,7 +432,7 @@ bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
 }
 
 void RecordTable::move_index(const IndexMove& move) {
-  const auto& [batch, at, before, after, is_loser] = move;
+  const auto& [batch, at, before, after, is_loser, ended_at] = move;
   const auto& key = at->first.key;
   if (core::is_derived(key)) return;
   if (is_loser) {
@@ -442,7 +443,7 @@ void RecordTable::move_index(const IndexMove& move) {
   if (after) {
     index_.on_change(key, before, *after);
   } else if (before) {
-    index_.on_removed(key, *before);
+    index_.on_removed(key, *before, ended_at);
   }
   if (before) add_live(live_moving_, key, *before, 1);
   if (after) add_live(live_moving_, key, *after, minus_one);

@@ -109,7 +109,8 @@ class RecordTable {
   // Removes a sibling or an element that another write has replaced, even one that was written in
   // this turn. If a corrupt one is still needed, a peer will send its copy. Requires that the key
   // is pinned.
-  void remove_pinned(const core::Bytes& key);
+  // `ended_at`: see merkle::Index::on_removed.
+  void remove_pinned(const core::Bytes& key, core::Hlc ended_at = {});
   // The rescue list holds records that were set aside. It is local and never replicated.
   void rescue(const core::Bytes& key, core::Record record);
   void drop_rescued(const core::Bytes& key);
@@ -203,6 +204,7 @@ class RecordTable {
     std::optional<core::RecordHead> before;
     std::optional<core::RecordHead> after;  // None: removed.
     bool is_loser;                          // `after` lost its merge against `before`.
+    core::Hlc ended_at{};
   };
 
   template <typename Key>

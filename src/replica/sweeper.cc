@@ -89,9 +89,9 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   auto progress = job.progress;
   auto& collection = transaction.collection(root);
   // Amending shares is a write of this node.
-  const bool is_refused =
-      collection.entry().is_clearing() && (replica_.refusal({.needs_room = false}) ||
-                                         replica_.index.is_full() || replica_.is_clock_unjudged());
+  const bool is_refused = collection.entry().is_clearing() &&
+                          (replica_.refusal({.needs_room = false}) || replica_.index.is_full() ||
+                           replica_.is_clock_unjudged());
   if (is_refused) paused_until_ = replica_.present().instant + sweep_pause;
   const bool is_done = !is_refused && !transaction.lacks_records() && collection.sweep(progress);
   const auto rows = transaction.rows_used();

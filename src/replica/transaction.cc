@@ -361,8 +361,9 @@ void Transaction::foresee(core::BytesView key, core::Record record) {
   if (auto* const slot = pin(key, Want::heads)) change(*slot, How::foreseen, std::move(record));
 }
 
-void Transaction::remove(core::BytesView key) {
-  if (auto* const slot = pin(key, Want::heads)) change(*slot, How::removed, {}, Presence::absent);
+void Transaction::remove(core::BytesView key, core::Hlc ended_at) {
+  if (auto* const slot = pin(key, Want::heads))
+    change(*slot, How::removed, {{.stamp = {ended_at, {}}}}, Presence::absent);
 }
 
 void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> value, Known known) {
@@ -400,7 +401,7 @@ core::Hlc Transaction::apply() {
   }
   if (element_slots_ > 0) {
     for (auto& [pin, how, after, bytes] : slots_) {
-      if (how == How::removed) records_.remove_pinned(pin.key());
+      if (how == How::removed) records_.remove_pinned(pin.key(), after.record.head.stamp.hlc);
       if (how == How::derived) records_.write_derived(pin, std::move(after));
     }
   }

@@ -110,8 +110,8 @@ class Transaction {
   bool set_written_expiry(core::BytesView key, std::uint64_t expiry_ms);
   // The run reads this record as if it were stored. The caller stores it.
   void foresee(core::BytesView key, core::Record record);
-  // Removes a record from this node, without a tombstone.
-  void remove(core::BytesView key);
+  // Removes a record from this node, without a tombstone. `ended_at`: the stamp of its delete.
+  void remove(core::BytesView key, core::Hlc ended_at);
   // None: removes the entry.
   void set_derived(core::BytesView key, std::optional<core::Bytes> value,
                    Known known = Known::nothing);
@@ -167,7 +167,7 @@ class Transaction {
   std::size_t element_slots_ = 0;  // Of elements and derived entries.
   std::size_t bytes_ = 0;
   std::uint64_t rows_used_ = 0;
-  std::size_t listed_ = 0;  // See limits::listed_at_once_max.
+  std::size_t listed_ = 0;           // See limits::listed_at_once_max.
   std::uint64_t rows_to_clear_ = 0;  // What is left of limits::cleared_at_once_max.
   std::vector<core::Bytes> being_cleared_;
   core::BySpace roots_added_{};

@@ -16,9 +16,9 @@ constexpr std::size_t fixed_entry_bytes = 8;
 constexpr std::size_t numbers_max = 32;
 
 auto flags_of(auto& entry) {
-  return std::array{&entry.has_elements,       &entry.has_shares,  &entry.has_uncounted,
-                    &entry.has_order,          &entry.has_string,  &entry.is_doubted,
-                    &entry.is_counting,        &entry.is_removing, &entry.has_old_orders,
+  return std::array{&entry.has_elements,      &entry.has_shares,  &entry.has_uncounted,
+                    &entry.has_order,         &entry.has_string,  &entry.is_doubted,
+                    &entry.is_counting,       &entry.is_removing, &entry.has_old_orders,
                     &entry.has_element_shares};
 }
 
@@ -39,9 +39,9 @@ void visit_numbers(auto& entry, std::array<std::uint64_t, 2>& gain, const auto& 
   stamp(entry.newest_element);
   visit(gain[0]);
   visit(gain[1]);
-  for (auto* number :
-       {&entry.newest_share.value, &entry.expiring, &entry.last_expiry_ms, &entry.removed_at.value,
-        &entry.generation, &entry.changes, &entry.root_expiry_ms, &entry.root_made.value, &entry.clears_up_to.value, &entry.reaped_at_ms}) {
+  for (auto* number : {&entry.newest_share.value, &entry.expiring, &entry.last_expiry_ms,
+                       &entry.removed_at.value, &entry.generation, &entry.changes,
+                       &entry.root_expiry_ms, &entry.root_made.value, &entry.clears_up_to.value}) {
     visit(*number);
   }
 }
@@ -135,8 +135,6 @@ void DirectoryEntry::follow(const std::optional<core::RecordHead>& root, std::ui
     root_made = {root->stamp.hlc.value - 1};
   }
 
-  is_doubted |= now_ms < reaped_at_ms;  // The clock was set back, and reaped fields live again.
-
   const auto floors = floors_under(root, now_ms);
   const bool may_revive = has_uncounted && counted_above.exceeds(floors);
   const bool may_end = is_affected(counted_above, floors);
@@ -155,7 +153,7 @@ void DirectoryEntry::count_nothing(const Floors& floors) {
   counted_above = floors;
   newest_element = {};
   newest_share = {};
-  expiring = last_expiry_ms = reaped_at_ms = 0;
+  expiring = last_expiry_ms = 0;
   ++generation;
   ++changes;
   has_uncounted = true;

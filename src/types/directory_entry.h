@@ -21,13 +21,12 @@ struct DirectoryEntry {
 
   // ---- what is counted
   std::array<OfType, 4> types{};  // The shares of a counter count as elements of `string`.
-  Decimal gain{};  // Of these shares.
+  Decimal gain{};                 // Of these shares.
   Floors counted_above{};
   core::Stamp newest_element{};  // Upper bounds for the stamps of counted elements and shares.
   core::Hlc newest_share{};
   std::uint64_t expiring = 0;        // Counted fields with a life time of their own.
   std::uint64_t last_expiry_ms = 0;  // An upper bound for these.
-  std::uint64_t reaped_at_ms = 0;  // Fields that had expired by then may have left the count.
   core::Context writers{};           // The newest element of each of the last writers.
   core::Hlc removed_at{};            // When an element was removed last.
   std::uint64_t generation = 0;      // Of the orders. A new one is empty at once.

@@ -145,6 +145,18 @@ TEST_CASE("DEL ends the earlier fields, and the journal has those that it had no
   hosts.expect_empty_stores();
 }
 
+TEST_CASE("cuts before a DEL keep the fields, so that a host which has not got it yet is equal") {
+  Hosts hosts;
+  hset(hosts.a, "f", "1");
+  hosts.pass(5s);
+  const auto root_of = [](FakeHost& host) { return host.node.status(host.now).root; };
+  hosts.hold();
+  del(hosts.a);
+  hosts.pass(100ms, 10ms);
+  REQUIRE(hosts.a.store.records.size() == 1);  // The root.
+  CHECK(root_of(hosts.a).value() == root_of(hosts.b).value());
+}
+
 TEST_CASE("a life time ends fields that its host had not seen, but beats no DEL") {
   Hosts hosts;
   hset(hosts.a, "f", "1");
