@@ -517,7 +517,8 @@ void RecordTable::count(core::BytesView key, const core::RecordHead& head, bool 
     tombstones_ += one;
     tombstone_bytes_ += one * (key.size() + stamp_bytes);
   }
-  if (head.expiry_ms != 0) expiring_[space] += one;
+  // A share without gain has the expiry 1. No wall clock can be behind that.
+  if (head.expiry_ms > (space == core::elements ? 1 : 0)) expiring_[space] += one;
   if (index_.has_passed(key, head)) {
     passed_ += one;
   } else if (added) {

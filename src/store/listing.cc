@@ -94,7 +94,8 @@ void PurgeCounter::add(core::PurgePoint entry, const std::optional<core::RecordH
     ++count_.tombstones;
     count_.tombstone_key_bytes += entry.key.size();
   }
-  if (!head || head->expiry_ms != 0) ++count_.expiring[core::space_of(entry.key)];
+  const auto space = core::space_of(entry.key);
+  if (!head || head->expiry_ms > (space == core::elements ? 1 : 0)) ++count_.expiring[space];
   if (entry.hlc > horizon_) {
     if (!count_.next) count_.next = entry.hlc;
     return;
