@@ -53,6 +53,22 @@ ARGUMENTS = {
     "ping": [VALUE], "echo": [VALUE], "starling|ack": [b"fast"], "client|no-evict": [b"on"], "client|no-touch": [b"on"],
     "command|getkeys": [b"mget", *KEYS[:100]], "mset": [word for key in KEYS[:1] for word in (key, VALUE)],
 }
+# Commands on elements get large keys of their type, more than the caches hold. Each request names the next one.
+HASHES, SETS, SORTED = ([b"%s%d" % (name, number) for number in range(8)] for name in (b"hash", b"set", b"sorted"))
+ELEMENTS = 15_000  # A stored result of so many sorted members is nearly the largest that is allowed.
+NAMES = [b"%0100d" % number for number in range(ELEMENTS)]
+ON_ELEMENTS = {
+    **{name: [HASHES[0]] for name in ("hgetall", "hkeys", "hvals")}, "hmget": [HASHES[0], *NAMES[:5000]],
+    "hset": [HASHES[0], *(word for name in NAMES[:5000] for word in (name, b"1"))], "hincrby": [HASHES[0], NAMES[0], b"1"],
+    "hscan": [HASHES[0], b"0", b"COUNT", b"4000"], "hrandfield": [HASHES[0], b"-10000", b"WITHVALUES"],
+    "smembers": [SETS[0]], "sadd": [SETS[0], *NAMES[:5000]], "srandmember": [SETS[0], b"5000"],
+    **{name: SETS[:2] for name in ("sinter", "sunion", "sdiff")}, "sunionstore": [b"stored", *SETS[:2]],
+    "zrange": [SORTED[0], b"0", b"-1", b"WITHSCORES"], "zrank": [SORTED[0], NAMES[-1]], "zunion": [b"2", *SORTED[:2]],
+    "zadd": [SORTED[0], *(word for name in NAMES[:5000] for word in (b"1", name))],
+    "zunionstore": [b"stored", b"1", SORTED[0]], "copy": [HASHES[0], b"copied", b"REPLACE"],
+}
+ARGUMENTS |= ON_ELEMENTS
+ELEMENT_REQUESTS_MAX = 24  # Each takes some 100 ms.
 
 
 def encoded(*words):
@@ -75,6 +91,12 @@ def requests_of(row):
     """What is sent in turn. Commands that name one key name another one each time: so each reads from the disk, and
     GETDEL finds something."""
     words = words_of(row)
+    if row["name"] in ON_ELEMENTS:
+        def moved(word, by):
+            keys = next((keys for keys in (HASHES, SETS, SORTED) if word in keys), None)
+            return keys[(keys.index(word) + by) % len(keys)] if keys else word
+
+        return [encoded(*(moved(word, by) for word in words)) for by in range(len(HASHES))]
     change = next((at for at, word in enumerate(words) if word in KEYS), None)
     if change is None or row["first"] != row["last"] or len(encoded(*words)) > MIB // len(KEYS):
         return [encoded(*words)]
@@ -134,6 +156,15 @@ def load(client):
     client.set("grows", VALUE[:-100_000])
 
 
+def load_elements(client):
+    for hash_key, set_key, sorted_key in zip(HASHES, SETS, SORTED):
+        for first in range(0, ELEMENTS, 5000):
+            names = NAMES[first:first + 5000]
+            client.hset(hash_key, mapping=dict.fromkeys(names, 1))
+            client.sadd(set_key, *names)
+            client.zadd(sorted_key, dict.fromkeys(names, 1))
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--all", action="store_true", help="every command of the table")
@@ -151,6 +182,8 @@ def main():
         rows = [row for row in table(node) if not chosen or row["name"] in chosen]
         missing = set(chosen) - {row["name"] for row in rows}
         assert not missing, f"not in the command table: {sorted(missing)}"
+        if any(row["name"] in ON_ELEMENTS for row in rows):
+            load_elements(client)
         other = OtherClient(node.redis_port)
         time.sleep(2)
         patience = max(5 * other.stop()[0], PATIENCE_MS)
@@ -163,6 +196,8 @@ def main():
             count = max(1, min(REQUESTS_MAX, int(options.times * BUDGET / size)) // options.clients)
             waited = []
             large = max(1, min(LARGE_TRANSACTION, int(options.times * BUDGET / len(requests[0]) / options.clients)))
+            if row["name"] in ON_ELEMENTS:
+                count = large = max(1, ELEMENT_REQUESTS_MAX // options.clients)
             for sent, transaction in ((count, 0), (count, SMALL_TRANSACTION), (large, LARGE_TRANSACTION)):
                 other = OtherClient(node.redis_port)
                 streams = [Stream(node.redis_port, requests, number * sent, sent, transaction) for number in range(options.clients)]

@@ -151,7 +151,13 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
   for (const auto& [place, record] : changes.rescues) {
     const auto found = keys_.find(core::key_for_users(place));
     if (found == keys_.end()) continue;
-    for (auto& entry : found->second.entries) entry.is_set_aside |= is_in(entry, place, record);
+    for (auto& entry : found->second.entries) {
+      // The record also stands for what it had replaced on this host before any other got that.
+      const bool was_replaced = entry.act != Act::add && entry.place == place &&
+                                entry.stored_by == host_bit(host) &&
+                                entry.stamp < record.head.stamp;
+      entry.is_set_aside |= was_replaced || is_in(entry, place, record);
+    }
   }
   for (const auto& conflict : changes.conflicts) on_conflict(conflict);
 }
