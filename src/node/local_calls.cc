@@ -128,26 +128,29 @@ void LocalCalls::supply(LocalCall call, replica::Lacks lacks) {
   const auto is_lacking = [&](const core::Bytes& key) { return lacks.keys.erase(key) > 0; };
   if (std::ranges::count_if(call.keys, is_lacking) > 0) call.want = ports::Want::values;
   call.keys.insert(call.keys.end(), lacks.keys.begin(), lacks.keys.end());
-  if (!call.held && !lacks.ranges.empty()) call.held = std::make_shared<replica::HeldRuns>();
+  if (!call.held) call.held = std::make_shared<replica::HeldRuns>();
+  auto& loader = replica_.range_loader;
   const auto is_added = [](const core::Bytes& key) {
     return core::is_element(key) || core::is_derived(key);
   };
-  const auto added = static_cast<std::size_t>(std::ranges::count_if(call.keys, is_added));
-  const bool holds_too_much =
-      !lacks.ranges.empty() && call.held->bytes > replica_.range_loader.held_bytes_max();
-  if (holds_too_much || added > core::limits::call_records_max) {
+  std::size_t added_bytes = 0;
+  for (const auto& key : call.keys) added_bytes += is_added(key) ? replica::memory_for(key) : 0;
+  const bool holds_too_much = !lacks.ranges.empty() && call.held->bytes > loader.held_bytes_max();
+  if (holds_too_much || added_bytes > replica_.transaction.memory_max()) {
     return refuse(call, Refusal::too_many_elements);
   }
   auto held = call.held;
+  // While it waits for other calls, it keeps no more than its client has been charged with.
+  const bool has_room = added_bytes <= unasked_bytes_max || loader.take_room(held);
+  if (!has_room || lacks.count) {
+    std::erase_if(call.keys, is_added);
+    call.keys.shrink_to_fit();
+  }
   if (lacks.count) call.held.reset();
-  auto again = [this, added, call = std::move(call)]() mutable {
-    if (added <= unasked_bytes_max / core::limits::read_key_bytes) {
-      return run_when_readable(std::move(call));
-    }
-    read_values(std::move(call), added * core::limits::read_key_bytes);
-  };
+  auto again = [this, call = std::move(call)]() mutable { run_when_readable(std::move(call)); };
   if (lacks.count) return replica_.sweeper.when_counted(*lacks.count, std::move(again));
-  replica_.range_loader.load(std::move(lacks.ranges), std::move(held), std::move(again));
+  if (!has_room) return loader.wait_for_room(std::move(held), std::move(again));
+  loader.load(std::move(lacks.ranges), std::move(held), std::move(again));
 }
 
 void LocalCalls::prepare(LocalCall call) {
@@ -224,7 +227,6 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
   if (why && !call.asks_first) return refuse(call, *why);
   // Many writes may have waited for one record.
   if (call.is_write && !why && replica_.must_pause()) {
-    call.held.reset();
     paused_.push_back(std::move(call));
     return;
   }

@@ -17,15 +17,33 @@ constexpr std::size_t doublings_max = 5;  // Of a listing: 4,096 records, 2 MiB.
 void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held,
                        Continuation done) {
   if (ranges.empty()) return done();
-  if (held->bytes > core::limits::held_rows_bytes_free && large_.lock() != held) {
-    if (!large_.expired() || !waiting_for_room_.empty()) {
-      *held = {};
-      waiting_for_room_.push_back({std::move(ranges), std::move(held), std::move(done)});
-      return;
-    }
-    large_ = held;
+  if (held->bytes > core::limits::held_rows_bytes_free && !take_room(held)) {
+    return wait_for_room(std::move(held), std::move(done));
   }
   waiting_.push_back({std::move(ranges), std::move(held), std::move(done)});
+}
+
+bool RangeLoader::take_room(const std::shared_ptr<HeldRuns>& held) {
+  if (large_.expired() && waiting_for_room_.empty()) large_ = held;
+  return large_.lock() == held;
+}
+
+void RangeLoader::wait_for_room(std::shared_ptr<HeldRuns> held, Continuation done) {
+  *held = {};
+  waiting_for_room_.push_back({{}, std::move(held), std::move(done)});
+}
+
+std::optional<core::Instant> RangeLoader::next_deadline() const {
+  if (waiting_for_room_.empty() || !large_.expired()) return std::nullopt;
+  return replica_.next_turn();
+}
+
+void RangeLoader::on_time() {
+  if (!next_deadline()) return;
+  auto next = std::move(waiting_for_room_.front());
+  waiting_for_room_.pop_front();
+  large_ = next.held;
+  next.done();
 }
 
 std::size_t RangeLoader::held_bytes_max() const {
@@ -33,11 +51,6 @@ std::size_t RangeLoader::held_bytes_max() const {
 }
 
 void RangeLoader::end_turn() {
-  if (!waiting_for_room_.empty() && large_.expired()) {
-    large_ = waiting_for_room_.front().held;
-    waiting_.push_back(std::move(waiting_for_room_.front()));
-    waiting_for_room_.pop_front();
-  }
   for (; !waiting_.empty() && running_ < loads_at_once_max; waiting_.pop_front()) {
     start(std::move(waiting_.front()));
   }

@@ -9,9 +9,11 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "core/range.h"
+#include "core/time.h"
 
 namespace starling::replica {
 
@@ -40,10 +42,16 @@ class RangeLoader {
   // Lists the beginning of each range, then runs `done`; at once if there is no range. `held` is
   // shared by the operation and its listings.
   void load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held, Continuation done);
+  // Makes this operation the one that may hold much. False: another one is, or waits for that.
+  bool take_room(const std::shared_ptr<HeldRuns>& held);
+  // Gives up what `held` has, and runs `done` when the operation may hold much.
+  void wait_for_room(std::shared_ptr<HeldRuns> held, Continuation done);
   // An operation that holds more must be refused.
   std::size_t held_bytes_max() const;
   // Starts the listings that may start.
   void end_turn();
+  void on_time();
+  std::optional<core::Instant> next_deadline() const;
 
  private:
   struct Load {

@@ -169,6 +169,8 @@ class RecordTable {
   bool is_missing_in(const core::Range& range) const;
   // Total size of all batches since the start.
   std::uint64_t bytes_written() const { return bytes_written_; }
+  // Elements and entries of orders whose changes are still kept in memory.
+  std::size_t changed_elements() const { return changed_in_ranges_.size(); }
   // Of the open turn.
   std::size_t batch_bytes() const { return batch_.bytes; }
 

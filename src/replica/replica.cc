@@ -151,6 +151,7 @@ void Replica::on_time() {
   outbox.on_time(now_.instant);
   merger_.on_time();
   sweeper.on_time();
+  range_loader.on_time();
   if (open_since_ms_) expiry_watch_.on_time(*open_since_ms_);
 }
 
@@ -159,7 +160,7 @@ std::optional<core::Instant> Replica::next_deadline() const {
   if (written_) first = next_turn();
   for (const auto& one :
        {outbox.next_deadline(), purger_.next_deadline(), expiry_watch_.next_deadline(),
-        merger_.next_deadline(), sweeper.next_deadline()}) {
+        merger_.next_deadline(), sweeper.next_deadline(), range_loader.next_deadline()}) {
     core::take_earlier(first, one);
   }
   return first;
@@ -272,12 +273,14 @@ std::uint64_t Replica::amount_of(Refusal why) const {
   return 0;
 }
 
+// A batch counts only keys and values, but one command can change thousands of small elements.
 bool Replica::must_pause() const {
   const auto bytes_max =
       outbox.is_writing() ? core::limits::next_batch_bytes_max : core::limits::turn_bytes_max;
   return is_clock_unjudged_ || index.is_full() || outbox.is_stalled(now_.instant) ||
          outbox.is_congested(now_.instant) || records.batch_bytes() >= bytes_max ||
-         is_disk_used_up() || sweeper.is_busy();
+         is_disk_used_up() || sweeper.is_busy() ||
+         records.changed_elements() >= core::limits::call_records_max / 8;
 }
 
 bool Replica::is_disk_used_up(std::uint64_t times) const {

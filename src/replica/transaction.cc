@@ -71,6 +71,10 @@ void Transaction::lack(core::BytesView key) {
   if (lacks_.keys.size() < core::limits::call_records_max) lacks_.keys.emplace(key);
 }
 
+std::size_t Transaction::memory_max() const {
+  return std::max(3 * core::limits::held_rows_bytes_least, replica_.options.recent_records_bytes);
+}
+
 void Transaction::refuse(Refusal why) {
   // A run that lacks records may have gone astray.
   if (!std::exchange(has_lacks_, true)) lacks_.refusal = why;
@@ -91,7 +95,8 @@ Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known)
   auto* const slot = find(key);
   if (slot != nullptr && slot->present().is_enough_for(want)) return slot;
   const bool is_of_elements = core::is_element(key) || core::is_derived(key);
-  if (is_of_elements && element_slots_ >= core::limits::call_records_max) {
+  if (is_of_elements &&
+      (element_slots_ >= core::limits::call_records_max || element_memory_ > memory_max())) {
     refuse(Refusal::too_many_elements);
     return nullptr;
   }
@@ -110,7 +115,10 @@ Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known)
     return nullptr;
   }
   if (slot != nullptr) return slot;
-  if (is_of_elements) ++element_slots_;
+  if (is_of_elements) {
+    ++element_slots_;
+    element_memory_ += memory_for(key);
+  }
   return last_ = &slots_.emplace_back(*pinned);
 }
 
@@ -453,7 +461,7 @@ void Transaction::clear() {
     conflicts_.clear();
     collections_.clear();
   }
-  element_slots_ = bytes_ = 0;
+  element_slots_ = element_memory_ = bytes_ = 0;
   roots_added_ = {};
 }
 

@@ -26,6 +26,10 @@ namespace starling::replica {
 
 class Replica;
 
+// What a record of this key takes, without its value, until the store and the peers have it. The
+// key is copied into the batch, the log of cuts, the rumours and the caches.
+constexpr std::size_t memory_for(core::BytesView key) { return 600 + 6 * key.size(); }
+
 // Why a run does not count.
 struct Lacks {
   std::set<core::Bytes, std::less<>> keys;  // To be read.
@@ -64,6 +68,8 @@ class Transaction {
   // The newest version of a record that the run has read is not in the store yet.
   bool has_read_unwritten() const { return has_read_unwritten_; }
   std::uint64_t now_ms() const { return now_ms_; }
+  // A run that needs more for its elements is refused: see memory_for().
+  std::size_t memory_max() const;
   // Keys and values of the changes.
   std::size_t bytes_to_write() const { return bytes_; }
   // The keys whose delete a sweep completes. The call is answered after that.
@@ -165,6 +171,7 @@ class Transaction {
   Slots by_key_;          // Of the first slots; made when there are many.
   std::vector<Slot*> own_;
   std::size_t element_slots_ = 0;  // Of elements and derived entries.
+  std::size_t element_memory_ = 0;
   std::size_t bytes_ = 0;
   std::uint64_t rows_used_ = 0;
   std::size_t listed_ = 0;           // See limits::listed_at_once_max.

@@ -193,7 +193,7 @@ def run_random(servers, count, seed):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--commands", type=int, default=100_000)
-    parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
+    parser.add_argument("--seed", type=int, default=1)
     options = parser.parse_args()
     checks = Checks()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \

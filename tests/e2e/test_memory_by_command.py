@@ -55,7 +55,7 @@ ARGUMENTS = {
 }
 # Commands on elements get large keys of their type, more than the caches hold. Each request names the next one.
 HASHES, SETS, SORTED = ([b"%s%d" % (name, number) for number in range(8)] for name in (b"hash", b"set", b"sorted"))
-ELEMENTS = 15_000  # A stored result of so many sorted members is nearly the largest that is allowed.
+ELEMENTS = 15_000  # A stored set of so many is nearly the largest that is allowed; a sorted one is refused.
 NAMES = [b"%0100d" % number for number in range(ELEMENTS)]
 ON_ELEMENTS = {
     **{name: [HASHES[0]] for name in ("hgetall", "hkeys", "hvals")}, "hmget": [HASHES[0], *NAMES[:5000]],
