@@ -156,7 +156,8 @@ class Check:
         self.field.kill("edge-b", 15)
         assert self.field.corrupt_sst("edge-b", 4) == 4
         self.field.start_node("edge-b", wait=False)
-        time.sleep(1)
+        wait_until(lambda: not self.field.is_running("edge-b") or self.field.is_ready("edge-b"), 30,
+                   "edge-b has started or refused")
         if not self.field.is_running("edge-b"):  # What it makes of that is another test's business.
             self.field.wipe("edge-b")
             self.field.start_node("edge-b")
