@@ -52,6 +52,9 @@ core::Result<ports::ReadResult> RocksReader::look(core::BytesView key, ports::Wa
                                                   rocksdb::ReadOptions options) const {
   rocksdb::PinnableSlice bytes;
   const auto status = db_.Get(options, families_[records], slice(key), &bytes);
+  // A damaged block takes the heads with it. Without them the index cannot forget its records, the
+  // roots stay equal, and no peer would send copies. So the table must be salvaged.
+  if (status.IsCorruption()) return failure(status, path_);
   if (!status.ok()) return without_bytes(status, {});
   const auto stored = decode_stored(view(bytes));
   if (!stored) return ports::ReadResult{ports::Presence::corrupt, {}};

@@ -155,12 +155,8 @@ class Check:
     def corrupt_sst(self):
         self.field.kill("edge-b", 15)
         assert self.field.corrupt_sst("edge-b", 4) == 4
-        self.field.start_node("edge-b", wait=False)
-        wait_until(lambda: not self.field.is_running("edge-b") or self.field.is_ready("edge-b"), 30,
-                   "edge-b has started or refused")
-        if not self.field.is_running("edge-b"):  # What it makes of that is another test's business.
-            self.field.wipe("edge-b")
-            self.field.start_node("edge-b")
+        self.field.wipe("edge-b")  # What a node makes of the damage is another test's business.
+        self.field.start_node("edge-b")
 
     def clone(self):
         self.field.clone("edge-a", "edge-x")

@@ -162,7 +162,7 @@ TEST_CASE("a new store has all column families and its format") {
   for (const auto* name : {"records", "values", "meta", "leaves", "rescue"}) raw.family(name);
   std::string format;
   REQUIRE(raw.db().Get({}, raw.family("meta"), "format", &format).ok());
-  CHECK(format == "6");
+  CHECK(format == "7");
 }
 
 TEST_CASE("a store of the former format is opened, and has the new one from then on") {
@@ -178,10 +178,10 @@ TEST_CASE("a store of the former format is opened, and has the new one from then
     }
     return format;
   };
-  format_of("5");
+  format_of("6");
   home.restart();
   home.close();
-  CHECK(format_of(nullptr) == "6");
+  CHECK(format_of(nullptr) == "7");
 }
 
 TEST_CASE("a store of an unknown format is refused with its number and left unchanged") {
@@ -198,7 +198,7 @@ TEST_CASE("a store of an unknown format is refused with its number and left unch
     const auto error = error_of_opening(home.path());
     CHECK(error.code == Errc::format_unknown);
     CHECK(error.detail.contains(said));
-    CHECK(error.detail.contains("knows format 6"));
+    CHECK(error.detail.contains("knows format 7"));
     CHECK(error.detail.contains(home.path()));
     CHECK(files_of(home.path()) == before);
   }
@@ -329,6 +329,26 @@ TEST_CASE("a flipped bit in a blob file corrupts only its own record") {
   REQUIRE(listing.has_value());
   CHECK(listing->corrupt == std::vector{encode_key("large")});
   CHECK(listing->records.size() == 1);
+}
+
+TEST_CASE("a read of a damaged block fails, so that its table is salvaged") {
+  RocksHome home;
+  write(home.store(), make_change("small", make_value(1, make_noise(500, 1))));
+  home.restart();  // Replaying the WAL has put the record into a table.
+  home.close();
+  for (const auto& entry : fs::directory_iterator{home.path()}) {
+    if (entry.path().extension() != ".sst") continue;
+    std::fstream file{entry.path(), std::ios::in | std::ios::out | std::ios::binary};
+    const std::string bytes{std::istreambuf_iterator{file}, {}};
+    const auto place = bytes.find(make_noise(500, 1).substr(200, 16));
+    if (place == std::string::npos) continue;
+    file.seekp(static_cast<std::streamoff>(place));
+    file.put(static_cast<char>(~bytes[place]));
+  }
+  home.open();
+  const auto fetched = home.store().fetch(encode_key("small"), ports::Want::values);
+  REQUIRE_FALSE(fetched.has_value());
+  CHECK(fetched.error().code == core::Errc::corrupt);
 }
 
 TEST_CASE("a header whose value is missing is reported as corrupt, not as absent") {
