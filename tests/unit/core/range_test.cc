@@ -26,7 +26,7 @@ TEST_CASE("the empty prefix and a prefix of 0xFF bytes stay within their databas
   CHECK(range_of_prefix("") == Range{"u", "v"});
   CHECK(range_of_prefix("\xFF").end == "v");
   CHECK(range_of_prefix("", 2).begin == range_of_prefix("\xFF", 1).end);
-  CHECK(range_of_prefix("", siblings).end == keys_end);
+  CHECK(range_of_prefix("", elements).end == keys_end);
   CHECK(range_of_prefix("\xFF").contains(encode_key("\xFF\xFF")));
 }
 

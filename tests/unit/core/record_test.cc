@@ -98,9 +98,12 @@ TEST_CASE("bytes that encode_record cannot have made are refused") {
     if (!amended.origin) bytes = bytes.substr(0, 1) + '\x08' + bytes.substr(2) + Bytes(16, '\0');
     CHECK(error_of(bytes) == Errc::malformed);
   }
-  auto amended_tombstone = tombstone_at(1);
-  amended_tombstone.head.amended = {{2}, {1}};
-  CHECK(error_of(encode_record(amended_tombstone)) == Errc::malformed);
+}
+
+TEST_CASE("a tombstone keeps its amendment") {
+  auto tombstone = tombstone_at(1);
+  tombstone.head.amended = {{2}, {1}};
+  CHECK(decode_record(encode_record(tombstone)) == tombstone);
 }
 
 TEST_CASE("a record may be purged from the later of its stamp and its expiry on") {
