@@ -103,7 +103,7 @@ TEST_CASE("bytes that encode_record cannot have made are refused") {
 TEST_CASE("a tombstone keeps its amendment") {
   auto tombstone = tombstone_at(1);
   tombstone.head.amended = {{2}, {1}};
-  CHECK(decode_record(encode_record(tombstone)) == tombstone);
+  CHECK(decode_record(encode_record(tombstone)).value() == tombstone);
 }
 
 TEST_CASE("a record may be purged from the later of its stamp and its expiry on") {

@@ -47,7 +47,8 @@ TEST_CASE("a key of zeros, which escaping doubles, may have the full key length"
         [&](auto& record) { record.key = core::encode_key(core::Bytes(length, '\0')); });
   };
   CHECK_FALSE(refusal_of(key_of(limits::key_bytes_max)));
-  CHECK(refusal_of(key_of(limits::key_bytes_max + 5)) == Errc::over_limit);
+  CHECK(refusal_of(key_of(limits::key_bytes_max + 1)).has_value());
+  CHECK(refusal_of(key_of(limits::encoded_key_bytes_max / 2)) == Errc::over_limit);
 }
 
 TEST_CASE("a key without escaped bytes is refused above its own limit") {
@@ -82,8 +83,10 @@ TEST_CASE("a range must not be empty and must lie in known key spaces") {
 }
 
 TEST_CASE("the end of a range may be one byte longer than the longest key, not more") {
-  const auto longest =
-      core::encode_sibling(core::encode_key(core::Bytes(limits::key_bytes_max, '\0')), {7});
+  const auto root = core::encode_key(core::Bytes(limits::key_bytes_max, '\0'));
+  const core::Bytes name(limits::sub_key_bytes_max, '\0');
+  const auto field = core::encode_element(root, core::Kind::field, name);
+  const auto longest = core::encode_share(field, {7}, 1);
   CHECK_FALSE(refusal_of(core::Range{longest, longest + '\0'}));
   CHECK(refusal_of(core::Range{longest, longest + std::string(2, '\0')}) == Errc::over_limit);
 }
