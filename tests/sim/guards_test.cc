@@ -71,12 +71,6 @@ std::string found_without(core::Guard guard, Plan (*plan)(std::uint64_t), std::u
 TEST_CASE("without the horizon check for rumours, a promise is broken") {
   CHECK(found_without(core::Guard::rumour_horizon, drawn, 50) != "");
 }
-TEST_CASE("if a node that is behind sends old records, a promise is broken") {
-  CHECK(found_without(core::Guard::behind_gives_none, drawn, 53) != "");
-}
-TEST_CASE("if a node that is behind keeps all its records, a promise is broken") {
-  CHECK(found_without(core::Guard::behind_lets_go, drawn, 53) != "");
-}
 // Open: no known plan shows this violation. The model in tests/model shows it.
 TEST_CASE("if a session continues under another horizon, a promise is broken" *
           doctest::should_fail()) {
@@ -122,6 +116,20 @@ Plan quiet_but(std::uint64_t seed, std::vector<Fault> faults) {
   return plan;
 }
 
+// While a host is forgotten, keys that it holds are deleted, and the deletes are purged.
+Plan with_returning_host(std::uint64_t seed) {
+  auto plan = quiet_but(seed, {{FaultKind::forget, 6s, 21s, {2}}});
+  plan.knobs.keys = 30;
+  plan.knobs.expiring_per_100 = 0;
+  return plan;
+}
+TEST_CASE("if a node that is behind sends old records, a promise is broken") {
+  CHECK(found_without(core::Guard::behind_gives_none, with_returning_host, 1) != "");
+}
+TEST_CASE("if a node that is behind keeps all its records, a promise is broken") {
+  CHECK(found_without(core::Guard::behind_lets_go, with_returning_host, 1) != "");
+}
+
 Plan with_stranger(std::uint64_t seed) {
   return quiet_but(seed, {{FaultKind::stranger, 6s, 3s, {0}}});
 }
@@ -147,7 +155,7 @@ Plan with_distant_copy(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if two processes of one member may live at the same time, a promise is broken") {
-  CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 3) != "");
+  CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 12) != "");
 }
 
 // No other member runs, so the two copies look for members and find each other.
