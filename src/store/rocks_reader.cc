@@ -52,8 +52,8 @@ core::Result<ports::ReadResult> RocksReader::look(core::BytesView key, ports::Wa
                                                   rocksdb::ReadOptions options) const {
   rocksdb::PinnableSlice bytes;
   const auto status = db_.Get(options, families_[records], slice(key), &bytes);
-  // A damaged block takes the heads with it. Without them the index cannot forget its records, the
-  // roots stay equal, and no peer would send copies. So the table must be salvaged.
+  // The heads in a damaged block are unreadable, so the index cannot remove their records. The
+  // roots would stay equal and no peer would send copies. This error gets the table salvaged.
   if (status.IsCorruption()) return failure(status, path_);
   if (!status.ok()) return without_bytes(status, {});
   const auto stored = decode_stored(view(bytes));
