@@ -22,7 +22,9 @@ enum class Guard : std::uint8_t {
   hidden_tombstones,  // It drops a passed tombstone if a current member has an older record.
   joiner_fence,       // Records that a joiner wrote before it joined are judged the same way.
   // ---- what is known to be complete
-  roster_restart,       // A new roster resets frontiers and acknowledgements to zero.
+  roster_restart,       // A new roster resets frontiers and acknowledgements, unless it only grows.
+  kept_up_to_since,     // If it only grows, they stay up to the `since` of each newcomer.
+  uncovered_lowers,     // A record from before its writer's `since` lowers the frontiers.
   durable_frontiers,    // Only data that survives power loss counts for a frontier.
   same_horizon,         // Roots are compared only under one horizon and one roster.
   horizon_roster,       // A horizon is taken only from a node with the same roster.

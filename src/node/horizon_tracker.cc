@@ -28,9 +28,9 @@ HorizonTracker::HorizonTracker(Shared& shared)
 
 void HorizonTracker::on_equal(core::NodeId peer, core::Cut cut, std::vector<core::Cut> frontier) {
   auto count = [this, peer, cut, frontier = std::move(frontier),
-                roster = replica_.stability.roster_hash()] {
-    // A new roster resets the frontiers, so a root that was equal under the old one does not count.
-    const bool is_of_now = replica_.stability.roster_hash() == roster;
+                revision = replica_.stability.revision()] {
+    // Frontiers may have fallen meanwhile, as they do under a new roster.
+    const bool is_of_now = replica_.stability.revision() == revision;
     if (!core::meets(core::Guard::roster_restart, is_of_now)) return;
     replica_.stability.on_equal(peer, cut, frontier);
   };
@@ -97,7 +97,7 @@ void HorizonTracker::end_turn() {
     const auto complete = std::min(replica_.stability.next_horizon(),
                                    replica_.stability.step_below(durable_completeness_));
     const auto settled =
-        settling_.on_reached(complete, replica_.hlc(), replica_.stability.roster_hash());
+        settling_.on_reached(complete, replica_.hlc(), replica_.stability.collection());
     const auto reached = replica_.stability.step_below(
         stability::passable(settled, wall_of_members(), replica_.records.has_expiring()));
     const bool may_move = replica_.purger().has_purgeable_at(reached);

@@ -137,6 +137,7 @@ void Replica::settle_written() {
   auto answer = *std::exchange(written_, std::nullopt);
   oldest_in_flight_.reset();
   for (auto& change : answer.records) {
+    stability.on_stored(change.after.head.made());
     if (expiry_watch_.is_on()) {
       expiry_watch_.on_changed(change.key, change.before, change.after.head, in_flight_since_ms_);
       on_changed_(change);

@@ -110,4 +110,20 @@ bool starts_from_nothing(core::NodeId self, const MembershipHistory& former,
   return is_joiner || (!former.history_id() && next.history_id());
 }
 
+std::optional<core::Hlc> joined_since(const MembershipHistory& former,
+                                      const MembershipHistory& next) {
+  if (former.history_id() != next.history_id()) return std::nullopt;
+  auto since = MembershipInterval::still;
+  std::size_t known = 0;
+  for (const auto& after : next.intervals()) {
+    const auto* before = former.find(after.id);
+    if (before != nullptr) ++known;
+    if (before != nullptr && *before == after) continue;
+    const auto lost = before == nullptr ? core::Hlc{} : before->lost;
+    if (!after.is_member() || after.lost != lost) return std::nullopt;
+    since = std::min({since, after.since, before == nullptr ? since : before->since});
+  }
+  return known == former.intervals().size() ? std::optional{since} : std::nullopt;
+}
+
 }

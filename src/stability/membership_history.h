@@ -4,6 +4,7 @@
 // meet (meeting.h). A forgotten id never becomes a member again.
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -64,5 +65,10 @@ class MembershipHistory {
 // given before there was one.
 bool starts_from_nothing(core::NodeId self, const MembershipHistory& former,
                          const MembershipHistory& next);
+
+// If `next` only adds members, or lets the intervals of members begin later: the reading above
+// which records of these newcomers have counted so far, or count now. None: more has changed.
+std::optional<core::Hlc> joined_since(const MembershipHistory& former,
+                                      const MembershipHistory& next);
 
 }

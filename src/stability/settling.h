@@ -7,6 +7,7 @@
 //
 //   all hold ≤ 30, known at 33 ──▶ pending;   all hold ≤ 60, known at 63 ──▶ the horizon may be 30
 
+#include <algorithm>
 #include <cstdint>
 
 #include "core/guards.h"
@@ -16,24 +17,26 @@ namespace starling::stability {
 
 class Settling {
  public:
-  // All members of the roster with this hash hold everything up to `reached`. `now`: this node's
-  // clock, which is above the clocks that the members had when they said so. Returns the reading up
-  // to which the horizon may move.
-  core::Hlc on_reached(core::Hlc reached, core::Hlc now, std::uint64_t roster_hash) {
+  // All members hold everything up to `reached`. `now`: this node's clock, which is above the
+  // clocks that the members had when they said so. `collection`: see Stability::collection. Returns
+  // the reading up to which the horizon may move.
+  //
+  // After a join, `reached` is lower for a while, and what is pending waits. It lies at or below
+  // the newcomer's `since`, where the horizon might have been when the newcomer joined.
+  core::Hlc on_reached(core::Hlc reached, core::Hlc now, std::uint64_t collection) {
     if (!core::holds(core::Guard::horizon_settles)) return reached;
-    // What a new member has written must arrive, too.
-    if (roster_hash != roster_hash_ || reached < pending_) *this = Settling{};
-    roster_hash_ = roster_hash;
+    if (collection != collection_) *this = Settling{};
+    collection_ = collection;
     if (reached >= known_at_) settled_ = pending_;
     if (settled_ == pending_ && reached > pending_) {
       pending_ = reached;
       known_at_ = now;
     }
-    return settled_;
+    return std::min(settled_, reached);
   }
 
  private:
-  std::uint64_t roster_hash_ = 0;
+  std::uint64_t collection_ = 0;
   core::Hlc settled_;
   core::Hlc pending_;
   core::Hlc known_at_;

@@ -12,18 +12,32 @@ void Stability::set_membership_history(MembershipHistory membership_history) {
   const auto former = std::exchange(membership_history_, std::move(membership_history));
   if (hash == roster_hash_) return;
   roster_hash_ = hash;
-  const bool is_void = stability::starts_from_nothing(self_, former, membership_history_);
+  ++revision_;
+  const auto since = joined_since(former, membership_history_);
+  if (!since) ++collection_;
+  core::Cut kept{since.value_or(core::Hlc{}).ms() / 1000};
+  const bool is_limited = !since || core::holds(core::Guard::kept_up_to_since);
+  if (!is_limited || !core::holds(core::Guard::roster_restart)) kept = {~std::uint64_t{0}};
 
-  const auto known = std::exchange(members_, {});
-  for (const auto id : membership_history_.members()) {
-    members_.push_back({id, {}, {}, {}});
-    const auto old = std::ranges::find(known, id, &Member::id);
-    if (old == known.end()) continue;
-    members_.back().held = old->held;
-    if (!core::holds(core::Guard::roster_restart)) members_.back() = *old;
+  std::vector<Member> members;
+  latest_since_ = {};
+  for (const auto& interval : membership_history_.intervals()) {
+    latest_since_ = std::max(latest_since_, interval.since);
+    if (!interval.is_member()) continue;
+    auto& member = members.emplace_back(interval.id);
+    const auto* const old = find(interval.id);
+    if (old == nullptr) continue;
+    member.held = std::max(old->held, held_);
+    // A member whose interval begins later than before is a joiner again.
+    if (since && former.find(interval.id)->since != interval.since) continue;
+    member.frontier = std::min(old->frontier, kept);
+    member.acknowledged = std::min(old->acknowledged, kept);
   }
-  if (is_void) start_from_nothing();
+  members_ = std::move(members);
+  held_ = {};
   if (auto* us = find(self_)) us->frontier = own_cut_;
+  if (starts_from_nothing(self_, former, membership_history_)) start_from_nothing();
+  find_least();
   review();
 }
 
@@ -41,7 +55,8 @@ core::Hlc Stability::held_with(core::NodeId id) const {
   const auto* interval = membership_history_.find(id);
   const bool counts = interval == nullptr || horizon_ > interval->since;
   const auto* member = find(id);
-  return std::max(counts ? horizon_ : core::Hlc{}, member == nullptr ? core::Hlc{} : member->held);
+  const auto held = member == nullptr ? core::Hlc{} : std::max(member->held, held_);
+  return std::max(counts ? horizon_ : core::Hlc{}, held);
 }
 
 void Stability::on_own_cut(core::Cut cut) {
@@ -51,34 +66,55 @@ void Stability::on_own_cut(core::Cut cut) {
 }
 
 void Stability::on_equal(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier) {
-  if (auto* them = find(member)) {
-    them->frontier = std::max(them->frontier, cut);
-  } else {
-    return;
-  }
+  auto* const them = find(member);
+  if (them == nullptr) return;
+  raise_frontier(*them, cut);
   if (frontier.size() == members_.size()) {
     for (std::size_t i = 0; i < members_.size(); ++i) {
-      if (members_[i].id == self_) continue;
-      members_[i].frontier = std::max(members_[i].frontier, std::min(frontier[i], cut));
+      raise_frontier(members_[i], std::min(frontier[i], cut));
     }
   }
   review();
 }
 
+// One member may have admitted the writer with an earlier `since`, and taken the record then. The
+// members that hold the record now acknowledge it only when all others are known to hold it, too.
+void Stability::lower_frontiers_if_uncovered(const core::Stamp& made) {
+  if (!core::holds(core::Guard::uncovered_lowers)) return;
+  if (made.hlc == core::Hlc{} || membership_history_.covers(made.origin, made.hlc)) return;
+  ++revision_;
+  const core::Cut below{core::cut_of(made.hlc).second - 1};
+  if (highest_frontier_ <= below) return;
+  for (auto& member : members_) {
+    if (member.id != self_) member.frontier = std::min(member.frontier, below);
+  }
+  find_least();
+  review();
+}
+
 void Stability::on_acknowledged(core::NodeId member, std::uint64_t roster_hash, core::Cut cut) {
   if (!core::meets(core::Guard::roster_restart, roster_hash == roster_hash_)) return;
-  auto* them = find(member);
-  if (them == nullptr || cut <= them->acknowledged) return;
-  them->acknowledged = cut;
-  if (holder_ && holder_->member == member) review();
+  if (auto* const them = find(member)) raise_acknowledged(*them, cut);
+  review();
 }
 
 void Stability::on_acknowledgements(std::span<const core::Cut> cuts) {
   if (cuts.size() != members_.size()) return;
-  for (std::size_t i = 0; i < cuts.size(); ++i) {
-    members_[i].acknowledged = std::max(members_[i].acknowledged, cuts[i]);
-  }
+  for (std::size_t i = 0; i < cuts.size(); ++i) raise_acknowledged(members_[i], cuts[i]);
   review();
+}
+
+void Stability::raise_frontier(Member& member, core::Cut cut) {
+  if (member.id == self_ || cut <= member.frontier) return;
+  if (std::exchange(member.frontier, cut) == least_frontier_.cut) --least_frontier_.members;
+  highest_frontier_ = std::max(highest_frontier_, cut);
+}
+
+void Stability::raise_acknowledged(Member& member, core::Cut cut) {
+  if (member.id == self_ || cut <= member.acknowledged) return;
+  if (std::exchange(member.acknowledged, cut) == least_acknowledged_.cut) {
+    --least_acknowledged_.members;
+  }
 }
 
 void Stability::set_horizon(core::Hlc horizon) { horizon_ = std::max(horizon_, horizon); }
@@ -87,6 +123,8 @@ void Stability::start_from_nothing() {
   for (auto& member : members_) {
     if (member.id != self_) member.frontier = {};
   }
+  ++collection_;
+  find_least();
   review();
   completeness_ = {};  // Even a node without other members must first reach another cut.
 }
@@ -98,26 +136,32 @@ void Stability::wait_for_others(bool is_waiting_for_others) {
   review();
 }
 
+void Stability::Least::add(core::Cut one) {
+  if (one < cut) *this = {one, 0};
+  if (one == cut) ++members;
+}
+
+void Stability::find_least() {
+  least_frontier_ = least_acknowledged_ = {};
+  highest_frontier_ = {};
+  for (const auto& member : members_) {
+    if (member.id == self_) continue;
+    least_frontier_.add(member.frontier);
+    least_acknowledged_.add(member.acknowledged);
+    highest_frontier_ = std::max(highest_frontier_, member.frontier);
+  }
+}
+
 void Stability::review() {
+  if (least_frontier_.members == 0 || least_acknowledged_.members == 0) find_least();
   acknowledgement_ = {};
   if (!members_.empty() && !is_waiting_for_others_) {
-    acknowledgement_ = std::ranges::min(members_, {}, &Member::frontier).frontier;
+    acknowledgement_ = least_frontier_.cut;
+    if (find(self_) != nullptr) acknowledgement_ = std::min(acknowledgement_, own_cut_);
   }
-  if (acknowledgement_ != core::Cut{}) {
-    completeness_ = std::max(completeness_, core::end_of(acknowledgement_));
-    if (members_.size() > 1) {
-      acknowledged_ = std::max(acknowledged_, core::end_of(acknowledgement_));
-    }
-  }
-  holder_.reset();
-  for (const auto& member : members_) {
-    const auto cut = member.id == self_ ? acknowledgement_ : member.acknowledged;
-    if (!holder_ || cut < holder_->acknowledged) holder_ = {member.id, cut};
-  }
-  if (holder_ && holder_->acknowledged != core::Cut{}) {
-    const auto held = core::end_of(holder_->acknowledged);
-    for (auto& member : members_) member.held = std::max(member.held, held);
-  }
+  completeness_ = std::max(completeness_, core::end_of(acknowledgement_));
+  if (members_.size() > 1) acknowledged_ = std::max(acknowledged_, core::end_of(acknowledgement_));
+  held_ = std::max(held_, core::end_of(least_acknowledgement()));
 }
 
 core::Hlc Stability::since() const {
@@ -144,8 +188,7 @@ core::Hlc Stability::step_below(core::Hlc reading) const {
 }
 
 core::Hlc Stability::next_horizon() const {
-  if (!holder_) return horizon_;
-  return std::max(horizon_, step_below(core::end_of(holder_->acknowledged)));
+  return std::max(horizon_, step_below(core::end_of(least_acknowledgement())));
 }
 
 std::optional<core::Cut> Stability::frontier_of(core::NodeId id) const {

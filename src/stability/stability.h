@@ -14,6 +14,7 @@
 // synced, and send no completeness and no horizon that is not durable.
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -35,15 +36,21 @@ class Stability {
       : self_{self}, step_seconds_{step_seconds}, horizon_{horizon}, completeness_{completeness} {}
 
   // ---- events ---------------------------------------------------------------------------------
-  // Puts a membership history in force. If members or intervals have changed, frontiers of others
-  // and all received acknowledgements are reset to zero. If our own interval now begins later, this
-  // node has become a joiner, and completeness is reset as well.
+  // Puts a membership history in force. If it only adds members, frontiers and acknowledgements of
+  // the others stay valid up to joined_since(). After any other change they are reset to zero. If
+  // our own interval now begins later, this node has become a joiner, and completeness is reset as
+  // well.
   void set_membership_history(MembershipHistory membership_history);
   // Our root at this cut survives power loss.
   void on_own_cut(core::Cut cut);
   // Under this roster and horizon, a member's root at `cut` equals ours. `frontier` is what the
   // member had at that moment, in roster order; empty if it sent none.
   void on_equal(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier);
+  // This node has stored a record that was made with this stamp. If that lies before its writer
+  // joined, the frontiers that outlived the join tell nothing about the record: they fall below it.
+  void on_stored(const core::Stamp& made) {
+    if (made.hlc <= latest_since_) lower_frontiers_if_uncovered(made);
+  }
   // An acknowledgement of `member`. It is ignored unless it was given for the roster with this
   // hash.
   void on_acknowledged(core::NodeId member, std::uint64_t roster_hash, core::Cut cut);
@@ -92,6 +99,12 @@ class Stability {
   core::Hlc next_horizon() const;
   const MembershipHistory& membership_history() const { return membership_history_; }
   std::uint64_t roster_hash() const { return roster_hash_; }
+  // Changes whenever the collection of acknowledgements begins anew. A join does not change it.
+  std::uint64_t collection() const { return collection_; }
+  // Changes whenever roots that were equal before must not be reported to on_equal() any more.
+  std::uint64_t revision() const { return revision_; }
+  // The newest cut at which this node is known to have held all that some other member held.
+  core::Cut highest_frontier() const { return highest_frontier_; }
   // In roster order, our own entry included.
   std::vector<core::Cut> frontier() const;
   // None for a node that is no member.
@@ -106,23 +119,33 @@ class Stability {
   }
 
  private:
-  // The member with the least acknowledgement, which holds the horizon back.
-  struct Holder {
-    core::NodeId member;
-    core::Cut acknowledged;
+  // The least of one cut of all other members. Cuts rise one by one, so the members are visited
+  // only when the last one has left the least cut.
+  struct Least {
+    core::Cut cut{~std::uint64_t{0}};
+    std::size_t members = 0;  // At this cut.
+
+    void add(core::Cut one);
   };
   struct Member {
     core::NodeId id;
     core::Cut frontier;      // F[id].
     core::Cut acknowledged;  // Received from `id`, for this roster.
-    core::Hlc held;          // All members held everything up to here, in a roster with this one.
+    core::Hlc held;  // All members of a former roster with this one held everything up to here.
   };
   Member* find(core::NodeId id);
   const Member* find(core::NodeId id) const;
   core::Hlc held_with(core::NodeId id) const;
-  // Call after a change of members_: finds the least frontier and the least acknowledgement, so
-  // that no other function has to visit all members.
+  void lower_frontiers_if_uncovered(const core::Stamp& made);
+  void raise_frontier(Member& member, core::Cut cut);
+  void raise_acknowledged(Member& member, core::Cut cut);
+  // Visits all members. Call it when a cut has fallen, or when members_ has changed.
+  void find_least();
+  // Call after any change of a cut.
   void review();
+  core::Cut least_acknowledgement() const {
+    return std::min(acknowledgement_, least_acknowledged_.cut);
+  }
 
   core::NodeId self_;
   std::uint64_t step_seconds_;
@@ -134,8 +157,14 @@ class Stability {
   MembershipHistory membership_history_;
   std::uint64_t roster_hash_ = 0;
   std::vector<Member> members_;  // In order of ids.
+  Least least_frontier_;
+  Least least_acknowledged_;
+  core::Cut highest_frontier_;
   core::Cut acknowledgement_;
-  std::optional<Holder> holder_;
+  core::Hlc held_;          // All members of this roster held everything up to here.
+  core::Hlc latest_since_;  // Of all intervals.
+  std::uint64_t collection_ = 0;
+  std::uint64_t revision_ = 0;
 };
 
 }

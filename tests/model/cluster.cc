@@ -136,6 +136,7 @@ void Cluster::write(Host& host, Action::Kind kind) {
 }
 
 void Cluster::merge(Host& host, int version) {
+  if (is_newer(version, newest(host.held))) host.stability.on_stored(head_of(version).made());
   host.held |= bit(version);
   host.clock = std::max(host.clock, versions_[static_cast<std::size_t>(version)].reading);
 }
@@ -400,6 +401,10 @@ void Cluster::move_horizon(Host& host) {
   for (const auto& giver : hosts_) {
     const int version = newest(up_to(giver.durable, cut));
     if (!host.membership_history().contains({giver.id}) || version == no_version) continue;
+    // What a newcomer wrote before it joined, and has replaced since, never leaves it.
+    const auto made = head_of(version).made();
+    const bool is_covered = host.membership_history().covers(made.origin, made.hlc);
+    if (!is_covered && version != newest(giver.durable)) continue;
     const auto reading = versions_[static_cast<std::size_t>(version)].reading;
     for (const auto& taker : hosts_) {
       // Versions at or below a host's own horizon may have been purged there, or dropped by the

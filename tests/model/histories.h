@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/guards.h"
+#include "model/plays.h"
 #include "model/search.h"
 
 namespace starling::model {
@@ -161,6 +162,25 @@ inline std::vector<History> histories() {
        {{tick, 2},    {repair, 2, 3}, {write, 3}, {tick, 0}, {tick, 1}, {talk},    {meet, 1, 2},
         {meet, 0, 1}, {tick, 3},      {tick, 3},  {tick, 3}, {tick, 2}, {tick, 3}, {talk},
         {sync, 3},    {repair, 2, 3}, {tick, 2},  {tick, 2}, {sync, 2}, {talk}}},
+      // Host 2 is away. Its acknowledgement would cover the delete that host 3 brings.
+      {"an acknowledgement from before a join counts above the newcomer's since",
+       Guard::kept_up_to_since,
+       {.hosts = 4, .is_durable = true, .before = one_member_is_ahead},
+       {{write, 3}, {erase, 3}, {tick, 3}, {repair, 0, 3}, {repair, 0, 1}, {talk}, {talk}}},
+      // Host 0 admits host 3 and takes its delete. Host 1 has acknowledged more, so it raises the
+      // `since` of host 3 above that delete, and keeps the acknowledgement of host 2 up to there.
+      {"a newcomer's delete spreads, and then its since is raised",
+       Guard::uncovered_lowers,
+       {.hosts = 4, .is_durable = true, .before = one_member_is_ahead},
+       {{short_heartbeat, 0, 1},
+        {write, 3},
+        {erase, 3},
+        {tick, 3},
+        {repair, 0, 3},
+        {repair, 0, 1},
+        {repair, 0, 3},
+        {talk},
+        {talk}}},
       {"an acknowledgement of data that is not durable",
        Guard::durable_frontiers,
        {},

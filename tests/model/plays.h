@@ -4,6 +4,7 @@
 
 #include <array>
 #include <string_view>
+#include <vector>
 
 #include "model/search.h"
 
@@ -14,7 +15,29 @@ struct Play {
   Bounds bounds;
 };
 
-inline const std::array<Play, 25> plays{{
+// Three members hold a value, and have a horizon at cut 1. Only host 2 has acknowledged cut 2. Host
+// 3 is no member yet, and its next writes lie between these cuts.
+inline const std::vector<Action> one_member_is_ahead = [] {
+  using enum Action::Kind;
+  return std::vector<Action>{{write, 0},
+                             {sync, 0},
+                             {repair, 0, 1},
+                             {repair, 0, 2},
+                             {sync, 1},
+                             {sync, 2},
+                             {tick_all},
+                             {talk},
+                             {talk},
+                             {tick, 0},
+                             {tick, 1},
+                             {tick, 2},
+                             {heartbeat, 0, 2},
+                             {heartbeat, 1, 2},
+                             {short_heartbeat, 2, 0},
+                             {short_heartbeat, 2, 1}};
+}();
+
+inline const std::array<Play, 27> plays{{
     {"power fails", {.power_losses = 1, .messages = 2}},
     {"deleted and written again", {.erasures = 2, .cuts = 4, .power_losses = 1, .messages = 1}},
     {"forgotten members come back", {.power_losses = 1, .forgets = 2, .messages = 2}},
@@ -56,6 +79,16 @@ inline const std::array<Play, 25> plays{{
     {"a copy of a disk runs", {.hosts = 4, .clones = 1}},
     {"a copy of a disk runs, a member is forgotten",
      {.hosts = 4, .cuts = 4, .forgets = 1, .clones = 1, .messages = 1}},
+    {"a host with writes of its own joins",
+     {.hosts = 4, .writes = 3, .cuts = 4, .is_durable = true, .before = one_member_is_ahead}},
+    {"a host with writes of its own joins, power fails, life times change",
+     {.hosts = 4,
+      .writes = 3,
+      .amendments = 1,
+      .cuts = 4,
+      .power_losses = 1,
+      .messages = 1,
+      .before = one_member_is_ahead}},
     {"four members", {.hosts = 4, .members = 4, .forgets = 2}},
 }};
 

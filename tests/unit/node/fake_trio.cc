@@ -1,5 +1,6 @@
 #include "fake_trio.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -17,6 +18,27 @@ void FakeTrio::start() {
   link(a, c);
   link(b, c);
   pass(std::chrono::seconds{1});
+}
+
+void FakeTrio::add(FakeHost& host) {
+  host.now = a.now;
+  host.start();
+  hosts_.push_back(&host);
+  bring_back(host);
+}
+
+void FakeTrio::send_away(FakeHost& host) {
+  away.insert(&host);
+  for (auto* other : hosts_) {
+    if (!away.contains(other)) cut(host, *other);
+  }
+}
+
+void FakeTrio::bring_back(FakeHost& host) {
+  away.erase(&host);
+  for (auto* other : hosts_) {
+    if (other != &host && !away.contains(other)) link(*other, host);
+  }
 }
 
 void FakeTrio::cut(FakeHost& one, FakeHost& other) {
@@ -37,7 +59,7 @@ void FakeTrio::freeze_all() {
 }
 
 void FakeTrio::carry() {
-  while (pass_on(a) || pass_on(b) || pass_on(c)) {
+  while (std::ranges::any_of(hosts_, [this](FakeHost* host) { return pass_on(*host); })) {
   }
 }
 

@@ -2,9 +2,9 @@
 // Three hosts, each linked to the others. Every message arrives at once, unless the receiver is
 // deaf.
 
-#include <array>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "fake_host.h"
 
@@ -23,6 +23,11 @@ class FakeTrio {
   std::vector<SendFrame> carried;  // All frames that were sent, in order.
 
   void start();
+  // Starts a further host, which has the next id, and links it to all hosts that are not away.
+  void add(FakeHost& host);
+  // Ends all links of the host, and puts it into `away`.
+  void send_away(FakeHost& host);
+  void bring_back(FakeHost& host);
   // Ends the link between the two.
   void cut(FakeHost& one, FakeHost& other);
   // In addition, no datagram passes between them any more.
@@ -36,7 +41,7 @@ class FakeTrio {
  private:
   bool pass_on(FakeHost& from);
 
-  std::array<FakeHost*, 3> hosts_{&a, &b, &c};
+  std::vector<FakeHost*> hosts_{&a, &b, &c};
 };
 
 }

@@ -2,7 +2,10 @@
 
 #include <doctest/doctest.h>
 
+#include <deque>
+
 #include "fake_pair.h"
+#include "fake_trio.h"
 
 namespace starling::node::horizon_tracker_test {
 namespace {
@@ -54,6 +57,33 @@ TEST_CASE_FIXTURE(Deleting, "a member that is away holds the horizon back until 
   CHECK(status(a).horizon > core::Hlc{});
   CHECK(a.store.records.size() == 1);
   CHECK(b.store.records.size() == 1);
+}
+
+TEST_CASE("deletes are purged although some member is always away and hosts keep joining") {
+  testing::FakeTrio fleet;
+  std::deque<FakeHost> newcomers;
+  const auto delete_one = [&](const std::string& key) {
+    fleet.a.set(key, "v");
+    fleet.a.del(key);
+  };
+  fleet.start();
+  delete_one("first");
+  fleet.pass(long_enough, 1s);
+
+  auto* absent = &fleet.b;
+  auto* next = &fleet.c;
+  fleet.send_away(*absent);
+  delete_one("k");
+  for (std::uint64_t day = 0; day < 6; ++day) {
+    fleet.pass(30s, 1s);
+    fleet.add(newcomers.emplace_back(4 + day, std::vector<std::string>{"host-1:1"}));
+    fleet.pass(100s, 1s);
+    fleet.send_away(*next);
+    fleet.bring_back(*absent);
+    std::swap(absent, next);
+  }
+  CHECK(status(fleet.a).roster_members == 9);
+  CHECK(status(fleet.a).tombstones == 0);
 }
 
 TEST_CASE_FIXTURE(Deleting, "the horizon does not move if nothing was deleted") {

@@ -4,6 +4,8 @@
 
 #include "core/guards.h"
 #include "core/limits.h"
+#include "core/prng.h"
+#include "stability/settling.h"
 
 namespace starling::stability::stability_test {
 namespace {
@@ -127,7 +129,7 @@ TEST_CASE("an acknowledgement for another roster is ignored") {
   CHECK(stability.next_horizon() == Hlc{});
 }
 
-TEST_CASE("a new roster resets frontiers, but not completeness") {
+TEST_CASE("a new first member resets frontiers, but not completeness") {
   auto stability = of_three();
   hear_all(stability, {95});
   stability.set_membership_history(membership_history_of({us, ann, bob, NodeId{4}}));
@@ -135,6 +137,91 @@ TEST_CASE("a new roster resets frontiers, but not completeness") {
   CHECK(stability.next_horizon() == Hlc{});
   CHECK(stability.frontier() == std::vector<Cut>{{95}, {0}, {0}, {0}});
   CHECK(stability.completeness() == end_of({95}));
+}
+
+// All three have acknowledged cut 95. Then a fourth member joins.
+struct Joined {
+  static constexpr NodeId newcomer{4};
+
+  Joined() {
+    hear_all(stability, {95});
+    change({.id = newcomer, .since = end_of({70})});
+  }
+  void change(const MembershipInterval& interval) {
+    members.add(interval);
+    stability.set_membership_history(members);
+  }
+
+  MembershipHistory members = membership_history_of({us, ann, bob});
+  Stability stability = of_three();
+  std::uint64_t collection = stability.collection();
+};
+
+TEST_CASE_FIXTURE(Joined, "a join keeps what is known of the others, up to the newcomer's since") {
+  CHECK(stability.frontier() == std::vector<Cut>{{95}, {70}, {70}, {0}});
+  CHECK(stability.acknowledgements() == std::vector<Cut>{{0}, {70}, {70}, {0}});
+  CHECK(stability.collection() == collection);
+  CHECK(stability.next_horizon() == Hlc{});
+
+  stability.on_equal(newcomer, {95}, {});
+  stability.on_acknowledged(newcomer, members.hash(), {95});
+  CHECK(stability.next_horizon() == end_of({60}));
+}
+
+TEST_CASE_FIXTURE(Joined, "if the newcomer's since is raised, the earlier one is the limit") {
+  stability.on_equal(ann, {95}, {});
+  stability.on_equal(newcomer, {95}, {});
+  change({.id = newcomer, .since = end_of({80})});
+  CHECK(stability.frontier() == std::vector<Cut>{{95}, {70}, {70}, {0}});
+  CHECK(stability.collection() == collection);
+}
+
+TEST_CASE_FIXTURE(Joined, "any other change of the roster begins the collection anew") {
+  SUBCASE("a member is forgotten") { change({.id = newcomer, .until = end_of({90})}); }
+  SUBCASE("an unknown id is forgotten") { change({.id = {5}, .until = end_of({90})}); }
+  SUBCASE("a member has lost data") { change({.id = bob, .lost = end_of({90})}); }
+  CHECK(stability.frontier_of(ann) == Cut{0});
+  CHECK(stability.acknowledgements()[1] == Cut{0});
+  CHECK(stability.collection() != collection);
+}
+
+TEST_CASE_FIXTURE(Joined, "a record from before its writer joined lowers the frontiers") {
+  const auto revision = stability.revision();
+  stability.on_stored({end_of({50}), ann});
+  stability.on_stored({Hlc{end_of({70}).value + 1}, newcomer});
+  CHECK(stability.frontier_of(bob) == Cut{70});
+  CHECK(stability.revision() == revision);
+
+  stability.on_stored({end_of({70}), newcomer});
+  CHECK(stability.frontier() == std::vector<Cut>{{95}, {69}, {69}, {0}});
+  CHECK(stability.revision() != revision);
+}
+
+TEST_CASE("the least cuts are exact in whatever order members report") {
+  MembershipHistory members;
+  for (std::uint64_t id = 1; id <= 6; ++id) members.add({.id = {id}});
+  Stability stability{us, {}, {}, 1};
+  stability.set_membership_history(members);
+  stability.on_own_cut({1000});
+  core::Prng random{1};
+  for (std::uint64_t now = 4; now < 1000; ++now) {
+    const auto cut = [&] { return Cut{now / 4 + random.below(3)}; };
+    stability.on_equal({2 + random.below(5)}, cut(), {});
+    stability.on_acknowledged({2 + random.below(5)}, members.hash(), cut());
+    REQUIRE(stability.acknowledgement() == std::ranges::min(stability.frontier()));
+    REQUIRE(stability.next_horizon() == end_of(std::ranges::min(stability.acknowledgements())));
+  }
+}
+
+TEST_CASE("what is pending settles across a join, but not across a new collection") {
+  Settling settling;
+  CHECK(settling.on_reached(end_of({30}), end_of({33}), 1) == Hlc{});
+  CHECK(settling.on_reached({}, end_of({40}), 1) == Hlc{});  // The newcomer starts from zero.
+  SUBCASE("the same collection") {
+    CHECK(settling.on_reached(end_of({60}), end_of({63}), 1) == end_of({30}));
+    CHECK(settling.on_reached({}, end_of({70}), 1) == Hlc{});
+  }
+  SUBCASE("another one") { CHECK(settling.on_reached(end_of({60}), end_of({63}), 2) == Hlc{}); }
 }
 
 TEST_CASE("a node is current again when it holds everything, or when an operator declares it") {
