@@ -10,8 +10,8 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("starling::schema");
 
-const protocolVersion :UInt16 = 9;
-const oldestProtocolVersion :UInt16 = 9;
+const protocolVersion :UInt16 = 10;
+const oldestProtocolVersion :UInt16 = 10;
 # A node speaks these and all between. The oldest is that of the release before, so that hosts can be
 # upgraded one after another. Two nodes use the newest version that both speak (see Hello), and it
 # stands at the head of every frame. The number changes when an older node would

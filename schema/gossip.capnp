@@ -8,7 +8,7 @@ using Common = import "common.capnp";
 
 struct Heartbeat {
   # Carries the root of a node's tree as of a cut. Sent at every cut: to all peers in a small
-  # cluster (at most 8 peers), else to two peers at random. A receiver whose root for the same cut
+  # cluster (at most 8 peers), else to two neighbours in turn. A receiver whose root for the same cut
   # differs, under the same horizon, roster and digest version, may open a session
   # (reconcile.capnp). No answer. 64 bytes; 152 with the head of its datagram.
   cut @0 :UInt64;
@@ -35,18 +35,49 @@ struct Heartbeat {
   # exchange introductions.
 }
 
+struct Level {
+  # All members of a roster have reached this cut, except the missing ones.
+  cut @0 :UInt64;
+  missing @1 :Data;
+  # Bit i % 8 of byte i / 8 stands for member i, in order of ids. At most 256 bytes.
+}
+
 struct FullHeartbeat {
-  # A heartbeat over a link, with what the sender knows of the other members. Sent after a session
-  # has made two nodes equal, and now and then when a member's acknowledgement lags. Each list holds
-  # one cut for each member of the roster that the heartbeat names, in order of their ids, or is
-  # empty.
+  # A heartbeat over a link, with what the sender knows of the other members of the roster that the
+  # heartbeat names. Sent while an acknowledgement lags. Each list has at most 9 levels.
   heartbeat @0 :Heartbeat;
-  frontier @1 :List(UInt64);
-  # Entry i: the sender holds, durably, all that member i held as of this cut, or newer versions.
-  acknowledgements @2 :List(UInt64);
-  # The acknowledgement of each member for this roster, as far as the sender has received it.
+  frontier @1 :List(Level);
+  # The sender holds, durably, all that these members held as of the cut, or newer versions.
+  acknowledgements @2 :List(Level);
+  # The acknowledgements of the members for this roster, as far as the sender has received them.
   wantsAnswer @3 :Bool;
   # Answer with a FullHeartbeat that has `wantsAnswer` unset.
+  neededUntil @4 :UInt64;
+  # A cut. In a large cluster all members pass on what they know until then.
+}
+
+struct NewHorizon {
+  # In a large cluster a new horizon goes over all links as soon as it is durable. No answer.
+  horizon @0 :UInt64;
+  rosterHash @1 :UInt64;
+}
+
+enum Route {
+  # How a message has come to its sender.
+  own @0;
+  tree @1;
+  # Along the tree of its origin. The receiver forwards a new one, and takes the sender as its parent.
+  detour @2;
+  # Over a link that is about to leave that tree. The receiver forwards a new one, but keeps its parent.
+  repair @3;
+  # The sender had missed these records. The receiver forwards them if it had, too.
+}
+
+struct Wishes {
+  # Which messages the receiver is to forward to the sender; at first all. At most 2048 origins each.
+  wanted @0 :List(UInt64);
+  # The sender has no parent in these trees. If it is the receiver's parent, the receiver has none either.
+  unwanted @1 :List(UInt64);
 }
 
 struct HeartbeatRequest {
@@ -85,6 +116,11 @@ struct Rumours {
   isAwaited @2 :Bool;
   # A client waits until the receiver holds these records and all earlier rumours of this link
   # durably: sync them at once. A message without records only says this.
+  route @3 :Route;
+  # Unless it is `own`, `firstSequence` numbers the messages that the sender forwards, on all its links
+  # together. They have a window of their own, and are not sent again.
+  origin @4 :UInt64;
+  # For `tree` and `detour`: the node that has made the message.
 }
 
 struct RumourAck {
@@ -96,4 +132,6 @@ struct RumourAck {
   # Rumours since the last acknowledgement on this link that were lost on the way or not accepted
   # (at or below the horizon, origin outside the roster, no space, frozen). The acknowledgement does
   # not say which: heartbeats will reveal all of them.
+  isOfForwarded @2 :Bool;
+  # `through` is the number of a forwarded message. It has been merged or refused, and may not be durable.
 }

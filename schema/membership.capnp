@@ -40,6 +40,20 @@ struct MemberUpdate {
   # Milliseconds, at most 1000: the member syncs its writes that much later than 10 ms after them, so
   # they reach others later. All nodes apply a cut 1.5 s after its end, plus the largest such number
   # of the members that are neither dead nor left.
+  condition @7 :UInt8;
+  # What is wrong with a member of a large cluster, as it says itself. 1: refuses writes, 2: disk tight,
+  # 4: disk full, 8: clock off, 16: frozen, 32: behind, 64: differs from most of its neighbours.
+  site @8 :Text;
+  # Free text, at most 32 bytes. Members with the same one prefer each other as neighbours.
+}
+
+struct Claims {
+  # In a large cluster claims travel over links: each new one once over every link. No answer.
+  updates @0 :List(MemberUpdate);
+  # At most 2049.
+  parts @1 :List(UInt64);
+  # None or 64 hashes; part i covers the sender's claims about the ids that are i modulo 64. Sent when a
+  # link comes up. The receiver sends its own claims of the parts that differ.
 }
 
 enum Question {
@@ -112,10 +126,16 @@ struct Introduction {
   # receiver does not remember a stamp that new, it is running on an old copy of its store.
   wantsAnswer @6 :Bool;
   members @7 :List(MemberUpdate);
-  # In an answer: all other members that the sender knows, at most 2048.
+  # In an answer within a small cluster: all other members that the sender knows, at most 2048.
   uptime @8 :UInt64;
   # Milliseconds since the sender's process started. The receiver doubts its own clock if it differs
   # from that of a node that has run for longer.
   forgotten @9 :List(MembershipInterval);
   # In order of ids, at most 32768.
+  parts @10 :List(UInt64);
+  # None or 64 hashes; part i covers the entries and keys of the ids that are i modulo 64. With them,
+  # `roster` and `forgotten` have only the parts that `partsSent` names. The receiver takes all others
+  # from its own roster. If one of them has another hash, it sends an introduction with these parts.
+  partsSent @11 :UInt64;
+  # Bit i: part i.
 }

@@ -76,6 +76,15 @@ struct Frame {
     publicationAck @19 :PublicationAck;
     hasSubscribers @20 :Bool;
     # Applications of the sender want publications. Until it says so, they do not.
+    # In a large cluster every node wants them, since it forwards them.
+    claims @21 :Membership.Claims;
+    wishes @22 :Gossip.Wishes;
+    newHorizon @23 :Gossip.NewHorizon;
+    wantsLink @24 :Bool;
+    # In a large cluster: the sender has a use for this link. Until it says so, it has none. A link that
+    # neither side wants is closed after a minute.
+    survey @25 :Survey;
+    surveyReply @26 :SurveyReply;
   }
   ahead @13 :UInt64;
   # In milliseconds: how far `hlc` is ahead of the sender's wall clock, if that is more than clocks
@@ -94,6 +103,32 @@ struct Publication {
   text @1 :Data;
   sharded @2 :Bool;
   # For subscribers of sharded channels, which are names of their own.
+  number @3 :UInt64;
+  # In a large cluster: larger in each publication of its origin; else 0.
+  route @4 :Gossip.Route;
+  origin @5 :UInt64;
+  # Both as in Rumours. Publications travel along the same trees.
+}
+
+struct Survey {
+  # Asks all members of a large cluster whether they have this root. Each node passes it on once over
+  # all its links, and replies to the neighbour from which it came first.
+  asker @0 :UInt64;
+  number @1 :UInt64;
+  # Larger in each survey of the asker.
+  heartbeat @2 :Gossip.Heartbeat;
+  # Of the asker.
+  caller @3 :UInt64;
+  # Not 0: nothing is asked, but this member is to dial the asker, which cannot reach it.
+}
+
+struct SurveyReply {
+  # What the sender and the nodes behind it have found so far. Sent again when that grows.
+  asker @0 :UInt64;
+  number @1 :UInt64;
+  equal @2 :Data;
+  # A set of members of the asker's roster, as in Gossip.Level.
+  different @3 :Data;
 }
 
 struct PublicationAck {

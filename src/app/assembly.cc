@@ -424,6 +424,8 @@ void Assembly::Inside::make_node() {
     options.repair_bytes_per_second = settings.peers.repair_bytes_per_second;
   }
   options.sketch_cells = settings.peers.sketch_cells;
+  options.links = settings.peers.links;
+  options.site = settings.peers.site;
   options.conflict_alarm = settings.conflict_alarm;
   options.sync_delay = settings.sync;
   options.disk = {.full = settings.disk_full_bytes, .tight = settings.disk_tight_bytes};

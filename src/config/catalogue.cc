@@ -236,6 +236,25 @@ constexpr std::array table{
               to.peers.join = value.text;
               return value.text.empty() || identity::parse_invitation(value.text).has_value();
             }},
+    Setting{"peers", "links", Shape::text, "6",
+            "an even number from 4 to 16, such as \"6\", or \"all\"",
+            "Members to which this node chooses a link, if the cluster has ten or more",
+            [](const Written& value, Settings& to) {
+              to.peers.links = 0;
+              return value.text == "all" ||
+                     (put_between(parse_number(value.text), limits::links_least, limits::links_most,
+                                  to.peers.links) &&
+                      to.peers.links % 2 == 0);
+            }},
+    Setting{
+        "peers", "site", Shape::text, "", "a name of at most 32 bytes, such as \"berlin-2\"",
+        "Place of this host; in a large cluster, two of its links go to members of the same site",
+        [](const Written& value, Settings& to) {
+          to.peers.site = value.text;
+          return value.text.size() <= limits::site_bytes_max &&
+                 std::ranges::all_of(value.text,
+                                     [](char byte) { return byte >= ' ' && byte <= '~'; });
+        }},
     Setting{"peers", "repair_rate", Shape::text, "auto",
             "auto, or a rate from 64KiB/s to 1TiB/s, such as \"4MiB/s\"",
             "Most data that repair may transfer per second; auto: less while clients need the node",

@@ -52,7 +52,7 @@ std::string called(const MemberStatus& member, const Status& status) {
 
 // Two nodes must be linked to be compared, so a third one may have to do it.
 std::string diff_command(const MemberStatus& member, const Status& status) {
-  if (!member.is_linked && member.reached_through.empty()) {
+  if (!member.is_linked && !member.is_distant && member.reached_through.empty()) {
     return "it has no link to this node: see starling members";
   }
   std::string command = "starling diff ";
@@ -107,6 +107,9 @@ void look_for_others(const Status& status, Findings& findings) {
 
 void members(const Status& status, Findings& findings) {
   const auto alive = std::ranges::count(status.members, MemberState::alive, &MemberStatus::state);
+  const auto summary =
+      std::to_string(alive) + " of " + std::to_string(status.members.size()) + " members are alive";
+  const auto first = findings.size();
   std::size_t shown = 0;
   for (const auto& member : status.members) {
     if (member.is_self || member.state == MemberState::alive || member.state == MemberState::left ||
@@ -121,10 +124,10 @@ void members(const Status& status, Findings& findings) {
          called(member, status) + " at " + member.address + " is " + silence,
          is_dead ? advice_about_absent(member, status) : "wait some seconds: it may only be slow"});
   }
-  if (shown > 0) return;
-  findings.push_back({"member", Level::ok,
-                      std::to_string(alive) + " of " + std::to_string(status.members.size()) +
-                          " members are alive"});
+  if (shown == 0) findings.push_back({"member", Level::ok, summary});
+  if (shown <= rows_max) return;
+  findings.insert(findings.begin() + static_cast<std::ptrdiff_t>(first),
+                  {"member", Level::failure, summary, "starling members"});
 }
 
 // "edge-b, edge-c, edge-d and 4 more"
@@ -139,6 +142,19 @@ std::string names_of_those(const Status& status, Predicate is_meant) {
   }
   if (count > named_max) names += " and " + std::to_string(count - named_max) + " more";
   return names;
+}
+
+// What the members of a large cluster say about themselves. data() has those that differ.
+void conditions(const Status& status, Findings& findings) {
+  for (const auto& [flag, words] : problem_names) {
+    if (flag == membership::condition::differs) continue;
+    const auto names = names_of_those(status, [&](const MemberStatus& member) {
+      return member.state == MemberState::alive && (member.condition & flag) != 0;
+    });
+    if (names.empty()) continue;
+    findings.push_back({"member", Level::warning, std::string{words} + ": " + names,
+                        "on that host: starling doctor"});
+  }
 }
 
 // Which packets pass to the other members. Only a member without any link lacks something.
@@ -195,11 +211,19 @@ void data(const Facts& facts, const Sights& sights, Findings& findings) {
                             ? "on " + called(member, status) + ": starling thaw; the keys: " + diff
                             : diff});
   }
+  if (shown > rows_max) {
+    findings.push_back({"data", Level::warning,
+                        plural(shown - rows_max, "more member differs", "more members differ"),
+                        "starling members"});
+  }
   if (shown > 0) return;
   findings.push_back({"data", Level::ok,
                       others == 0 ? "there is no other member to compare with"
-                                  : "equal with " + std::to_string(equal) + " of " +
-                                        plural(others, "member", "members") + " that are alive"});
+                      : status.is_large
+                          ? std::to_string(equal) + " of " + plural(others, "member", "members") +
+                                " that are alive are equal with their neighbours"
+                          : "equal with " + std::to_string(equal) + " of " +
+                                plural(others, "member", "members") + " that are alive"});
 }
 
 void refused(const Status& status, Findings& findings) {
@@ -406,6 +430,7 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   Findings findings{writes(status)};
   look_for_others(status, findings);
   members(status, findings);
+  conditions(status, findings);
   network(status, findings);
   data(facts, sights, findings);
   refused(status, findings);

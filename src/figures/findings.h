@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "figures/monitor_json.h"
@@ -22,6 +23,16 @@ struct HealthFinding {
 
   friend bool operator==(const HealthFinding&, const HealthFinding&) = default;
 };
+
+// The words for what a member of a large cluster says about itself.
+inline constexpr std::pair<membership::Condition, std::string_view> problem_names[] = {
+    {membership::condition::refuses_writes, "refuses writes"},
+    {membership::condition::disk_tight, "disk tight"},
+    {membership::condition::disk_full, "disk full"},
+    {membership::condition::clock_off, "clock off"},
+    {membership::condition::frozen, "frozen"},
+    {membership::condition::behind, "behind"},
+    {membership::condition::differs, "differs from its neighbours"}};
 
 // Whether an operator may be told how to forget the member: for days, nobody has heard it. A host
 // that is only switched off, or cut off, would lose its place in the cluster.

@@ -62,9 +62,17 @@ bool counts_for_equality(const node::MemberStatus& member) {
 
 // The reason why the member's data is not known to equal ours; empty: it is equal.
 std::string_view why_unequal(const node::MemberStatus& member) {
-  if (member.is_equal()) return "";
+  if (member.is_equal() && member.equal_at) return "";
   if (member.state != membership::MemberState::alive) return membership::name_of(member.state);
   return member.differs ? "differs" : "not compared yet";
+}
+
+Json problems_of(const node::MemberStatus& member) {
+  auto problems = Json::array();
+  for (const auto& [flag, words] : problem_names) {
+    if ((member.condition & flag) != 0) problems.push_back(words);
+  }
+  return problems;
 }
 
 std::string_view operation_of(const node::CompareEntry& entry) {
@@ -107,7 +115,10 @@ Json member_json(const node::MemberStatus& member) {
             {"state", membership::name_of(member.state)},
             {"self", member.is_self},
             {"in_roster", member.is_in_roster},
+            {"site", member.site},
             {"linked", member.is_linked},
+            {"distant", member.is_distant},
+            {"problems", problems_of(member)},
             {"reached_through", member.reached_through},
             {"udp_blocked", member.is_udp_blocked},
             {"tcp_blocked", member.is_tcp_blocked},

@@ -28,12 +28,13 @@ std::string_view verdict_of(const MemberStatus& member) {
 // Smaller: needs more attention.
 auto urgency(const MemberStatus& member) {
   const auto verdict = verdict_of(member);
-  const int rank = member.state == MemberState::dead      ? 0
-                   : member.state == MemberState::suspect ? 1
-                   : verdict == "differs"                 ? 2
-                   : verdict == "unknown"                 ? 3
-                   : member.is_frozen                     ? 4
-                                                          : 5;
+  const int rank = member.state == MemberState::dead           ? 0
+                   : member.state == MemberState::suspect      ? 1
+                   : verdict == "differs"                      ? 2
+                   : verdict == "unknown"                      ? 3
+                   : member.is_frozen || member.condition != 0 ? 4
+                   : member.is_distant                         ? 6
+                                                               : 5;
   return std::tuple{rank, member.equal_at.value_or(core::Cut{}), member.name};
 }
 

@@ -156,6 +156,7 @@ std::string why_json(const node::WhyReport& report, const MemberNames& names, co
       return row.finding.elements >= core::limits::key_report_elements_max;
     });
   }
+  json["unasked"] = report.unasked;
   json["rule"] = judgement.rule();
   json["below_horizon"] = judgement.is_below_horizon();
   json["horizon"] = text_of(report.horizon);

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "core/guards.h"
-#include "core/limits.h"
 
 namespace starling::gossip {
 namespace {
@@ -18,26 +17,22 @@ constexpr std::uint64_t cuts_ahead_max = 10;
 }
 
 std::vector<core::NodeId> Heartbeats::partners(const Heartbeat& heartbeat,
-                                               std::span<const core::NodeId> peers) {
-  std::vector<core::NodeId> candidates{peers.begin(), peers.end()};
-  if (candidates.size() > core::limits::small_cluster_peers_max) {
-    for (std::size_t i = 0; i < partners_of_large_cluster; ++i) {
-      std::swap(candidates[i], candidates[i + prng_.below(candidates.size() - i)]);
-    }
-    candidates.resize(partners_of_large_cluster);
-  }
+                                               std::span<const core::NodeId> peers, bool is_large) {
   const bool tells_unchanged = heartbeat.cut.second % unchanged_root_interval == 0;
+  const auto most = is_large && !tells_unchanged ? partners_of_large_cluster : peers.size();
   auto rest = heartbeat;
   rest.cut = {};
   rest.root = {};
-  std::erase_if(candidates, [&](core::NodeId id) {
+  std::vector<core::NodeId> partners;
+  for (std::size_t i = 0; i < peers.size() && partners.size() < most; ++i) {
+    const auto id = peers[is_large ? turns_++ % peers.size() : i];
     auto& known = peers_[id];
     const bool is_confirmed = known.has_confirmed && known.confirmed == heartbeat.root;
     const bool has_learnt = !std::exchange(known.must_learn, false);
     const bool is_told = std::exchange(known.told, rest) == rest && has_learnt;
-    return is_told && is_confirmed && !tells_unchanged;
-  });
-  return candidates;
+    if (!is_told || !is_confirmed || tells_unchanged) partners.push_back(id);
+  }
+  return partners;
 }
 
 RootVerdict Heartbeats::on_heartbeat(core::NodeId id, const Heartbeat& heard, const Heartbeat& ours,
@@ -63,7 +58,7 @@ RootVerdict Heartbeats::on_heartbeat(core::NodeId id, const Heartbeat& heard, co
   }
   // A newer cut was already found equal, so this heartbeat was delayed and is out of date.
   if (known.equal_at && heard.cut <= *known.equal_at) return RootVerdict::stale;
-  known.differs = true;
+  if (!std::exchange(known.differs, true)) known.differs_since = heard.cut;
   known.has_confirmed = false;
   return RootVerdict::differs;
 }

@@ -1,8 +1,8 @@
 #pragma once
 // Decides which peers are sent our root, and compares the roots that peers send. A root is sent at
-// every cut, to all peers in a small cluster, else to a few random ones. While the root stays the
-// same as the one that a peer has confirmed, that peer receives it only at every 8th cut. After a
-// difference it receives the root once more, so that both sides know at once that they are equal.
+// every cut, to all peers in a small cluster, else to two neighbours in turn. While the root stays
+// the same as the one that a peer has confirmed, that peer receives it only at every 8th cut. After
+// a difference it receives the root once more, so that both sides know at once that they are equal.
 
 #include <map>
 #include <optional>
@@ -30,9 +30,9 @@ class Heartbeats {
  public:
   explicit Heartbeats(core::Prng prng) : prng_{prng} {}
 
-  // Returns those of `peers` that `heartbeat` must be sent to now.
+  // Returns those of `peers` that `heartbeat` must be sent to now. `is_large`: the cluster is.
   std::vector<core::NodeId> partners(const Heartbeat& heartbeat,
-                                     std::span<const core::NodeId> peers);
+                                     std::span<const core::NodeId> peers, bool is_large = false);
   // A random one of `peers`, which must not be empty.
   core::NodeId pick(std::span<const core::NodeId> peers) {
     return peers[prng_.below(peers.size())];
@@ -53,7 +53,8 @@ class Heartbeats {
 
   struct Peer {
     std::optional<core::Cut> equal_at;
-    bool differs = false;  // At the newest cut that could be compared.
+    bool differs = false;       // At the newest cut that could be compared.
+    core::Cut differs_since{};  // The first of the cuts at which it has differed without a break.
     bool is_frozen = false;
     merkle::Summary confirmed;  // The last root of this peer that was equal to ours.
     bool has_confirmed = false;
@@ -68,6 +69,7 @@ class Heartbeats {
  private:
   core::Prng prng_;
   std::map<core::NodeId, Peer> peers_;
+  std::size_t turns_ = 0;
 };
 
 }

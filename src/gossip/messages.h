@@ -10,6 +10,7 @@
 
 #include "core/ids.h"
 #include "core/stamp.h"
+#include "gossip/member_sets.h"
 #include "merkle/summary.h"
 #include "ports/store.h"
 
@@ -18,11 +19,11 @@ namespace starling::gossip {
 // The small periodic message that carries a node's settled root. Two roots can be compared only if
 // cut, horizon, roster and digest version are the same.
 struct Heartbeat {
-  core::Cut cut;
-  merkle::Summary root;
-  core::Hlc horizon;
+  core::Cut cut{};
+  merkle::Summary root{};
+  core::Hlc horizon{};
   std::uint64_t roster_hash = 0;
-  core::Hlc acknowledgement;  // The sender holds all that any member held below this.
+  core::Hlc acknowledgement{};  // The sender holds all that any member held below this.
   std::uint16_t digest_version = 0;
   bool frozen = false;          // The sender takes part in no repair.
   bool catching_up = false;     // Its root may differ because rumours are still on their way.
@@ -31,14 +32,24 @@ struct Heartbeat {
 };
 
 // A heartbeat over a link, with what its sender knows about the other members. It is sent where
-// ordinary heartbeats do not reach every member, and when a session has made two nodes equal. Each
-// list is in the order of the roster that the heartbeat names, or empty when the sender gives none.
+// ordinary heartbeats do not reach every member. The sets are of the roster that the heartbeat
+// names.
 struct FullHeartbeat {
   Heartbeat heartbeat;
-  std::vector<core::Cut> frontier{};          // Of the sender, when it computed the root.
-  std::vector<core::Cut> acknowledgements{};  // Of each member, as far as the sender knows.
-  bool wants_answer = false;                  // The receiver answers with its own FullHeartbeat.
+  std::vector<Level> frontier{};          // Of the sender, when it computed the root.
+  std::vector<Level> acknowledgements{};  // Of each member, as far as the sender knows.
+  bool wants_answer = false;              // The receiver answers with its own FullHeartbeat.
+  // In a large cluster: some member needs the frontiers and acknowledgements of all until this cut.
+  core::Cut needed_until{};
   friend bool operator==(const FullHeartbeat&, const FullHeartbeat&) = default;
+};
+
+// The sender has a new horizon, which is durable. Neighbours cannot compare roots until both have
+// it.
+struct NewHorizon {
+  core::Hlc horizon;
+  std::uint64_t roster_hash = 0;
+  friend bool operator==(const NewHorizon&, const NewHorizon&) = default;
 };
 
 inline constexpr std::size_t heartbeats_asked_max = 64;
@@ -89,15 +100,33 @@ class SharedRecords {
   std::shared_ptr<std::vector<ports::KeyedRecord>> held_;
 };
 
+// How a message has come to its sender (gossip/trees.h).
+enum class Route : std::uint8_t {
+  own,     // The sender has made it.
+  tree,    // Along the tree of its origin.
+  detour,  // Over some link that is about to leave that tree.
+  repair,  // The sender had missed these records, so its neighbours may have, too.
+};
+
+// Changes which messages the receiver forwards to the sender. At first it forwards all.
+struct Wishes {
+  std::vector<core::NodeId> wanted{};  // The sender has no parent in the trees of these origins.
+  std::vector<core::NodeId> unwanted{};
+  friend bool operator==(const Wishes&, const Wishes&) = default;
+};
+
 // Records that the sender has just accepted, pushed over a link at once. Sequences number the
 // records that the sender has accepted since its start, from 1, without versions that were
 // superseded before they could be sent. A gap between two messages of a link means that rumours
-// were dropped; a repair session will move those records.
+// were dropped; a repair session will move those records. Messages that the sender forwards have
+// numbers of their own instead, and gaps between these mean nothing.
 struct Rumours {
   std::uint64_t first_sequence = 1;
   SharedRecords records;
   // A client waits until these and all earlier rumours of the link are durable at the receiver.
   bool is_awaited = false;
+  Route route = Route::own;
+  core::NodeId origin{};  // The node that has made the message; zero unless it is in a tree.
 
   // Sequence of the last record; for an empty message, of the record before it.
   std::uint64_t through() const { return first_sequence + records->size() - 1; }
@@ -110,6 +139,8 @@ struct Rumours {
 struct RumourAck {
   std::uint64_t through = 0;
   std::uint64_t refused = 0;
+  // `through` is the number of a forwarded message, and says only that it was merged or refused.
+  bool is_of_forwarded = false;
   friend bool operator==(const RumourAck&, const RumourAck&) = default;
 };
 

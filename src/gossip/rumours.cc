@@ -17,6 +17,12 @@ std::size_t size_of(const ports::KeyedRecord& record) {
 
 }
 
+std::size_t size_of(const Rumours& message) {
+  std::size_t bytes = limits::rumour_overhead_bytes;
+  for (const auto& record : *message.records) bytes += sizeof record + size_of(record);
+  return bytes;
+}
+
 // ---- the log ------------------------------------------------------------------------------------
 
 // A new peer has missed the records that have left the log. Only an equal root closes that gap.

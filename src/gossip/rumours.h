@@ -40,9 +40,13 @@ struct RumourCounts {
   std::uint64_t dropped = 0;   // Left the log before every peer had acknowledged them.
 };
 
+// About as many bytes as it takes in memory, and more than on the wire.
+std::size_t size_of(const Rumours& message);
+
 class RumourLog {
  public:
-  // The members that must hold our writes: all except this node. Rumours go only to them.
+  // The members that must hold our writes: all others, or in a large cluster the neighbours.
+  // Rumours go only to them.
   void set_peers(std::span<const core::NodeId> peers);
   // A record written by this node that is in the store. Stamps must increase.
   void add(ports::KeyedRecord record);

@@ -5,6 +5,7 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "core/prng.h"
 
 namespace starling::membership {
 
@@ -38,8 +39,9 @@ core::Result<void> check(const MemberUpdate& update) {
   if (update.state > MemberState::left) return core::fail(core::Errc::malformed, "unknown state");
   if (update.address.empty()) return core::fail(core::Errc::malformed, "a member without address");
   if (update.address.size() > limits::address_bytes_max ||
-      update.name.size() > limits::node_name_bytes_max) {
-    return core::fail(core::Errc::over_limit, "name or address too long");
+      update.name.size() > limits::node_name_bytes_max ||
+      update.site.size() > limits::site_bytes_max) {
+    return core::fail(core::Errc::over_limit, "name, site or address too long");
   }
   // A larger number would keep all members from comparing their data.
   if (std::chrono::milliseconds{update.sync_later_ms} > limits::sync_delay_max) {
@@ -48,20 +50,41 @@ core::Result<void> check(const MemberUpdate& update) {
   return {};
 }
 
+std::uint64_t hash_of(core::NodeId id, std::uint64_t incarnation, MemberState state,
+                      Condition condition) {
+  const auto rest = std::uint64_t{condition} << 8 | static_cast<std::uint64_t>(state);
+  return core::mix(core::mix(core::mix(id.value) ^ incarnation) ^ rest);
+}
+
+void MemberTable::count(const Member& member) {
+  parts_[part_of(member.id)] +=
+      hash_of(member.id, member.incarnation, member.state, member.condition);
+  if (member.is_gone()) return;
+  ++alive_count_;
+  if (member.sync_later_ms > 0) syncing_later_.insert(member.sync_later_ms);
+}
+
+void MemberTable::discount(const Member& member) {
+  parts_[part_of(member.id)] -=
+      hash_of(member.id, member.incarnation, member.state, member.condition);
+  if (member.is_gone()) return;
+  --alive_count_;
+  if (member.sync_later_ms > 0) syncing_later_.erase(syncing_later_.find(member.sync_later_ms));
+}
+
 bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
   auto row = rows_.find(update.id);
   if (row == rows_.end()) {
     if (!make_room()) return false;
     row = rows_.try_emplace(update.id).first;
     row->second.id = update.id;
-    row->second.state = MemberState::dead;  // Not counted as alive yet; counted below if it is.
     row->second.since = now;
     row->second.heard_at = now;
   } else {
     STARLING_ASSERT(overrules(update, row->second));
+    discount(row->second);
   }
   auto& member = row->second;
-  if (!member.is_gone()) --alive_count_;
   if (member.state != update.state) member.since = now;
   if (member.incarnation != update.incarnation) member.told_incarnation.reset();
   member.name = update.name;
@@ -70,16 +93,10 @@ bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
   member.incarnation = update.incarnation;
   member.accuser = update.accuser;
   member.sync_later_ms = update.sync_later_ms;
-  if (!member.is_gone()) ++alive_count_;
+  member.condition = update.condition;
+  member.site = update.site;
+  count(member);
   return true;
-}
-
-std::uint16_t MemberTable::sync_later_ms() const {
-  std::uint16_t largest = 0;
-  for (const auto& [id, member] : rows_) {
-    if (!member.is_gone()) largest = std::max(largest, member.sync_later_ms);
-  }
-  return largest;
 }
 
 // The row of a dead member is kept as long as there is room: without it an older claim that the
@@ -89,15 +106,13 @@ bool MemberTable::make_room() {
   const auto gone_longest = std::ranges::min_element(rows_, {}, [](const auto& row) {
     return std::pair{!row.second.is_gone(), row.second.since};
   });
-  if (!gone_longest->second.is_gone()) return false;
-  rows_.erase(gone_longest);
-  return true;
+  return gone_longest->second.is_gone() && erase(gone_longest->first);
 }
 
 bool MemberTable::erase(core::NodeId id) {
   const auto row = rows_.find(id);
   if (row == rows_.end()) return false;
-  if (!row->second.is_gone()) --alive_count_;
+  discount(row->second);
   rows_.erase(row);
   return true;
 }

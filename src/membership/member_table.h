@@ -7,6 +7,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -32,7 +33,7 @@ struct Member {
 
   // The content of this row, as a claim to send to others.
   MemberUpdate claim() const {
-    return {id, state, incarnation, address, name, accuser, sync_later_ms};
+    return {id, state, incarnation, address, name, accuser, sync_later_ms, condition, site};
   }
   // Dead or left: it receives nothing but a rare probe.
   bool is_gone() const { return state == MemberState::dead || state == MemberState::left; }
@@ -40,7 +41,9 @@ struct Member {
   core::NodeId accuser;  // The node that claimed the state suspect or dead.
   // The member through which this one was reached last. Zero: it has answered itself since.
   core::NodeId helper{};
-  std::uint16_t sync_later_ms = 0;  // As in MemberUpdate.
+  std::uint16_t sync_later_ms = 0;  // These three as in MemberUpdate.
+  Condition condition = 0;
+  std::string site{};
 };
 
 const char* name_of(MemberState state);
@@ -51,6 +54,10 @@ bool is_newer(std::uint64_t a, std::uint64_t b);
 bool overrules(const MemberUpdate& update, const Member& member);
 // Fails when no correct node can have sent `update`. Limits names and addresses.
 core::Result<void> check(const MemberUpdate& update);
+
+// Equal for two claims of which neither tells more about the member than the other.
+std::uint64_t hash_of(core::NodeId id, std::uint64_t incarnation, MemberState state,
+                      Condition condition);
 
 class MemberTable {
  public:
@@ -79,7 +86,11 @@ class MemberTable {
   std::vector<core::NodeId> alive() const;
   std::size_t alive_count() const { return alive_count_; }
   // The largest of all members that are neither dead nor left; 0 if there is none.
-  std::uint16_t sync_later_ms() const;
+  std::uint16_t sync_later_ms() const {
+    return syncing_later_.empty() ? 0 : *syncing_later_.rbegin();
+  }
+  // Of the claims in all rows.
+  const PartHashes& parts() const { return parts_; }
   // When the member that was heard least recently was heard, of those neither dead nor left. There
   // must be one.
   core::Instant heard_longest_ago() const;
@@ -89,9 +100,14 @@ class MemberTable {
 
  private:
   bool make_room();
+  // Add a row to the sums below, and take it out again.
+  void count(const Member& member);
+  void discount(const Member& member);
 
   Rows rows_;
   std::size_t alive_count_ = 0;
+  std::multiset<std::uint16_t> syncing_later_;  // Without zeros.
+  PartHashes parts_ = PartHashes(part_count);
 };
 
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <utility>
 
 #include "core/assert.h"
@@ -69,7 +70,9 @@ Membership::Membership(MembershipOptions options, Identity self, core::Prng prng
             std::move(self.address),
             std::move(self.name),
             core::NodeId{},
-            self.sync_later_ms},
+            self.sync_later_ms,
+            0,
+            std::move(self.site)},
       prng_{prng.fork("membership")},
       order_{prng.fork("probe order")},
       sequence_{static_cast<std::uint32_t>(prng_.next())} {
@@ -99,10 +102,47 @@ void Membership::leave(Effects& effects) {
   self_.state = MemberState::left;
   spread_.offer(self_);
   probe_.end();
+  if (neighbours_) return;
   for (const auto id : order_.pick(table_, limits::small_cluster_peers_max, {})) {
     spread_.offer(self_);  // Offered again, because sending may have dropped it.
     send(id, table_.find(id)->address, {}, effects);
   }
+}
+
+// ---- large clusters -----------------------------------------------------------------------------
+
+void Membership::watch(std::optional<std::vector<core::NodeId>> neighbours) {
+  neighbours_ = std::move(neighbours);
+  // Its link was closed on purpose, so it may not answer.
+  if (neighbours_ && !std::ranges::contains(*neighbours_, probe_.target())) probe_.end();
+}
+
+PartHashes Membership::parts() const {
+  auto parts = table_.parts();
+  parts[part_of(self_.id)] += hash_of(self_.id, self_.incarnation, self_.state, self_.condition);
+  return parts;
+}
+
+std::vector<MemberUpdate> Membership::claims_in(PartSet parts) const {
+  std::vector<MemberUpdate> claims;
+  if (parts == 0) return claims;
+  if (is_in(parts, self_.id)) claims.push_back(self_);
+  for (const auto& [id, member] : table_.rows()) {
+    if (is_in(parts, id)) claims.push_back(member.claim());
+  }
+  return claims;
+}
+
+void Membership::suspect(core::NodeId id, core::Instant now, Effects& effects) {
+  const auto* member = table_.find(id);
+  if (state_ == State::running && member != nullptr && !member->is_gone()) {
+    accuse(*member, now, effects);
+  }
+}
+
+void Membership::set_condition(Condition condition, Effects& effects) {
+  if (state_ != State::running || std::exchange(self_.condition, condition) == condition) return;
+  raise_incarnation(self_.incarnation, effects);
 }
 
 // ---- receiving ----------------------------------------------------------------------------------
@@ -168,7 +208,8 @@ void Membership::apply(MemberUpdate update, core::Instant now, Effects& effects)
   std::optional<MemberState> before;
   if (known != nullptr) before = known->state;
   const bool has_new_contact =
-      known != nullptr && (known->address != update.address || known->name != update.name);
+      known != nullptr && (known->address != update.address || known->name != update.name ||
+                           known->site != update.site || known->condition != update.condition);
   // A host that boots knows its address only later, and has not moved for that reason.
   const bool has_news =
       known != nullptr &&
@@ -178,10 +219,12 @@ void Membership::apply(MemberUpdate update, core::Instant now, Effects& effects)
   if (!table_.put(update, now)) return;
   suspicions_.erase(update.id);
   if (update.state == MemberState::suspect) {
-    const auto terms = suspicion_for(group_size(), options_);
+    const auto group =
+        neighbours_ ? std::min(group_size(), suspicion_group_over_links) : group_size();
+    const auto terms = suspicion_for(group, options_);
     suspicions_.emplace(update.id, Suspicion{update.accuser, terms, now});
   }
-  if (!before && !table_.find(update.id)->is_gone()) order_.insert(update.id);
+  if (!before && !neighbours_ && !table_.find(update.id)->is_gone()) order_.insert(update.id);
   spread_.offer(update);
   if (before == update.state && !has_new_contact) return;
   effects.push_back(Changed{update.id, before, update.state});
@@ -190,7 +233,8 @@ void Membership::apply(MemberUpdate update, core::Instant now, Effects& effects)
   // the end of either.
   const bool was_gone = before == MemberState::dead || before == MemberState::left;
   const bool is_return = was_gone && !member.is_gone() && now < gone_since + short_absence;
-  if (!before || has_news || (was_gone != member.is_gone() && !is_return)) {
+  // After each start all members are new. A large cluster would fill the log with them.
+  if (before ? has_news || (was_gone != member.is_gone() && !is_return) : !neighbours_) {
     effects.push_back(notice_of(member, before));
   }
 }
@@ -222,7 +266,9 @@ void Membership::on_claim_about_self(const MemberUpdate& update, core::Instant n
     return raise_incarnation(update.incarnation, effects);
   }
   if (update.address == self_.address) {
-    if (update.incarnation == self_.incarnation) return;  // Our own claim came back.
+    const bool is_ours = update.incarnation == self_.incarnation &&
+                         update.condition == self_.condition && update.site == self_.site;
+    if (is_ours) return;  // Our own claim came back.
   } else if (!may_correct_address(now)) {
     return;
   }
@@ -327,14 +373,15 @@ void Membership::begin_period(core::Instant now, Effects& effects) {
   const auto jitter = static_cast<std::uint64_t>(period.count() / 8);
   const auto pause = period - core::Duration{static_cast<std::int64_t>(prng_.below(jitter))};
   next_period_ = now + pause;
-  const auto target = next_target(now);
-  if (!target && table_.alive_count() > 0) {
+  const auto target = neighbours_ ? next_neighbour(now) : next_target(now);
+  if (!target && !neighbours_ && table_.alive_count() > 0) {
     next_period_ = table_.heard_longest_ago() + silence_allowed() - (period - pause);
   }
   if (target) {
     probe_.begin({*target, next_sequence(), stretched(options_.ack_patience)}, now);
     send(*target, table_.find(*target)->address, Ping{sequence_, *target}, effects);
   }
+  if (neighbours_) return;  // The node dials dead members now and then.
   // Also ping one dead or left member. No answer is awaited: an answer would refute the claim.
   if (const auto gone = table_.next_gone(gone_probed_)) {
     gone_probed_ = *gone;
@@ -355,12 +402,29 @@ std::optional<core::NodeId> Membership::next_target(core::Instant now) {
   for (auto tries = table_.alive_count(); tries > 0; --tries) {
     const auto target = order_.next(table_);
     if (!target) break;
-    const auto* member = table_.find(*target);
-    const bool was_just_heard = now < member->heard_at + silence_allowed() * 3 / 4;
-    if (member->state != MemberState::alive || !was_just_heard) return target;
+    if (needs_probe(*table_.find(*target), now)) return target;
   }
   // A new round may have begun, and have named the same members again. A suspect is always probed.
   if (!suspicions_.empty()) return suspicions_.begin()->first;
+  return std::nullopt;
+}
+
+bool Membership::needs_probe(const Member& member, core::Instant now) const {
+  const bool was_just_heard = now < member.heard_at + silence_allowed() * 3 / 4;
+  return !member.is_gone() && (member.state != MemberState::alive || !was_just_heard);
+}
+
+std::optional<core::NodeId> Membership::next_neighbour(core::Instant now) {
+  const auto is_due = [&](core::NodeId id) {
+    const auto* member = table_.find(id);
+    return member != nullptr && needs_probe(*member, now);
+  };
+  if (std::ranges::contains(*neighbours_, doubted_) && is_due(doubted_)) return doubted_;
+  doubted_ = {};
+  for (auto tries = neighbours_->size(); tries > 0; --tries) {
+    const auto id = (*neighbours_)[neighbours_probed_++ % neighbours_->size()];
+    if (is_due(id)) return id;
+  }
   return std::nullopt;
 }
 
@@ -380,6 +444,7 @@ void Membership::ask_helpers(core::Instant now, Effects& effects) {
 
 // Random members, and the one that has reached the target before: perhaps no other can.
 std::vector<core::NodeId> Membership::pick_helpers(const Member& target) {
+  if (neighbours_) return {};
   auto helpers = order_.pick(table_, options_.helpers, target.id);
   const auto* proven = table_.find(target.helper);
   if (proven == nullptr || proven->is_gone() || std::ranges::contains(helpers, proven->id)) {
@@ -396,15 +461,23 @@ void Membership::conclude_probe(core::Instant now, Effects& effects) {
   probe_.end();
   const auto* target = table_.find(probe_.target());
   if (target == nullptr || target->is_gone() || target->heard_at >= probe_.begun_at()) return;
+  // Without helpers, one lost packet on the link would be enough. So a neighbour is asked twice.
+  if (neighbours_ && target->state == MemberState::alive &&
+      std::exchange(doubted_, target->id) != target->id) {
+    return;
+  }
+  doubted_ = {};
   if (was_left_alone) change_health(+1);
   accuse(*target, now, effects);
 }
 
 // When no helper gives a sign of life either, the fault is probably ours.
 bool Membership::were_helpers_silent() const {
-  return std::ranges::none_of(probe_.helpers(), [&](core::NodeId id) {
+  // Neighbours are not asked, but some of them send something in every few seconds.
+  const auto since = neighbours_ ? probe_.begun_at() - heard_now : probe_.asked_at();
+  return std::ranges::none_of(neighbours_ ? *neighbours_ : probe_.helpers(), [&](core::NodeId id) {
     const auto* helper = table_.find(id);
-    return helper != nullptr && helper->heard_at >= probe_.asked_at();
+    return helper != nullptr && helper->heard_at >= since;
   });
 }
 
@@ -477,8 +550,9 @@ void Membership::send(core::NodeId to, const Address& address, Question question
   // A ping introduces its sender, unless the receiver has answered one that did.
   const bool is_introduced = member != nullptr && member->told_incarnation == self_.incarnation;
   if (is_ping && !is_introduced) say(self_);
-  for (auto& update : spread_.take(room, transmissions_max(), said)) {
-    part.updates.push_back(std::move(update));
+  if (!neighbours_) {
+    std::ranges::move(spread_.take(room, transmissions_max(), said),
+                      std::back_inserter(part.updates));
   }
   effects.push_back(Send{to, address, std::move(part), by_link});
 }

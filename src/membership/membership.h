@@ -6,6 +6,9 @@
 //
 //   resting ──start──▶ running ──leave──▶ left
 //
+// In a large cluster a node probes only its neighbours, and asks no helpers: it shares keys for
+// datagrams with few members. Claims then travel over links; see watch().
+//
 // Parts: member_table (beliefs) · probe_order, probe, relays (probing) · suspicion (how long a
 // member is suspected) · spread (passing claims on).
 
@@ -39,6 +42,7 @@ struct Identity {
   Address address;                  // Where other nodes reach this node.
   std::uint64_t incarnation = 0;    // The number that was persisted last, plus one.
   std::uint16_t sync_later_ms = 0;  // As in MemberUpdate.
+  std::string site{};
 };
 
 class Membership {
@@ -68,6 +72,19 @@ class Membership {
   void move(const Address& address, Effects& effects);
   // Tells other members that this node leaves. Afterwards it answers nothing.
   void leave(Effects& effects);
+
+  // ---- large clusters ---------------------------------------------------------------------------
+  // Probes only these members from now on; none: all again. Meanwhile datagrams carry no news: the
+  // caller takes them with take_news(), and sends them over all links.
+  void watch(std::optional<std::vector<core::NodeId>> neighbours);
+  bool has_news() const { return spread_.size() > 0; }
+  std::vector<MemberUpdate> take_news() { return spread_.take_all(); }
+  // Of all claims that this node holds, its own included.
+  PartHashes parts() const;
+  std::vector<MemberUpdate> claims_in(PartSet parts) const;
+  // Suspects a member that cannot be probed. Does nothing if it is gone, or not known.
+  void suspect(core::NodeId id, core::Instant now, Effects& effects);
+  void set_condition(Condition condition, Effects& effects);
 
   void on_time(core::Instant now, Effects& effects);
   std::optional<core::Instant> next_deadline() const;
@@ -104,6 +121,8 @@ class Membership {
   void begin_period(core::Instant now, Effects& effects);
   core::Duration silence_allowed() const;
   std::optional<core::NodeId> next_target(core::Instant now);
+  std::optional<core::NodeId> next_neighbour(core::Instant now);
+  bool needs_probe(const Member& member, core::Instant now) const;
   void ask_helpers(core::Instant now, Effects& effects);
   void conclude_probe(core::Instant now, Effects& effects);
   std::vector<core::NodeId> pick_helpers(const Member& target);
@@ -138,6 +157,9 @@ class Membership {
   bool must_object_ = false;                   // The part being handled accuses this node.
   std::optional<core::Instant> corrected_at_;  // A claim that this node has another address.
   std::set<core::NodeId> forgotten_;
+  std::optional<std::vector<core::NodeId>> neighbours_;  // See watch().
+  std::size_t neighbours_probed_ = 0;
+  core::NodeId doubted_;  // The neighbour that has missed its last probe, but not the one before.
 };
 
 }

@@ -13,6 +13,7 @@
 #include "core/bytes.h"
 #include "core/ids.h"
 #include "core/stamp.h"
+#include "membership/parts.h"
 #include "stability/membership_interval.h"
 
 namespace starling::membership {
@@ -26,6 +27,19 @@ inline bool has_host(const Address& address) {
 }
 
 enum class MemberState : std::uint8_t { alive, suspect, dead, left };
+
+// What is wrong with a member, as it says itself: a set of flags. Only members of large clusters
+// say it. In a small one, every node sees all others.
+using Condition = std::uint8_t;
+namespace condition {
+inline constexpr Condition refuses_writes = 1;
+inline constexpr Condition disk_tight = 2;
+inline constexpr Condition disk_full = 4;
+inline constexpr Condition clock_off = 8;
+inline constexpr Condition frozen = 16;
+inline constexpr Condition behind = 32;
+inline constexpr Condition differs = 64;  // From most of its neighbours, for half a minute.
+}
 
 // One claim about one member. Within one incarnation left > dead > suspect > alive. A newer
 // incarnation replaces an older one, and only the member itself raises it. Incarnations are
@@ -42,7 +56,17 @@ struct MemberUpdate {
   // By how many milliseconds the member's writes reach others later than usual, because it syncs
   // them later. At most limits::sync_delay_max.
   std::uint16_t sync_later_ms = 0;
+  Condition condition = 0;
+  std::string site{};  // The setting of that name; empty: none.
   friend bool operator==(const MemberUpdate&, const MemberUpdate&) = default;
+};
+
+// Claims over a link, as large clusters pass them on.
+struct Claims {
+  std::vector<MemberUpdate> updates{};
+  // Not empty: of all claims that the sender holds. The receiver sends its own ones that differ.
+  PartHashes parts{};
+  friend bool operator==(const Claims&, const Claims&) = default;
 };
 
 struct Ping {
@@ -118,8 +142,12 @@ struct Introduction {
   RosterContents roster{};
   core::Hlc seen{};  // The newest stamp of the receiver's id that the sender ever held; 0 if none.
   bool wants_answer = false;
-  std::vector<MemberUpdate> members{};  // In an answer: all other members that the sender knows.
-  std::uint64_t uptime_ms = 0;          // Of the sender's process.
+  // In an answer within a small cluster: all other members that the sender knows.
+  std::vector<MemberUpdate> members{};
+  std::uint64_t uptime_ms = 0;  // Of the sender's process.
+  // Not empty: of the sender's whole roster. Then `roster` has only the entries of `parts_sent`.
+  PartHashes parts{};
+  PartSet parts_sent = 0;
   friend bool operator==(const Introduction&, const Introduction&) = default;
 };
 

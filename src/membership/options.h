@@ -29,5 +29,8 @@ inline constexpr std::int64_t suspicion_stretch =
 inline constexpr std::size_t witnesses_wanted = 2;  // With these the shortest time suffices.
 inline constexpr std::size_t transmission_multiplier = 4;
 inline constexpr std::int64_t health_multiplier_max = 8;
+// Over links, an objection reaches all members within a second or two, however many they are. So a
+// member of a large cluster is suspected no longer than in a group of this size.
+inline constexpr std::size_t suspicion_group_over_links = 100;
 
 }

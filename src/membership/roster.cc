@@ -106,6 +106,14 @@ core::Result<void> check_entry(const RosterEntry& entry) {
   return {};
 }
 
+std::uint64_t with_keys(std::uint64_t hash, const Contact& member) {
+  hash = core::mix(hash ^
+                   core::from_little_endian(core::BytesView{member.key}.substr(0, number_bytes)));
+  // Not the times: a member's own time for its key does not count elsewhere, so they may differ.
+  for (const auto& change : member.key_changes) hash = core::mix(hash ^ change.key);
+  return hash;
+}
+
 bool are_in_order(std::span<const stability::MembershipInterval> intervals) {
   core::NodeId last;
   return std::ranges::all_of(intervals, [&](const stability::MembershipInterval& interval) {
@@ -194,10 +202,40 @@ std::set<Address> Roster::addresses_without(core::NodeId id) const {
   return addresses;
 }
 
-RosterContents Roster::contents() const {
+PartHashes Roster::parts() const {
+  PartHashes parts(part_count);
+  for (const auto& interval : membership_history_.intervals()) {
+    parts[part_of(interval.id)] += stability::hash_of(interval);
+  }
+  for (const auto& [id, contact] : contacts_) parts[part_of(id)] += with_keys(id.value, contact);
+  return parts;
+}
+
+core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sent,
+                                     const PartHashes& theirs) const {
+  auto whole = this->contents(~sent);
+  whole.history_id = contents.history_id;
+  const auto add = [](auto& ours, const auto& more, auto id_of) {
+    const auto middle = ours.insert(ours.end(), more.begin(), more.end());
+    std::ranges::sort(middle, ours.end(), {}, id_of);
+    std::ranges::inplace_merge(ours, middle, {}, id_of);
+  };
+  add(whole.entries, contents.entries, [](const RosterEntry& entry) { return entry.interval.id; });
+  add(whole.forgotten, contents.forgotten, &stability::MembershipInterval::id);
+  auto roster = from(whole);
+  if (roster && roster->parts() != theirs) {
+    return core::fail(core::Errc::malformed, "a roster that does not match its hashes");
+  }
+  return roster;
+}
+
+RosterContents Roster::contents(PartSet parts) const {
   RosterContents contents{.history_id = membership_history_.history_id(),
                           .forgotten = membership_history_.forgotten()};
+  std::erase_if(contents.forgotten,
+                [&](const auto& interval) { return !is_in(parts, interval.id); });
   for (const auto& [id, contact] : contacts_) {
+    if (!is_in(parts, id)) continue;
     contents.entries.push_back({*membership_history_.find(id), contact.name, contact.address,
                                 contact.key, contact.inviter, contact.key_changes});
   }
@@ -225,12 +263,17 @@ core::Result<void> Roster::follow(stability::MembershipHistory membership_histor
 bool Roster::set_contact(const Contact& present) {
   const auto found = contacts_.find(present.id);
   if (found == contacts_.end()) return false;
-  const auto before = found->second;
-  if (!present.name.empty()) found->second.name = present.name;
-  if (has_host(present.address)) found->second.address = present.address;
-  if (found->second.key.empty()) found->second.key = present.key;
-  if (present.inviter) found->second.inviter = present.inviter;
-  return found->second != before;
+  auto& known = found->second;
+  bool is_new = false;
+  const auto take = [&](auto& field, const auto& value) {
+    is_new = is_new || field != value;
+    field = value;
+  };
+  if (!present.name.empty()) take(known.name, present.name);
+  if (has_host(present.address)) take(known.address, present.address);
+  if (known.key.empty()) take(known.key, present.key);
+  if (present.inviter) take(known.inviter, present.inviter);
+  return is_new;
 }
 
 bool Roster::set_keys(const Contact& member) {
@@ -245,11 +288,7 @@ bool Roster::set_keys(const Contact& member) {
 
 std::uint32_t Roster::hash_of_keys() const {
   std::uint64_t hash = 0;
-  for (const auto& [id, contact] : contacts_) {
-    hash = core::mix(hash ^ core::from_little_endian(contact.key.substr(0, number_bytes)));
-    // Not the times: a member's own time for its key does not count elsewhere, so they may differ.
-    for (const auto& change : contact.key_changes) hash = core::mix(hash ^ change.key);
-  }
+  for (const auto& [id, contact] : contacts_) hash = with_keys(hash, contact);
   return static_cast<std::uint32_t>(hash);
 }
 

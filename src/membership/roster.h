@@ -54,7 +54,14 @@ class Roster {
   std::vector<core::NodeId> called(std::string_view text) const;
   // Those of all members but `id`.
   std::set<Address> addresses_without(core::NodeId id) const;
-  RosterContents contents() const;
+  // The members and forgotten ids of these parts.
+  RosterContents contents(PartSet parts = ~PartSet{0}) const;
+  // They cover what hash() and hash_of_keys() do, but the history id.
+  PartHashes parts() const;
+  // The roster of another node, which has sent the parts `sent` of it. All other parts are taken
+  // from this roster. Fails as from() does, and if the result does not have the hashes `theirs`.
+  core::Result<Roster> rebuild(const RosterContents& contents, PartSet sent,
+                               const PartHashes& theirs) const;
 
   // Replaces the membership history. Contacts of members that are new here are taken from `theirs`,
   // and newer keys of all others. Fails and changes nothing when the history has more entries than

@@ -1,6 +1,7 @@
 #include "membership/spread.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/assert.h"
 #include "core/limits.h"
@@ -15,9 +16,10 @@ std::size_t bytes_of_text(const std::string& text) { return (text.size() + word)
 
 }
 
-// Four words of numbers and two pointers.
+// Four words of numbers and three pointers.
 std::size_t bytes_of(const MemberUpdate& update) {
-  return 6 * word + bytes_of_text(update.address) + bytes_of_text(update.name);
+  return 7 * word + bytes_of_text(update.address) + bytes_of_text(update.name) +
+         (update.site.empty() ? 0 : bytes_of_text(update.site));
 }
 
 // Includes the part itself: its question, the list of updates and their pointers.
@@ -39,6 +41,13 @@ void Spread::forget(core::NodeId id) {
   if (found == news_.end()) return;
   order_.erase(found->second.place);
   news_.erase(found);
+}
+
+std::vector<MemberUpdate> Spread::take_all() {
+  std::vector<MemberUpdate> taken;
+  for (auto& [id, news] : std::exchange(news_, {})) taken.push_back(std::move(news.update));
+  order_.clear();
+  return taken;
 }
 
 std::vector<MemberUpdate> Spread::take(std::size_t bytes_max, std::size_t transmissions_max,

@@ -30,6 +30,9 @@ class Spread {
   std::vector<MemberUpdate> take(std::size_t bytes_max, std::size_t transmissions_max,
                                  std::span<const core::NodeId> except);
 
+  // For links, which lose nothing: each claim is sent once.
+  std::vector<MemberUpdate> take_all();
+
   std::size_t size() const { return news_.size(); }
 
  private:

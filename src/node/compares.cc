@@ -1,6 +1,7 @@
 #include "node/compares.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "core/assert.h"
@@ -13,16 +14,21 @@ namespace limits = core::limits;
 
 // Size of an entry on the wire, without its key.
 constexpr std::size_t entry_bytes = 128;
+// Without a link after this time, the member is asked to dial: it may be behind a router.
+constexpr core::Duration call_after = std::chrono::seconds{2};
 
 }
 
-Compares::Compares(Shared& shared, const membership::Membership& members, Sessions& sessions)
+Compares::Compares(Shared& shared, const membership::Membership& members, Sessions& sessions,
+                   Neighbours& neighbours, Surveys& surveys)
     : replica_{shared.replica},
       out_{shared.out},
       options_{shared.options},
       links_{shared.links},
       members_{members},
-      sessions_{sessions} {}
+      sessions_{sessions},
+      neighbours_{neighbours},
+      surveys_{surveys} {}
 
 // ---- calls of applications ----------------------------------------------------------------------
 
@@ -31,14 +37,23 @@ void Compares::on_compare(LocalCompare call) {
   const auto peer = find(call.peer);
   CompareSummary no;
   no.trouble = why_not_between(from, peer);
-  if (no.trouble.empty() && from->id == options_.id) {
-    return walk(call.asker, *peer, call.range);
-  }
-  if (no.trouble.empty()) no.trouble = why_not_reach(*from);
-  if (no.trouble.empty()) return forward(call, *from, *peer);
   no.from_name = from ? from->name : call.from;
   no.peer_name = peer ? peer->name : call.peer;
-  tell(call.asker, std::move(no));
+  if (!no.trouble.empty()) return tell(call.asker, std::move(no));
+  if (from->id == options_.id) return walk(call.asker, *peer, call.range);
+  when_linked(from->id, call.asker.client, [this, call, from = *from, peer = *peer, no]() mutable {
+    no.trouble = why_not_reach(from);
+    no.trouble.empty() ? forward(call, from, peer) : tell(call.asker, std::move(no));
+  });
+}
+
+void Compares::when_linked(core::NodeId member, ClientId client,
+                           std::move_only_function<void()> go_on) {
+  const auto* known = members_.members().find(member);
+  if (!neighbours_.is_large() || known == nullptr || known->is_gone()) return go_on();
+  neighbours_.visit(member);
+  if (links_.is_up(member)) return go_on();
+  unlinked_.push_back({member, replica_.present().instant, std::move(go_on), client});
 }
 
 Compares::Side Compares::self() const {
@@ -87,6 +102,7 @@ std::string Compares::why_not_reach(const Side& side) const {
 }
 
 void Compares::on_client_gone(ClientId client) {
+  std::erase_if(unlinked_, [client](const Unlinked& one) { return one.client == client; });
   stop_walks([&](const auto& asker) {
     const auto* application = std::get_if<Asker>(&asker);
     return application != nullptr && application->client == client;
@@ -102,7 +118,15 @@ void Compares::on_client_gone(ClientId client) {
 
 void Compares::walk(std::variant<Asker, Peer> asker, const Side& peer, const core::Range& range) {
   const auto number = ++numbers_;
-  walks_.emplace(number, Walk{.asker = std::move(asker), .told_at = replica_.present().instant});
+  walks_.emplace(
+      number,
+      Walk{.asker = std::move(asker), .peer = peer.id, .told_at = replica_.present().instant});
+  when_linked(peer.id, {}, [this, number, peer, range] {
+    if (walks_.contains(number)) begin_walk(number, peer, range);
+  });
+}
+
+void Compares::begin_walk(std::uint64_t number, const Side& peer, const core::Range& range) {
   CompareSummary no;
   no.trouble = replica_.is_loaded() ? why_not_reach(peer) : "this node is opening its store";
   if (!no.trouble.empty()) {
@@ -271,6 +295,9 @@ void Compares::on_link_down(core::NodeId peer) {
 void Compares::on_time() {
   const auto now = replica_.present().instant;
   for (auto& [number, walk] : walks_) {
+    // A long comparison keeps its links.
+    if (walk.peer) neighbours_.visit(walk.peer);
+    if (const auto* asker = std::get_if<Peer>(&walk.asker)) neighbours_.visit(asker->id);
     if (std::holds_alternative<Peer>(walk.asker) &&
         now >= walk.told_at + limits::compare_sign_of_life) {
       send_gathered(walk, {});
@@ -292,6 +319,17 @@ std::optional<core::Instant> Compares::next_deadline() const {
 }
 
 void Compares::end_turn() {
+  const auto now = replica_.present().instant;
+  for (auto& waiting : std::exchange(unlinked_, {})) {
+    if (links_.is_up(waiting.member) || now >= waiting.since + limits::neighbour_patience) {
+      waiting.go_on();
+      continue;
+    }
+    if (now >= waiting.since + call_after && !std::exchange(waiting.has_called, true)) {
+      surveys_.call(waiting.member);
+    }
+    unlinked_.push_back(std::move(waiting));
+  }
   for (auto& [number, walk] : walks_) {
     if (!walk.gathered.empty()) send_gathered(walk, {});
   }

@@ -21,13 +21,15 @@
 #include "node/questions.h"
 #include "node/sessions.h"
 #include "node/shared.h"
+#include "node/surveys.h"
 
 namespace starling::node {
 
 class Compares {
  public:
   // All arguments outlive this.
-  Compares(Shared& shared, const membership::Membership& members, Sessions& sessions);
+  Compares(Shared& shared, const membership::Membership& members, Sessions& sessions,
+           Neighbours& neighbours, Surveys& surveys);
 
   void on_compare(LocalCompare call);
   void on_client_gone(ClientId client);
@@ -58,10 +60,19 @@ class Compares {
   // A comparison that this node drives.
   struct Walk {
     std::variant<Asker, Peer> asker;
+    core::NodeId peer{};
     std::uint64_t session = 0;             // The result of Sessions::compare.
     std::vector<CompareEntry> gathered{};  // Not sent yet; only if a peer asked.
     std::size_t gathered_bytes = 0;
     core::Instant told_at{};
+  };
+  // A comparison that waits for a link to a member that is no neighbour.
+  struct Unlinked {
+    core::NodeId member;
+    core::Instant since;
+    std::move_only_function<void()> go_on;
+    ClientId client{};  // Zero: a walk waits, which ends by itself if its asker is gone.
+    bool has_called = false;
   };
   // A comparison that another node drives.
   struct Forwarded {
@@ -80,6 +91,9 @@ class Compares {
   std::string why_not_reach(const Side& side) const;
 
   void walk(std::variant<Asker, Peer> asker, const Side& peer, const core::Range& range);
+  void begin_walk(std::uint64_t number, const Side& peer, const core::Range& range);
+  // Runs `go_on` when there is a link to the member, or no hope for one.
+  void when_linked(core::NodeId member, ClientId client, std::move_only_function<void()> go_on);
   void forward(const LocalCompare& call, const Side& from, const Side& peer);
   template <typename Predicate>
   void stop_walks(Predicate is_meant);
@@ -97,6 +111,9 @@ class Compares {
   const Links& links_;
   const membership::Membership& members_;
   Sessions& sessions_;
+  Neighbours& neighbours_;
+  Surveys& surveys_;
+  std::vector<Unlinked> unlinked_;
   std::uint64_t numbers_ = 0;  // Of walks.
   std::map<std::uint64_t, Walk> walks_;
   Questions<Forwarded> forwarded_{core::limits::session_patience};

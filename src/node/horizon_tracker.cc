@@ -106,8 +106,6 @@ void HorizonTracker::end_turn() {
   }
 }
 
-// Whether completeness should move: this node needs it, or another member has acknowledged more and
-// waits for this node.
 bool HorizonTracker::has_use() const {
   return has_use_of_its_own() || (replica_.is_loaded() && durable_completeness_ < told_by_others_);
 }

@@ -75,9 +75,11 @@ class HorizonTracker {
   }
   // Our acknowledgement lags so far that a full heartbeat should ask a peer for its frontier.
   bool wants_frontiers() const;
+  // Whether completeness should move: this node needs it, or another member has acknowledged more
+  // and waits for this node.
+  bool has_use() const;
 
  private:
-  bool has_use() const;
   bool has_use_of_its_own() const;
   core::Hlc wall_of_members() const;
   // Nothing above it may be acknowledged.

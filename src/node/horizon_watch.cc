@@ -7,8 +7,8 @@ namespace {
 
 namespace limits = core::limits;
 
-bool is_late(core::Cut known, core::Cut newest) {
-  return known.second + limits::cuts_kept < newest.second;
+bool is_late(core::Cut known, const HorizonWatch::Observation& observation) {
+  return known.second + observation.usual_lag < observation.newest.second;
 }
 
 // The member that holds the horizon back, without the time.
@@ -26,11 +26,11 @@ std::optional<HorizonWatch::Held> holder_of(const HorizonWatch::Observation& obs
     }
   }
   const auto known = least_known != nullptr ? least_known->frontier : observation.newest;
-  if (is_late(known, observation.newest)) {
+  if (is_late(known, observation)) {
     return HorizonWatch::Held{
         observation.is_frozen ? observation.self : least_known->id, known, {}};
   }
-  if (!is_late(least_said->acknowledged, observation.newest)) return std::nullopt;
+  if (!is_late(least_said->acknowledged, observation)) return std::nullopt;
   return HorizonWatch::Held{least_said->id, least_said->acknowledged, {}};
 }
 

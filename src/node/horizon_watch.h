@@ -2,14 +2,15 @@
 // Finds the member that holds the horizon back, and decides when the operator is told: after ten
 // minutes, and then once an hour.
 //
-// The horizon is held back if records wait to be purged and some member lags by more than the kept
-// cuts. The watch names the member whose data we lack most: it is away, or differs from us. If we
+// The horizon is held back if records wait to be purged and some member lags by more than is
+// usual. The watch names the member whose data we lack most: it is away, or differs from us. If we
 // hold the data of all members, it names the member that has acknowledged least.
 
 #include <optional>
 #include <vector>
 
 #include "core/ids.h"
+#include "core/limits.h"
 #include "core/stamp.h"
 #include "core/time.h"
 
@@ -24,10 +25,11 @@ class HorizonWatch {
   };
   struct Observation {
     core::NodeId self;
-    bool is_waited_for = false;   // Records wait to be purged.
-    bool is_frozen = false;       // This node is frozen, so it is the one that lacks data.
-    core::Cut newest;             // Our newest cut.
-    std::vector<Member> members;  // The roster, this node included.
+    bool is_waited_for = false;  // Records wait to be purged.
+    bool is_frozen = false;      // This node is frozen, so it is the one that lacks data.
+    core::Cut newest;            // Our newest cut.
+    std::uint64_t usual_lag = core::limits::cuts_kept;  // In seconds.
+    std::vector<Member> members;                        // The roster, this node included.
   };
   struct Held {
     core::NodeId by;

@@ -23,6 +23,11 @@ constexpr core::Duration alarm_pause = 1min;
 constexpr core::Duration loss_pause = 10s;  // Each loss resets the frontiers of all members.
 // Many links come up at the same time; the places where members were met are written together.
 constexpr core::Duration save_places_after = 5s;
+// A node that joins a large cluster dials so many more of its addresses after each pause. If none
+// answers, these replace the oldest ones.
+constexpr std::size_t homes_at_once = 2;
+constexpr core::Duration homes_pause = 2s;
+constexpr std::size_t homes_dialled_max = 16;
 
 // "ID ADDRESS", as written by Joining::places_met().
 std::pair<core::NodeId, membership::Address> place_of(const std::string& line) {
@@ -33,13 +38,15 @@ std::pair<core::NodeId, membership::Address> place_of(const std::string& line) {
 }
 
 Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership& members,
-                 const Persisted& persisted, core::Prng prng)
+                 Neighbours& neighbours, const Persisted& persisted, core::Prng prng)
     : replica_{shared.replica},
       out_{shared.out},
       links_{shared.links},
       options_{shared.options},
       tracker_{tracker},
       members_{members},
+      neighbours_{neighbours},
+      prng_{prng.fork("rejoin addresses")},
       key_{options_.key},
       lease_at_start_{persisted.clock_lease},
       former_origin_{persisted.former_origin},
@@ -55,6 +62,7 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
   if (auto introducers = membership::Roster::decode(persisted.introducers)) {
     introducers_ = *std::move(introducers);
   }
+  parts_ = roster_.parts();
   if (!persisted.roster) return;
   auto decoded = membership::Roster::decode(*persisted.roster);
   if (!decoded) {
@@ -69,6 +77,7 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
   } else if (core::holds(core::Guard::forgotten_stay)) {
     // The store has a new id.
     next_roster_ = roster_ = roster_.with(membership::Roster::of_forgotten(*decoded));
+    parts_ = roster_.parts();
   }
   for (const auto& interval : next_roster_.membership_history().forgotten()) {
     members_.forget(interval.id);
@@ -83,13 +92,15 @@ membership::Contact Joining::self() const {
 
 void Joining::start() {
   started_at_ = replica_.present().instant;
-  for (const auto& home : rejoin_addresses_) links_.look_at(home);
+  look_for_home();
   for (const auto& [id, member] : roster_.contacts()) {
-    if (id != options_.id) links_.keep(id, member.address);
+    if (id != options_.id) neighbours_.on_address(id, member.address);
   }
   for (const auto& line : decode_meta_lines(places_met_)) {
     const auto [id, address] = place_of(line);
-    if (id != options_.id && roster_.contains(id)) links_.recall(id, address);
+    if (id == options_.id || !roster_.contains(id)) continue;
+    links_.recall(id, address);
+    neighbours_.recall(id);
   }
   discovery_.hurry(started_at_);
   if (replica_.has_begun()) return put_in_force();  // This node may have a new name or address.
@@ -98,6 +109,24 @@ void Joining::start() {
   } else {
     patience_ = replica_.present().instant + options_.first_start_patience;
   }
+}
+
+void Joining::look_for_home() {
+  look_further_at_.reset();
+  std::vector<membership::Address> homes{rejoin_addresses_.begin(), rejoin_addresses_.end()};
+  if (introducers_.size() > core::limits::small_cluster_peers_max + 1) {
+    std::erase_if(homes,
+                  [this](const auto& home) { return std::ranges::contains(looked_at_, home); });
+    for (std::size_t i = 0; i < std::min(homes_at_once, homes.size()); ++i) {
+      std::swap(homes[i], homes[i + prng_.below(homes.size() - i)]);
+    }
+    homes.resize(std::min(homes_at_once, homes.size()));
+    look_further_at_ = replica_.present().instant + homes_pause;
+    for (; looked_at_.size() + homes.size() > homes_dialled_max; looked_at_.pop_front()) {
+      links_.stop_looking(looked_at_.front());
+    }
+  }
+  for (auto& home : homes) links_.look_at(looked_at_.emplace_back(std::move(home)));
 }
 
 // ---- links --------------------------------------------------------------------------------------
@@ -118,6 +147,7 @@ void Joining::on_link_up(const LinkUp& link) {
 
 void Joining::on_link_down(core::NodeId peer) {
   unanswered_.erase(peer);
+  parts_of_peers_.erase(peer);
   discovery_.hurry(replica_.present().instant);
 }
 
@@ -152,7 +182,9 @@ void Joining::on_address_changed() {
   if (replica_.has_begun()) put_in_force();
 }
 
+// In a large cluster one link is enough: the claims that come over it have the other addresses.
 bool Joining::misses_member() const {
+  if (is_large()) return neighbours_.linked().empty();
   const auto is_missing = [this](const auto& member) {
     return member.first != options_.id && !links_.is_up(member.first);
   };
@@ -177,8 +209,8 @@ void Joining::save_places_met() {
   replica_.records.write_meta(ports::Meta::places_met, std::move(places));
 }
 
-membership::RosterContents Joining::roster_as_met() const {
-  auto contents = roster_.contents();
+membership::RosterContents Joining::roster_as_met(membership::PartSet parts) const {
+  auto contents = roster_.contents(parts);
   for (auto& entry : contents.entries) {
     if (auto place = links_.met_at(entry.interval.id); !place.empty()) {
       entry.address = std::move(place);
@@ -340,14 +372,23 @@ void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
     asked_.insert_or_assign(peer, replica_.present().instant);
     if (!has_past() && !roster_.contains(peer)) unanswered_.insert(peer);
   }
+  // Until the peer has told its hashes, it is taken to have the same roster.
+  const auto theirs = parts_of_peers_.find(peer);
+  const auto parts = !is_large() ? ~membership::PartSet{0}
+                     : theirs == parts_of_peers_.end()
+                         ? 0
+                         : membership::parts_that_differ(parts_, theirs->second);
   Introduction ours{.self = members_.self(),
                     .horizon = replica_.stability.horizon(),
                     .reach = tracker_.reach(),
-                    .roster = roster_as_met(),
+                    .roster = roster_as_met(parts),
                     .seen = replica_.origins.newest(peer),
                     .wants_answer = wants_answer,
                     .uptime_ms = uptime_ms()};
-  if (!wants_answer) {
+  if (is_large()) {
+    ours.parts = parts_;
+    ours.parts_sent = parts;
+  } else if (!wants_answer) {
     for (const auto& [id, member] : members_.members().rows()) {
       ours.members.push_back(member.claim());
     }
@@ -375,18 +416,41 @@ bool Joining::has_gone_back_in_time(core::Hlc seen) const {
   return !first || seen < *first || seen >= replica_.clock_lease();
 }
 
+bool Joining::has_all_parts(core::NodeId peer, const Introduction& theirs) {
+  if (theirs.parts.empty()) return true;
+  parts_of_peers_.insert_or_assign(peer, theirs.parts);
+  if ((membership::parts_that_differ(parts_, theirs.parts) & ~theirs.parts_sent) == 0) return true;
+  introduce_to(peer, true);
+  return false;
+}
+
+core::Result<std::optional<membership::Roster>> Joining::roster_of(core::NodeId peer,
+                                                                   const Introduction& theirs) {
+  const bool is_ours = theirs.parts == parts_ && roster_.contains(peer) &&
+                       theirs.roster.history_id == roster_.membership_history().history_id();
+  if (is_ours) return std::nullopt;
+  auto roster = theirs.parts.empty()
+                    ? membership::Roster::from(theirs.roster)
+                    : roster_.rebuild(theirs.roster, theirs.parts_sent, theirs.parts);
+  if (!roster) return std::unexpected(roster.error());
+  if (roster->membership_history().find(peer) == nullptr) {
+    return core::fail(core::Errc::malformed, "a roster that does not contain its sender");
+  }
+  if (theirs.parts.empty()) parts_of_peers_.insert_or_assign(peer, roster->parts());
+  roster->set_keys(with_keys(peer, links_.keys_of(peer)));
+  roster->set_contact({.id = peer, .inviter = links_.inviter_of(peer)});
+  return *std::move(roster);
+}
+
 core::Result<void> Joining::on_introduction(core::NodeId peer, const Introduction& theirs,
                                             membership::Effects& effects) {
   if (theirs.self.id != peer) {
     return core::fail(core::Errc::unexpected, "an introduction in the name of another node");
   }
-  auto roster = membership::Roster::from(theirs.roster);
-  if (!roster) return std::unexpected(roster.error());
-  if (roster->membership_history().find(peer) == nullptr) {
-    return core::fail(core::Errc::malformed, "a roster that does not contain its sender");
-  }
-  roster->set_keys(with_keys(peer, links_.keys_of(peer)));
-  roster->set_contact({.id = peer, .inviter = links_.inviter_of(peer)});
+  if (!has_all_parts(peer, theirs)) return {};
+  const auto other = roster_of(peer, theirs);
+  if (!other) return std::unexpected(other.error());
+  const auto& roster = other->has_value() ? **other : roster_;
   if (!theirs.wants_answer) unanswered_.erase(peer);
   // A horizon in the future would drop recent records. Ignored without an error, since our clock
   // may be the wrong one.
@@ -401,12 +465,17 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
     return {};
   }
   const auto met = stability::meet(
-      position(), {peer, roster->membership_history(), theirs.horizon, theirs.reach});
-  auto next = next_roster_;
-  if (met.relation == Relation::one) {
-    if (auto fine = next.follow(met.membership_history, *roster); !fine) return fine;
+      position(), {peer, roster.membership_history(), theirs.horizon, theirs.reach});
+  std::optional<membership::Roster> next;
+  const bool has_news =
+      other->has_value() || met.membership_history != next_roster_.membership_history();
+  if (met.relation == Relation::one && has_news) {
+    next = next_roster_;
+    if (auto fine = next->follow(met.membership_history, roster); !fine) return fine;
     // A node with a new id may know newer keys from before.
-    if (auto fine = next.follow(met.membership_history, introducers_); !fine) return fine;
+    if (introducers_.size() > 0) {
+      if (auto fine = next->follow(met.membership_history, introducers_); !fine) return fine;
+    }
   }
   auto news = theirs.members;
   news.insert(news.begin(), theirs.self);
@@ -429,8 +498,16 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
 void Joining::answer(core::NodeId peer, const Introduction& theirs, Relation relation) {
   const bool awaits_host = relation == Relation::awaits_host;
   if (!theirs.wants_answer && !(awaits_host && may_ask_again(peer))) return;
-  out_.after_synced([this, peer, awaits_host] {
-    if (links_.is_up(peer)) introduce_to(peer, awaits_host);
+  introduce_when_in_force(peer, awaits_host);
+}
+
+void Joining::introduce_when_in_force(core::NodeId peer, bool wants_answer) {
+  if (is_change_waiting_) {
+    answers_waiting_.insert_or_assign(peer, wants_answer);
+    return;
+  }
+  out_.after_synced([this, peer, wants_answer] {
+    if (links_.is_up(peer)) introduce_to(peer, wants_answer);
   });
 }
 
@@ -482,7 +559,7 @@ void Joining::tell_vouched_for(const membership::Roster& next) {
 
 // ---- the roster ---------------------------------------------------------------------------------
 
-void Joining::unite(const stability::Met& met, membership::Roster next) {
+void Joining::unite(const stability::Met& met, std::optional<membership::Roster> next) {
   const auto id = options_.id;
   const auto since = met.membership_history.find(id)->since;
   // Our clock must reach the beginning of our membership interval: earlier stamps would not count.
@@ -493,14 +570,30 @@ void Joining::unite(const stability::Met& met, membership::Roster next) {
     return;
   }
   if (tracker_.shows_copy(met.horizon, since)) return on_copy_found();
+  if (!next && met.horizon == tracker_.horizon_to_be()) return;
+  // A horizon is persisted with the roster under which it has moved. A forgotten member must not
+  // get its key back by a restart.
+  const auto& before = next_roster_.membership_history();
+  const bool may_wait = met.horizon == tracker_.horizon_to_be() &&
+                        *before.find(id) == *met.membership_history.find(id) &&
+                        before.history_id() == met.membership_history.history_id() &&
+                        before.forgotten() == met.membership_history.forgotten();
+  if (next) take_members(*std::move(next));
+  if (met.horizon < tracker_.horizon_to_be()) return start_over(met.horizon);
+  tracker_.raise_horizon(met.horizon);
+  may_wait ? put_in_force_soon() : put_in_force();
+}
+
+void Joining::take_members(membership::Roster next) {
+  const auto id = options_.id;
   const bool are_we_new = next_roster_.size() == 1 && next.size() > 1;
-  for (const auto& interval : met.membership_history.intervals()) {
-    const bool is_news = !next_roster_.membership_history().is_forgotten(interval.id);
-    if (!interval.is_member() && is_news) drop_member(interval.id);
+  for (const auto& interval : next.membership_history().forgotten()) {
+    if (!next_roster_.membership_history().is_forgotten(interval.id)) drop_member(interval.id);
   }
   tell_vouched_for(next);
   // The peer has met these members there, which need not be where they say that they are.
   for (const auto& [member, contact] : next.contacts()) {
+    if (next.size() > core::limits::small_cluster_peers_max + 1) break;  // Few will be dialled.
     const bool is_new = member != id && !next_roster_.contains(member);
     if (is_new && !contact.address.empty() && links_.met_at(member).empty()) {
       links_.recall(member, contact.address);
@@ -508,9 +601,6 @@ void Joining::unite(const stability::Met& met, membership::Roster next) {
   }
   next_roster_ = std::move(next);
   if (are_we_new) tell_namesakes();
-  if (met.horizon < tracker_.horizon_to_be()) return start_over(met.horizon);
-  tracker_.raise_horizon(met.horizon);
-  put_in_force();
 }
 
 // The tree lacks the records that our own, larger horizon had passed. The restart counts the store
@@ -526,7 +616,23 @@ void Joining::start_over(core::Hlc horizon) {
                      " has joined other nodes and restarts to read its store under their horizon"});
 }
 
+void Joining::put_in_force_soon() {
+  const bool is_too_soon = put_in_force_at_ && replica_.present().instant <
+                                                   *put_in_force_at_ + core::limits::roster_pause;
+  if (roster_.size() < core::limits::roster_together_from || !is_too_soon) return put_in_force();
+  drop_old_keys();
+  is_change_waiting_ = true;
+}
+
 void Joining::put_in_force() {
+  persist_roster();
+  is_change_waiting_ = false;
+  for (const auto& [peer, wants_answer] : std::exchange(answers_waiting_, {})) {
+    introduce_when_in_force(peer, wants_answer);
+  }
+}
+
+void Joining::persist_roster() {
   patience_.reset();
   // An operator may name a member as `starling members` shows it.
   next_roster_.set_contact(self());
@@ -537,6 +643,7 @@ void Joining::put_in_force() {
   auto encoded = next_roster_.encode();
   if (encoded == persisted_) return;
   persisted_ = encoded;
+  put_in_force_at_ = replica_.present().instant;
   const bool is_void = stability::starts_from_nothing(options_.id, roster_.membership_history(),
                                                       next_roster_.membership_history());
   if (is_void) tracker_.start_from_nothing();
@@ -549,14 +656,22 @@ void Joining::put_in_force() {
     const auto now = replica_.present().instant;
     discovery_.hurry(now);
     if (!save_places_at_) save_places_at_ = now + save_places_after;
+    if (!is_large()) return;
+    // Heartbeats would take some seconds for each step from neighbour to neighbour.
+    for (const auto peer : neighbours_.linked()) {
+      const auto theirs = parts_of_peers_.find(peer);
+      if (theirs == parts_of_peers_.end() || theirs->second != parts_) introduce_to(peer, true);
+    }
   });
 }
 
 void Joining::set_roster(membership::Roster roster) {
   const auto former = std::exchange(roster_, std::move(roster));
   hash_of_keys_ = roster_.hash_of_keys();
+  parts_ = roster_.parts();
+  neighbours_.on_roster(roster_);
   for (const auto& [id, member] : roster_.contacts()) {
-    if (id != options_.id && !former.contains(id)) links_.keep(id, member.address);
+    if (id != options_.id && !former.contains(id)) neighbours_.on_address(id, member.address);
   }
   replica_.begin_serving();
   // Completeness that was never sent does not cover the new members.
@@ -570,6 +685,9 @@ void Joining::end_turn() {
   if (tracker_.has_found_copy()) on_copy_found();
   if (replica_.is_renewing()) return;
   if (replica_.has_lost() && replica_.present().instant >= next_loss_at_) note_loss();
+  if (is_large() && rejoin_addresses_.empty()) {
+    for (; !looked_at_.empty(); looked_at_.pop_front()) links_.stop_looking(looked_at_.front());
+  }
   if (!tracker_.wants_history_id() || is_growing()) return;
   next_roster_.begin();
   put_in_force();
@@ -601,11 +719,11 @@ void Joining::on_changed(const membership::Changed& change) {
   const auto* member = members_.members().find(change.id);
   if (member == nullptr) return;
   const bool is_news = next_roster_.set_contact({member->id, member->name, member->address});
-  if (is_news && replica_.has_begun()) put_in_force();
+  if (is_news && replica_.has_begun()) put_in_force_soon();
   // A member that has left will be back: most of them restart. It may have no way to this node, so
   // this node must go on dialling.
   if (next_roster_.contains(change.id)) {
-    links_.keep(change.id, member->address);
+    neighbours_.on_address(change.id, member->address);
   } else {
     links_.give_up(change.id);
   }
@@ -628,6 +746,9 @@ void Joining::on_time() {
     discovery_.on_time(misses_member(), now);
   }
   if (save_places_at_ && now >= *save_places_at_) save_places_met();
+  if (look_further_at_ && now >= *look_further_at_) look_for_home();
+  const bool is_due = is_change_waiting_ && now >= *put_in_force_at_ + core::limits::roster_pause;
+  if (is_due && !replica_.is_renewing()) put_in_force();
 }
 
 std::optional<core::Instant> Joining::next_deadline() const {

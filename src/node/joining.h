@@ -11,6 +11,7 @@
 // of them in a common roster it acknowledges nothing, so that it is a joiner, whatever it holds.
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -25,6 +26,7 @@
 #include "node/discovery.h"
 #include "node/event.h"
 #include "node/horizon_tracker.h"
+#include "node/neighbours.h"
 #include "node/shared.h"
 #include "stability/meeting.h"
 
@@ -33,7 +35,7 @@ namespace starling::node {
 class Joining {
  public:
   Joining(Shared& shared, HorizonTracker& tracker, membership::Membership& members,
-          const Persisted& persisted, core::Prng prng);
+          Neighbours& neighbours, const Persisted& persisted, core::Prng prng);
 
   void start();
   void on_link_up(const LinkUp& link);
@@ -77,6 +79,7 @@ class Joining {
   std::optional<core::Instant> next_deadline() const;
 
   const membership::Roster& roster() const { return roster_; }
+  bool is_large() const { return neighbours_.is_large(); }
   std::uint32_t hash_of_keys() const { return hash_of_keys_; }
   // Where a node with a new id looks for its cluster; empty as soon as they share a roster.
   const std::set<membership::Address>& rejoin_addresses() const { return rejoin_addresses_; }
@@ -114,6 +117,13 @@ class Joining {
   void introduce_to(core::NodeId peer, bool wants_answer);
   void answer(core::NodeId peer, const membership::Introduction& theirs,
               stability::Relation relation);
+  void introduce_when_in_force(core::NodeId peer, bool wants_answer);
+  // Whether the introduction has all parts in which its roster differs from ours. If not, asks for
+  // them.
+  bool has_all_parts(core::NodeId peer, const membership::Introduction& theirs);
+  // None: it is ours.
+  core::Result<std::optional<membership::Roster>> roster_of(core::NodeId peer,
+                                                            const membership::Introduction& theirs);
   bool is_welcome(core::NodeId peer) const;
   // This node is alone, and a host that it has let in may be on its way.
   bool expects_host() const;
@@ -128,22 +138,28 @@ class Joining {
     return introducers_.contains(former_origin_) ? former_origin_ : options_.id;
   }
 
-  // Takes over the common membership history, which `next` has.
-  void unite(const stability::Met& met, membership::Roster next);
+  // Takes over the common membership history, which `next` has; none: this node has it already.
+  void unite(const stability::Met& met, std::optional<membership::Roster> next);
+  void take_members(membership::Roster next);
   // Takes over a horizon lower than ours, which requires a restart.
   void start_over(core::Hlc horizon);
   // Persists next_roster_ and puts it in force when it is durable.
   void put_in_force();
+  // The same, but in a large roster together with the changes of the next seconds. Meanwhile it is
+  // as if the disk were slow: this node acknowledges nothing, and answers no introduction.
+  void put_in_force_soon();
   // The peer with the keys that this node knows, and those that it has proved.
   membership::Contact with_keys(core::NodeId peer, std::span<const core::Bytes> keys) const;
+  void persist_roster();
   void drop_old_keys();
   void set_roster(membership::Roster roster);
   void note_loss();
   void drop_member(core::NodeId id);
 
   bool misses_member() const;
+  void look_for_home();
   // The roster for another member, which may not reach all members where they say that they are.
-  membership::RosterContents roster_as_met() const;
+  membership::RosterContents roster_as_met(membership::PartSet parts) const;
   core::Bytes places_met() const;
   void save_places_met();
   // `peer` was reached at this address.
@@ -176,6 +192,8 @@ class Joining {
   const NodeOptions& options_;
   HorizonTracker& tracker_;
   membership::Membership& members_;
+  Neighbours& neighbours_;
+  core::Prng prng_;
   core::Bytes key_;  // The hash of our key.
   const core::Hlc lease_at_start_;
   const core::NodeId former_origin_;
@@ -183,13 +201,20 @@ class Joining {
   membership::Roster roster_;         // In force: durable, and sent to other nodes.
   std::uint32_t hash_of_keys_ = 0;    // In `roster_`.
   membership::Roster next_roster_;    // The newest one; it may not be durable yet.
-  core::Bytes persisted_;             // The roster as last written to the store.
+  membership::PartHashes parts_;      // Of `roster_`.
+  std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.
+  std::optional<core::Instant> put_in_force_at_;                   // When that was done last.
+  bool is_change_waiting_ = false;                                 // For put_in_force_soon().
+  std::map<core::NodeId, bool> answers_waiting_;  // For that change; whether they want an answer.
+  core::Bytes persisted_;                         // The roster as last written to the store.
   std::map<core::NodeId, core::Instant> asked_;
   // Peers that owe an answer to an introduction that we sent while we had no past. They may have
   // admitted us as a joiner already.
   std::set<core::NodeId> unanswered_;
   core::Hlc host_expected_;  // Until then.
   Addresses rejoin_addresses_;
+  std::deque<membership::Address> looked_at_;  // Of these, the ones that are dialled.
+  std::optional<core::Instant> look_further_at_;
   membership::Roster introducers_;  // Accepted as peers until this node is in a roster with them.
   Discovery discovery_;
   core::Bytes places_met_;  // Of the members, as last written to the store.

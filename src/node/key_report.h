@@ -56,6 +56,7 @@ struct WhyReport {
   core::Bytes key;  // Encoded.
   core::Hlc horizon;
   std::vector<WhyRow> rows;  // This node first, then the others by name.
+  std::size_t unasked = 0;   // Members without a row: in a large cluster only neighbours are asked.
   friend bool operator==(const WhyReport&, const WhyReport&) = default;
 };
 

@@ -31,7 +31,13 @@ void KeyReports::on_why(LocalWhy call) {
   const auto serial = ++serials_;
   reports_.emplace(
       serial, KeyReport{call.asker, {call.key, replica_.stability.horizon(), rows_of_members()}});
-  ask_members(serial, reports_.at(serial).report);
+  auto& report = reports_.at(serial).report;
+  if (joining_.is_large()) {
+    report.unasked = std::erase_if(report.rows, [this](const WhyRow& row) {
+      return !row.is_self && !shared_.links.is_up(row.id);
+    });
+  }
+  ask_members(serial, report);
 }
 
 // The roster: this node first, the others by name.

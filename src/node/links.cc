@@ -61,6 +61,14 @@ void Links::dial_instead(core::NodeId id, const std::set<Address>& before,
   }
 }
 
+std::set<core::NodeId> Links::kept() const {
+  std::set<core::NodeId> ids;
+  for (const auto& [id, place] : places_) {
+    if (place.is_kept) ids.insert(id);
+  }
+  return ids;
+}
+
 Links::Address Links::met_at(core::NodeId id) const {
   const auto found = places_.find(id);
   return found == places_.end() ? Address{} : found->second.met;

@@ -1,7 +1,7 @@
 #pragma once
 // The links of this node to others: whom it wants a link to, where it looks for them, and to whom
-// it has a link. Today a node keeps a link to every member. Who is a member is another question
-// (node/joining.h).
+// it has a link. node/neighbours.h chooses the members for that. Who is a member is another
+// question (node/joining.h).
 //
 // A node is where it answers, which need not be where it says that it is: a host that has just
 // booted may know only an address inside itself, and one with two networks names only one of them.
@@ -38,6 +38,7 @@ class Links {
   void look_at(const Address& address);
   void stop_looking(const Address& address);
 
+  std::set<core::NodeId> kept() const;
   // Where the node was met last; empty if it never was, or is not kept.
   Address met_at(core::NodeId id) const;
   // Where datagrams reach the node: the newest of what it has told and where it was met. None if

@@ -75,6 +75,10 @@ struct Publication {
   core::Bytes channel;
   core::Bytes text;
   bool is_sharded = false;
+  // In a large cluster: larger in each publication of its origin; else zero.
+  std::uint64_t number = 0;
+  gossip::Route route = gossip::Route::own;  // Both as in gossip::Rumours.
+  core::NodeId origin{};
   friend bool operator==(const Publication&, const Publication&) = default;
 };
 // The receiver of publications has taken so many bytes of them since the link is up.
@@ -88,13 +92,38 @@ struct Interest {
   friend bool operator==(const Interest&, const Interest&) = default;
 };
 
+// Whether the sender, a node of a large cluster, has a use for this link. Until it says so, it has
+// none.
+struct LinkUse {
+  bool is_wanted = false;
+  friend bool operator==(const LinkUse&, const LinkUse&) = default;
+};
+
+// Asks all members of a large cluster whether they have the root of `heartbeat` (node/surveys.h).
+struct Survey {
+  core::NodeId asker;
+  std::uint64_t number = 0;  // Larger in each survey of the asker.
+  gossip::Heartbeat heartbeat{};
+  core::NodeId caller{};  // Not zero: nothing is asked, but this member is to dial the asker.
+  friend bool operator==(const Survey&, const Survey&) = default;
+};
+// What the sender and the nodes behind it have found so far. The sets are of the asker's roster.
+struct SurveyReply {
+  core::NodeId asker;
+  std::uint64_t number = 0;
+  gossip::MemberSet equal{};
+  gossip::MemberSet different{};
+  friend bool operator==(const SurveyReply&, const SurveyReply&) = default;
+};
+
 // One frame of a link. A Datagram in it has neither sender nor clock reading: those of the frame
 // count.
 using StreamBody =
     std::variant<membership::Introduction, gossip::Rumours, gossip::RumourAck,
                  gossip::FullHeartbeat, gossip::HeartbeatRequest, gossip::HeartbeatReply,
                  reconcile::Message, CompareRequest, CompareCancel, CompareReply, WhyRequest,
-                 WhyReply, Datagram, Publication, PublicationAck, Interest>;
+                 WhyReply, Datagram, Publication, PublicationAck, Interest, membership::Claims,
+                 gossip::Wishes, gossip::NewHorizon, LinkUse, Survey, SurveyReply>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

@@ -10,6 +10,8 @@ namespace starling::node {
 namespace {
 
 constexpr std::uint64_t full_heartbeat_interval = 10;  // In cuts.
+// A node says that it differs from its neighbours after so many cuts. Repairs take fewer.
+constexpr std::uint64_t differs_for_long = 30;
 
 }
 
@@ -18,18 +20,21 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
     : shared_{options, persisted, store},
       members_{{},
                {options.id, options.name, options.address, persisted.incarnation + 1,
-                options.sync_later_ms()},
+                options.sync_later_ms(), options.site},
                prng.fork("membership")},
+      neighbours_{shared_, members_, prng.fork("neighbours")},
+      forwarding_{shared_, neighbours_},
+      surveys_{shared_, neighbours_, [this](const auto& theirs) { return has_root_of(theirs); }},
       heartbeats_{prng.fork("heartbeats")},
       relay_{heartbeats_, shared_.links, prng.fork("relay")},
       tracker_{shared_},
-      rumours_{shared_},
-      joining_{shared_, tracker_, members_, persisted, prng.fork("joining")},
-      sessions_{shared_, heartbeats_, prng.fork("sessions")},
-      compares_{shared_, members_, sessions_},
+      rumours_{shared_, neighbours_, forwarding_},
+      joining_{shared_, tracker_, members_, neighbours_, persisted, prng.fork("joining")},
+      sessions_{shared_, heartbeats_, forwarding_, prng.fork("sessions")},
+      compares_{shared_, members_, sessions_, neighbours_, surveys_},
       rescue_{shared_},
       key_reports_{shared_, members_, joining_, rescue_},
-      publications_{shared_, rumours_},
+      publications_{shared_, rumours_, neighbours_, forwarding_},
       local_calls_{shared_},
       clock_watch_{options.clock_ahead_ms_max},
       conflict_watch_{options.conflict_alarm} {}
@@ -58,12 +63,16 @@ std::optional<Ran> Node::run(LocalCall& call, core::Now now) {
 
 Effects Node::end_turn(core::Now now) {
   replica_.set_now(now);
-  // First: the parts below depend on the newest cut, and it may make room in a full index.
+  // First: all parts below ask who the neighbours are.
+  neighbours_.end_turn();
+  // The parts below depend on the newest cut, and it may make room in a full index.
   on_new_cut();
   // After on_new_cut(): whether this node is ready for repairs depends on the newest cut.
   sessions_.update_local_state(may_tell_roots());
   // After on_new_cut(), which compares roots: an equal root shows which writes a peer holds.
-  rumours_.end_turn(joining_.roster());
+  rumours_.end_turn();
+  forwarding_.end_turn();
+  surveys_.end_turn();
   // Paused writes run now, so that they are in the batch of this turn.
   local_calls_.end_turn();
   rescue_.resume();
@@ -72,6 +81,7 @@ Effects Node::end_turn(core::Now now) {
   // Before the tracker: while the roster may still grow, completeness and horizon must not move.
   replica_.stability.wait_for_others(joining_.is_growing());
   tracker_.end_turn();
+  tell_horizon();
   // After the tracker, which may want a history id: joining adds it to the roster.
   joining_.end_turn();
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
@@ -114,6 +124,8 @@ void Node::tell_lead(Effects& effects) {
 std::optional<core::Instant> Node::next_deadline() const {
   auto earliest = replica_.next_deadline();
   core::take_earlier(earliest, members_.next_deadline());
+  core::take_earlier(earliest, neighbours_.next_deadline());
+  core::take_earlier(earliest, surveys_.next_deadline());
   core::take_earlier(earliest, joining_.next_deadline());
   core::take_earlier(earliest, sessions_.next_deadline());
   core::take_earlier(earliest, compares_.next_deadline());
@@ -139,7 +151,9 @@ void Node::on(TimePassed&&) {
   judge_clock();
   membership::Effects effects;
   members_.on_time(now, effects);
+  neighbours_.on_time(effects);
   perform(std::move(effects));
+  tell_condition();
   try_datagrams();
   tell_missing_links();
   joining_.on_time();
@@ -201,6 +215,8 @@ void Node::on(AddressChanged&& event) {
 
 void Node::on(LinkUp&& event) {
   if (auto notice = link_news_.on_up(event.peer, event.name)) out_.at_once(*std::move(notice));
+  neighbours_.on_link_up(event.peer, event.continues);
+  if (!event.continues) forwarding_.on_link_up(event.peer);
   refused_peers_.on_link_up(event.address);
   refused_peers_.on_link_up(event.met_at);
   rumours_.on_link_up(event.peer, event.continues);
@@ -220,7 +236,7 @@ void Node::on(PeerRefused&& event) {
 }
 
 void Node::on(LinkDown&& event) {
-  if (shared_.links.is_up(event.peer)) {
+  if (shared_.links.is_up(event.peer) && neighbours_.on_link_down(event.peer)) {
     link_news_.on_down(event.peer, event.reason, replica_.present().instant);
   }
   shared_.links.on_down(event.peer);
@@ -232,6 +248,7 @@ void Node::on(LinkDown&& event) {
   if (!event.may_return) return on(LinkEnded{event.peer});
   sessions_.on_link_paused(event.peer);
   rumours_.on_link_paused(event.peer);
+  forwarding_.trees().on_peer_silent(event.peer);
 }
 
 void Node::on(LinkEnded&& event) {
@@ -239,12 +256,28 @@ void Node::on(LinkEnded&& event) {
   sessions_.on_link_down(event.peer);
   rumours_.on_link_down(event.peer);
   publications_.on_link_down(event.peer);
+  neighbours_.on_link_ended(event.peer);
+  forwarding_.on_link_ended(event.peer);
+  frontier_gossip_.on_link_ended(event.peer);
+  if (neighbours_.is_large()) heartbeats_.forget(event.peer);
+}
+
+void Node::on(LinkDrained&& event) {
+  publications_.on_link_drained(event.peer);
+  neighbours_.on_link_drained(event.peer);
+  forwarding_.trees().on_frames_dropped(event.peer);
+}
+
+void Node::on(AwaitEquality&&) {
+  if (!neighbours_.is_large()) return relay_.on_someone_waits(replica_.present().instant);
+  if (may_tell_roots()) surveys_.ask(heartbeat_at(cut_reached_by_all()));
 }
 
 void Node::on(LinkMoved&& event) {
   paths_.on_heard_by_link(event.peer);
   sessions_.on_link_moved(event.peer);
   rumours_.on_link_moved(event.peer);
+  forwarding_.on_link_moved(event.peer);
 }
 
 void Node::on(FrameReceived&& event) {
@@ -277,10 +310,21 @@ core::Result<void> Node::on_body(core::NodeId peer, membership::Introduction&& t
 
 core::Result<void> Node::on_body(core::NodeId peer, gossip::FullHeartbeat&& full) {
   ++counters_.heartbeats_heard;
-  tracker_.on_heartbeat(peer, full.heartbeat, full.acknowledgements);
-  judge(peer, full.heartbeat, std::move(full.frontier));
+  const auto& stability = replica_.stability;
+  const auto members = stability.member_count();
+  tracker_.on_heartbeat(peer, full.heartbeat, gossip::cuts_of(full.acknowledgements, members));
+  judge(peer, full.heartbeat, gossip::cuts_of(full.frontier, members));
+  frontier_gossip_.on_needed(full.needed_until, replica_.index.newest_cut(),
+                             stability.step_seconds());
   if (full.wants_answer) tell_all(peer, false);
   return {};
+}
+
+core::Result<void> Node::on_body(core::NodeId peer, membership::Claims&& claims) {
+  membership::Effects effects;
+  auto result = neighbours_.on_claims(peer, claims, effects);
+  perform(std::move(effects));
+  return result;
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatRequest&& request) {
@@ -401,6 +445,7 @@ void Node::on(LocalAdmin&& event) {
       membership::Effects effects;
       members_.leave(effects);
       perform(std::move(effects));
+      neighbours_.tell_claims();
       replica_.begin_stopping(
           [this, answer = event.asker.answer] { out_.at_once(Reply{answer, Done{}}); });
       return;
@@ -415,6 +460,10 @@ void Node::perform(membership::Effects effects) {
       send(one->peer, one->to, {.membership = std::move(one->part)}, one->by_link);
     } else if (auto* changed = std::get_if<membership::Changed>(&effect)) {
       joining_.on_changed(*changed);
+      neighbours_.on_changed(*changed);
+      if (changed->after != membership::MemberState::alive) {
+        forwarding_.trees().on_peer_silent(changed->id);
+      }
     } else if (auto* persist = std::get_if<membership::PersistIncarnation>(&effect)) {
       replica_.records.write_meta(ports::Meta::incarnation,
                                   core::little_endian(persist->incarnation));
@@ -622,6 +671,7 @@ gossip::Heartbeat Node::heartbeat_at(core::Cut cut) const {
 void Node::on_new_cut() {
   replica_.index.advance(replica_.hlc(), cut_settle_ms_);
   const auto newest = replica_.index.newest_cut();
+  forwarding_.on_cut(newest);
   if (newest <= told_ || !may_tell_roots()) return;
   told_ = newest;
   cut_settle_ms_ = core::limits::cut_settle_ms + members_.sync_later_ms();
@@ -630,6 +680,11 @@ void Node::on_new_cut() {
   watch_conflicts();
   watch_paths();
   for (const auto& [peer, heartbeat] : heartbeats_.take_due(newest)) judge(peer, heartbeat);
+  neighbours_.is_large() ? tell_frontiers(newest) : ask_for_roots(newest);
+}
+
+// In a small cluster every node compares its root with those of all others.
+void Node::ask_for_roots(core::Cut newest) {
   auto alive = members_.alive_peers();
   std::erase_if(alive, [this](core::NodeId id) { return !joining_.roster().contains(id); });
   // Members without a link to this node show only by their roots what they hold.
@@ -644,6 +699,70 @@ void Node::on_new_cut() {
   }
 }
 
+void Node::tell_frontiers(core::Cut newest) {
+  if (tracker_.has_use()) frontier_gossip_.on_need(newest, replica_.stability.step_seconds());
+  if (newest >= frontier_gossip_.needed_until()) return;
+  with_full_heartbeat([this](gossip::FullHeartbeat full) {
+    const auto peer = frontier_gossip_.receiver_of(full, neighbours_.linked());
+    if (peer) send_full(peer, std::move(full));
+  });
+}
+
+void Node::tell_horizon() {
+  const auto& stability = replica_.stability;
+  if (!neighbours_.is_large() || stability.horizon() == horizon_told_) return;
+  horizon_told_ = stability.horizon();
+  const gossip::NewHorizon news{horizon_told_, stability.roster_hash()};
+  for (const auto peer : neighbours_.linked())
+    out_.at_once(SendFrame{peer, {replica_.hlc(), news}});
+}
+
+membership::Condition Node::condition() const {
+  namespace flag = membership::condition;
+  const auto newest = replica_.index.newest_cut();
+  const auto& linked = neighbours_.linked();
+  const auto different = std::ranges::count_if(linked, [&](core::NodeId id) {
+    const auto* peer = heartbeats_.peer(id);
+    return peer != nullptr && peer->differs &&
+           peer->differs_since.second + differs_for_long <= newest.second;
+  });
+  const bool is_clock_off = clock_watch_.off_by_ms() || replica_.refusal() == Refusal::clock_behind;
+  const bool is_full = replica_.disk.is_full();
+  membership::Condition found = 0;
+  for (const auto& [holds, one] :
+       {std::pair{is_clock_off || is_full || replica_.refusal() == Refusal::rules,
+                  flag::refuses_writes},
+        {replica_.disk.is_tight(), flag::disk_tight},
+        {is_full, flag::disk_full},
+        {is_clock_off, flag::clock_off},
+        {shared_.is_frozen(), flag::frozen},
+        {!replica_.stability.is_current(), flag::behind},
+        {2 * static_cast<std::size_t>(different) > linked.size(), flag::differs}}) {
+    if (holds) found |= one;
+  }
+  return found;
+}
+
+void Node::tell_condition() {
+  const auto now = replica_.present().instant;
+  if (condition_told_at_ && now < *condition_told_at_ + core::limits::condition_pause) return;
+  const auto present = neighbours_.is_large() ? condition() : membership::Condition{};
+  if (present == members_.self().condition) return;
+  condition_told_at_ = now;
+  membership::Effects effects;
+  members_.set_condition(present, effects);
+  perform(std::move(effects));
+}
+
+std::optional<bool> Node::has_root_of(const gossip::Heartbeat& theirs) const {
+  const auto ours = heartbeat_at(theirs.cut);
+  const bool can_tell = may_tell_roots() && replica_.index.is_kept(theirs.cut) &&
+                        theirs.cut >= replica_.first_tellable() && ours.horizon == theirs.horizon &&
+                        ours.roster_hash == theirs.roster_hash &&
+                        ours.digest_version == theirs.digest_version;
+  return can_tell ? std::optional{ours.root == theirs.root} : std::nullopt;
+}
+
 // Sends a root only when all records in it are durable. Records that arrive meanwhile may change
 // the root; then the new root is sent when it is durable.
 void Node::tell_root(core::Cut cut) {
@@ -652,7 +771,9 @@ void Node::tell_root(core::Cut cut) {
     const auto heartbeat = heartbeat_at(cut);
     if (heartbeat.root != root) return tell_root(cut);
     tracker_.on_own_cut(cut);
-    for (const auto peer : heartbeats_.partners(heartbeat, members_.alive_peers())) {
+    const bool is_large = neighbours_.is_large();
+    const auto peers = is_large ? neighbours_.linked() : members_.alive_peers();
+    for (const auto peer : heartbeats_.partners(heartbeat, peers, is_large)) {
       const auto* member = members_.members().find(peer);
       if (member == nullptr) continue;
       ++counters_.heartbeats_sent;
@@ -675,21 +796,40 @@ void Node::tell_root_to(core::NodeId peer) {
   });
 }
 
-// Sends a full heartbeat, which adds the frontier. It is for the cut before the newest one, because
-// the peer may not have reached the newest yet.
+// The cut before the newest one, because a peer may not have reached the newest yet.
+core::Cut Node::cut_reached_by_all() const {
+  return replica_.index.is_kept({told_.second - 1}) ? core::Cut{told_.second - 1} : told_;
+}
+
 void Node::tell_all(core::NodeId peer, bool wants_answer) {
-  const auto cut = replica_.index.is_kept({told_.second - 1}) ? core::Cut{told_.second - 1} : told_;
-  if (!may_tell_roots() || !replica_.index.is_kept(cut)) return;
-  out_.after_synced([this, peer, wants_answer, cut, root = replica_.index.root(cut)] {
-    auto heartbeat = heartbeat_at(cut);
-    if (heartbeat.root != root || !may_tell_roots()) return;  // A later one will be sent.
-    heartbeat.catching_up = rumours_.is_catching_up_with(peer);
-    ++counters_.heartbeats_sent;
-    out_.at_once(SendFrame{
-        peer,
-        {replica_.hlc(), gossip::FullHeartbeat{heartbeat, replica_.stability.frontier(),
-                                               tracker_.acknowledgements(), wants_answer}}});
+  with_full_heartbeat([this, peer, wants_answer](gossip::FullHeartbeat full) {
+    full.wants_answer = wants_answer;
+    send_full(peer, std::move(full));
   });
+}
+
+// Calls `use` when the root is durable, unless it has changed by then.
+void Node::with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use) {
+  const auto cut = cut_reached_by_all();
+  if (!may_tell_roots() || !replica_.index.is_kept(cut)) return;
+  out_.after_synced([this, use = std::move(use), cut, root = replica_.index.root(cut)] {
+    const auto heartbeat = heartbeat_at(cut);
+    if (heartbeat.root != root || !may_tell_roots()) return;  // A later one will be sent.
+    const auto step = neighbours_.is_large() ? replica_.stability.step_seconds() : 1;
+    auto frontier = replica_.stability.frontier();
+    // An equal root says nothing about later cuts.
+    for (auto& known : frontier) known = std::min(known, cut);
+    use({.heartbeat = heartbeat,
+         .frontier = gossip::levels_of(frontier, step),
+         .acknowledgements = gossip::levels_of(tracker_.acknowledgements(), step),
+         .needed_until = frontier_gossip_.needed_until()});
+  });
+}
+
+void Node::send_full(core::NodeId peer, gossip::FullHeartbeat full) {
+  full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
+  ++counters_.heartbeats_sent;
+  out_.at_once(SendFrame{peer, {replica_.hlc(), std::move(full)}});
 }
 
 }

@@ -21,6 +21,8 @@
 #include "node/datagram_paths.h"
 #include "node/effect.h"
 #include "node/event.h"
+#include "node/forwarding.h"
+#include "node/frontier_gossip.h"
 #include "node/heartbeat_relay.h"
 #include "node/horizon_tracker.h"
 #include "node/horizon_watch.h"
@@ -28,6 +30,7 @@
 #include "node/key_reports.h"
 #include "node/link_news.h"
 #include "node/local_calls.h"
+#include "node/neighbours.h"
 #include "node/options.h"
 #include "node/publications.h"
 #include "node/refused_peers.h"
@@ -36,6 +39,7 @@
 #include "node/sessions.h"
 #include "node/shared.h"
 #include "node/status.h"
+#include "node/surveys.h"
 
 namespace starling::node {
 
@@ -50,7 +54,12 @@ class Node {
   Effects end_turn(core::Now now);
   std::optional<core::Instant> next_deadline() const;
 
-  Status status(core::Now now);
+  // Without the other members it takes no time in proportion to the cluster.
+  enum class Members { all, none };
+  Status status(core::Now now, Members members = Members::all);
+  const membership::MemberTable& members() const { return members_.members(); }
+  // The members to which this node has a link, in a large cluster.
+  const std::vector<core::NodeId>& neighbours() const { return neighbours_.linked(); }
   bool is_repairing() const { return sessions_.open() > 0; }
   const replica::DiskWatch& disk() const { return replica_.disk; }
   // See Joining::standing_of.
@@ -86,10 +95,10 @@ class Node {
   void on(LinkEnded&& event);
   void on(LinkMoved&& event);
   void on(FrameReceived&& event);
-  void on(LinkDrained&& event) { publications_.on_link_drained(event.peer); }
+  void on(LinkDrained&& event);
   void on(LoadMeasured&& event) { sessions_.on_load(event); }
   void on(RepairNow&& event) { sessions_.repair_now(event.peer); }
-  void on(AwaitEquality&&) { relay_.on_someone_waits(replica_.present().instant); }
+  void on(AwaitEquality&&);
   void on(Restrict&& event);
   void on(Combine&& event);
   void on(Publish&& event) { publications_.publish(std::move(event)); }
@@ -143,6 +152,27 @@ class Node {
     publications_.on_interest(peer, interest);
     return {};
   }
+  core::Result<void> on_body(core::NodeId peer, membership::Claims&& claims);
+  core::Result<void> on_body(core::NodeId peer, gossip::Wishes&& wishes) {
+    forwarding_.trees().on_wishes(peer, wishes);
+    return {};
+  }
+  core::Result<void> on_body(core::NodeId peer, gossip::NewHorizon&& news) {
+    tracker_.on_heartbeat(peer, {.horizon = news.horizon, .roster_hash = news.roster_hash});
+    return {};
+  }
+  core::Result<void> on_body(core::NodeId peer, LinkUse&& use) {
+    neighbours_.on_link_use(peer, use);
+    return {};
+  }
+  core::Result<void> on_body(core::NodeId peer, Survey&& survey) {
+    surveys_.on_survey(peer, survey);
+    return {};
+  }
+  core::Result<void> on_body(core::NodeId, SurveyReply&& reply) {
+    surveys_.on_reply(reply);
+    return {};
+  }
 
   core::Result<void> take(const membership::Address& from, core::NodeId sender,
                           const Datagram& datagram);
@@ -166,6 +196,15 @@ class Node {
   void tell_root(core::Cut cut);
   void tell_root_to(core::NodeId peer);
   void tell_all(core::NodeId peer, bool wants_answer);
+  void with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use);
+  void send_full(core::NodeId peer, gossip::FullHeartbeat full);
+  core::Cut cut_reached_by_all() const;
+  void ask_for_roots(core::Cut newest);
+  void tell_frontiers(core::Cut newest);
+  void tell_horizon();
+  void tell_condition();
+  membership::Condition condition() const;
+  std::optional<bool> has_root_of(const gossip::Heartbeat& theirs) const;
 
   bool may_repair_now(core::NodeId peer, bool is_peer_catching_up) const;
   bool is_unlinked_member(core::NodeId peer) const;
@@ -174,6 +213,7 @@ class Node {
   void watch_paths();
   void add_stability(Status& status);
   void add_members(Status& status);
+  MemberStatus status_of(const membership::Member& member) const;
   std::string name_of(core::NodeId id) const;
 
   bool may_tell_roots() const;
@@ -185,6 +225,10 @@ class Node {
   Counters& counters_ = shared_.counters;
   const NodeOptions& options_ = shared_.options;
   membership::Membership members_;
+  Neighbours neighbours_;
+  Forwarding forwarding_;
+  Surveys surveys_;
+  FrontierGossip frontier_gossip_;
   gossip::Heartbeats heartbeats_;
   HeartbeatRelay relay_;
   DatagramPaths paths_;
@@ -206,6 +250,8 @@ class Node {
   // When a cut is applied after its end: later if the writes of a member arrive later.
   std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
   core::Instant started_at_;
+  core::Hlc horizon_told_;  // To the neighbours in a large cluster.
+  std::optional<core::Instant> condition_told_at_;
 };
 
 }

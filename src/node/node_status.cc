@@ -38,7 +38,7 @@ const char* reason_of(Refusal refusal) {
 
 }
 
-Status Node::status(core::Now now) {
+Status Node::status(core::Now now, Members members) {
   replica_.set_now(now);
   const auto& index = replica_.index;
   Status status;
@@ -93,7 +93,8 @@ Status Node::status(core::Now now) {
   static_cast<replica::Counters&>(status.counters) = replica_.counters;
   rumours_.tell(status);
   add_stability(status);
-  add_members(status);
+  status.is_large = neighbours_.is_large();
+  if (members == Members::all) add_members(status);
   return status;
 }
 
@@ -122,8 +123,57 @@ void Node::add_stability(Status& status) {
   }
 }
 
-void Node::add_members(Status& status) {
+MemberStatus Node::status_of(const membership::Member& member) const {
   const auto now = replica_.present().instant;
+  const auto& roster = joining_.roster();
+  const auto id = member.id;
+  MemberStatus row;
+  row.id = id;
+  row.name = member.name;
+  row.address = member.address;
+  if (!membership::has_host(row.address)) row.address = shared_.links.met_at(id);
+  row.state = member.state;
+  row.is_in_roster = roster.contains(id);
+  if (const auto* const contact = roster.find(id)) {
+    row.inviter = contact->inviter;
+    row.key = contact->key;
+  }
+  row.is_linked = shared_.links.is_up(id);
+  if (const auto* const protection = shared_.links.protection_of(id)) {
+    row.protection = *protection;
+    row.version = shared_.links.version_of(id);
+  }
+  row.heard_ago = now - member.heard_at;
+  if (!row.is_linked && member.helper && !member.is_gone()) {
+    row.reached_through = name_of(member.helper);
+  }
+  row.is_udp_blocked = paths_.is_blocked(id);
+  row.is_tcp_blocked = paths_.has_only_datagrams(id, now);
+  row.offset_ms = clock_watch_.wall_offset_ms(id, replica_.life_time(), now);
+  if (const auto* peer = heartbeats_.peer(id)) {
+    row.is_frozen = peer->is_frozen;
+    row.equal_at = peer->equal_at;
+    row.differs = peer->differs;
+  }
+  row.site = member.site;
+  row.condition = member.condition;
+  row.is_distant = neighbours_.is_large() && row.is_in_roster && !row.is_linked;
+  if (row.is_distant) {
+    row.is_frozen = (member.condition & membership::condition::frozen) != 0;
+    row.differs = (member.condition & membership::condition::differs) != 0;
+    row.offset_ms.reset();
+    // Only its neighbours hear it. Their claim tells about when it fell silent.
+    row.heard_ago = now - member.since;
+    if (member.state == membership::MemberState::alive) row.heard_ago.reset();
+  }
+  // A neighbour that is idle tells its root seldom, so the survey may be newer.
+  const auto surveyed = surveys_.result_for(id);
+  row.equal_at = std::max(row.equal_at, surveyed.equal_at);
+  row.differs = row.differs || (row.is_distant && surveyed.differs);
+  return row;
+}
+
+void Node::add_members(Status& status) {
   const auto& roster = joining_.roster();
   status.members.push_back({.id = status.id,
                             .name = status.name,
@@ -131,39 +181,14 @@ void Node::add_members(Status& status) {
                             .is_self = true,
                             .is_in_roster = roster.contains(status.id),
                             .is_frozen = shared_.is_frozen(),
-                            .inviter = options_.inviter});
+                            .inviter = options_.inviter,
+                            .site = options_.site,
+                            .condition = members_.self().condition});
   if (const auto* const contact = roster.find(status.id)) {
     status.members.front().key = contact->key;
   }
   for (const auto& [id, member] : members_.members().rows()) {
-    MemberStatus row;
-    row.id = id;
-    row.name = member.name;
-    row.address = member.address;
-    if (!membership::has_host(row.address)) row.address = shared_.links.met_at(id);
-    row.state = member.state;
-    row.is_in_roster = roster.contains(id);
-    if (const auto* const contact = roster.find(id)) {
-      row.inviter = contact->inviter;
-      row.key = contact->key;
-    }
-    row.is_linked = shared_.links.is_up(id);
-    if (const auto* const protection = shared_.links.protection_of(id)) {
-      row.protection = *protection;
-      row.version = shared_.links.version_of(id);
-    }
-    row.heard_ago = now - member.heard_at;
-    if (!row.is_linked && member.helper && !member.is_gone()) {
-      row.reached_through = name_of(member.helper);
-    }
-    row.is_udp_blocked = paths_.is_blocked(id);
-    row.is_tcp_blocked = paths_.has_only_datagrams(id, now);
-    row.offset_ms = clock_watch_.wall_offset_ms(id, replica_.life_time(), now);
-    if (const auto* peer = heartbeats_.peer(id)) {
-      row.is_frozen = peer->is_frozen;
-      row.equal_at = peer->equal_at;
-      row.differs = peer->differs;
-    }
+    auto row = status_of(member);
     const bool is_there = row.state == membership::MemberState::alive || row.is_linked;
     if (row.is_in_roster || is_there) status.members.push_back(std::move(row));
   }
@@ -226,6 +251,12 @@ void Node::watch_horizon() {
                                         .is_frozen = shared_.is_frozen(),
                                         .newest = replica_.index.newest_cut(),
                                         .members = {}};
+  if (!observation.is_waited_for) return horizon_watch_.look(observation, now);
+  if (neighbours_.is_large()) {
+    // What others hold is known in steps, and each of the two sets needs time to spread.
+    observation.usual_lag = 4 * stability.step_seconds();
+    if (observation.newest.second % core::limits::cuts_kept != 0) return;
+  }
   const auto frontier = stability.frontier();
   const auto acknowledged = stability.acknowledgements();
   const auto ids = joining_.roster().ids();  // In the same order as the two vectors above.

@@ -30,6 +30,9 @@ struct NodeOptions : replica::Options {
   bool is_repair_rate_auto = false;  // It follows LoadMeasured.
   // The operator is told of so many conflicts in an hour; 0: never.
   std::uint64_t conflict_alarm = core::limits::conflict_alarm_default;
+  // In a large cluster: to so many members, an even number, it chooses a link; 0: to all.
+  std::size_t links = core::limits::links_default;
+  std::string site;  // See membership::MemberUpdate.
   // A node with a new id waits this long for a member that it knows, then starts a roster of its
   // own.
   core::Duration first_start_patience = std::chrono::seconds{10};

@@ -33,25 +33,46 @@ void Publications::publish(Publish message) {
 }
 
 void Publications::end_turn() {
-  for (const auto& message : std::exchange(due_, {})) {
+  if (forwards_ != neighbours_.is_large()) {
+    forwards_ = neighbours_.is_large();
+    for (const auto& [id, peer] : peers_) tell_interest(id);
+  }
+  for (auto& message : std::exchange(due_, {})) {
     held_bytes_ -= bytes_of(message);
-    send(message);
+    // Above those of earlier processes, too.
+    if (forwards_) message.number = numbers_ = std::max(numbers_ + 1, shared_.replica.hlc().value);
+    for (const auto& [id, peer] : peers_) send(message, id);
+  }
+  for (const auto& [message, receivers] : std::exchange(forwarded_, {})) {
+    for (const auto id : receivers) send(message, id);
   }
 }
 
-void Publications::send(const Publication& publication) {
+void Publications::send(const Publication& publication, core::NodeId to) {
+  const auto found = peers_.find(to);
+  if (found == peers_.end() || !found->second.is_interested || !shared_.links.is_up(to)) return;
+  auto& peer = found->second;
   const auto bytes = bytes_of(publication);
-  for (auto& [id, peer] : peers_) {
-    if (!peer.is_interested || !shared_.links.is_up(id)) continue;
-    const auto waiting = peer.bytes_sent - peer.bytes_taken;
-    if (waiting >= untold_max && waiting + bytes > core::limits::publications_waiting_bytes_max) {
-      ++shared_.counters.publications_dropped;
-      continue;
-    }
-    peer.bytes_sent += bytes;
-    ++shared_.counters.publications_sent;
-    shared_.out.at_once(SendFrame{id, {shared_.replica.hlc(), publication}});
+  const auto waiting = peer.bytes_sent - peer.bytes_taken;
+  if (waiting >= untold_max && waiting + bytes > core::limits::publications_waiting_bytes_max) {
+    ++shared_.counters.publications_dropped;
+    return;
   }
+  peer.bytes_sent += bytes;
+  ++shared_.counters.publications_sent;
+  shared_.out.at_once(SendFrame{to, {shared_.replica.hlc(), publication}});
+}
+
+// Returns whether the message is new.
+bool Publications::forward(core::NodeId from, const Publication& message) {
+  auto verdict = forwarding_.judge(
+      {message.origin, from, message.route, gossip::Trees::Series::publications, message.number});
+  if (!verdict.receivers.empty()) {
+    auto& copy = forwarded_.emplace_back(message, std::move(verdict.receivers)).first;
+    if (message.route == gossip::Route::own) copy.origin = from;
+    copy.route = verdict.route;
+  }
+  return verdict.is_new;
 }
 
 void Publications::set_interest(bool is_interested) {
@@ -61,7 +82,7 @@ void Publications::set_interest(bool is_interested) {
 
 void Publications::on_link_up(core::NodeId peer) {
   peers_.insert_or_assign(peer, Peer{});
-  if (is_interested_) tell_interest(peer);
+  if (is_interested_ || forwards_) tell_interest(peer);
 }
 
 void Publications::on_link_drained(core::NodeId id) {
@@ -73,12 +94,14 @@ void Publications::on_link_drained(core::NodeId id) {
 }
 
 void Publications::tell_interest(core::NodeId peer) {
-  shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), Interest{is_interested_}}});
+  shared_.out.at_once(
+      SendFrame{peer, {shared_.replica.hlc(), Interest{is_interested_ || forwards_}}});
 }
 
 void Publications::on_publication(core::NodeId id, Publication message) {
   const auto found = peers_.find(id);
   if (found == peers_.end()) return;
+  if (message.number != 0 && !forward(id, message)) return on_taken(id, bytes_of(message));
   ++shared_.counters.publications_heard;
   // A peer that sends more than it should cannot make this node keep it.
   if (arriving_bytes_ > 4 * core::limits::publications_waiting_bytes_max) {
@@ -91,16 +114,19 @@ void Publications::on_publication(core::NodeId id, Publication message) {
   });
 }
 
+void Publications::on_taken(core::NodeId id, std::uint64_t bytes) {
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) return;
+  auto& peer = found->second;
+  peer.bytes_heard += bytes;
+  if (peer.bytes_heard - peer.bytes_told < untold_max) return;
+  peer.bytes_told = peer.bytes_heard;
+  shared_.out.at_once(SendFrame{id, {shared_.replica.hlc(), PublicationAck{peer.bytes_heard}}});
+}
+
 void Publications::deliver(core::NodeId id, Publication message) {
   // What waited for records counts as not taken until now.
-  if (const auto found = peers_.find(id); found != peers_.end()) {
-    auto& peer = found->second;
-    peer.bytes_heard += bytes_of(message);
-    if (peer.bytes_heard - peer.bytes_told >= untold_max) {
-      peer.bytes_told = peer.bytes_heard;
-      shared_.out.at_once(SendFrame{id, {shared_.replica.hlc(), PublicationAck{peer.bytes_heard}}});
-    }
-  }
+  on_taken(id, bytes_of(message));
   if (is_interested_) {
     shared_.out.at_once(
         Published{std::move(message.channel), std::move(message.text), message.is_sharded});

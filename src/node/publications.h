@@ -2,7 +2,8 @@
 // Messages that applications publish, and those of peers. A message is not stored: it reaches the
 // members that are linked now and have subscribers, at most once, and in the order of its
 // publisher. An application often writes a key, and then publishes that. So a message follows the
-// writes that were there before it, if the link is not behind:
+// writes that were there before it, if the link is not behind. In a large cluster it travels along
+// the tree of its publisher's writes, to all members.
 //
 //   application ─Publish─▶ this node ── sync ──▶ rumours, Publication ──▶ linked members with
 //                                                                         subscribers
@@ -20,8 +21,10 @@ namespace starling::node {
 
 class Publications {
  public:
-  // Both outlive this.
-  Publications(Shared& shared, RumourTraffic& rumours) : shared_{shared}, rumours_{rumours} {}
+  // All outlive this.
+  Publications(Shared& shared, RumourTraffic& rumours, const Neighbours& neighbours,
+               Forwarding& forwarding)
+      : shared_{shared}, rumours_{rumours}, neighbours_{neighbours}, forwarding_{forwarding} {}
 
   // To all linked members with subscribers. Dropped, and counted, for those on whose links too many
   // wait already: messages never hold up records.
@@ -50,13 +53,20 @@ class Publications {
     std::uint64_t bytes_told = 0;  // Of these, to the peer.
   };
 
-  void send(const Publication& message);
+  void send(const Publication& message, core::NodeId to);
+  bool forward(core::NodeId from, const Publication& message);
+  void on_taken(core::NodeId from, std::uint64_t bytes);
   void deliver(core::NodeId from, Publication message);
   void tell_interest(core::NodeId peer);
 
   Shared& shared_;
   RumourTraffic& rumours_;
+  const Neighbours& neighbours_;
+  Forwarding& forwarding_;
   std::vector<Publication> due_;
+  std::vector<std::pair<Publication, std::vector<core::NodeId>>> forwarded_;  // Due, and for whom.
+  std::uint64_t numbers_ = 0;
+  bool forwards_ = false;             // Peers know that this node wants messages for that.
   std::uint64_t held_bytes_ = 0;      // Of messages that wait for a sync, or are due.
   std::uint64_t arriving_bytes_ = 0;  // Of messages of peers that wait for records.
   bool is_interested_ = false;

@@ -31,10 +31,10 @@ bool RumourTraffic::is_late(core::Hlc stamp) const {
 }
 
 core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours rumours) {
+  if (rumours.route != gossip::Route::own) return on_forwarded(peer, std::move(rumours));
   auto arrival = intake_.on_rumours(peer, rumours);
   if (!arrival) return std::unexpected{arrival.error()};
-  auto& counters = counters_;
-  counters.rumours_missed += arrival->missed;
+  counters_.rumours_missed += arrival->missed;
   if (arrival->missed > 0) replica_.on_rumours_missed(peer);
   const auto count = rumours.records->size();
   if (count == 0) {
@@ -42,44 +42,68 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
     intake_.on_kept(arrival->receipt, 0);
     return {};
   }
-  if (is_late(rumours.records->front().record.head.made().hlc)) {
-    catch_up_.on_sign(replica_.present().instant);
-  }
-  // Repair brings refused records again. A store that is busy for a moment is no reason to refuse:
-  // the send windows of the peers limit how many records wait for it.
-  const bool has_no_room = replica_.is_disk_used_up() || replica_.index.is_full() ||
-                           replica_.outbox.is_congested(replica_.present().instant) ||
-                           replica_.are_pending_reads_full();
-  if (shared_.is_frozen() || has_no_room) {
-    counters.rumours_refused += count;
-    replica_.on_rumours_missed(peer);
-    intake_.on_kept(arrival->receipt, count);
-    return {};
-  }
-  const auto now = replica_.present().instant;
-  const auto common_ms = core::hlc_of(replica_.common()).ms();
   core::Hlc newest;
+  for (const auto& one : *rumours.records) newest = std::max(newest, one.record.head.made().hlc);
+  take(peer, std::move(rumours),
+       [this, receipt = arrival->receipt, newest, is_refused = refuses()](std::uint64_t refused) {
+         refused > 0 ? replica_.on_rumours_missed(receipt.peer)
+                     : replica_.on_rumours_taken(receipt.peer, newest);
+         if (is_refused) return intake_.on_kept(receipt, refused);
+         replica_.outbox.after_sync_of_written([this, receipt, refused] {
+           intake_.on_kept(receipt, refused);
+           acknowledge();
+         });
+         if (intake_.is_awaited(receipt)) replica_.outbox.sync_soon();
+       });
+  return {};
+}
+
+core::Result<void> RumourTraffic::on_forwarded(core::NodeId peer, gossip::Rumours rumours) {
+  if (rumours.records->empty()) {
+    return core::fail(core::Errc::malformed, "a forwarded message without records");
+  }
+  auto done = [this, peer, number = rumours.first_sequence, bytes = gossip::size_of(rumours)](
+                  std::uint64_t) { forwarding_.on_handled(peer, number, bytes); };
+  take(peer, std::move(rumours), std::move(done));
+  return {};
+}
+
+// Repair brings refused records again. A store that is busy for a moment is no reason to refuse:
+// the send windows of the peers limit how many records wait for it.
+bool RumourTraffic::refuses() const {
+  return shared_.is_frozen() || replica_.is_disk_used_up() || replica_.index.is_full() ||
+         replica_.outbox.is_congested(replica_.present().instant) ||
+         replica_.are_pending_reads_full();
+}
+
+void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
+                         std::move_only_function<void(std::uint64_t)> done) {
+  const auto now = replica_.present().instant;
+  const auto count = rumours.records->size();
+  if (is_late(rumours.records->front().record.head.made().hlc)) catch_up_.on_sign(now);
+  std::optional<gossip::SharedRecords> if_missed;
+  if (neighbours_.is_large() && !shared_.is_frozen())
+    if_missed = forwarding_.on_rumours(peer, rumours);
+  if (refuses()) {
+    counters_.rumours_refused += count;
+    return done(count);
+  }
+  const auto common_ms = core::hlc_of(replica_.common()).ms();
   for (const auto& [key, record] : *rumours.records) {
-    newest = std::max(newest, record.head.made().hlc);
     lag_.add(common_ms - std::min(common_ms, record.head.made().hlc.ms()), now);
   }
   merging_.insert(++arrivals_);
-  replica_.merge_rumours(
-      std::move(rumours.records).take(), [this, receipt = arrival->receipt, count, newest,
-                                          number = arrivals_](replica::Replica::Merged merged) {
-        on_merged(number);
-        merged.refused > 0 ? replica_.on_rumours_missed(receipt.peer)
-                           : replica_.on_rumours_taken(receipt.peer, newest);
-        counters_.rumours_taken += merged.taken;
-        counters_.rumours_refused += merged.refused;
-        counters_.rumours_known += count - merged.taken - merged.refused;
-        replica_.outbox.after_sync_of_written([this, receipt, refused = merged.refused] {
-          intake_.on_kept(receipt, refused);
-          acknowledge();
-        });
-        if (intake_.is_awaited(receipt)) replica_.outbox.sync_soon();
-      });
-  return {};
+  replica_.merge_rumours(std::move(rumours.records).take(),
+                         [this, peer, count, number = arrivals_, if_missed = std::move(if_missed),
+                          done = std::move(done)](replica::Replica::Merged merged) mutable {
+                           on_merged(number);
+                           counters_.rumours_taken += merged.taken;
+                           counters_.rumours_refused += merged.refused;
+                           counters_.rumours_known += count - merged.taken - merged.refused;
+                           if (if_missed && merged.taken > 0)
+                             forwarding_.on_repaired(peer, *std::move(if_missed));
+                           done(merged.refused);
+                         });
 }
 
 void RumourTraffic::after_arrived(Outgoing::Continuation step) {
@@ -108,6 +132,10 @@ void RumourTraffic::on_wait(const LocalWait& wait) {
 }
 
 core::Result<void> RumourTraffic::on_ack(core::NodeId peer, const gossip::RumourAck& ack) {
+  if (ack.is_of_forwarded) {
+    forwarding_.on_ack(peer, ack.through);
+    return {};
+  }
   const bool was_behind = log_.is_behind(peer, core::end_of(replica_.index.newest_cut()));
   auto good = log_.on_ack(peer, ack);
   if (!good) return good;
@@ -140,7 +168,8 @@ bool RumourTraffic::needs_repair(core::NodeId peer, bool is_peer_catching_up) co
 }
 
 bool RumourTraffic::is_bringing(core::NodeId peer) const {
-  return log_.is_behind(peer, core::end_of(replica_.index.newest_cut()));
+  const auto newest = core::end_of(replica_.index.newest_cut());
+  return log_.is_behind(peer, newest) || forwarding_.is_bringing(peer, newest);
 }
 
 void RumourTraffic::on_time() {
@@ -152,15 +181,15 @@ void RumourTraffic::on_time() {
   }
 }
 
-void RumourTraffic::end_turn(const membership::Roster& roster) {
-  update_peers(roster);
+void RumourTraffic::end_turn() {
+  update_peers();
   if (!shared_.is_frozen()) push();
   acknowledge();
   if (std::exchange(has_news_, false)) waits_.review();
 }
 
 void RumourTraffic::tell(Status& status) const {
-  status.rumour_log_bytes = log_.bytes();
+  status.rumour_log_bytes = log_.bytes() + forwarding_.bytes();
   status.waits = waits_.size();
   if (const auto oldest = log_.oldest_not_held()) {
     const auto age = status.hlc.ms() - std::min(status.hlc.ms(), oldest->ms());
@@ -176,13 +205,10 @@ void RumourTraffic::tell(Status& status) const {
   status.counters.rumours_dropped = counts.dropped;
 }
 
-void RumourTraffic::update_peers(const membership::Roster& roster) {
-  const auto roster_hash = replica_.stability.roster_hash();
-  if (roster_hash == roster_hash_) return;
-  roster_hash_ = roster_hash;
-  auto peers = roster.ids();
-  std::erase(peers, options_.id);
-  log_.set_peers(peers);
+void RumourTraffic::update_peers() {
+  if (peers_version_ == neighbours_.version()) return;
+  peers_version_ = neighbours_.version();
+  log_.set_peers(neighbours_.receivers());
   has_news_ = may_push_ = true;
 }
 

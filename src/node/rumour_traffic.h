@@ -12,7 +12,7 @@
 
 #include "gossip/catch_up.h"
 #include "gossip/rumour_intake.h"
-#include "membership/roster.h"
+#include "node/forwarding.h"
 #include "node/lag_meter.h"
 #include "node/shared.h"
 #include "node/waits.h"
@@ -21,14 +21,17 @@ namespace starling::node {
 
 class RumourTraffic {
  public:
-  explicit RumourTraffic(Shared& shared)
+  // All outlive this.
+  RumourTraffic(Shared& shared, const Neighbours& neighbours, Forwarding& forwarding)
       : shared_{shared},
+        neighbours_{neighbours},
+        forwarding_{forwarding},
         replica_{shared.replica},
         out_{shared.out},
         counters_{shared.counters},
         options_{shared.options},
         log_{shared.rumours},
-        waits_{shared} {}
+        waits_{shared, neighbours} {}
 
   // `continues`, and the next two: see node::LinkUp, LinkDown and LinkMoved.
   void on_link_up(core::NodeId peer, bool continues);
@@ -62,7 +65,7 @@ class RumourTraffic {
   std::optional<core::Instant> next_deadline() const { return waits_.next_deadline(); }
 
   // Sends rumours and acknowledgements, and answers WAIT calls that are fulfilled.
-  void end_turn(const membership::Roster& roster);
+  void end_turn();
 
   // Fills in the fields and counters about rumours.
   void tell(Status& status) const;
@@ -71,13 +74,20 @@ class RumourTraffic {
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it
   // carries nothing, RumourLog::silent_since() ends that.
   bool is_bringing(core::NodeId peer) const;
+  core::Result<void> on_forwarded(core::NodeId peer, gossip::Rumours rumours);
+  // `done` gets the number of records that were refused.
+  void take(core::NodeId peer, gossip::Rumours rumours,
+            std::move_only_function<void(std::uint64_t)> done);
+  bool refuses() const;
   void on_merged(std::uint64_t arrival);
-  void update_peers(const membership::Roster& roster);
+  void update_peers();
   void push();
   void acknowledge();
   bool is_late(core::Hlc stamp) const;
 
   Shared& shared_;
+  const Neighbours& neighbours_;
+  Forwarding& forwarding_;
   replica::Replica& replica_;
   Outgoing& out_;
   Counters& counters_;
@@ -91,9 +101,9 @@ class RumourTraffic {
   std::uint64_t arrivals_ = 0;
   std::set<std::uint64_t> merging_;
   std::deque<std::pair<std::uint64_t, Outgoing::Continuation>> after_arrived_;
-  std::uint64_t roster_hash_ = 0;  // Of the roster whose members the log has as its peers.
-  bool has_news_ = false;          // Peers may hold more than before: waits must be reviewed.
-  bool may_push_ = false;          // A link or a window has opened since rumours were last sent.
+  std::uint64_t peers_version_ = 0;  // Neighbours::version() when the log got its peers.
+  bool has_news_ = false;            // Peers may hold more than before: waits must be reviewed.
+  bool may_push_ = false;            // A link or a window has opened since rumours were last sent.
   core::Hlc pushed_below_;
   std::uint64_t pushed_end_ = 0;  // RumourLog::end() then.
 };

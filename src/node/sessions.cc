@@ -18,13 +18,15 @@ constexpr core::Duration told_again = std::chrono::minutes{1};
 
 }
 
-Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, core::Prng prng)
+Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& forwarding,
+                   core::Prng prng)
     : shared_{shared},
       replica_{shared.replica},
       out_{shared.out},
       counters_{shared.counters},
       options_{shared.options},
       heartbeats_{heartbeats},
+      forwarding_{forwarding},
       reconcile_{{options_.id, options_.repair_bytes_per_second}, replica_.index, prng},
       rate_{core::limits::repair_rate_least, options_.repair_bytes_per_second,
             core::limits::repair_rate_most} {}
@@ -173,9 +175,11 @@ void Sessions::perform(reconcile::Fetch&& fetch) {
 }
 
 void Sessions::perform(reconcile::Merge&& merge) {
+  auto recent = forwarding_.recent_of(merge.records);
   replica_.merge(std::move(merge.records), merge.terms,
-                 [this, done = std::move(merge.done)](replica::Replica::Merged merged) {
+                 [this, recent, done = std::move(merge.done)](replica::Replica::Merged merged) {
                    const auto taken = merged.taken;
+                   if (taken > 0) forwarding_.on_repaired({}, recent);
                    counters_.exchanged_in += taken;
                    answer(done, taken);
                  });

@@ -11,6 +11,7 @@
 #include "core/limits.h"
 #include "gossip/heartbeats.h"
 #include "node/event.h"
+#include "node/forwarding.h"
 #include "node/shared.h"
 #include "pacing/auto_rate.h"
 #include "reconcile/reconcile.h"
@@ -19,7 +20,7 @@ namespace starling::node {
 
 class Sessions {
  public:
-  Sessions(Shared& shared, gossip::Heartbeats& heartbeats, core::Prng prng);
+  Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& forwarding, core::Prng prng);
 
   // Ends all open repairs if the roster, the horizon or the readiness of this node has changed.
   // `is_ready`: its roots may be compared.
@@ -89,6 +90,7 @@ class Sessions {
   Counters& counters_;
   const NodeOptions& options_;
   gossip::Heartbeats& heartbeats_;
+  Forwarding& forwarding_;
   reconcile::Reconcile reconcile_;
   pacing::AutoRate rate_;
   bool is_slow_ = false;

@@ -28,9 +28,12 @@ struct Counters : replica::Counters {
   // Received, but refused: frozen, no room, corrupt, too far ahead, or excluded by horizon or
   // roster.
   std::uint64_t rumours_refused = 0;
-  std::uint64_t rumours_missed = 0;  // Gaps in the sequence numbers of peers.
-  std::uint64_t exchanged_in = 0;    // Records received in sessions that won the merge.
-  std::uint64_t exchanged_out = 0;   // Records sent in sessions.
+  std::uint64_t rumours_forwarded = 0;      // Of other members; a record counts once for each peer.
+  std::uint64_t rumours_not_forwarded = 0;  // Dropped before every peer was sent them.
+  std::uint64_t rumours_twice = 0;          // Messages that had come from another neighbour before.
+  std::uint64_t rumours_missed = 0;         // Gaps in the sequence numbers of peers.
+  std::uint64_t exchanged_in = 0;           // Records received in sessions that won the merge.
+  std::uint64_t exchanged_out = 0;          // Records sent in sessions.
   std::uint64_t heartbeats_sent = 0;
   std::uint64_t heartbeats_heard = 0;
   std::uint64_t heartbeats_foreign = 0;  // Not comparable: other roster, horizon or digest version.
@@ -97,10 +100,16 @@ struct MemberStatus {
   std::optional<std::int64_t> offset_ms{};  // Its clock minus ours.
   core::NodeId inviter{};                   // The member that vouched for it; zero: none.
   core::Bytes key{};  // SHA-256 of its public key; empty while it is not known.
+  std::string site{};
+  membership::Condition condition = 0;
+  // A member of a large cluster that is no neighbour. This node has no link to it and needs none.
+  // `equal_at` is that of the last survey; `differs` also if the member says so of its neighbours.
+  bool is_distant = false;
 
-  // A peer that is there, and whose data was equal to ours when last compared.
+  // A peer that is there, and whose data was equal when last compared: to ours, or if it is
+  // distant, to that of its neighbours.
   bool is_equal() const {
-    return state == membership::MemberState::alive && equal_at.has_value() && !differs;
+    return state == membership::MemberState::alive && (equal_at || is_distant) && !differs;
   }
 };
 
@@ -152,7 +161,8 @@ struct Status {
   std::uint64_t unsynced_bytes = 0;
   std::uint64_t roster_hash = 0;
   std::size_t roster_members = 0;
-  core::Hlc horizon;                            // 0: it has never moved.
+  bool is_large = false;  // The cluster is: this node has links to some members only.
+  core::Hlc horizon;      // 0: it has never moved.
   std::optional<core::Duration> horizon_age{};  // How far the horizon is behind our clock.
   std::optional<HorizonHolder> held_by{};
   core::Hlc completeness;             // This node holds all that any member holds up to here.

@@ -44,9 +44,14 @@ std::optional<core::Instant> Waits::next_deadline() const {
   return earliest;
 }
 
-// A client that wrote nothing has nothing to wait for.
+// A client that wrote nothing has nothing to wait for. In a large cluster only neighbours
+// acknowledge, so it is no use to wait for more.
 bool Waits::is_over(const LocalWait& wait) const {
-  return wait.written == core::Hlc{} || log_.held_by(wait.written) >= wait.peers;
+  std::size_t peers = wait.peers;
+  if (neighbours_.is_large() && !neighbours_.linked().empty()) {
+    peers = std::min(peers, neighbours_.linked().size());
+  }
+  return wait.written == core::Hlc{} || log_.held_by(wait.written) >= peers;
 }
 
 void Waits::answer(const LocalWait& wait) {

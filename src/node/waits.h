@@ -5,14 +5,19 @@
 #include <vector>
 
 #include "node/local_api.h"
+#include "node/neighbours.h"
 #include "node/shared.h"
 
 namespace starling::node {
 
 class Waits {
  public:
-  explicit Waits(Shared& shared)
-      : shared_{shared}, replica_{shared.replica}, out_{shared.out}, log_{shared.rumours} {}
+  Waits(Shared& shared, const Neighbours& neighbours)
+      : shared_{shared},
+        neighbours_{neighbours},
+        replica_{shared.replica},
+        out_{shared.out},
+        log_{shared.rumours} {}
 
   void on_wait(LocalWait wait);
   void on_cancel(ClientId client);
@@ -27,6 +32,7 @@ class Waits {
   void answer(const LocalWait& wait);
 
   Shared& shared_;
+  const Neighbours& neighbours_;
   replica::Replica& replica_;
   Outgoing& out_;
   gossip::RumourLog& log_;

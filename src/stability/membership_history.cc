@@ -9,7 +9,6 @@
 #include "core/record.h"
 
 namespace starling::stability {
-namespace {
 
 std::uint64_t hash_of(const MembershipInterval& interval) {
   std::uint64_t hash = 0;
@@ -18,8 +17,6 @@ std::uint64_t hash_of(const MembershipInterval& interval) {
     hash = core::mix(hash ^ number);
   }
   return hash;
-}
-
 }
 
 const MembershipInterval* MembershipHistory::find(core::NodeId id) const {

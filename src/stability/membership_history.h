@@ -14,6 +14,9 @@
 
 namespace starling::stability {
 
+// Covers all fields.
+std::uint64_t hash_of(const MembershipInterval& interval);
+
 class MembershipHistory {
  public:
   // In order of ids, forgotten members included.

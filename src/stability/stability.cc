@@ -184,7 +184,7 @@ core::Hlc Stability::known_to_all() const {
 core::Hlc Stability::reach(core::Hlc told) const { return std::max(must_be_complete_to(), told); }
 
 core::Hlc Stability::step_below(core::Hlc reading) const {
-  return core::end_of({reading.ms() / 1000 / step_seconds_ * step_seconds_});
+  return core::end_of({reading.ms() / 1000 / step_seconds() * step_seconds()});
 }
 
 core::Hlc Stability::next_horizon() const {

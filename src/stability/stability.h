@@ -93,6 +93,12 @@ class Stability {
   core::Hlc known_to_all() const;
   // See meeting.h. `told` is the largest completeness that was ever sent, or is about to be.
   core::Hlc reach(core::Hlc told) const;
+  // The horizon moves in steps of this length, which grows with the roster.
+  std::uint64_t step_seconds() const {
+    return step_seconds_ *
+           std::max<std::size_t>(1, members_.size() / core::limits::members_per_horizon_step);
+  }
+  std::size_t member_count() const { return members_.size(); }
   // Rounds a reading down to a cut at which a horizon may stand.
   core::Hlc step_below(core::Hlc reading) const;
   // The horizon may move here: the least acknowledgement of all members, rounded down to a step.

@@ -30,22 +30,24 @@ class RecentFrames {
     const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
     if (rumours == nullptr) return make(frame, cluster, version);
     std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
-    for (const auto& [first, is_awaited, records, spoken, message] : recent_) {
-      if (first == rumours->first_sequence && is_awaited == rumours->is_awaited &&
-          records == rumours->records.identity() && spoken == version) {
+    for (const auto& [route, first, is_awaited, records, spoken, message] : recent_) {
+      if (route == rumours->route && first == rumours->first_sequence &&
+          is_awaited == rumours->is_awaited && records == rumours->records.identity() &&
+          spoken == version) {
         return message.lock();
       }
     }
     auto message = make(frame, cluster, version);
     if (recent_.size() >= recent_max) recent_.erase(recent_.begin());
-    recent_.push_back({rumours->first_sequence, rumours->is_awaited, rumours->records.identity(),
-                       version, message});
+    recent_.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited,
+                       rumours->records.identity(), version, message});
     return message;
   }
 
  private:
   static constexpr std::size_t recent_max = 16;
   struct Recent {
+    gossip::Route route;
     std::uint64_t first;
     bool is_awaited;
     const void* records;  // Sequences are never used again, so an old address does no harm.

@@ -22,12 +22,31 @@ void fields(auto& pass, Is<gossip::Heartbeat> auto& heartbeat) {
   pass(FIELD(KeysHash), heartbeat.keys_hash);
 }
 
+inline constexpr Blob member_set{core::limits::roster_members_max / 8, "set of members"};
+
+void fields(auto& pass, Is<gossip::Level> auto& level) {
+  pass(FIELD(Cut), level.cut);
+  pass(FIELD(Missing), level.missing.bits, member_set);
+}
+
 void fields(auto& pass, Is<gossip::FullHeartbeat> auto& full) {
-  constexpr AtMost one_for_each_member{core::limits::roster_members_max, "cuts"};
+  constexpr AtMost levels{gossip::levels_max, "levels"};
   pass(FIELD(Heartbeat), full.heartbeat);
-  pass(FIELD(Frontier), full.frontier, one_for_each_member);
-  pass(FIELD(Acknowledgements), full.acknowledgements, one_for_each_member);
+  pass(FIELD(Frontier), full.frontier, levels);
+  pass(FIELD(Acknowledgements), full.acknowledgements, levels);
   pass(FIELD(WantsAnswer), full.wants_answer);
+  pass(FIELD(NeededUntil), full.needed_until);
+}
+
+void fields(auto& pass, Is<gossip::NewHorizon> auto& news) {
+  pass(FIELD(Horizon), news.horizon);
+  pass(FIELD(RosterHash), news.roster_hash);
+}
+
+void fields(auto& pass, Is<gossip::Wishes> auto& wishes) {
+  constexpr AtMost origins{core::limits::roster_members_max, "origins"};
+  pass(FIELD(Wanted), wishes.wanted, origins);
+  pass(FIELD(Unwanted), wishes.unwanted, origins);
 }
 
 void fields(auto& pass, Is<gossip::HeartbeatRequest> auto& request) {
@@ -52,11 +71,14 @@ void fields(auto& pass, Is<gossip::Rumours> auto& rumours) {
   pass.require(rumours.first_sequence < sequences_end, "sequence number out of range");
   pass(FIELD(Records), rumours.records, batch_of_records);
   pass(FIELD(IsAwaited), rumours.is_awaited);
+  pass(FIELD(Route), rumours.route, UpTo{gossip::Route::repair});
+  pass(FIELD(Origin), rumours.origin, or_none);
 }
 
 void fields(auto& pass, Is<gossip::RumourAck> auto& ack) {
   pass(FIELD(Through), ack.through);
   pass(FIELD(Refused), ack.refused);
+  pass(FIELD(IsOfForwarded), ack.is_of_forwarded);
 }
 
 }

@@ -18,6 +18,18 @@ void fields(auto& pass, Is<membership::MemberUpdate> auto& update) {
   pass(FIELD(Name), update.name, node_name);
   pass(FIELD(Accuser), update.accuser, or_none);
   pass(FIELD(SyncLater), update.sync_later_ms);
+  pass(FIELD(Condition), update.condition);
+  pass.optional(FIELD(Site), update.site, Text{core::limits::site_bytes_max, "site"});
+}
+
+void part_hashes(auto& pass, auto field, auto& parts) {
+  pass.optional(field, parts, AtMost{membership::part_count, "hashes of parts"});
+  pass.require(parts.empty() || parts.size() == membership::part_count, "too few hashes of parts");
+}
+
+void fields(auto& pass, Is<membership::Claims> auto& claims) {
+  pass(FIELD(Updates), claims.updates, AtMost{core::limits::roster_members_max + 1, "members"});
+  part_hashes(pass, FIELD(Parts), claims.parts);
 }
 
 void fields(auto& pass, Is<membership::Part> auto& part) {
@@ -78,6 +90,8 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
   pass(FIELD(WantsAnswer), ours.wants_answer);
   pass(FIELD(Members), ours.members, AtMost{members_max, "members"});
   pass(FIELD(Uptime), ours.uptime_ms);
+  part_hashes(pass, FIELD(Parts), ours.parts);
+  pass(FIELD(PartsSent), ours.parts_sent);
 }
 
 }

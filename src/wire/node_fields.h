@@ -6,6 +6,7 @@
 #include "node/messages.h"
 #include "wire/common_fields.h"
 #include "wire/description.h"
+#include "wire/gossip_fields.h"
 #include "wire/hello.h"
 
 namespace starling::wire {
@@ -40,7 +41,8 @@ void fields(auto& pass, Is<node::StreamBody> auto& body) {
               FIELD(HeartbeatRequest), FIELD(HeartbeatReply), FIELD(Reconcile),
               FIELD(CompareRequest), FIELD(CompareCancel), FIELD(CompareReply), FIELD(WhyRequest),
               FIELD(WhyReply), FIELD(Datagram), FIELD(Publication), FIELD(PublicationAck),
-              FIELD(HasSubscribers));
+              FIELD(HasSubscribers), FIELD(Claims), FIELD(Wishes), FIELD(NewHorizon),
+              FIELD(WantsLink), FIELD(Survey), FIELD(SurveyReply));
 }
 
 // ---- comparisons --------------------------------------------------------------------------------
@@ -121,9 +123,28 @@ void fields(auto& pass, Is<node::Publication> auto& message) {
   pass.require(message.channel.size() + message.text.size() <= bytes_max,
                "a publication that is too large");
   pass(FIELD(Sharded), message.is_sharded);
+  pass(FIELD(Number), message.number);
+  pass(FIELD(Route), message.route, UpTo{gossip::Route::detour});
+  pass(FIELD(Origin), message.origin, or_none);
 }
 
 void fields(auto& pass, Is<node::PublicationAck> auto& ack) { pass(FIELD(Bytes), ack.bytes); }
+
+// ---- surveys ------------------------------------------------------------------------------------
+
+void fields(auto& pass, Is<node::Survey> auto& survey) {
+  pass(FIELD(Asker), survey.asker);
+  pass(FIELD(Number), survey.number);
+  pass(FIELD(Heartbeat), survey.heartbeat);
+  pass(FIELD(Caller), survey.caller, or_none);
+}
+
+void fields(auto& pass, Is<node::SurveyReply> auto& reply) {
+  pass(FIELD(Asker), reply.asker);
+  pass(FIELD(Number), reply.number);
+  pass(FIELD(Equal), reply.equal.bits, member_set);
+  pass(FIELD(Different), reply.different.bits, member_set);
+}
 
 // ---- the first messages on a stream -------------------------------------------------------------
 

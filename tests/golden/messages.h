@@ -195,9 +195,29 @@ inline std::vector<NamedFrame> frames() {
                                                                    .acknowledgement = {10},
                                                                    .digest_version = 1,
                                                                    .frozen = true},
-                                                     .frontier = {{11}, {12}},
-                                                     .acknowledgements = {{13}, {14}},
-                                                     .wants_answer = true});
+                                                     .frontier = {{{12}, {"\x05"}}, {{11}}},
+                                                     .acknowledgements = {{{14}, {"\x02"}}, {{13}}},
+                                                     .wants_answer = true,
+                                                     .needed_until = {80}});
+  add("gossip/forwarded_rumours",
+      gossip::Rumours{81, records(), false, gossip::Route::detour, {82}});
+  add("gossip/forwarded_ack", gossip::RumourAck{83, 0, true});
+  add("gossip/wishes", gossip::Wishes{{{84}, {85}}, {{86}}});
+  add("gossip/new_horizon", gossip::NewHorizon{{87}, 88});
+  auto claim = update();
+  claim.condition = membership::condition::behind;
+  claim.site = "berlin";
+  const membership::PartHashes parts(membership::part_count, 89);
+  add("membership/claims", membership::Claims{{claim}, parts});
+  add("membership/introduction_by_parts",
+      membership::Introduction{
+          .self = claim, .roster = roster(), .parts = parts, .parts_sent = 90});
+  add("node/link_use", node::LinkUse{true});
+  add("node/survey",
+      node::Survey{{91}, 92, {.cut = {1'700'000'002}, .root = {93, {94, 95}}}, {96}});
+  add("node/survey_reply", node::SurveyReply{{97}, 98, {"\x03"}, {"\x04"}});
+  add("node/forwarded_publication",
+      node::Publication{"news", "text", false, 99, gossip::Route::tree, {100}});
   add("gossip/rumour_ack", gossip::RumourAck{19, 20});
   auto datagram = datagrams().front().message;
   datagram.sender = {};

@@ -20,8 +20,9 @@ std::optional<std::string> what_differs(const node::Status& one, const node::Sta
   if (one.root != first.root) return say("has another root");
   if (one.future_records > 0) return say("holds records from the future");
   for (const auto& member : one.members) {
-    const bool is_seen = member.state == membership::MemberState::alive &&
-                         (member.is_linked || apart.contains({one.name, member.name}));
+    const bool is_seen =
+        member.state == membership::MemberState::alive &&
+        (member.is_linked || member.is_distant || apart.contains({one.name, member.name}));
     const bool is_gone = member.state == membership::MemberState::left;
     if (!member.is_self && !is_seen && !is_gone)
       return say(("does not see " + member.name).c_str());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <format>
 #include <iterator>
 #include <limits>
 #include <memory>
@@ -35,6 +36,14 @@ membership::Address first_address_of(std::size_t host) {
   return "host-" + std::to_string(host) + ":1";
 }
 
+}
+
+core::Bytes secret_of_link(std::uint64_t seed, std::size_t one, std::size_t other,
+                           std::uint64_t connection) {
+  auto prng = core::Prng{seed}.fork(std::format("link {} {} {}", one, other, connection));
+  core::Bytes secret(transport::SealedChannels::secret_bytes, '\0');
+  for (auto& byte : secret) byte = static_cast<char>(prng.below(256));
+  return secret;
 }
 
 membership::Address Host::address() const {
@@ -81,6 +90,7 @@ void Host::start() {
   node_options.id = id_;
   node_options.name = "n" + std::to_string(options_.index);
   node_options.address = address();
+  node_options.site = options_.site;
   // Small, so that thousands of hosts fit into memory.
   node_options.sketch_cells = core::limits::sketch_cells_least;
   node_options.horizon_step_seconds = knobs_.horizon_step_seconds;
@@ -120,6 +130,22 @@ void Host::renew() {
 
 bool Host::is_blank() {
   return !store::MemoryStore{disk_}.read_meta(ports::Meta::origin).value().has_value();
+}
+
+membership::Contact Host::enrol(const Host& first) {
+  if (&first != this) keys_.share_secret(first.keys_);
+  store::MemoryStore store{disk_};
+  keys_.recall(store);
+  id_ = keys_.present().id;
+  return {id_, "n" + std::to_string(options_.index), address(), key()};
+}
+
+void Host::put_roster(const core::Bytes& roster) {
+  store::MemoryStore store{disk_};
+  ports::Batch batch;
+  batch.meta.emplace_back(ports::Meta::roster, roster);
+  store.write_patiently(batch).value();
+  store.sync().value();
 }
 
 membership::Roster Host::roster() {
@@ -315,16 +341,19 @@ void Host::perform(node::AnswersDue&& effect) {
 
 void Host::arm_timer() {
   const auto deadline = process_->node.next_deadline();
+  if (std::exchange(process_->timer_at, deadline) == deadline) return;
   const auto timer = ++process_->timer;
   if (!deadline) return;
   timeline_.at(*deadline, [this, life = lives_, timer] {
-    if (is_up() && life == lives_ && timer == process_->timer) deliver(node::TimePassed{});
+    if (!is_up() || life != lives_ || timer != process_->timer) return;
+    process_->timer_at.reset();
+    deliver(node::TimePassed{});
   });
 }
 
-std::optional<node::Status> Host::status() {
+std::optional<node::Status> Host::status(node::Node::Members members) {
   if (!is_up()) return std::nullopt;
-  return process_->node.status(now());
+  return process_->node.status(now(), members);
 }
 
 // ---- performing ---------------------------------------------------------------------------------

@@ -39,6 +39,7 @@ class Surroundings {
   // `client` and `ticket`: of the asker, see Host::asker.
   virtual void on_reply(std::size_t host, node::ClientId client, std::uint64_t ticket,
                         node::LocalReply&& reply) = 0;
+  virtual void on_published(std::size_t, node::Published&&) {}
   // The process asks to be restarted with the identity that is on its disk.
   virtual void on_restart_process(std::size_t host, const std::string& reason) = 0;
   virtual void on_notice(std::size_t host, const core::Notice& notice) = 0;
@@ -48,10 +49,15 @@ class Surroundings {
   virtual void on_event(std::size_t host, const node::Event& event) = 0;
 };
 
+// What the two ends of a TLS connection agree on, and nobody else knows.
+core::Bytes secret_of_link(std::uint64_t seed, std::size_t one, std::size_t other,
+                           std::uint64_t connection);
+
 struct HostOptions {
   std::size_t index = 0;
   std::int64_t skew_ms = 0;
   bool is_behind_nat = false;
+  std::string site{};
 };
 
 class Host {
@@ -81,6 +87,10 @@ class Host {
   void renew();
   // True until the first start with this data directory.
   bool is_blank();
+  // Gives a blank host its id, in the cluster of `first`. With put_roster() it starts as a member,
+  // which saves a large cluster the time to grow.
+  membership::Contact enrol(const Host& first);
+  void put_roster(const core::Bytes& roster);
   // As it is on the disk.
   membership::Roster roster();
   // The id of the last process, or of the data directory that has replaced its own.
@@ -136,7 +146,9 @@ class Host {
   bool knows(const Host& peer) const;
   // Queues an event for the node; drops it if the host is down.
   void deliver(node::Event event);
-  std::optional<node::Status> status();
+  std::optional<node::Status> status(node::Node::Members members = node::Node::Members::all);
+  // Requires that the host is up.
+  const node::Node& node() const { return process_->node; }
 
   // ---- looking from outside ---------------------------------------------------------------------
   std::uint64_t batches_written() const { return disk_.written(); }
@@ -166,7 +178,8 @@ class Host {
     // Answers of calls that have run now, by what they wait for.
     std::map<node::Ack, std::deque<std::pair<std::uint64_t, node::Reply>>> answers;
     bool has_turn_arranged = false;
-    std::uint64_t timer = 0;  // Number of the newest timer; older timers are ignored.
+    std::uint64_t timer = 0;                // Number of the newest timer; older timers are ignored.
+    std::optional<core::Instant> timer_at;  // Until it has expired.
     core::Instant asleep_until;
   };
 
@@ -203,7 +216,9 @@ class Host {
     around_.on_restart_process(options_.index, effect.reason);
   }
   static void perform(node::Reply&& effect) { effect.answer(std::move(effect.reply)); }
-  void perform(node::Published&&) {}
+  void perform(node::Published&& effect) {
+    around_.on_published(options_.index, std::move(effect));
+  }
   void perform(node::KeysChanged&&) {}
   void perform(node::AnswersDue&& effect);
   void perform(core::Notice&& effect) { around_.on_notice(options_.index, effect); }

@@ -55,6 +55,10 @@ void HostKeys::recall(ports::Store& store) {
   if (!had_next && present_->key.hash() != drawn) fs::remove(folder_.file(next_key_name));
 }
 
+void HostKeys::share_secret(const HostKeys& other) {
+  write_private(folder_.file("cluster.secret"), other.present().secret);
+}
+
 HostKeys::Files HostKeys::files() const {
   Files files;
   for (const auto& entry : fs::directory_iterator{folder_.file("")}) {

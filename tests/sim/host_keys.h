@@ -27,6 +27,9 @@ class HostKeys {
   // The id of a host with an empty disk, once it starts.
   core::NodeId first_id() { return next().id(); }
 
+  // Before the first recall(): this host is in the cluster of the other one.
+  void share_secret(const HostKeys& other);
+
   // For copies of the disk.
   Files files() const;
   void replace_files(const Files& files);

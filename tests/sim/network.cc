@@ -32,8 +32,12 @@ core::Duration Network::between(core::Duration low, core::Duration high) {
   return low + core::Duration{static_cast<std::int64_t>(prng_.below(range + 1))};
 }
 
-core::Duration Network::delay() {
-  return between(knobs_.delay_min, knobs_.delay_min + knobs_.delay_spread);
+core::Duration Network::delay(std::size_t from, std::size_t to) {
+  const auto [one, other] = pair_of(from, to);
+  const auto spread = static_cast<std::uint64_t>(knobs_.distance_spread.count());
+  const core::Duration distance{
+      static_cast<std::int64_t>(core::mix(one << 32 | other) % (spread + 1))};
+  return distance + between(knobs_.delay_min, knobs_.delay_min + knobs_.delay_spread);
 }
 
 bool Network::path_works(const Pair& pair) const {
@@ -48,8 +52,8 @@ bool Network::carries(const Pair& pair) const {
 bool Network::is_wanted(const Pair& pair) const {
   const Pair turned{pair.second, pair.first};
   return !down_.contains(pair.first) && !down_.contains(pair.second) &&
-         ((dialled_.contains(pair) && !shut_.contains(pair)) ||
-          (dialled_.contains(turned) && !shut_.contains(turned)));
+         ((dialled_.contains(pair) && can_dial(pair.first, pair.second)) ||
+          (dialled_.contains(turned) && can_dial(pair.second, pair.first)));
 }
 
 // A host dials again when it knows that its connection is dead.
@@ -57,7 +61,7 @@ bool Network::is_redialled(const Pair& pair) const {
   const auto& link = links_.at(pair);
   return std::ranges::any_of(link.paused, [&](std::size_t host) {
     const Pair way{host, host == pair.first ? pair.second : pair.first};
-    return dialled_.contains(way) && !shut_.contains(way);
+    return dialled_.contains(way) && can_dial(way.first, way.second);
   });
 }
 
@@ -70,8 +74,8 @@ void Network::send_datagram(std::size_t from, std::size_t to, core::Bytes bytes)
     ++lost_;
     return;
   }
-  if (shut_.contains({to, from})) asked_[{from, to}] = timeline_.time();
-  if (shut_.contains({from, to})) {
+  if (!can_dial(to, from)) asked_[{from, to}] = timeline_.time();
+  if (!can_dial(from, to)) {
     const auto asked = asked_.find({to, from});
     if (asked == asked_.end() || timeline_.time() > asked->second + answers_pass_for) {
       ++lost_;
@@ -84,7 +88,7 @@ void Network::send_datagram(std::size_t from, std::size_t to, core::Bytes bytes)
       ++lost_;
       return;
     }
-    return timeline_.at(passed + delay(), [this, from, to, bytes] {
+    return timeline_.at(passed + delay(from, to), [this, from, to, bytes] {
       if (!down_.contains(to)) receiver_.on_datagram(to, from, bytes);
     });
   }
@@ -95,7 +99,7 @@ void Network::send_datagram(std::size_t from, std::size_t to, core::Bytes bytes)
     });
   }
   for (int i = 0; i < copies; ++i) {
-    timeline_.after(delay(), [this, from, to, bytes] {
+    timeline_.after(delay(from, to), [this, from, to, bytes] {
       if (!down_.contains(to)) receiver_.on_datagram(to, from, bytes);
     });
   }
@@ -252,7 +256,11 @@ void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, bo
     lane.was_full = true;
     return;
   }
-  auto ready = timeline_.time() + delay();
+  auto ready = timeline_.time() + delay(from, to);
+  for (auto timeout = 200ms;
+       knobs_.does_loss_delay_frames && prng_.chance(knobs_.loss_per_1000, 1000); timeout *= 2) {
+    ready += timeout + 2 * delay(from, to);
+  }
   if (!lane.queue.empty()) ready = std::max(ready, lane.queue.back().ready);
   lane.bytes += bytes.size();
   auto place = lane.queue.end();
@@ -338,7 +346,18 @@ void Network::deliver_front(std::size_t from, std::size_t to, std::uint64_t epoc
 
 void Network::block(std::size_t from, std::size_t to) {
   ++blocks_[{from, to}];
-  const auto pair = pair_of(from, to);
+  stall(pair_of(from, to));
+}
+
+void Network::split(std::size_t first_of_other_side) {
+  const auto border = std::max(std::exchange(split_, first_of_other_side), first_of_other_side);
+  for (const auto& [pair, link] : links_) {
+    if (pair.first >= border || pair.second < border) continue;
+    split_ > 0 ? stall(pair) : end_stall(pair);
+  }
+}
+
+void Network::stall(const Pair& pair) {
   auto& link = links_[pair];
   const auto stall = ++link.stalls;
   // Keep-alives are blocked too, so the two sides notice. Some networks also forget the connection.
@@ -359,7 +378,10 @@ void Network::unblock(std::size_t from, std::size_t to) {
   const auto found = blocks_.find({from, to});
   if (--found->second > 0) return;
   blocks_.erase(found);
-  const auto pair = pair_of(from, to);
+  end_stall(pair_of(from, to));
+}
+
+void Network::end_stall(const Pair& pair) {
   if (!path_works(pair)) return;
   ++links_[pair].stalls;
   set_in_motion(pair);
@@ -373,7 +395,7 @@ void Network::release(std::size_t a, std::size_t b) {
 void Network::set_in_motion(const Pair& pair) {
   if (!links_[pair].is_up) return;
   for (const auto host : {pair.first, pair.second}) {
-    timeline_.after(delay(), [this, host, pair, epoch = links_[pair].epoch] {
+    timeline_.after(delay(pair.first, pair.second), [this, host, pair, epoch = links_[pair].epoch] {
       if (links_[pair].epoch == epoch && carries(pair)) resume(host, pair);
     });
   }

@@ -68,7 +68,13 @@ class Network {
   // `from` cannot open connections to `to` from now on. Datagrams pass only as answers: for a while
   // after one that went in the other direction.
   void shut(std::size_t from, std::size_t to) { shut_.insert({from, to}); }
-  bool can_dial(std::size_t from, std::size_t to) const { return !shut_.contains({from, to}); }
+  // The same for all other hosts.
+  void shut_in(std::size_t to) { shut_in_.insert(to); }
+  bool can_dial(std::size_t from, std::size_t to) const {
+    return !shut_.contains({from, to}) && !shut_in_.contains(to);
+  }
+  // Blocks all paths between the hosts below this number and the others; 0: none any more.
+  void split(std::size_t first_of_other_side);
   // The host has another address. Its connections carry nothing more, and its links go on over new
   // ones. `is_noticed`: by the host itself, at once.
   void cut_off(std::size_t host, bool is_noticed);
@@ -123,13 +129,17 @@ class Network {
   using Pair = std::pair<std::size_t, std::size_t>;
 
   static Pair pair_of(std::size_t a, std::size_t b) { return std::minmax(a, b); }
-  bool is_blocked(std::size_t from, std::size_t to) const { return blocks_.contains({from, to}); }
+  bool is_blocked(std::size_t from, std::size_t to) const {
+    return blocks_.contains({from, to}) || (from < split_) != (to < split_);
+  }
   bool path_works(const Pair& pair) const;
   // Whether the connection of the link carries data.
   bool carries(const Pair& pair) const;
   bool is_wanted(const Pair& pair) const;
   bool is_redialled(const Pair& pair) const;
-  core::Duration delay();
+  core::Duration delay(std::size_t from, std::size_t to);
+  void stall(const Pair& pair);
+  void end_stall(const Pair& pair);
   core::Duration between(core::Duration low, core::Duration high);
 
   void try_later(const Pair& pair);
@@ -161,7 +171,9 @@ class Network {
   std::map<Pair, int> blocks_;  // (from, to)
   std::multiset<Pair> held_;
   std::multiset<std::size_t> mute_;
-  std::set<Pair> shut_;                  // (from, to)
+  std::set<Pair> shut_;  // (from, to)
+  std::set<std::size_t> shut_in_;
+  std::size_t split_ = 0;
   std::map<Pair, core::Instant> asked_;  // (from, to): the last datagram, if the way back is shut.
   std::multiset<std::size_t> narrow_;
   std::map<std::pair<std::size_t, bool>, core::Instant> busy_until_;  // Of a host, out and in.

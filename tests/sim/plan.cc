@@ -305,6 +305,9 @@ Plan make_plan(const PlanOptions& options) {
         plan.knobs.think_time * 3 / static_cast<std::int64_t>(plan.knobs.clients_per_host);
   }
   plan.changes_keys = !prng.chance(1, 8);
+  // A new key ends the links of its host, and what it was forwarding then needs a repair.
+  if (plan.is_calm && plan.hosts > core::limits::small_cluster_peers_max + 1)
+    plan.changes_keys = false;
   const auto faults = plan.is_calm ? 0 : prng.below(10);
   for (std::uint64_t i = 0; i < faults; ++i) plan.faults.push_back(make_fault(prng, plan));
   if (!plan.is_calm && prng.chance(1, 8)) {

@@ -70,7 +70,9 @@ struct Knobs {
   std::uint64_t duplicates_per_1000 = 0;
   std::uint64_t late_per_1000 = 0;  // Duplicates that arrive at any later time in the run.
   core::Duration delay_min{};
-  core::Duration delay_spread{};  // Added uniformly; more than zero reorders datagrams.
+  core::Duration delay_spread{};     // Added uniformly; more than zero reorders datagrams.
+  core::Duration distance_spread{};  // Added uniformly, too, but drawn once for each pair of hosts.
+  bool does_loss_delay_frames = false;  // TCP sends a lost packet again after its timeout.
   std::size_t link_queue_bytes_max = 0;
   std::uint64_t misses_per_1000 = 0;
   std::uint64_t refusals_per_1000 = 0;

@@ -2,14 +2,19 @@
 // seeds from --seed on and prints only the runs that broke a promise.
 //
 //   starling_sim --seed N [--runs N] [--nodes N] [--seconds S] [--verbose]
+//   starling_sim --scene NAME --nodes N: a large cluster, see scenes.h
+
+#include <sys/resource.h>
 
 #include <charconv>
 #include <chrono>
 #include <cstdio>
+#include <format>
 #include <optional>
 #include <string_view>
 
 #include "core/guards.h"
+#include "sim/scenes.h"
 #include "sim/world.h"
 
 namespace {
@@ -23,9 +28,15 @@ std::optional<std::uint64_t> number_of(std::string_view text) {
 
 int usage() {
   std::fputs(
-      "usage: starling_sim --seed N [--runs N] [--nodes 2..9] [--seconds 7..3600] [--verbose]\n"
-      "                    [--only TEXT]: only the runs whose plan contains this text\n",
+      "usage: starling_sim --seed N [--runs N] [--nodes 2..2048] [--seconds 7..3600] [--verbose]\n"
+      "                    [--only TEXT]: only the runs whose plan contains this text\n"
+      "       starling_sim --scene NAME [--nodes N] [--seed N] [--seconds S] [--loss PERCENT]\n"
+      "                    [--records N] [--hosts-per-site N]\n"
+      "scenes, for 10 nodes and more:\n",
       stderr);
+  for (const auto& scene : starling::sim::scenes()) {
+    std::fputs(std::format("  {:<8} {}\n", scene.name, scene.what).c_str(), stderr);
+  }
   return 2;
 }
 
@@ -43,10 +54,29 @@ bool run(const starling::sim::PlanOptions& options, bool story, bool tells_all) 
   return has_passed;
 }
 
+bool play(const starling::sim::Scene& scene, const starling::sim::SceneOptions& options) {
+  std::fputs(std::format("{} nodes, {} % loss, seed {}: {}\n", options.hosts,
+                         options.loss_per_1000 / 10, options.seed, scene.what)
+                 .c_str(),
+             stdout);
+  std::fflush(stdout);
+  const auto began = std::chrono::steady_clock::now();
+  const auto report = scene.play(options);
+  rusage used{};
+  getrusage(RUSAGE_SELF, &used);
+  std::printf(
+      "%s%s, in %ld s of processor time (%.0f s of wall time) and %ld MB\n", report.text().c_str(),
+      report.has_passed() ? "passed" : "FAILED", used.ru_utime.tv_sec + used.ru_stime.tv_sec,
+      starling::sim::seconds_of(std::chrono::steady_clock::now() - began), used.ru_maxrss / 1000);
+  return report.has_passed();
+}
+
 }
 
 int main(int count, char** arguments) {
   starling::sim::PlanOptions options;
+  const starling::sim::Scene* scene = nullptr;
+  starling::sim::SceneOptions of_scene;
   bool story = false;
   std::string_view only;
   std::uint64_t runs = 1;
@@ -60,6 +90,11 @@ int main(int count, char** arguments) {
       only = arguments[++i];
       continue;
     }
+    if (name == "--scene" && i + 1 < count) {
+      scene = starling::sim::scene_called(arguments[++i]);
+      if (scene == nullptr) return usage();
+      continue;
+    }
     const auto number = i + 1 < count ? number_of(arguments[++i]) : std::nullopt;
     if (!number) return usage();
 #ifdef STARLING_GUARDS_CAN_BE_LEFT_OUT
@@ -69,17 +104,25 @@ int main(int count, char** arguments) {
     }
 #endif
     if (name == "--seed") {
-      options.seed = *number;
+      options.seed = of_scene.seed = *number;
     } else if (name == "--runs" && *number > 0) {
       runs = *number;
-    } else if (name == "--nodes" && *number >= 2 && *number <= 9) {
-      options.hosts = *number;
+    } else if (name == "--nodes" && *number >= 2 &&
+               *number <= starling::core::limits::roster_members_max) {
+      options.hosts = of_scene.hosts = *number;
     } else if (name == "--seconds" && *number >= 7 && *number <= 3600) {
-      options.trouble = std::chrono::seconds{*number};
+      options.trouble = of_scene.lasts = std::chrono::seconds{*number};
+    } else if (name == "--loss" && *number <= 50) {
+      of_scene.loss_per_1000 = *number * 10;
+    } else if (name == "--records" && *number > 0) {
+      of_scene.records = *number;
+    } else if (name == "--hosts-per-site") {
+      of_scene.hosts_per_site = *number;
     } else {
       return usage();
     }
   }
+  if (scene != nullptr) return of_scene.hosts < 10 ? usage() : play(*scene, of_scene) ? 0 : 1;
   if (runs == 1) return run(options, story, true) ? 0 : 1;
   std::uint64_t failed = 0;
   for (std::uint64_t left = runs; left > 0; ++options.seed) {

@@ -6,8 +6,10 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
-#include <map>
+#include <queue>
+#include <tuple>
 #include <utility>
+#include <vector>
 
 #include "core/time.h"
 
@@ -24,20 +26,31 @@ class Timeline {
   core::Instant time() const { return time_; }
   void after(core::Duration delay, Action action) { at(time_ + delay, std::move(action)); }
   void at(core::Instant when, Action action) {
-    queue_.emplace(std::pair{std::max(when, time_), ++arranged_}, std::move(action));
+    if (free_.empty()) {
+      free_.push_back(actions_.size());
+      actions_.emplace_back();
+    }
+    actions_[free_.back()] = std::move(action);
+    queue_.emplace(std::max(when, time_), ++arranged_, free_.back());
+    free_.pop_back();
   }
   void run_until(core::Instant end) {
-    while (!queue_.empty() && queue_.begin()->first.first <= end) {
-      auto next = queue_.extract(queue_.begin());
-      time_ = next.key().first;
-      next.mapped()();
+    while (!queue_.empty() && std::get<0>(queue_.top()) <= end) {
+      const auto [when, number, place] = queue_.top();
+      queue_.pop();
+      time_ = when;
+      free_.push_back(place);
+      std::exchange(actions_[place], {})();
     }
     time_ = end;
   }
 
  private:
   core::Instant time_{core::Duration{std::chrono::hours{1}}};
-  std::map<std::pair<core::Instant, std::uint64_t>, Action> queue_;
+  using Entry = std::tuple<core::Instant, std::uint64_t, std::size_t>;  // Last: in `actions_`.
+  std::priority_queue<Entry, std::vector<Entry>, std::greater<>> queue_;
+  std::vector<Action> actions_;
+  std::vector<std::size_t> free_;  // Places in `actions_`.
   std::uint64_t arranged_ = 0;
 };
 

@@ -27,15 +27,6 @@ constexpr std::size_t large_value_bytes = 100;
 
 std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uint64_t>(act); }
 
-// What the two ends of a TLS connection agree on, and nobody else knows.
-core::Bytes secret_of(std::uint64_t seed, std::size_t one, std::size_t other,
-                      std::uint64_t connection) {
-  auto prng = core::Prng{seed}.fork(std::format("link {} {} {}", one, other, connection));
-  core::Bytes secret(transport::SealedChannels::secret_bytes, '\0');
-  for (auto& byte : secret) byte = static_cast<char>(prng.below(256));
-  return secret;
-}
-
 }
 
 std::string Outcome::repeat() const {
@@ -571,7 +562,8 @@ void World::on_send(std::size_t host, node::SendFrame&& effect) {
     });
     if (!is_rotten) add(check_gives(*status, given));
   }
-  if (const auto* rumours = std::get_if<gossip::Rumours>(&effect.frame.body)) {
+  const auto* rumours = std::get_if<gossip::Rumours>(&effect.frame.body);
+  if (rumours != nullptr && rumours->route == gossip::Route::own) {
     for (const auto& [key, record] : *rumours->records) {
       stamps_.on_rumour(host, record.head.made(), at(host).batches_synced());
     }
@@ -686,7 +678,7 @@ void World::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connect
 void World::open_channel(std::size_t host, std::size_t peer, std::uint64_t connection) {
   if (!at(host).is_up() || !at(peer).is_up()) return;
   const auto [one, other] = std::minmax(host, peer);
-  at(host).open_channel(at(peer), secret_of(plan_.seed, one, other, connection), host == one);
+  at(host).open_channel(at(peer), secret_of_link(plan_.seed, one, other, connection), host == one);
 }
 
 void World::on_link_down(std::size_t host, std::size_t peer, const std::string& reason) {

@@ -162,6 +162,7 @@ class World final : private Receiver, private Surroundings {
   void join_again(std::size_t host, std::size_t through);
   void reunite_apart();
   void invite_missing();
+  bool is_distant_member(std::size_t host, std::size_t through);
   bool sees(std::size_t host, std::size_t other);
   void forget_retired();
   void look_for_intruder(const std::string& notice);

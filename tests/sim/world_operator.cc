@@ -83,11 +83,18 @@ void World::follow_advice() {
   for (const auto host : refused) {
     if (host == *through || is_thief(host) || expelled_.contains(host) || !is_ready(host)) continue;
     // Not by its id, which the host may share with a member.
-    const bool is_linked = static_cast<bool>(linked_as(*through, host));
+    const bool is_linked = linked_as(*through, host) || is_distant_member(host, *through);
     if (is_linked || !network_.is_path_open(host, *through)) continue;
     tell(std::format("host {} is told to join through {}", host, *through));
     join_again(host, *through);
   }
+}
+
+// In a large cluster, `host` shows links to other members of the roster that `through` has.
+bool World::is_distant_member(std::size_t host, std::size_t through) {
+  const auto ours = hosts_[host]->status();
+  return ours->is_large && !hosts_[host]->node().neighbours().empty() &&
+         ours->roster_hash == hosts_[through]->status()->roster_hash;
 }
 
 // Whether `host` shows the other one as alive.

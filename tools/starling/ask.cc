@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "tools/starling/text.h"
+
 namespace starling::cli {
 
 Outcome<Asked> ask_for_object(const Access& access, const std::vector<std::string>& words) {
@@ -14,6 +16,16 @@ Outcome<Asked> ask_for_object(const Access& access, const std::vector<std::strin
     return cannot_parse("the node's reply to " + words[0] + " " + words[1]);
   }
   return Asked{*std::move(client), std::move(reply->text), std::move(object)};
+}
+
+std::vector<std::string> refused_peers(const Json& object) {
+  std::vector<std::string> lines;
+  for (const auto& peer : part(object, "refused_peers")) {
+    const auto name = text_field(peer, "name");
+    lines.push_back(escaped((name.empty() ? "" : name + " at ") + text_field(peer, "address") +
+                            ": " + text_field(peer, "reason")));
+  }
+  return lines;
 }
 
 }

@@ -10,6 +10,9 @@
 
 namespace starling::cli {
 
+// "NAME at ADDRESS: REASON" for each peer that the object lists as refused, escaped.
+std::vector<std::string> refused_peers(const Json& object);
+
 struct Asked {
   Client client;
   std::string text;  // The node's line, unchanged.

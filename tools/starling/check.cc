@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdio>
 #include <map>
+#include <ranges>
 #include <thread>
 
 #include "tools/starling/ask.h"
@@ -17,6 +18,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 constexpr Milliseconds between_looks{200};
+constexpr std::size_t doubts_shown_max = 20;
 
 Json doubts_of(const std::vector<Verdict::Doubt>& doubts) {
   auto list = Json::array();
@@ -37,10 +39,14 @@ void report_json(const Verdict& verdict, Milliseconds took, Output& output) {
 }
 
 void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, Output& output) {
-  for (const auto& absent : verdict.ignored) {
+  const auto more = [](std::size_t count) {
+    return "and " + grouped(count - doubts_shown_max) + " more: --json lists all";
+  };
+  for (const auto& absent : verdict.ignored | std::views::take(doubts_shown_max)) {
     output.note(escaped(absent.name) + " was not checked: " + absent.why +
                 "; include it with --all");
   }
+  if (verdict.ignored.size() > doubts_shown_max) output.note(more(verdict.ignored.size()));
   const auto how_many =
       grouped(verdict.equal) + " of " + plural(verdict.members, "member", "members");
   if (verdict.is_equal()) {
@@ -51,9 +57,10 @@ void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, 
   }
   output.line(output.painted(Paint::bad, "not equal") + ": " + how_many + " after " +
               took_text(took));
-  for (const auto& doubt : verdict.doubts) {
+  for (const auto& doubt : verdict.doubts | std::views::take(doubts_shown_max)) {
     output.line(" !  " + escaped(doubt.name) + "   " + doubt.why);
   }
+  if (verdict.doubts.size() > doubts_shown_max) output.line("    " + more(verdict.doubts.size()));
   output.next(verdict.doubts.front().next);
 }
 
@@ -94,7 +101,9 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
                             plural(verdict.members, "member", "members") + ", " + took_text(took) +
                             "; waiting for " + escaped(verdict.doubts.front().name) + ": " +
                             verdict.doubts.front().why);
-    std::this_thread::sleep_for(std::min(between_looks, command.within - took));
+    // The list of a thousand members takes the node some milliseconds.
+    const auto pause = std::max(between_looks, Milliseconds{roster->members.size() / 2});
+    std::this_thread::sleep_for(std::min(pause, command.within - took));
   }
 }
 

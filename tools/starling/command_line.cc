@@ -139,8 +139,19 @@ class CommandLine {
             "  starling figures --plain | cut -f 1,2      names and values, for scripts\n"
             "Durations are in milliseconds. /metrics has the same figures for Prometheus.\n")
         ->add_option("WORD", figures_.word, "Part of a name");
-    command("members", Members{}, "List the members, and whether their data equals this node's",
-            "  starling members\n  starling members --plain | cut -f 1,2\n");
+    auto* const members =
+        command("members", members_, "List the members, and whether their data equals this node's",
+                "  starling members                           of more than 30: counts, and those "
+                "with a problem\n"
+                "  starling members --all\n"
+                "  starling members --name 'shop-*' --state dead\n"
+                "  starling members --plain | cut -f 1,2      all members, for scripts\n");
+    members->add_flag("--all", members_.lists_all, "List all members, also of a large cluster");
+    members->add_option("--state", members_.state, "Only members in this state")
+        ->check(CLI::IsMember({"alive", "suspect", "dead", "left"}));
+    members->add_option("--site", members_.site, "Only members of this site")->type_name("SITE");
+    members->add_option("--name", members_.name, "Only members whose name matches")
+        ->type_name("PATTERN");
     auto* const health = command(
         "health", health_,
         "Exit 0 if the node is ready, 1 if it is not, 2 if it does not answer; for supervisors",
@@ -811,6 +822,7 @@ class CommandLine {
   bool is_plain_ = false;
   Init init_;
   Figures figures_;
+  Members members_;
   Health health_;
   std::string health_specification_;
   Spec spec_;

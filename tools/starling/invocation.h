@@ -22,7 +22,12 @@ struct Status {};
 struct Figures {
   std::string word;  // Only figures whose name contains it.
 };
-struct Members {};
+struct Members {
+  bool lists_all = false;  // Otherwise a large cluster shows only the members with a problem.
+  std::string state{};     // This and the next two: empty for any.
+  std::string site{};
+  std::string name{};  // A pattern, as in a shell.
+};
 struct Health {
   std::optional<std::string> specification;  // Judge by this one; empty: by the first.
 };

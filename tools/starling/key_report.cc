@@ -156,7 +156,8 @@ Outcome<KeyReport> parse_key_report(const std::string& json) {
       .has_elements = object.contains("elements_equal"),
       .are_elements_equal = !object.contains("elements_equal") || is_true(object, "elements_equal"),
       .are_elements_partial = is_true(object, "elements_partial"),
-      .is_element = object.contains("key_type")};
+      .is_element = object.contains("key_type"),
+      .unasked = number_field(object, "unasked")};
   for (const auto& row : object["members"]) {
     if (row.is_object()) key_report.holders.push_back(holder_of(row));
   }
@@ -229,6 +230,11 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
   if (!unknown.empty()) {
     lines.push_back(s_of(unknown, " could not be asked: ", " could not be asked; the first: ") +
                     why_unknown(*unknown.front()) + ".");
+  }
+  if (key_report.unasked > 0) {
+    lines.push_back("Only the neighbours of this node were asked, not " +
+                    plural(key_report.unasked, "other member", "other members") +
+                    "; starling check asks all.");
   }
   if (!rescued.empty()) {
     lines.push_back("Another version is on the rescue list of " + names_of(rescued) + ".");

@@ -47,6 +47,7 @@ struct KeyReport {
   bool are_elements_equal = true;
   bool are_elements_partial = false;  // There are too many, and only the first were compared.
   bool is_element = false;            // The report is about one of them.
+  std::uint64_t unasked = 0;          // Members of a large cluster that are no neighbours.
 };
 
 Outcome<KeyReport> parse_key_report(const std::string& json);

@@ -200,7 +200,9 @@ Element member_line(const Json& member) {
       {column(" " + words_in(member, "name"), 20), column(words_in(member, "state"), 9),
        column(time(part(member, "rtt_ms")), 9), column(verdict_of(member), 14),
        column(words_in(member, "verdict") == "equal" ? "–" : age(part(member, "unequal_ms")), 14),
-       column(age(part(member, "heard_ago_ms")) + " ago", 14)});
+       column(part(member, "heard_ago_ms").is_null() ? "–"
+                                                     : age(part(member, "heard_ago_ms")) + " ago",
+              14)});
 }
 
 Element members(const View& view) {

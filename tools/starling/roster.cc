@@ -19,6 +19,14 @@ std::string protection_of(const Json& row) {
   return exchange.empty() ? "" : exchange + ", " + text_field(row, "signature");
 }
 
+std::vector<std::string> problems_in(const Json& row) {
+  std::vector<std::string> problems;
+  for (const auto& problem : part(row, "problems")) {
+    if (problem.is_string()) problems.push_back(problem.get<std::string>());
+  }
+  return problems;
+}
+
 Member member_of(const Json& row) {
   return {.id = text_field(row, "id"),
           .name = text_field(row, "name"),
@@ -37,7 +45,10 @@ Member member_of(const Json& row) {
           .heard_ago_ms = number_in<std::uint64_t>(row, "heard_ago_ms"),
           .equal_at = number_in<std::uint64_t>(row, "equal_at"),
           .offset_ms = number_in<std::int64_t>(row, "offset_ms"),
-          .release = text_field(row, "release")};
+          .release = text_field(row, "release"),
+          .site = text_field(row, "site"),
+          .is_distant = is_true(row, "distant"),
+          .problems = problems_in(row)};
 }
 
 // Why `member` does not count as equal at `cut`; empty if it does.
@@ -61,7 +72,8 @@ std::string why_not_equal(const Member& member, std::uint64_t cut) {
 }
 
 std::string diff_command(const Member& member) {
-  if (!member.is_linked && member.reached_through.empty()) return "starling doctor";
+  if (!member.is_linked && !member.is_distant && member.reached_through.empty())
+    return "starling doctor";
   const auto from = member.is_linked ? "" : member.reached_through;
   return "starling diff " + (from.empty() ? "" : escaped(from) + " ") + escaped(member.name);
 }

@@ -32,6 +32,9 @@ struct Member {
   std::uint64_t clock_lead_ms = 0;          // How far cuts are ahead of the wall clock.
   std::optional<std::int64_t> offset_ms{};
   std::string release{};  // Of its program; empty without a link.
+  std::string site{};
+  bool is_distant = false;              // In a large cluster: no neighbour, so it needs no link.
+  std::vector<std::string> problems{};  // As the member itself says.
 
   bool is_called(std::string_view text) const {
     return text == name || text == id || text == address;

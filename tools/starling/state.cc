@@ -1,4 +1,4 @@
-// status, members, health, freeze, thaw, version: show and change the state of one node.
+// status, health, freeze, thaw, version: show and change the state of one node.
 
 #include <algorithm>
 
@@ -62,17 +62,6 @@ std::string currency_text(const Json& status, const Output& output) {
          "all members   fix, only if no current member is left: starling adopt";
 }
 
-// "edge-b at 10.0.0.3:7381: it has another cluster name …", for each peer that cannot be linked.
-std::vector<std::string> refused_peers(const Json& object) {
-  std::vector<std::string> lines;
-  for (const auto& peer : part(object, "refused_peers")) {
-    const auto name = text(peer, "name");
-    lines.push_back((name.empty() ? "" : name + " at ") + text(peer, "address") + ": " +
-                    text(peer, "reason"));
-  }
-  return lines;
-}
-
 // Rows for conditions that need attention; none if there are none.
 void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& status,
                     const Output& output) {
@@ -133,64 +122,6 @@ std::vector<std::vector<std::string>> rows_of(const Json& status, const Output& 
   return rows;
 }
 
-// For scripts: numbers without units, times in milliseconds, empty fields for unknown values.
-std::vector<std::string> plain_row_of(const Member& member) {
-  const auto number_of = [](const auto& value) { return value ? std::to_string(*value) : ""; };
-  return {escaped(member.name),
-          member.id,
-          escaped(member.state),
-          escaped(member.address),
-          member.is_self     ? "self"
-          : member.is_linked ? "up"
-                             : "down",
-          member.is_frozen ? "frozen" : "repairs",
-          member.differs    ? "differs"
-          : member.equal_at ? "equal"
-                            : "",
-          number_of(member.equal_at),
-          number_of(member.heard_ago_ms),
-          number_of(member.offset_ms),
-          escaped(member.protection),
-          member.inviter};
-}
-
-// The name of the member that has invited this one, while it is a member itself.
-std::string inviter_of(const Member& member, const Roster& roster) {
-  if (member.inviter.empty()) return "–";
-  const auto* const inviter = roster.find(member.inviter);
-  return inviter == nullptr ? member.inviter : escaped(inviter->name);
-}
-
-std::string link_of(const Member& member) {
-  if (member.is_self) return "–";
-  if (member.is_linked) return member.is_udp_blocked ? "up, UDP blocked" : "up";
-  if (member.is_tcp_blocked) return "down, TCP blocked";
-  if (!member.reached_through.empty()) return "through " + escaped(member.reached_through);
-  return "down";
-}
-
-std::vector<std::string> row_of(const Member& member, const Roster& roster) {
-  const auto shown = [](const auto& value, auto&& text_of) {
-    return value ? text_of(*value) : std::string{"–"};
-  };
-  return {
-      escaped(member.name) + (member.is_self ? " (this node)" : ""),
-      escaped(member.state) + (member.is_frozen ? ", frozen" : "") +
-          (member.is_in_roster ? "" : ", not in the roster"),
-      escaped(member.address),
-      link_of(member),
-      shown(member.heard_ago_ms,
-            [](std::uint64_t ms) { return age_text(Milliseconds{ms}) + " ago"; }),
-      member.is_self   ? "–"
-      : member.differs ? "differs"
-      : member.equal_at
-          ? "equal at " + clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false)
-          : "?",
-      shown(member.offset_ms, [](std::int64_t ms) { return std::to_string(ms) + " ms"; }),
-      member.protection.empty() ? (member.is_linked ? "none" : "–") : escaped(member.protection),
-      inviter_of(member, roster)};
-}
-
 }
 
 Outcome<Exit> run(const Status&, Context context) {
@@ -235,33 +166,6 @@ Outcome<Exit> run(const Figures& command, Context context) {
   if (!rows.empty()) return Exit::yes;
   context.output.note("no figure has \"" + escaped(command.word) + "\" in its name");
   return Exit::no;
-}
-
-Outcome<Exit> run(const Members&, Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "MEMBERS"});
-  if (!asked) return std::unexpected(asked.error());
-  if (context.output.is_json()) {
-    context.output.line(asked->text);
-    return Exit::yes;
-  }
-  const auto roster = parse_roster(asked->text);
-  if (!roster) return std::unexpected(roster.error());
-  std::vector<std::vector<std::string>> rows;
-  const Member* different = nullptr;
-  for (const auto& member : roster->members) {
-    rows.push_back(context.output.is_plain() ? plain_row_of(member) : row_of(member, *roster));
-    // Members with the same name can only be told apart, and forgotten, by id.
-    const bool has_namesake = std::ranges::count(roster->members, member.name, &Member::name) > 1;
-    if (has_namesake && !context.output.is_plain())
-      rows.back().front() += "  " + escaped(member.id);
-    if (member.differs && different == nullptr) different = &member;
-  }
-  context.output.table({"NAME", "STATE", "PEER ADDRESS", "LINK", "HEARD", "ROOT", "CLOCK",
-                        "PROTECTION", "INVITED BY"},
-                       rows);
-  for (const auto& peer : refused_peers(asked->object)) context.output.note("no link to " + peer);
-  if (different != nullptr) context.output.next(diff_command(*different));
-  return Exit::yes;
 }
 
 // For supervisors: prints nothing on stdout, and the reason for exit code 1 on stderr.

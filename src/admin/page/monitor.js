@@ -303,6 +303,7 @@ function keys_that_differ(member) {
 
 function why_not_repaired(member) {
   if (member.frozen === true) return "It is frozen, so nothing is repaired until someone types starling thaw there.";
+  if (member.distant === true) return "It is no neighbour of this node. Its own neighbours repair it.";
   if (member.linked === false && member.reached_through) return "Other members carry the data between it and this node.";
   if (member.linked === false) return "There is no link to it, so nothing can be repaired.";
   return "";
@@ -525,10 +526,17 @@ function data_text(member) {
 
 const cells_of = member => member.verdict === "equal" ? Array(cells).fill(0) : object(member.difference).cells;
 
+// What a member of a large cluster says about itself. That it differs has a column of its own.
+function problems_of(member) {
+  const said = Array.isArray(member.problems) ? member.problems.filter(text) : [];
+  return [...new Set([member.frozen === true && "frozen", ...said])]
+    .filter(problem => problem && !problem.startsWith("differs")).map(escaped);
+}
+
 function state_text(member) {
   const state = text(member.state) ?? "?";
-  const is_cut = member.linked === false && state === "alive" && !member.reached_through;
-  const remarks = [member.frozen === true && "frozen", is_cut && "no link"].filter(Boolean);
+  const is_cut = member.linked === false && state === "alive" && !member.reached_through && !member.distant;
+  const remarks = [...problems_of(member), is_cut && "no link"].filter(Boolean);
   return [make("span", {class: state === "alive" ? "" : state === "left" ? "quiet" : "bad"}, escaped(state)),
           remarks.length > 0 && make("span", {class: "warning"}, `, ${remarks.join(", ")}`)];
 }
@@ -562,7 +570,8 @@ function members_view(monitor) {
 
 // The report /api/v1/members has other fields than the worst members of /api/v1/monitor.
 function from_report(member) {
-  const is_equal = member.differs === false && number(member.equal_at) !== null;
+  const is_compared = number(member.equal_at) !== null || member.distant === true && member.state === "alive";
+  const is_equal = member.differs === false && is_compared;
   return {...member, verdict: member.differs === true ? "differs" : is_equal ? "equal" : "unknown"};
 }
 
@@ -577,7 +586,7 @@ function all_members_view() {
   const rank = member => urgency.findIndex(applies => applies(member));
   const words = seen.filter.toLowerCase().split(/\s+/).filter(Boolean);
   const matches = member => {
-    const state = [member.frozen === true && "frozen", member.linked === false && "no link"];
+    const state = [...problems_of(member), member.linked === false && !member.distant && "no link", text(member.site)];
     const found = [name_of(member), member.id, member.address, member.state, member.verdict, ...state]
       .filter(Boolean).join(" ").toLowerCase();
     return words.every(word => found.includes(word));

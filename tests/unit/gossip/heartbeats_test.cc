@@ -117,10 +117,10 @@ TEST_CASE_FIXTURE(Fixture,
   std::vector<core::NodeId> peers;
   for (std::uint64_t id = 1; id <= 8; ++id) peers.push_back({id});
   CHECK(heartbeats.partners(ours(100), peers).size() == 8);
-  peers.push_back({9});
-  const auto partners = heartbeats.partners(ours(100), peers);
-  REQUIRE(partners.size() == 2);
-  CHECK(partners[0] != partners[1]);
+  CHECK(heartbeats.partners(ours(100), peers, true) == std::vector{peers[0], peers[1]});
+  CHECK(heartbeats.partners(ours(100), peers, true) == std::vector{peers[2], peers[3]});
+  index.advance(core::Hlc::from_ms(105'500));
+  CHECK(heartbeats.partners(ours(104), peers, true).size() == 8);
 }
 
 }

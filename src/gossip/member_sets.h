@@ -1,0 +1,46 @@
+#pragma once
+// Sets of members, and with them a short form of a list with one cut for each member. Members are
+// numbered in the order of a roster, which the message with the set names.
+//
+//   cuts:    a 61   b 95   c 92   d 64          step 30
+//   levels:  90: all but a, d     61: all       read as: a 61, b 90, c 90, d 61
+//
+// The short form says less than the list, never more. So it needs no rule of its own.
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/stamp.h"
+
+namespace starling::gossip {
+
+struct MemberSet {
+  core::Bytes bits{};  // Bit i % 8 of byte i / 8. Members beyond the end are not in the set.
+
+  bool contains(std::size_t member) const {
+    return member / 8 < bits.size() && (bits[member / 8] >> (member % 8) & 1) != 0;
+  }
+  void insert(std::size_t member);
+  // Returns whether this set has grown.
+  bool unite(const MemberSet& other);
+  friend bool operator==(const MemberSet&, const MemberSet&) = default;
+};
+
+// All members have reached `cut`, except the missing ones.
+struct Level {
+  core::Cut cut;
+  MemberSet missing{};
+  friend bool operator==(const Level&, const Level&) = default;
+};
+// Nine are enough to lose nothing in a small cluster.
+inline constexpr std::size_t levels_max = 9;
+
+// The newest multiples of `step_seconds` that members have reached, and the least cut of all.
+std::vector<Level> levels_of(std::span<const core::Cut> cuts, std::uint64_t step_seconds);
+// Empty if there are no levels.
+std::vector<core::Cut> cuts_of(std::span<const Level> levels, std::size_t members);
+
+}

@@ -1,0 +1,109 @@
+#include "gossip/trees.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+
+namespace starling::gossip {
+namespace {
+
+// Returns whether the origin was not there before.
+bool insert_origin(std::vector<core::NodeId>& origins, core::NodeId origin) {
+  const auto at = std::ranges::lower_bound(origins, origin);
+  if (at != origins.end() && *at == origin) return false;
+  // Forgotten members leave ids behind. If there is no room, the peer gets copies without use.
+  if (origins.size() < 2 * core::limits::roster_members_max) origins.insert(at, origin);
+  return true;
+}
+
+}
+
+Trees::Verdict Trees::on_message(const Arrival& arrival) {
+  const auto& [origin, from, route, series, mark] = arrival;
+  const auto link = links_.find(from);
+  if (link == links_.end()) return {};
+  auto& declined = link->second.declined;
+  auto& tree = trees_[origin];
+  auto& newest = tree.marks[static_cast<int>(series)];
+  const bool is_new = mark > newest;
+  newest = std::max(newest, mark);
+  const bool is_detour = route == Route::detour || std::ranges::binary_search(declined, origin);
+  // An origin sends its own messages to all its neighbours, whatever they wish.
+  if (from == origin || (is_new && !is_detour)) tree.parent = from;
+  if (!is_new) {
+    const bool is_needless = tree.parent && tree.parent != from;
+    if (is_needless && insert_origin(declined, origin)) wishes_[from][origin] = false;
+    return {};
+  }
+  Verdict verdict{.is_new = true, .route = is_detour ? Route::detour : Route::tree};
+  for (const auto& [peer, other] : links_) {
+    if (peer == from || peer == origin) continue;
+    if (!std::ranges::binary_search(other.unwanted, origin)) verdict.receivers.push_back(peer);
+  }
+  return verdict;
+}
+
+void Trees::on_missed(core::NodeId origin) {
+  const auto found = trees_.find(origin);
+  if (found != trees_.end() && found->second.parent) lose_parent(origin, found->second);
+}
+
+// Children are told, too. All other neighbours may be children, and then only their neighbours are
+// still in the tree.
+void Trees::lose_parent(core::NodeId origin, Tree& tree) {
+  tree.parent = {};
+  for (auto& [peer, link] : links_) {
+    std::erase(link.declined, origin);
+    if (peer != origin) wishes_[peer][origin] = true;
+  }
+}
+
+void Trees::on_link_up(core::NodeId peer) {
+  on_link_ended(peer);
+  links_.emplace(peer, Link{});
+}
+
+void Trees::on_peer_silent(core::NodeId peer) {
+  if (!links_.contains(peer)) return;
+  for (auto& [origin, tree] : trees_) {
+    if (tree.parent == peer) lose_parent(origin, tree);
+  }
+}
+
+void Trees::on_link_ended(core::NodeId peer) {
+  on_peer_silent(peer);
+  links_.erase(peer);
+  wishes_.erase(peer);
+}
+
+void Trees::on_frames_dropped(core::NodeId peer) {
+  const auto link = links_.find(peer);
+  if (link == links_.end()) return;
+  link->second.declined.clear();
+  for (const auto& [origin, tree] : trees_) wishes_[peer][origin] = true;
+}
+
+void Trees::on_wishes(core::NodeId peer, const Wishes& wishes) {
+  const auto link = links_.find(peer);
+  if (link == links_.end()) return;
+  for (const auto origin : wishes.unwanted) insert_origin(link->second.unwanted, origin);
+  for (const auto origin : wishes.wanted) {
+    std::erase(link->second.unwanted, origin);
+    const auto tree = trees_.find(origin);
+    if (tree != trees_.end() && tree->second.parent == peer) lose_parent(origin, tree->second);
+  }
+}
+
+std::map<core::NodeId, Wishes> Trees::take_wishes() {
+  std::map<core::NodeId, Wishes> all;
+  for (const auto& [peer, origins] : std::exchange(wishes_, {})) {
+    for (const auto& [origin, is_wanted] : origins) {
+      auto& list = is_wanted ? all[peer].wanted : all[peer].unwanted;
+      if (list.size() < core::limits::roster_members_max) list.push_back(origin);
+    }
+  }
+  return all;
+}
+
+}

@@ -1,0 +1,75 @@
+#pragma once
+// Decides to which neighbours a message is forwarded. The messages of each origin travel along a
+// tree of their own, so each node gets one copy. The first message goes over all links. A node
+// takes the neighbour from which it came first as its parent, and tells the others to stop. After
+// Leitão, Pereira, Rodrigues: "Epidemic broadcast trees" (2007), without announcements of single
+// messages: heartbeats show what is missing.
+//
+//   no parent ──a new message──▶ parent ──the same from another neighbour──▶ Wishes::unwanted
+//       ▲                          │
+//       └──────Wishes::wanted──────┘ the parent is lost or has none itself, or a repair was needed
+//
+// Invariant: parents form no circle. A node takes a parent only with a message that has come from
+// its origin through parents alone; all other messages are marked as detours.
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "core/ids.h"
+#include "gossip/messages.h"
+
+namespace starling::gossip {
+
+class Trees {
+ public:
+  // Both travel along the same trees, each with its own series of marks.
+  enum class Series { records, publications };
+  struct Arrival {
+    core::NodeId origin;
+    core::NodeId from;
+    Route route = Route::own;
+    Series series = Series::records;
+    std::uint64_t mark = 0;  // Larger in each message of the origin.
+  };
+  struct Verdict {
+    bool is_new = false;
+    Route route = Route::tree;  // Of the copies.
+    std::vector<core::NodeId> receivers{};
+  };
+  // The caller has checked that the origin is a member, and not this node.
+  Verdict on_message(const Arrival& arrival);
+  // Records of this origin have not come along its tree.
+  void on_missed(core::NodeId origin);
+
+  void on_link_up(core::NodeId peer);
+  // The peer does not answer now. Its link may still go on, with all that was said on it.
+  void on_peer_silent(core::NodeId peer);
+  void on_link_ended(core::NodeId peer);
+  // Wishes for this peer may have been lost.
+  void on_frames_dropped(core::NodeId peer);
+  void on_wishes(core::NodeId peer, const Wishes& wishes);
+
+  // To be sent now, in this order with the messages of each link.
+  std::map<core::NodeId, Wishes> take_wishes();
+
+ private:
+  struct Tree {
+    core::NodeId parent;
+    std::uint64_t marks[2] = {};  // The newest of each series.
+  };
+  // Sorted. Smaller than std::set, since all members may be in it.
+  using Origins = std::vector<core::NodeId>;
+  struct Link {
+    Origins declined;  // By this node.
+    Origins unwanted;  // By the peer.
+  };
+
+  void lose_parent(core::NodeId origin, Tree& tree);
+
+  std::map<core::NodeId, Tree> trees_;
+  std::map<core::NodeId, Link> links_;
+  std::map<core::NodeId, std::map<core::NodeId, bool>> wishes_;  // By peer and origin: is wanted.
+};
+
+}

@@ -1,0 +1,40 @@
+#pragma once
+// Chooses the neighbours of a node in a large cluster. Each ring orders all members by another hash
+// of their ids. In each ring a node takes the next and the previous member that it can use. Nodes
+// that know the same roster and the same deaths choose each other, without any message.
+//
+//   ring 0:  … ── c ── (this node) ── x, dead ── f ── …        chooses c and f
+//   ring 1:  … ── k ── (this node) ── b ── …                   chooses k and b
+//
+// The result is a random regular graph, which stays connected when many nodes fail (Law, Siu:
+// "Distributed construction of random expander networks", 2003).
+
+#include <cstddef>
+#include <functional>
+#include <span>
+#include <vector>
+
+#include "core/ids.h"
+
+namespace starling::membership {
+
+class Rings {
+ public:
+  Rings() = default;
+  // `members` may contain `self`. Takes time in proportion to n log n.
+  Rings(core::NodeId self, std::span<const core::NodeId> members, std::size_t rings);
+
+  enum class Fit { fits, is_gone, is_unfit };
+  struct Choice {
+    core::NodeId id;
+    bool follows_gone = false;  // The member before it in the ring is gone.
+  };
+  // At most two for each ring; a member may be chosen in several. `fit` is asked only about the
+  // members up to the chosen ones.
+  std::vector<Choice> choose(const std::function<Fit(core::NodeId, bool is_last_ring)>& fit) const;
+
+ private:
+  std::vector<std::vector<core::NodeId>> rings_;  // Each begins with the member after this node.
+};
+
+}

@@ -1,0 +1,203 @@
+#!/usr/bin/env python3
+"""A cluster in which nodes have links to some members only, each host with a network of its own.
+
+    test_large_cluster.py [--nodes 12] [--measure]
+
+All hosts join with one invitation. Under load one is killed, one is frozen, half of them are cut off, and all restart in
+turn. No acknowledged write may be lost. --measure also compares traffic and times with those of the simulator; with
+--nodes 25 that takes six minutes.
+"""
+import argparse
+import concurrent.futures
+import contextlib
+import itertools
+import json
+import pathlib
+import re
+import signal
+import subprocess
+import threading
+import time
+
+from cluster import wait_until
+from network_hosts import BIN, Site
+from resp import Connection
+
+ETHERNET_HEAD = 14
+
+
+def figure(host, name):
+    return next(one["value"] for one in json.loads(host.redis("STARLING", "FIGURES"))["figures"] if one["name"] == name)
+
+
+def links(host):
+    return sum(member["linked"] for member in host.others())
+
+
+def wait_for_states(hosts, alive, timeout=90):
+    """Until each of `hosts` takes exactly the members `alive` for alive."""
+    def differences():
+        for host in hosts:
+            seen = {member["name"] for member in host.others() if member["state"] in ("alive", "suspect")}
+            if wrong := seen ^ ({one.name for one in alive} - {host.name}):
+                yield host.name, wrong
+    wait_until(lambda: not any(differences()), timeout, lambda: f"the states of members: {list(differences())}", interval=0.2)
+
+
+class Load(threading.Thread):
+    """Writes new keys on all hosts in turn, and remembers those that were acknowledged as durable."""
+
+    def __init__(self, hosts):
+        super().__init__(daemon=True)
+        self.hosts, self.written, self.is_over = hosts, {}, threading.Event()
+
+    def run(self):
+        for number, host in enumerate(itertools.cycle(self.hosts)):
+            if self.is_over.wait(0.05):
+                return
+            with contextlib.suppress(Exception), Connection(host.folder / "s") as connection:
+                connection.command("STARLING", "ACK", "durable")
+                if connection.command("SET", f"load:{number}", host.name) in ("OK", b"OK"):
+                    self.written[f"load:{number}"] = host.name.encode()
+
+
+def sent_by(hosts):
+    """Bytes of IP packets."""
+    total = 0
+    for host in hosts:
+        line = next(line for line in pathlib.Path(f"/proc/{host.holder.pid}/net/dev").read_text().splitlines() if "eth0" in line)
+        sent, packets = map(int, line.split(":")[1].split()[8:10])
+        total += sent - ETHERNET_HEAD * packets
+    return total
+
+
+def simulated(scene, nodes, name):
+    text = subprocess.run([BIN / "starling_sim", "--scene", scene, "--nodes", str(nodes)], capture_output=True, text=True).stdout
+    return float(re.search(re.escape(name) + r"\D+([\d.]+)", text)[1])
+
+
+def measure(hosts):
+    """Returns the names of the figures that differ from the simulator's by more than a fifth."""
+    count = len(hosts)
+    time.sleep(90)  # Links that were needed only while the cluster grew are closed after a minute.
+    real = [("idle", "links of a node: mean", sum(map(links, hosts)) / count)]
+    before = sent_by(hosts)
+    time.sleep(40)
+    real.append(("idle", "a node sends, with all headers", (sent_by(hosts) - before) / count / 40))
+
+    def write(first, writes):
+        began = time.monotonic()
+        for number in range(writes):
+            time.sleep(max(0, began + number / 10 - time.monotonic()))
+            hosts[number % min(20, count)].redis("SET", f"key:{first + number:08}", "v" * 100)
+
+    def received():
+        return sum(figure(host, "rumours_taken") + figure(host, "rumours_known") for host in hosts)
+    before = sent_by(hosts)
+    write(0, 20)
+    first = received()
+    write(20, 180)
+    real.append(("writes", "a node sends, with all headers", (sent_by(hosts) - before) / count / 20))
+    real.append(("writes", "copies that a node receives, from a writer's second record on", (received() - first) / 180 / (count - 1)))
+
+    times = []
+    for victim in hosts[-5:]:
+        victim.iptables("-A INPUT -j DROP", "-A OUTPUT -j DROP")  # As if it had lost power.
+        began = time.monotonic()
+        others = [host for host in hosts if host is not victim]
+        wait_for_states(others, others)
+        times.append(time.monotonic() - began)
+        victim.stop(signal.SIGKILL)
+        victim.iptables("-F")
+        victim.start()
+        wait_for_states(hosts, hosts)
+        wait_until(lambda: links(victim) >= 4, 60, "the links of a host that has returned")
+    real.append(("deaths", "a dead node is known to all after: longest of five", max(times)))
+
+    wrong = []
+    for scene, name, value in real:
+        expected = simulated(scene, count, name)
+        print(f"{scene:7} {name:62} real {value:8.2f}   simulated {expected:8.2f}   {value / expected:.2f} x")
+        if not 0.8 <= value / expected <= 1.2:
+            wrong.append(name)
+    return wrong
+
+
+def use_it(hosts):
+    """What applications and operators do reaches members that are no neighbours."""
+    wait_until(lambda: any(member["distant"] for host in hosts for member in host.others()), 90, "a member that is no neighbour")
+    here, name = next((host, member["name"]) for host in hosts for member in host.others() if member["distant"])
+    there = next(host for host in hosts if host.name == name)
+    with Connection(there.folder / "s") as subscriber:
+        subscriber.command("SUBSCRIBE", "news")
+        here.redis("SET", "story", "written")
+        here.redis("PUBLISH", "news", "story")
+        assert subscriber.receive() == [b"message", b"news", b"story"]
+    assert there.redis("GET", "story") == b"written", "a message follows the writes before it"
+    with Connection(here.folder / "s") as connection:
+        connection.command("SET", "awaited", 1)
+        began = time.monotonic()
+        assert 4 <= connection.command("WAIT", len(hosts) - 1, 8000) < len(hosts) - 1 and time.monotonic() - began < 7
+    assert "Only the neighbours" in here.cli("why", "story").stdout
+    listed = here.cli("members", "--name", name).stdout
+    assert name in listed and len(listed.splitlines()) <= 2, listed
+    assert here.cli("members", "--state", "dead").returncode == 1
+
+    there.cli("freeze", check=True)
+    here.redis("SET", "missed", 1)
+    checked = here.cli("check", "--within", "8s")
+    assert checked.returncode == 1 and re.search(name + r"\s+differs.*frozen", checked.stdout), checked.stdout
+    assert f"frozen: {name}" in here.cli("doctor").stdout
+    compared = here.cli("diff", name)
+    assert compared.returncode == 1 and "missed" in compared.stdout, compared.stdout + compared.stderr
+    return there
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--nodes", type=int, default=12)
+    parser.add_argument("--measure", action="store_true")
+    options = parser.parse_args()
+    with Site() as site, concurrent.futures.ThreadPoolExecutor(8) as pool:
+        hosts = [site.host(f"shop-{number:02}", 11 + number) for number in range(options.nodes)]
+        list(pool.map(lambda host: host.start(), hosts))
+        line = hosts[0].cli("invite", "--uses", len(hosts) - 1, check=True).stdout.split()[0]
+        list(pool.map(lambda host: host.cli("join", line, check=True), hosts[1:]))
+        wait_for_states(hosts, hosts)
+        wrong = measure(hosts) if options.measure else []
+
+        load = Load(hosts)
+        load.start()
+        hosts[1].stop(signal.SIGKILL)
+        rest = [host for host in hosts if host is not hosts[1]]
+        wait_for_states(rest, rest)
+        hosts[1].start()
+        sides = hosts[::2], hosts[1::2]
+        for host in sides[0]:
+            host.iptables(*(f"-A {way} {end} {other.address} -j DROP" for other in sides[1] for way, end in (("INPUT", "-s"), ("OUTPUT", "-d"))))
+        for side in sides:
+            wait_for_states(side, side, timeout=150)
+        for host in sides[0]:
+            host.iptables("-F")
+        wait_for_states(hosts, hosts)
+        for host in hosts:
+            host.stop()
+            host.start()
+        wait_for_states(hosts, hosts)
+        frozen = use_it(hosts)
+        load.is_over.set()
+        load.join()
+        frozen.cli("thaw", check=True)
+
+        checked = hosts[-1].cli("check", "--all", "--within", "60s")
+        assert checked.returncode == 0, checked.stdout
+        assert len(load.written) > 100
+        for host in hosts:
+            assert host.redis("MGET", *load.written) == list(load.written.values()), f"{host.name} lacks a write"
+            assert figure(host, "protocol_errors") == 0, host.log_tail()
+        print(f"{checked.stdout.strip()}; all {len(load.written)} acknowledged writes are on all hosts")
+        assert not wrong, f"the simulator is wrong about: {wrong}"
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,323 @@
+#include "sim/fleet.h"
+
+#include <algorithm>
+#include <chrono>
+#include <format>
+#include <tuple>
+
+#include "core/key.h"
+#include "core/little_endian.h"
+#include "sim/checkers.h"
+#include "transport/link_pool.h"
+#include "wire/codec.h"
+
+namespace starling::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::size_t hosts_audited = 9;
+constexpr std::size_t written_value_bytes = 100;
+// What the network adds, over IPv4. TCP has time stamps, and acknowledges each frame.
+constexpr std::size_t udp_packet_head = 28;
+constexpr std::size_t tcp_packet_head = 52;
+constexpr std::size_t tcp_packet_payload = 1200 - tcp_packet_head;
+constexpr std::size_t tls_and_frame_head = 22 + 5;
+
+Knobs knobs_of_fleet(const FleetOptions& options) {
+  Knobs knobs;
+  knobs.loss_per_1000 = options.loss_per_1000;
+  knobs.does_loss_delay_frames = true;
+  knobs.delay_min = 5ms;
+  knobs.distance_spread = 75ms;
+  knobs.delay_spread = 2ms;
+  knobs.link_queue_bytes_max = core::limits::link_queue_bytes_max;
+  knobs.work_spread = 2ms;
+  return knobs;
+}
+
+core::Bytes numbered_key(std::size_t number) {
+  return core::encode_key(std::format("key:{:08}", number));
+}
+
+}
+
+Fleet::Fleet(const FleetOptions& options)
+    : traffic(options.hosts),
+      options_{options},
+      knobs_{knobs_of_fleet(options)},
+      prng_{core::Prng{options.seed}.fork("fleet")},
+      network_{timeline_, *this, knobs_, options.hosts, prng_.fork("network")},
+      dials_(options.hosts) {
+  for (std::size_t i = 0; i < options.hosts; ++i) {
+    HostOptions host{.index = i, .skew_ms = static_cast<std::int64_t>(prng_.below(41)) - 20};
+    if (options.hosts_per_site > 0) host.site = std::format("site-{}", i / options.hosts_per_site);
+    if (i > 0 && prng_.chance(options.behind_nat_per_100, 100)) network_.shut_in(i);
+    Surroundings& around = *this;
+    hosts_.push_back(std::make_unique<Host>(host, knobs_, timeline_, around,
+                                            prng_.fork(std::format("host {}", i))));
+    host_of_address_[hosts_.back()->place()] = i;
+  }
+  while (audited_.size() < std::min(hosts_audited, options.hosts))
+    audited_.insert(prng_.below(options.hosts));
+}
+
+// ---- what happens -------------------------------------------------------------------------------
+
+void Fleet::found(std::size_t members) {
+  membership::RosterContents contents;
+  for (std::size_t i = 0; i < members; ++i) {
+    const auto contact = hosts_[i]->enrol(*hosts_[0]);
+    contents.entries.push_back({{contact.id}, contact.name, contact.address, contact.key});
+  }
+  std::ranges::sort(contents.entries, {}, [](const auto& entry) { return entry.interval.id; });
+  const auto roster = membership::Roster::from(contents).value().encode();
+  for (std::size_t i = 0; i < members; ++i) {
+    hosts_[i]->put_roster(roster);
+    timeline_.after(1ms * prng_.below(2'000), [this, i] { start(i); });
+  }
+}
+
+void Fleet::invite(std::size_t host) {
+  hosts_[host]->join(*hosts_[0]);
+  start(host);
+}
+
+void Fleet::start(std::size_t host) {
+  network_.host_up(host);
+  hosts_[host]->start();
+  host_of_id_[hosts_[host]->id()] = host;
+}
+
+void Fleet::lose_power(std::size_t host) {
+  hosts_[host]->lose_power();
+  were_down_.insert(host);
+  dials_[host].clear();
+  network_.host_down(host, false);
+}
+
+void Fleet::on_restart_process(std::size_t host, const std::string& reason) {
+  broken_.push_back(std::format("host {} restarts: {}", host, reason));
+}
+
+void Fleet::call(std::size_t host, const core::Bytes& key,
+                 std::function<void(node::RecordAccess&)> body) {
+  node::LocalCall call;
+  call.is_write = true;
+  call.keys = {key};
+  call.asker.answer = [this, host](const node::LocalReply& reply) {
+    if (std::holds_alternative<node::Refused>(reply))
+      broken_.push_back(std::format("host {} refuses a write", host));
+  };
+  call.body = [body = std::move(body)](node::RecordAccess& records) {
+    body(records);
+    return core::Bytes{};
+  };
+  hosts_[host]->deliver(std::move(call));
+}
+
+// The value begins with the number of the write.
+void Fleet::write(std::size_t host, std::size_t key) {
+  auto value = core::little_endian(writes.size());
+  value.resize(written_value_bytes, 'v');
+  writes.push_back({now(), writers_.insert(host).second});
+  call(host, numbered_key(key),
+       [key, value](node::RecordAccess& records) { records.put(numbered_key(key), value, 0); });
+}
+
+void Fleet::erase(std::size_t host, std::size_t key) {
+  call(host, numbered_key(key),
+       [key](node::RecordAccess& records) { records.erase(numbered_key(key)); });
+}
+
+Fleet::Write* Fleet::write_of(const core::Record& record) {
+  if (record.value.size() != written_value_bytes) return nullptr;
+  return &writes[core::from_little_endian(core::BytesView{record.value}.substr(0, 8))];
+}
+
+std::optional<core::Duration> Fleet::run_until(const std::function<bool()>& holds,
+                                               core::Duration patience) {
+  for (const auto began = now(); now() <= began + patience; run_for(250ms)) {
+    if (holds()) return now() - began;
+  }
+  return std::nullopt;
+}
+
+// ---- what is seen -------------------------------------------------------------------------------
+
+std::size_t Fleet::count(const std::function<bool(Host&)>& holds) {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(hosts_, [&](const auto& one) { return one->is_up() && holds(*one); }));
+}
+
+bool Fleet::knows_who_is_alive() {
+  const auto alive = count([](Host&) { return true; });
+  const auto knows = [&](Host& host) {
+    const auto& members = host.node().members();
+    return members.alive_count() + 1 == alive &&
+           std::ranges::none_of(were_down_, [&](std::size_t i) {
+             const auto* member = members.find(hosts_[i]->id());
+             return !hosts_[i]->is_up() && member != nullptr && !member->is_gone();
+           });
+  };
+  return alive > 1 && count(knows) == alive;
+}
+
+std::size_t Fleet::count_equal() {
+  std::map<std::tuple<std::uint64_t, core::Hlc, std::uint64_t>, std::size_t> groups;
+  std::size_t most = 0;
+  for (const auto& host : hosts_) {
+    const auto status = host->status(node::Node::Members::none);
+    if (!status || !status->root || core::end_of(status->cut) < last_stamp_) continue;
+    most =
+        std::max(most, ++groups[{status->roster_hash, status->horizon, status->root->digest.low}]);
+  }
+  return most;
+}
+
+std::vector<std::string> Fleet::audit() {
+  auto broken = broken_;
+  for (const auto host : audited_) {
+    if (!hosts_[host]->is_up()) continue;
+    std::map<core::Bytes, core::RecordHead> held;
+    for (const auto& one : hosts_[host]->everything().records)
+      held.emplace(one.key, one.record.head);
+    const auto wrong = std::ranges::count_if(book_, [&](const auto& newest) {
+      const auto found = held.find(newest.first);
+      return found == held.end() ? !newest.second.tombstone : found->second != newest.second;
+    });
+    if (wrong > 0)
+      broken.push_back(std::format("host {} lacks the newest version of {} keys", host, wrong));
+  }
+  for (const auto& host : hosts_) {
+    const auto status = host->status(node::Node::Members::none);
+    if (status && status->counters.protocol_errors + status->counters.lost_below_horizon > 0) {
+      broken.push_back(status->name +
+                       " has met a wrong message, or lost a record below the horizon");
+    }
+  }
+  return broken;
+}
+
+void Fleet::on_batch(std::size_t, const ports::Batch& changes) {
+  for (const auto& change : changes.records) {
+    const auto& head = change.after.head;
+    if (change.is_ours) {
+      last_stamp_ = std::max(last_stamp_, head.stamp.hlc);
+      book_[change.key] = std::max(book_[change.key], head);
+    }
+    if (auto* const write = write_of(change.after)) {
+      ++write->holders;
+      write->last_at = now();
+    }
+  }
+}
+
+void Fleet::note_claims(const membership::Claims& claims) {
+  for (const auto& claim : claims.updates) {
+    if (claim.state == membership::MemberState::alive) continue;
+    if (were_down_.contains(host_of_id_.at(claim.id))) continue;
+    auto& known = claim.state == membership::MemberState::suspect ? false_suspicions : false_deaths;
+    known.emplace(claim.id, claim.incarnation);
+  }
+}
+
+// ---- between hosts ------------------------------------------------------------------------------
+
+void Fleet::on_send(std::size_t host, node::SendDatagram&& effect) {
+  auto bytes = hosts_[host]->pack(effect).value();
+  if (!bytes) return;
+  traffic[host].bytes += bytes->size() + udp_packet_head;
+  network_.send_datagram(host, host_of_id_.at(effect.peer), *std::move(bytes));
+}
+
+void Fleet::on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) {
+  if (auto datagram = hosts_[to]->unpack(bytes).value()) {
+    hosts_[to]->deliver(node::DatagramReceived{hosts_[from]->place(), *std::move(datagram)});
+  }
+}
+
+void Fleet::on_send(std::size_t host, node::SendFrame&& effect) {
+  const auto to = host_of_id_.at(effect.peer);
+  const auto& body = effect.frame.body;
+  auto records = given_records(effect.frame);
+  records_repaired += records.size();
+  if (const auto* claims = std::get_if<membership::Claims>(&body)) note_claims(*claims);
+  const auto* rumours = std::get_if<gossip::Rumours>(&body);
+  if (rumours != nullptr) records = *rumours->records;
+  traffic[host].records_sent += records.size();
+  for (const auto& one : records) {
+    auto* const write = write_of(one.record);
+    if (write == nullptr) continue;
+    ++write->received;
+    if (rumours != nullptr && rumours->route == gossip::Route::own) ++write->sent_by_writer;
+  }
+  auto bytes = wire::encode_link_frame(effect.frame, hosts_[host]->cluster());
+  const auto packets = 1 + bytes.size() / tcp_packet_payload;
+  traffic[host].bytes += bytes.size() + tls_and_frame_head + packets * tcp_packet_head;
+  traffic[to].bytes += (packets + 1) / 2 * tcp_packet_head;
+  network_.send_frame(host, to, std::move(bytes), false);
+}
+
+void Fleet::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
+  auto frame = wire::decode_link_frame(bytes, hosts_[to]->cluster());
+  hosts_[to]->deliver(node::FrameReceived{hosts_[from]->id(), std::move(frame).value()});
+}
+
+bool Fleet::is_link_admitted(std::size_t one, std::size_t other) {
+  return hosts_[one]->knows(*hosts_[other]) && hosts_[other]->knows(*hosts_[one]);
+}
+
+void Fleet::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connection) {
+  const bool has_dialled = network_.has_dialled(host, peer) && network_.can_dial(host, peer);
+  deliver(host, node::DialAnswered{has_dialled ? hosts_[peer]->place() : "", hosts_[peer]->id()});
+  const auto [one, other] = std::minmax(host, peer);
+  hosts_[host]->open_channel(*hosts_[peer], secret_of_link(options_.seed, one, other, connection),
+                             host == one);
+  tell_up(host, peer, false);
+}
+
+void Fleet::tell_up(std::size_t host, std::size_t peer, bool continues) {
+  if (!hosts_[host]->is_up()) return;
+  const auto& other = *hosts_[peer];
+  deliver(host, node::LinkUp{.peer = other.id(),
+                             .address = other.address(),
+                             .name = std::format("n{}", peer),
+                             .keys = {other.key()},
+                             .met_at = other.place(),
+                             .continues = continues});
+}
+
+void Fleet::on_link_paused(std::size_t host, std::size_t peer) {
+  deliver(host, node::LinkDown{hosts_[peer]->id(), "silence", true});
+}
+
+void Fleet::on_link_down(std::size_t host, std::size_t peer, const std::string& reason) {
+  deliver(host, node::LinkDown{hosts_[peer]->id(), reason});
+}
+
+void Fleet::on_link_drained(std::size_t host, std::size_t peer) {
+  deliver(host, node::LinkDrained{hosts_[peer]->id()});
+}
+
+void Fleet::on_link_moved(std::size_t host, std::size_t peer) {
+  deliver(host, node::LinkMoved{hosts_[peer]->id()});
+}
+
+void Fleet::on_dial(std::size_t host, const node::Dial& effect) {
+  const auto there = host_of_address_.at(effect.address);
+  dials_[host].insert(there);
+  network_.dial(host, there);
+}
+
+void Fleet::on_undial(std::size_t host, const node::Undial& effect) {
+  const auto there = host_of_address_.at(effect.address);
+  dials_[host].erase(dials_[host].find(there));
+  if (!dials_[host].contains(there)) network_.undial(host, there);
+}
+
+void Fleet::on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) {
+  network_.drop_link(host, host_of_id_.at(peer), reason);
+}
+
+}

@@ -1,0 +1,167 @@
+// Large clusters: the scenes with their bars, and what commands do without a link to every member.
+
+#include "sim/fleet.h"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <ranges>
+
+#include "core/key.h"
+#include "sim/scenes.h"
+
+namespace starling::sim::fleet_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+void play(std::string_view name, SceneOptions options) {
+  const auto report = scene_called(name)->play(options);
+  INFO("tools/dev sim --scene ", name, " --nodes ", options.hosts, "\n", report.text());
+  CHECK(report.has_passed());
+}
+
+TEST_CASE("each scene meets its bars with 100 nodes") {
+  for (const auto& scene : scenes()) play(scene.name, {{.hosts = 100}});
+  play("writes", {{.hosts = 100, .loss_per_1000 = 100}});
+  play("writes", {{.hosts = 100, .hosts_per_site = 5}});
+  play("deaths", {{.hosts = 100, .loss_per_1000 = 50}});
+}
+
+TEST_CASE("writes reach 1,250 nodes once each") { play("writes", {{.hosts = 1'250}, 8s}); }
+
+struct Founded {
+  explicit Founded(FleetOptions options = {.hosts = 40}) : fleet{options} {
+    fleet.found(options.hosts);
+    fleet.run_for(3s);
+    REQUIRE(fleet.run_until([this] { return fleet.knows_who_is_alive(); }, 5min));
+    fleet.run_for(10s);
+  }
+  // As the first host sees it.
+  node::MemberStatus member(std::size_t host) {
+    const auto members = fleet.host(0).status()->members;
+    return *std::ranges::find(members, fleet.host(host).id(), &node::MemberStatus::id);
+  }
+  std::size_t some_distant() {
+    std::size_t host = 1;
+    while (!member(host).is_distant) ++host;
+    return host;
+  }
+  void freeze(std::size_t host) {
+    fleet.deliver(host, node::LocalAdmin{fleet.asker(host), node::LocalAdmin::Act::freeze});
+  }
+
+  Fleet fleet;
+};
+
+TEST_CASE_FIXTURE(Founded,
+                  "a survey finds the one member that differs, and it says so itself later") {
+  const auto odd = some_distant();
+  freeze(odd);
+  fleet.write(0, 1);
+  fleet.run_for(5s);
+  CHECK(member(odd).is_frozen);
+  CHECK_FALSE(member(odd).differs);
+  fleet.deliver(0, node::AwaitEquality{});
+  fleet.run_for(2s);
+  for (std::size_t host = 1; host < fleet.size(); ++host) {
+    CHECK(member(host).differs == (host == odd));
+    if (host != odd) CHECK(member(host).equal_at.has_value());
+  }
+  fleet.run_for(70s);
+  CHECK(member(odd).condition == (membership::condition::frozen | membership::condition::differs));
+}
+
+TEST_CASE_FIXTURE(Founded, "writes find a way around frozen members") {
+  fleet.write(0, 0);
+  fleet.run_for(2s);
+  for (std::size_t host = 1; host <= 8; ++host) freeze(host);
+  for (std::size_t key = 1; key <= 3; ++key) {
+    fleet.write(0, key);
+    fleet.run_for(12s);
+  }
+  CHECK(fleet.writes.back().holders == fleet.size() - 8);
+  CHECK(fleet.writes.back().last_at - fleet.writes.back().at < 1s);
+}
+
+TEST_CASE_FIXTURE(Founded,
+                  "a publication reaches each subscriber once and in order, also after a death") {
+  for (std::size_t host = 1; host < 30; ++host)
+    fleet.deliver(host, node::Listen{.to_publications = true});
+  for (const auto* text : {"1", "2", "3", "4"}) {
+    fleet.deliver(0, node::Publish{"news", text});
+    fleet.run_for(10ms);
+    if (*text != '2') continue;
+    fleet.run_for(1s);
+    for (std::size_t host = 30; host < fleet.size(); ++host) fleet.lose_power(host);
+    fleet.run_for(30s);
+  }
+  fleet.run_for(2s);
+  std::map<std::size_t, std::string> heard;
+  for (const auto& [host, text] : fleet.published) heard[host] += text;
+  CHECK(std::ranges::count(std::views::values(heard), "1234") == 29);
+}
+
+TEST_CASE("a comparison opens a link, also to a host behind a router, and closes it later") {
+  for (const std::size_t behind_nat : {0U, 50U}) {
+    Founded cluster{{.hosts = 20, .behind_nat_per_100 = behind_nat}};
+    auto& fleet = cluster.fleet;
+    fleet.run_for(3min);
+    std::vector<std::size_t> distant;
+    for (std::size_t host = 1; host < fleet.size(); ++host) {
+      if (!cluster.member(host).is_distant) continue;
+      distant.push_back(host);
+      fleet.deliver(
+          0, node::LocalCompare{fleet.asker(0), cluster.member(host).name, core::all_keys()});
+      fleet.run_for(7s);
+      CHECK(std::get<node::CompareSummary>(fleet.replies.at(distant.size() - 1)).trouble == "");
+    }
+    REQUIRE(distant.size() > 3);
+    fleet.run_for(130s);
+    for (const auto host : distant) CHECK(cluster.member(host).is_distant);
+  }
+}
+
+TEST_CASE("hosts that reach only their head office stay connected") {
+  Founded cluster{{.hosts = 60, .behind_nat_per_100 = 100}};
+  auto& fleet = cluster.fleet;
+  for (std::size_t key = 0; key < 6; ++key) {
+    fleet.run_for(5min);
+    fleet.write(1 + key, key);
+    fleet.run_for(1s);
+    CHECK(fleet.writes.back().holders == fleet.size());
+  }
+  CHECK(fleet.false_deaths.empty());
+}
+
+TEST_CASE_FIXTURE(Founded, "halves find each other after an hour") {
+  fleet.split(20);
+  fleet.run_for(1h);
+  fleet.write(0, 0);
+  fleet.write(20, 1);
+  fleet.run_for(1s);
+  fleet.split(0);
+  CHECK(fleet.run_until([&] { return fleet.is_equal() && fleet.knows_who_is_alive(); }, 1min));
+  CHECK(fleet.audit().empty());
+}
+
+TEST_CASE_FIXTURE(Founded, "a delete waits for a member that is away and is no neighbour") {
+  fleet.write(0, 0);
+  fleet.run_for(2s);
+  const auto away = some_distant();
+  fleet.lose_power(away);
+  fleet.erase(0, 0);
+  const auto purged = [&] {
+    return fleet.count([](Host& host) { return host.status()->counters.purged > 0; });
+  };
+  fleet.run_for(15min);
+  CHECK(purged() == 0);
+  CHECK(fleet.host(0).status()->held_by.value().id == fleet.host(away).id());
+  fleet.start(away);
+  CHECK(fleet.run_until([&] { return purged() == fleet.size(); }, 4min));
+  CHECK(fleet.audit().empty());
+}
+
+}
+}
