@@ -7,6 +7,7 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "types/share.h"
 
 namespace starling::replica {
 namespace {
@@ -517,8 +518,7 @@ void RecordTable::count(core::BytesView key, const core::RecordHead& head, bool 
     tombstones_ += one;
     tombstone_bytes_ += one * (key.size() + stamp_bytes);
   }
-  // A share without gain has the expiry 1. No wall clock can be behind that.
-  if (head.expiry_ms > (space == core::elements ? 1 : 0)) expiring_[space] += one;
+  if (types::has_life_time(space, head)) expiring_[space] += one;
   if (index_.has_passed(key, head)) {
     passed_ += one;
   } else if (added) {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "core/key.h"
 #include "core/record.h"
 #include "types/decimal.h"
 
@@ -41,6 +42,11 @@ struct Share {
 
   friend bool operator==(const Share&, const Share&) = default;
 };
+
+// The record has an expiry that depends on the wall clock. That of a share without gain does not.
+inline bool has_life_time(core::Space space, const core::RecordHead& head) {
+  return head.expiry_ms > (space == core::elements ? Share::taken_expiry_ms : 0);
+}
 
 // Of two versions of one share. Commutative, associative, idempotent.
 Share join(Share a, const Share& b);
