@@ -239,6 +239,11 @@ void Index::on_removed(BytesView key, const RecordHead& stored, core::Hlc ended_
   in.sketch.on_change(key, &stored, nullptr);
 }
 
+void Index::on_unreadable(BytesView key) {
+  inside_->recount(key);
+  inside_->sketch.begin_again();
+}
+
 // ---- cuts ---------------------------------------------------------------------------------------
 
 void Index::advance(core::Hlc hlc, std::uint64_t settle_ms) {

@@ -119,6 +119,9 @@ class Index {
   // the delete that has removed it, if that is another record. Cuts before that keep the record, so
   // they do not depend on when a node gets to remove it; unless that is late, or memory is short.
   void on_removed(core::BytesView key, const core::RecordHead& stored, core::Hlc ended_at = {});
+  // The head of the stored record is unreadable, so the index cannot tell whether it holds the
+  // record, nor subtract it. Its leaf is counted again, and the sketch is filled again.
+  void on_unreadable(core::BytesView key);
 
   // ---- cuts -----------------------------------------------------------------------------------
   // Reports the time. A cut is applied when `hlc` is `settle_ms` beyond its end. Frees changes that

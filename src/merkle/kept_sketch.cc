@@ -1,5 +1,7 @@
 #include "merkle/kept_sketch.h"
 
+#include <utility>
+
 #include "core/assert.h"
 #include "core/limits.h"
 
@@ -33,7 +35,7 @@ void KeptSketch::add(core::BytesView key, const core::RecordHead& head) {
 
 void KeptSketch::on_listed(core::BytesView covered_end, std::span<const KeyHead> records) {
   const auto changes = watch_.end();
-  if (!changes) return;
+  if (std::exchange(is_request_void_, false) || !changes) return;
   for (const auto& [key, head] : records) {
     if (!changes->contains(key)) add(key, head);
   }
@@ -43,6 +45,12 @@ void KeptSketch::on_listed(core::BytesView covered_end, std::span<const KeyHead>
     if (at->second) add(at->first, *at->second);
   }
   filled_to_ = covered_end;
+}
+
+void KeptSketch::begin_again() {
+  sketch_.cells.assign(sketch_.cells.size(), {});
+  filled_to_ = core::keys_begin;
+  is_request_void_ = watch_.is_on();
 }
 
 }

@@ -36,6 +36,8 @@ class KeptSketch {
   std::optional<core::Range> take_request();
   // The answer: all newest records from the begin of the request to `covered_end`.
   void on_listed(core::BytesView covered_end, std::span<const KeyHead> records);
+  // Empties the sketch. The answer to a request that is open will be ignored.
+  void begin_again();
 
   // Whether the sketch contains every newest record.
   bool is_complete() const { return !sketch_.cells.empty() && filled_to_ >= core::keys_end; }
@@ -49,6 +51,7 @@ class KeptSketch {
   Sketch sketch_;
   core::Bytes filled_to_{core::keys_begin};
   Watch watch_;  // Covers keys after filled_to_ while a listing is running.
+  bool is_request_void_ = false;
 };
 
 }

@@ -214,11 +214,15 @@ void RecordTable::write_meta(ports::Meta meta, core::Bytes value) {
 bool RecordTable::on_corrupt(const core::Bytes& key, const core::RecordHead& head) {
   if (!missing_.insert(key).second) return false;
   ranges_.forget(key);
-  // A record with an unreadable head was never in the index.
+  if (core::is_derived(key)) return true;
+  watch_.on_change(key, std::nullopt);
   if (head.stamp.origin) {
-    watch_.on_change(key, std::nullopt);
     index_.on_removed(key, head);
     count(key, head, false);
+  } else {
+    index_.on_unreadable(key);
+    // It counts as a record that was not deleted: see save_live_records().
+    if (auto& live = live_[core::space_of(key)]; live > 0) --live;
   }
   return true;
 }

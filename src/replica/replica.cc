@@ -185,7 +185,11 @@ void Replica::list(const core::Range& range, ports::ListOptions list_options, On
 void Replica::list_heads(const core::Range& range, std::size_t records_max, OnHeads done) {
   constexpr auto unbounded = std::numeric_limits<std::size_t>::max();
   list(range, {ports::Want::heads, records_max, unbounded},
-       [done = std::move(done)](ports::Listing listing) mutable {
+       [this, done = std::move(done)](ports::Listing listing) mutable {
+         // The index may still hold such a record, and would split its leaf wrongly without it.
+         for (const auto& key : listing.corrupt) {
+           if (!records.is_missing(key)) index.recount(key);
+         }
          std::vector<merkle::KeyHead> heads;
          heads.reserve(listing.records.size());
          for (auto& listed : listing.records) {

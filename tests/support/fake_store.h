@@ -35,6 +35,7 @@ class FakeStore final : public ports::StoreView {
   std::map<core::Bytes, core::Bytes> leaves;
   std::set<core::Bytes> evicted;
   std::set<core::Bytes> corrupt;
+  std::set<core::Bytes> headless;  // Of the corrupt ones, those whose head does not decode.
   std::set<core::Bytes> corrupt_rescued;
 };
 
@@ -56,6 +57,7 @@ inline ports::ReadResult FakeStore::fetch(core::BytesView key, ports::Want want)
   const auto found = records.find(core::Bytes{key});
   if (found == records.end()) return {};
   if (corrupt.contains(found->first)) {
+    if (headless.contains(found->first)) return {ports::Presence::corrupt, {}};
     return {ports::Presence::corrupt, {found->second.head}};
   }
   if (want == ports::Want::heads && found->second.value.size() >= large_value_bytes) {
@@ -135,8 +137,8 @@ inline ports::Listing FakeStore::list(const std::map<core::Bytes, core::Record>&
       listing.covered.end = listing.records.back().key + '\0';
       break;
     }
-    const bool is_read = options.want == ports::Want::values && &from == &records;
-    if (is_read && corrupt.contains(at->first)) {
+    const bool is_read = options.want == ports::Want::values || headless.contains(at->first);
+    if (is_read && &from == &records && corrupt.contains(at->first)) {
       listing.corrupt.push_back(at->first);
       continue;
     }

@@ -88,6 +88,20 @@ TEST_CASE("a record that was removed while a listing was running does not return
   CHECK(holds(sketch, {}));
 }
 
+TEST_CASE("a sketch that begins again forgets its records, and the listing that was running") {
+  KeptSketch sketch{digests, 64};
+  const auto one = head_at(1);
+  sketch.take_request();
+  sketch.on_listed("ub", listing_of({{"ua", one}}));
+  sketch.take_request();
+  sketch.begin_again();
+  sketch.on_listed(core::keys_end, listing_of({{"ux", one}}));
+  CHECK(holds(sketch, {}));
+  CHECK(sketch.take_request().value().begin == core::keys_begin);
+  sketch.on_listed(core::keys_end, listing_of({{"ux", one}}));
+  CHECK(holds(sketch, {{"ux", one}}));
+}
+
 TEST_CASE("a listing is ignored if too many keys changed meanwhile") {
   KeptSketch sketch{digests, 64};
   const auto one = head_at(1);

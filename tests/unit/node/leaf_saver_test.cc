@@ -70,6 +70,34 @@ TEST_CASE_FIXTURE(Fixture, "a leaf that lacks an unreadable record is not saved"
   CHECK(host->store.leaves.size() == status().leaves - 1);
 }
 
+TEST_CASE_FIXTURE(Fixture, "a record whose head does not decode leaves a tree that was saved") {
+  const auto key = core::encode_key("k7");
+  const auto whole = status().root;
+  host->store.corrupt = host->store.headless = {key};
+  restart();
+  REQUIRE(status().root == whole);
+  CHECK(std::get<Refused>(host->get("k7").value()).why == Refusal::corrupt);
+  host->pass(5s);
+  CHECK(status().records_loaded < 1'000);
+  CHECK(status().live_records[0] == 1'999);
+  const auto without = status().root;
+  CHECK(without != whole);
+  host->store.leaves.clear();
+  restart();
+  CHECK(status().root == without);
+}
+
+TEST_CASE_FIXTURE(Fixture, "a write over a record whose head does not decode is counted once") {
+  host->store.corrupt = host->store.headless = {core::encode_key("k7")};
+  host->set("k7", "another");
+  host->pass(5s);
+  CHECK(status().live_records[0] == 2'000);
+  const auto root = status().root;
+  host->store.leaves.clear();
+  restart();
+  CHECK(status().root == root);
+}
+
 TEST_CASE_FIXTURE(Fixture, "a stopping node saves all leaves that it can") {
   for (int i = 0; i < 2'000; i += 10) host->set("k" + std::to_string(i), "at the end");
   CHECK(host->store.leaves.size() < status().leaves);
