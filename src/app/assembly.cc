@@ -591,6 +591,7 @@ Outlets Assembly::Inside::outlets() {
   outlets.published = [this](node::Published&& effect) { clients->on_published(effect); };
   outlets.keys_changed = [this](node::KeysChanged&& effect) { clients->on_keys_changed(effect); };
   outlets.notice = [this](core::Notice&& effect) { notice(std::move(effect)); };
+  outlets.turn_ended = [this] { store->allow_cached_reads(core::limits::cached_reads_per_turn); };
   outlets.give_up = [this](const core::Error& error) { give_up(error); };
   return outlets;
 }

@@ -56,6 +56,7 @@ bool Driver::end_turn() {
     }
   }
   if (const auto deadline = node_.next_deadline()) timer_.arm(*deadline);
+  outlets_.turn_ended();
   return false;
 }
 

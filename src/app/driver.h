@@ -38,6 +38,7 @@ struct Outlets {
   std::function<void(node::Published&&)> published;
   std::function<void(node::KeysChanged&&)> keys_changed;
   std::function<void(core::Notice&&)> notice;
+  std::function<void()> turn_ended = [] {};
   // The store has failed, and nothing may be acknowledged any more.
   std::function<void(core::Error)> give_up;
 };

@@ -367,6 +367,10 @@ inline constexpr std::size_t next_batch_bytes_max = 128 * 1024;
 // Taking a batch is a matter of milliseconds. After this time something is wrong, for instance a
 // full disk, and writers pause.
 inline constexpr auto write_patience = 20ms;
+// Blocks of the store that the loop reads from the kernel's page cache in one turn: some
+// milliseconds. Workers read the others, and all that are larger: filters, indexes, large values.
+inline constexpr std::size_t cached_reads_per_turn = 512;
+inline constexpr std::size_t cached_read_bytes_max = 16 * 1024;
 // Changes of a written batch that the index takes over in one turn: two milliseconds.
 inline constexpr std::size_t index_changes_per_turn = 1'000;
 // Records of one batch from a peer that are merged in one turn: one or two milliseconds, for which

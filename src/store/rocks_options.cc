@@ -115,6 +115,12 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
   options.max_compaction_bytes = compaction_bytes(file_bytes);
   options.ttl = 0;
   options.periodic_compaction_seconds = 0;
+  if (family == records) {
+    // Most keys that are looked up are not in the memtable. A Bloom filter of 1/32 of its size, 25
+    // bits for a small record, saves searching it.
+    options.memtable_whole_key_filtering = true;
+    options.memtable_prefix_bloom_size_ratio = 1.0 / (2 * 4 * 32);
+  }
   if (family == values) {
     options.enable_blob_files = true;
     options.min_blob_size = value_apart_bytes_min;

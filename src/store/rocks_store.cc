@@ -23,6 +23,7 @@
 
 #include "core/assert.h"
 #include "core/key.h"
+#include "store/cached_reads.h"
 #include "store/conflict_row.h"
 #include "store/key_layout.h"
 #include "store/log_files.h"
@@ -106,7 +107,12 @@ struct RocksStore::Inside {
   std::uint64_t file_bytes = 0;  // See file_bytes_on().
   const core::Duration resume_patience;
   std::atomic<std::chrono::steady_clock::time_point> resumes_since{};  // Zero: it does not.
-  const std::unique_ptr<rocksdb::Env> env_of_db = with_logs_ahead(*env);
+  // Null if a test has given its own files.
+  const std::unique_ptr<rocksdb::Env> env_of_reads =
+      env == rocksdb::Env::Default() ? with_cached_reads(*env) : nullptr;
+  const std::unique_ptr<rocksdb::Env> env_of_db =
+      with_logs_ahead(env_of_reads ? *env_of_reads : *env);
+  std::size_t cached_reads_left = 0;  // In this turn of the loop.
   std::unique_ptr<rocksdb::DB> db;
   std::vector<rocksdb::ColumnFamilyHandle*> families;  // By Family.
   std::optional<RocksReader> reader;                   // Set while the database is open.
@@ -217,9 +223,20 @@ ports::ReadResult RocksStore::read(core::BytesView key, ports::Want want) const 
   rocksdb::ReadOptions options;
   options.read_tier = rocksdb::kBlockCacheTier;
   auto found = inside_->reader->look(key, want, options);
+  if (found && found->presence == ports::Presence::not_in_memory &&
+      inside_->cached_reads_left > 0) {
+    const OnlyCachedReads reads{inside_->cached_reads_left};
+    found = inside_->reader->look(key, want, {});
+    // RocksDB may have done without a filter. Then a worker must load it for the next reads.
+    if (reads.has_refused()) return {ports::Presence::not_in_memory, {}};
+  }
   // Other errors are reported by fetch, which can return them.
   if (!found) return {ports::Presence::not_in_memory, {}};
   return *std::move(found);
+}
+
+void RocksStore::allow_cached_reads(std::size_t blocks) {
+  if (inside_->env_of_reads) inside_->cached_reads_left = blocks;
 }
 
 std::optional<ports::Listing> RocksStore::list_in_memory(const core::Range& range,

@@ -3,8 +3,11 @@
 #include "store/rocks_store.h"
 
 #include <doctest/doctest.h>
+#include <fcntl.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <sys/uio.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -82,6 +85,46 @@ bool shrinks_below(std::uint64_t bytes, const std::string& path) {
     std::this_thread::yield();
   }
   return true;
+}
+
+// Also false if the file system cannot read without waiting.
+bool are_tables_in_page_cache(const std::string& path) {
+  bool are_all = true;
+  for (const auto& entry : fs::directory_iterator{path}) {
+    if (entry.path().extension() != ".sst") continue;
+    const int table = open(entry.path().c_str(), O_RDONLY | O_CLOEXEC);
+    char byte = 0;
+    const iovec into{&byte, 1};
+    are_all &= preadv2(table, &into, 1, 0, RWF_NOWAIT) == 1;
+    close(table);
+  }
+  return are_all;
+}
+
+TEST_CASE("the loop reads small blocks from the page cache, as many as it is allowed") {
+  RocksHome home;
+  std::vector<ports::RecordChange> changes;
+  for (std::size_t i = 1000; i < 2000; ++i) {
+    changes.push_back(make_change(std::to_string(i), make_value(i, make_noise(1000, i))));
+  }
+  changes.push_back(make_change("large", make_value(1, make_noise(100'000, 1))));
+  REQUIRE(home.store().write_patiently(batch_of(changes)).has_value());
+  home.chill();
+  home.chill();  // The first start has written the tables, and has cached their blocks.
+  auto& store = home.rocks();
+  const auto read = [&](std::size_t at) { return store.read(changes[at].key, ports::Want::values); };
+  REQUIRE(store.fetch(changes[0].key, ports::Want::values).has_value());
+  CHECK(read(100).presence == Presence::not_in_memory);
+
+  store.allow_cached_reads(2);
+  for (const std::size_t at : {100, 200}) {
+    const bool is_cached = are_tables_in_page_cache(home.path());
+    CHECK(read(at).record == (is_cached ? changes[at].after : core::Record{}));
+  }
+  CHECK(read(300).presence == Presence::not_in_memory);
+  store.allow_cached_reads(100);
+  CHECK(read(1000).presence == Presence::not_in_memory);
+  CHECK(store.fetch(changes[1000].key, ports::Want::values)->record == changes[1000].after);
 }
 
 TEST_CASE("deleted records give their space back, whatever their size") {
