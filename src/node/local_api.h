@@ -53,6 +53,11 @@ struct Answer {
   core::Bytes bytes;    // The result of the body.
   core::Hlc written{};  // The newest stamp of the call; zero: it wrote nothing.
 };
+// The body of a call has run, and its caller keeps the answer. That may leave only when the records
+// that the body saw or wrote are safe: see AnswersDue.
+struct Ran : Answer {
+  std::uint64_t turn = 0;  // Wait for AnswersDue of this turn; zero: the answer may leave at once.
+};
 struct Holders {
   std::size_t peers = 0;  // Members other than this node that durably hold the writes.
 };
@@ -105,7 +110,7 @@ struct RescueChunk {
 
 using LocalReply =
     std::variant<Answer, Refused, Scanned, CompareEntry, CompareSummary, WhyReport, Holders, Done,
-                 Said, Adopted, RescueChunk, ConflictListing, Verified>;
+                 Said, Adopted, RescueChunk, ConflictListing, Verified, Ran>;
 
 // Takes an answer of the node. Some calls are answered several times.
 using OnReply = std::function<void(LocalReply)>;
@@ -215,18 +220,14 @@ struct LocalCall : CallTerms {
   // `lacks_records`: that is why it waits.
   std::move_only_function<void(LocalCall&, bool lacks_records)> before_waiting{};
   bool must_wait = false;  // The caller has a reason of its own not to run it at once.
+  // A write that had to wait may be answered by Ran as soon as its body has run. Then the caller's
+  // next calls need not wait for the disk, too.
+  bool takes_ran = false;
 
   std::shared_ptr<replica::HeldRuns> held{};  // By the node, while the call waits.
 };
 
-// The body of a call with `before_waiting` has run at once. Its answer may leave only when the
-// records that it saw or wrote are safe: see AnswersDue.
-struct Ran : Answer {
-  std::uint64_t turn = 0;  // Wait for AnswersDue of this turn; zero: the answer may leave at once.
-};
-
-// The answers of all calls that have run at once, up to this turn, may leave if they asked for this
-// `ack`.
+// The answers that came as Ran, up to this turn, may leave if their calls asked for this `ack`.
 struct AnswersDue {
   Ack ack;
   std::uint64_t turn;

@@ -58,11 +58,15 @@ LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
   }
   const auto outcome = run_body(call, 0, ran, nullptr);
   if (outcome == Outcome::has_run && (call.is_write || transaction.has_read_unwritten())) {
-    ran.turn = turn_;
-    has_run_at_once_ = true;
-    has_run_durable_ |= call.is_write && call.ack == Ack::durable;
+    ran.turn = tell_when_due(call);
   }
   return outcome;
+}
+
+std::uint64_t LocalCalls::tell_when_due(const LocalCall& call) {
+  has_run_ = true;
+  has_run_durable_ |= call.is_write && call.ack == Ack::durable;
+  return turn_;
 }
 
 // False: some must be read from disk, or the call must look at them more closely.
@@ -268,8 +272,11 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
     return;
   }
   if (call.is_write) {
-    return answer_write(call.asker, call.ack, std::move(answer),
-                        replica_.transaction.being_cleared());
+    const auto& being_cleared = replica_.transaction.being_cleared();
+    if (call.takes_ran && being_cleared.empty()) {
+      return out_.at_once(Reply{call.asker.answer, Ran{std::move(answer), tell_when_due(call)}});
+    }
+    return answer_write(call.asker, call.ack, std::move(answer), being_cleared);
   }
   Effect reply = Reply{call.asker.answer, std::move(answer)};
   // At once if possible, so that reads are answered even while the store takes no batch.
@@ -296,7 +303,7 @@ void LocalCalls::answer_write(Asker asker, Ack ack, Answer answer,
 
 void LocalCalls::end_turn() {
   resume();
-  if (std::exchange(has_run_at_once_, false)) out_.after_written(AnswersDue{Ack::fast, turn_});
+  if (std::exchange(has_run_, false)) out_.after_written(AnswersDue{Ack::fast, turn_});
   if (std::exchange(has_run_durable_, false)) out_.after_synced(AnswersDue{Ack::durable, turn_});
   ++turn_;
 }

@@ -60,6 +60,8 @@ class LocalCalls {
   Scanned result_of(Scan scan, ports::Listing roots) const;
 
   Outcome run_at_once(LocalCall& call, Ran& ran);
+  // The call has run in this turn. Returns the number for Ran::turn.
+  std::uint64_t tell_when_due(const LocalCall& call);
   bool hold_keys(const LocalCall& call);
   // Requires that the transaction has begun, and ends it. If the run does not count, `lacks` says
   // why. `value_bytes`: as below.
@@ -103,7 +105,7 @@ class LocalCalls {
   std::size_t values_used_ = 0;  // Of these, for calls that have run.
   std::deque<std::pair<LocalCall, std::size_t>> for_values_;  // With the bytes that they need.
   std::uint64_t turn_ = 1;
-  bool has_run_at_once_ = false;  // In this turn, with an answer that must wait.
+  bool has_run_ = false;  // In this turn, a call whose caller keeps the answer until it is due.
   bool has_run_durable_ = false;  // Of these, one that asked for Ack::durable.
 };
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <functional>
 #include <span>
+#include <tuple>
 #include <utility>
 #include <variant>
 
@@ -76,6 +77,12 @@ bool tells_of_subscription(core::BytesView reply, const Command* command) {
 // A command without keys counts as one with a single key.
 std::size_t keys_or_one(const Request& request) {
   return std::max<std::size_t>(1, count_keys(request));
+}
+
+// For Slot::due_fast and Slot::due_durable.
+std::pair<std::uint64_t, std::uint64_t> turns_awaited(const node::Ran& ran, node::Ack ack) {
+  const bool is_durable = ran.written != core::Hlc{} && ack == node::Ack::durable;
+  return {is_durable ? 0 : ran.turn, is_durable ? ran.turn : 0};
 }
 
 template <typename... Visitors>
@@ -449,9 +456,7 @@ void Connection::run_call(node::LocalCall call, const Caller& caller) {
 void Connection::answer_when_due(const node::Ran& ran, node::Ack ack, core::Bytes bytes) {
   session_.written = std::max(session_.written, ran.written);
   if (ran.turn == 0) return answer(std::move(bytes));
-  const bool is_durable = ran.written != core::Hlc{} && ack == node::Ack::durable;
-  const auto due_fast = is_durable ? 0 : ran.turn;
-  const auto due_durable = is_durable ? ran.turn : 0;
+  const auto [due_fast, due_durable] = turns_awaited(ran, ack);
   // Answers that are due together share a slot.
   const bool needs_slot = slots_.empty() || slots_.back().due_fast != due_fast ||
                           slots_.back().due_durable != due_durable ||
@@ -488,7 +493,8 @@ std::vector<core::Bytes> Connection::keys_ahead() {
 
 void Connection::block_for(node::LocalCall& call, const Caller& caller) {
   call.asker = caller.asker();
-  open_slot(caller.ticket);
+  call.takes_ran = true;
+  open_slot(caller.ticket).ack = call.ack;
   blocked_by_ = caller.ticket;
 }
 
@@ -530,6 +536,10 @@ void Connection::on_reply(std::uint64_t ticket, node::LocalReply answered) {
     fill(slots_.back(), reply.take(), step == Operation::Step::done);
   } else if (auto* answer = std::get_if<node::Answer>(&answered)) {
     fill(*slot, std::move(answer->bytes), true);
+  } else if (auto* ran = std::get_if<node::Ran>(&answered)) {
+    session_.written = std::max(session_.written, ran->written);
+    std::tie(slot->due_fast, slot->due_durable) = turns_awaited(*ran, slot->ack);
+    fill(*slot, std::move(ran->bytes), true);
   } else {
     const auto* refused = std::get_if<node::Refused>(&answered);
     ++service_.clients.rejected["refused"];

@@ -95,6 +95,7 @@ class Connection {
     core::Bytes bytes;
     bool is_done = false;
     bool is_muted = false;
+    node::Ack ack = node::Ack::fast;  // Of a call that waits.
     // If one of these turns is not 0, `bytes` has whole answers of one or more commands. They may
     // leave when the answers of that turn are due (node::AnswersDue).
     std::uint64_t due_fast = 0;

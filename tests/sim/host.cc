@@ -318,18 +318,19 @@ void Host::take_turn() {
   arm_timer();
 }
 
-// As a connection does it: the answer of a call that runs at once waits here.
+// As a connection does it: the answer of a call that has run waits here.
 void Host::run(node::LocalCall& call) {
   call.before_waiting = [](node::LocalCall&, bool) {};
-  const auto ran = process_->node.run(call, now());
-  if (!ran) return;
-  node::Reply reply{call.asker.answer, node::Answer{*ran}};
-  if (ran->turn == 0) {
-    perform(std::move(reply));
-  } else {
-    const auto ack = ran->written == core::Hlc{} ? node::Ack::fast : call.ack;
+  call.takes_ran = true;
+  call.asker.answer = [this, answer = call.asker.answer, asked = call.ack](node::LocalReply heard) {
+    const auto* const ran = std::get_if<node::Ran>(&heard);
+    if (ran == nullptr) return answer(std::move(heard));
+    node::Reply reply{answer, node::Answer{*ran}};
+    if (ran->turn == 0) return perform(std::move(reply));
+    const auto ack = ran->written == core::Hlc{} ? node::Ack::fast : asked;
     process_->answers[ack].emplace_back(ran->turn, std::move(reply));
-  }
+  };
+  if (auto ran = process_->node.run(call, now())) call.asker.answer(*std::move(ran));
 }
 
 void Host::perform(node::AnswersDue&& effect) {

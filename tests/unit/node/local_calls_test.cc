@@ -549,6 +549,26 @@ TEST_CASE("a call that runs now has its answer at once, and may give it when the
   CHECK(is_due(host, durable->turn, Ack::durable));
 }
 
+TEST_CASE("a write that has waited hands its answer over when it has run, if its caller wants") {
+  FakeHost host{1};
+  host.start();
+  const auto key = core::encode_key("cold");
+  host.store.evicted.insert(key);
+  host.answers_syncs = false;
+  LocalCall call{{.is_write = true, .ack = Ack::durable}, host.asker(77), {key}};
+  call.takes_ran = true;
+  call.body = [&](RecordAccess& records) {
+    records.put(key, "v", 0);
+    return core::Bytes{"OK"};
+  };
+  host.deliver(std::move(call));
+  const auto ran = std::get<Ran>(host.reply_to(77).value());
+  CHECK(ran.bytes == "OK");
+  CHECK_FALSE(is_due(host, ran.turn, Ack::durable));
+  host.deliver(Synced{host.unsynced.front().sync});
+  CHECK(is_due(host, ran.turn, Ack::durable));
+}
+
 TEST_CASE("a call that cannot run now says whether a record is missing or writers pause") {
   FakeHost host{1};
   host.start();

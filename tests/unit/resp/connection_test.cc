@@ -278,6 +278,24 @@ TEST_CASE("answers of writes that ran at once leave in order, when their turn is
   CHECK_FALSE(server.client->has_calls_out());
 }
 
+TEST_CASE("a pipeline goes on when a write that had to wait has run; its answer leaves when safe") {
+  FakeServer server;
+  server.node.runs_now = true;
+  server.node.cold.insert(core::encode_key("a"));
+  server.ask("STARLING ACK durable");
+  CHECK(server.say(FakeServer::encode({"SET", "a", "1"}) + FakeServer::encode({"SET", "b", "2"}))
+            .empty());
+  CHECK_FALSE(server.node.value_of("b"));
+  server.node.thaw();
+  auto& reply = server.node.answers.at(0).second;
+  reply = node::Ran{std::get<node::Answer>(reply), 1};
+  server.service.due_fast = 1;
+  CHECK(server.hear().empty());
+  CHECK(server.node.value_of("b") == "2");
+  server.service.due_durable = 1;
+  CHECK(server.hear() == "+OK\r\n+OK\r\n");
+}
+
 TEST_CASE("a transaction that changes the acknowledgement is answered as it was begun") {
   FakeServer server;
   server.node.runs_now = true;
