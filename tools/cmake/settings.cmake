@@ -68,7 +68,9 @@ foreach(pair xxhash:libxxhash capnp:capnp rocksdb:rocksdb libuv:libuv openssl:op
   pkg_check_modules(${name} REQUIRED IMPORTED_TARGET ${package})
 endforeach()
 if(STARLING_FOR_RELEASE)
-  foreach(archives capnp:capnp:kj systemd:systemd:cap libuv:uv xxhash:xxhash hiredis:hiredis hiredis_ssl:hiredis_ssl:hiredis)
+  add_link_options(-static-libstdc++)
+  foreach(archives capnp:capnp:kj systemd:systemd:cap libuv:uv xxhash:xxhash hiredis:hiredis hiredis_ssl:hiredis_ssl:hiredis
+                   prometheus:prometheus-cpp-core jemalloc:jemalloc_pic)
     string(REPLACE ":" ";" archives ${archives})
     list(POP_FRONT archives name)
     list(TRANSFORM archives REPLACE ".+" "-l:lib\\0.a")

@@ -31,7 +31,9 @@ ARCHITECTURES = {62: ("amd64", "x86_64-linux-gnu"), 183: ("arm64", "aarch64-linu
 # Packages whose code is inside the programs themselves.
 COMPILED_IN = ("libcap-dev", "libcapnp-dev", "libcli11-dev", "libfmt-dev", "libhiredis-dev", "libjs-dygraphs", "liblua5.1-0-dev",
                "librocksdb-dev", "libspdlog-dev", "libsystemd-dev", "libtoml11-dev", "libuv1-dev", "libxxhash-dev", "lua-bitop-dev",
-               "libftxui-dev", "liblz4-dev", "lua-cjson-dev", "lua-cmsgpack-dev", "lua-struct-dev", "nlohmann-json3-dev")
+               "libftxui-dev", "liblz4-dev", "lua-cjson-dev", "lua-cmsgpack-dev", "lua-struct-dev", "nlohmann-json3-dev",
+               "libjemalloc-dev", "prometheus-cpp-dev", "libstdc++6")
+SMALLER = pathlib.Path("/release/lib")  # Forms of Debian's shared libraries that the script `libraries` has made.
 # A program names its loader by an absolute path. From the archive it is started through the loader instead.
 LAUNCHER = """#!/bin/sh
 bin=$(dirname "$(readlink -f "$0")")
@@ -113,7 +115,8 @@ class Contents:
             if copy.exists():
                 continue
             library = pathlib.Path("/usr/lib", self.triplet, name).resolve()
-            put(copy, library.read_bytes(), 0o755 if name == self.loader else 0o644)
+            form = SMALLER / name if (SMALLER / name).exists() else library
+            put(copy, form.read_bytes(), 0o755 if name == self.loader else 0o644)
             self.packages.add(run("dpkg-query", "--search", library).partition(": ")[0])
             self.add_libraries_of(library)
 
@@ -144,7 +147,9 @@ def package(contents, preset):
     data = tar_of(contents.root)
     put(control / "control", CONTROL.format(version=contents.version, architecture=contents.architecture, kib=len(data) // 1024))
     # dpkg-deb cannot use the filters of xz for machine code, which make the package smaller. Debian 12 reads them.
-    packed = subprocess.run(["xz", "-T1", "--x86" if contents.architecture == "amd64" else "--arm64", f"--lzma2={preset}"],
+    # Instructions of amd64 begin at any byte, those of arm64 at every fourth.
+    code, alignment = ("--x86", "pb=0") if contents.architecture == "amd64" else ("--arm64", "lc=2,lp=2")
+    packed = subprocess.run(["xz", "-T1", code, f"--lzma2={preset},{alignment}"],
                             input=data, stdout=subprocess.PIPE, check=True).stdout
     parts = {"debian-binary": "2.0\n", "control.tar.xz": lzma.compress(tar_of(control)), "data.tar.xz": packed}
     for name, content in parts.items():
