@@ -101,8 +101,9 @@ inline constexpr std::uint64_t horizon_step_seconds = 30;
 // A node that is alone and has let a host in purges nothing until that host is here, or for so
 // long. Most hosts arrive within seconds; one may be set up in one place and connected in another.
 inline constexpr std::uint64_t host_expected_ms = std::uint64_t{24} * 3600 * 1000;
-// While the disk is nearly full, what was deleted must leave it soon.
-inline constexpr std::uint64_t horizon_step_seconds_if_tight = 3;
+// While the disk is nearly full, what was deleted must leave it soon. Settling rounds up to a step
+// twice. It also keeps two moves of the horizon some seconds apart, however small the step is.
+inline constexpr std::uint64_t horizon_step_seconds_if_tight = 1;
 // Memory for the changes of the last cuts. 16 MiB hold 34,000 distinct small keys a second for 2.5
 // s. Twice that keeps a benchmark with 100,000 hot keys from pausing clients.
 inline constexpr std::size_t cut_sums_bytes_max = 32 * 1024 * 1024;
