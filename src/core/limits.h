@@ -104,6 +104,15 @@ inline constexpr std::uint64_t host_expected_ms = std::uint64_t{24} * 3600 * 100
 // While the disk is nearly full, what was deleted must leave it soon. Settling rounds up to a step
 // twice. It also keeps two moves of the horizon some seconds apart, however small the step is.
 inline constexpr std::uint64_t horizon_step_seconds_if_tight = 1;
+// A database with a life_max keeps dead records this much longer than that. Clocks may differ by
+// twice clock_ahead_ms_default. It is no setting, because all members must purge at the same cut.
+inline constexpr std::uint64_t life_margin_seconds = 1;
+// Such records leave in steps of about life_max. Like a step of the horizon, each one ends open
+// sessions and stops roots for two cuts. So steps must leave time for a repair, and be short.
+inline constexpr std::uint64_t life_step_seconds_min = 8;
+inline constexpr std::uint64_t life_step_seconds_max = 64;
+// Far from any overflow of an expiry.
+inline constexpr std::uint64_t life_max_seconds_max = std::uint64_t{3650} * 24 * 3600;
 // Memory for the changes of the last cuts. 16 MiB hold 34,000 distinct small keys a second for 2.5
 // s. Twice that keeps a benchmark with 100,000 hot keys from pausing clients.
 inline constexpr std::size_t cut_sums_bytes_max = 32 * 1024 * 1024;

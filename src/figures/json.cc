@@ -54,6 +54,11 @@ void put_stability(Json& json, const node::Status& status) {
   if (status.former_origin != core::NodeId{}) {
     json["former_id"] = core::to_text(status.former_origin);
   }
+  json["life_max"] = Json::array();
+  for (core::Space database = 0; database < core::databases; ++database) {
+    const auto seconds = status.life_max_seconds[database];
+    if (seconds > 0) json["life_max"].push_back({{"database", database}, {"seconds", seconds}});
+  }
 }
 
 bool counts_for_equality(const node::MemberStatus& member) {

@@ -30,6 +30,7 @@ const char* reason_of(Refusal refusal) {
     case Refusal::corrupt:
     case Refusal::too_large:
     case Refusal::too_many_elements:
+    case Refusal::strings_only:
     case Refusal::overloaded:
       break;  // These refuse single calls, not all writes.
   }
@@ -61,6 +62,7 @@ Status Node::status(core::Now now, Members members) {
   status.live_records = replica_.records.live_records();
   status.expiring_records = replica_.records.expiring_records();
   status.keys = replica_.keys();
+  status.life_max_seconds = replica_.life_limits.seconds();
   status.directory_entries = replica_.records.directory().entries();
   status.pending_sweeps = replica_.sweeper.pending();
   status.cached_record_bytes = replica_.records.cached_bytes();
@@ -114,8 +116,8 @@ void Node::add_stability(Status& status) {
   status.completeness = stability.completeness();
   status.is_current = stability.is_current();
   status.acknowledged = tracker_.acknowledgement();
-  status.counters.purged = replica_.purger().purged_total();
-  status.counters.expired = replica_.purger().expired_total();
+  status.counters.purged += replica_.purger().purged_total();
+  status.counters.expired += replica_.purger().expired_total();
   status.rescued_records = replica_.records.rescued();
   if (const auto& held = horizon_watch_.held()) {
     status.held_by = {held->by, name_of(held->by), held->acknowledged,

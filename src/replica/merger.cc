@@ -325,7 +325,10 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored
   if (keeps_loser) keep_as_sibling(key, loser);
   remove_replaced(record, places);
   if (stored.presence == ports::Presence::corrupt) replica_.note_corrupt(key, stored.record.head);
-  const bool is_gain = was_lost(work, record.head, stored);
+  // Under a life_max, what had replaced an expired value may have aged before that value does.
+  const bool may_have_aged =
+      replica_.life_limits.of(key) && !record.head.is_live(replica_.life_time().ms());
+  const bool is_gain = !may_have_aged && was_lost(work, record.head, stored);
   const auto taken_before = work.merged.taken;
   merge_in(work, key, std::move(record));
   if (is_gain && work.merged.taken > taken_before) ++work.gained;
@@ -419,6 +422,7 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
                           stored.record.head.stamp == head.stamp;
   const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
   if (record.is_bare && (!amends_ours || is_share)) return false;
+  if (!replica_.life_limits.admits(incoming.key, head)) return false;
   if (stored.presence == ports::Presence::corrupt) {
     // Any member may bring back the very version that is unreadable here. If no member has it any
     // more, a newer one takes its place. That was not deleted: the delete would be here.
@@ -477,7 +481,7 @@ bool Merger::was_lost(const Work& work, const core::RecordHead& head,
   if (!is_below || !work.terms || !work.terms->are_we_current) return false;
   if (!amends(head, stored)) return true;
   const auto& made = head.made();
-  return terms_now(*work.terms).is_peer_current &&
+  return terms_now(*work.terms).is_peer_current && !core::is_reserved(made.origin) &&
          replica_.stability.membership_history().covers(made.origin, made.hlc);
 }
 

@@ -62,6 +62,7 @@ struct Persisted {
   core::Stamp shared_since{};
   Directory directory{};
   bool needs_sweeps = false;
+  core::BySpace life_max_seconds{};  // See Meta::life_max.
 
   // Call it for each entry of the directory, when `horizon` is set.
   void note_entry(core::BytesView key, core::BytesView value) {

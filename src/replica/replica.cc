@@ -29,6 +29,7 @@ Replica::Replica(const Options& options_, const Persisted& persisted, const port
       transaction{*this},
       range_loader{*this},
       sweeper{*this, persisted.needs_sweeps},
+      life_limits{*this, persisted.life_max_seconds},
       clock_{{options.clock_ahead_ms_max, core::limits::clock_lease_ms}, persisted.clock_lease},
       on_written_here_{std::move(seams.on_written_here)},
       on_changed_{std::move(seams.on_changed)},
@@ -90,6 +91,7 @@ Requests Replica::end_turn() {
   in_flight_since_ms_ = std::exchange(open_since_ms_, std::nullopt).value_or(life_time().ms());
   expiry_watch_.end_turn(in_flight_since_ms_);
   purger_.end_turn();
+  life_limits.end_turn();
   loader_.update();
   loader_.end_turn();
   leaf_saver_.end_turn();
@@ -138,6 +140,9 @@ void Replica::settle_written() {
   oldest_in_flight_.reset();
   for (auto& change : answer.records) {
     stability.on_stored(change.after.head.made());
+    if (core::space_of(change.key) == core::documents) {
+      life_limits.on_document(change.key, change.after.head);
+    }
     if (expiry_watch_.is_on()) {
       expiry_watch_.on_changed(change.key, change.before, change.after.head, in_flight_since_ms_);
       on_changed_(change);
@@ -161,7 +166,8 @@ std::optional<core::Instant> Replica::next_deadline() const {
   if (written_) first = next_turn();
   for (const auto& one :
        {outbox.next_deadline(), purger_.next_deadline(), expiry_watch_.next_deadline(),
-        merger_.next_deadline(), sweeper.next_deadline(), range_loader.next_deadline()}) {
+        merger_.next_deadline(), sweeper.next_deadline(), range_loader.next_deadline(),
+        life_limits.next_deadline()}) {
     core::take_earlier(first, one);
   }
   return first;
@@ -466,6 +472,7 @@ void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head
   }
   auto record = stored.record;
   if (!records.remove(key, head)) return;
+  if (core::space_of(key) == core::documents) life_limits.on_document_removed();
   if (core::space_of(key) != core::siblings) doubt(core::key_for_users(key));
   if (fate != stability::Fate::rescued) return;
   // The rescue list has one record for each key, so a sibling goes into the journal.

@@ -27,6 +27,7 @@
 #include "replica/disk_watch.h"
 #include "replica/expiry_watch.h"
 #include "replica/leaf_saver.h"
+#include "replica/life_limits.h"
 #include "replica/loader.h"
 #include "replica/merger.h"
 #include "replica/options.h"
@@ -112,6 +113,10 @@ class Replica {
   // Writes wait: this node's clock has not been compared with that of any other yet.
   void set_clock_unjudged(bool is_unjudged) { is_clock_unjudged_ = is_unjudged; }
   bool is_clock_unjudged() const { return is_clock_unjudged_; }
+  // Nothing shows that the clock is wrong.
+  bool is_clock_trusted() const {
+    return !is_clock_unjudged_ && !clock_off_by_ms_ && !clock_.must_refuse_writes(common_);
+  }
 
   // Closes the turn: starts background scans, then builds one batch. The driver performs the
   // returned requests before all other effects of this turn. Returns none while the store is still
@@ -281,6 +286,7 @@ class Replica {
   Transaction transaction;
   RangeLoader range_loader;
   Sweeper sweeper;
+  LifeLimits life_limits;
 
  private:
   void settle_written();

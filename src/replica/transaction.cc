@@ -297,6 +297,18 @@ core::Stamp Transaction::stamp_above(core::Hlc floor) {
   return stamp.value_or(core::Stamp{floor, replica_.options.id});
 }
 
+void Transaction::keep_life_max(core::BytesView key, core::RecordHead& head) {
+  const auto life = replica_.life_limits.of(key);
+  if (!life) return;
+  if (core::is_element(key)) {
+    // A sweep may still end elements from before the limit.
+    if (role_ != Role::upkeep || head.is_live(now_ms_)) refuse(Refusal::strings_only);
+  } else if (!head.tombstone) {
+    // Stamps may be ahead of the clock that life times follow.
+    head.expiry_ms = life->expiry_for(std::min(head.stamp.hlc.ms(), now_ms_), head.expiry_ms);
+  }
+}
+
 const core::Record* Transaction::change(Slot& slot, How how, core::Record&& after,
                                         Presence presence) {
   const auto& key = slot.pin.key();
@@ -306,6 +318,7 @@ const core::Record* Transaction::change(Slot& slot, How how, core::Record&& afte
   slot.how = how;
   slot.after.presence = presence;
   slot.after.record = std::move(after);
+  if (is_own(how)) keep_life_max(key, slot.after.record.head);
   bytes_ -= std::exchange(slot.bytes, key.size() + slot.after.record.value.size());
   bytes_ += slot.bytes;
   if (core::is_element(key) || how == How::derived) {
@@ -362,6 +375,7 @@ bool Transaction::set_written_expiry(core::BytesView key, std::uint64_t expiry_m
   auto* const slot = find(key);
   if (slot == nullptr || slot->how != How::written) return false;
   slot->after.record.head.expiry_ms = expiry_ms;
+  keep_life_max(key, slot->after.record.head);
   return true;
 }
 

@@ -146,6 +146,8 @@ class Transaction {
   Slot* find(core::BytesView key);
   Slot* pin(core::BytesView key, ports::Want want, Known known = Known::nothing);
   const Slots& slots_by_key();
+  // In a database with a life_max: shortens the life time of a string, and refuses an element.
+  void keep_life_max(core::BytesView key, core::RecordHead& head);
   const core::Record* change(Slot& slot, How how, core::Record&& after,
                              ports::Presence presence = ports::Presence::found);
   RangeCache::Run* run_at(const Span& rest, core::Direction direction, bool needs_rows);

@@ -95,6 +95,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "invitation";
     case ports::Meta::places_met:
       return "places_met";
+    case ports::Meta::life_max:
+      return "life_max";
     case ports::Meta::host_expected:
       return "host_expected";
   }

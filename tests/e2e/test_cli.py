@@ -43,7 +43,7 @@ def keys_of(output):
 
 def program_itself(node):
     with checks.case("help shows examples before options, and usage errors say what to type"):
-        for command in ([], ["init"], ["diff"], ["check"], ["get"], ["why"], ["rescue"], ["adopt"], ["verify"],
+        for command in ([], ["init"], ["diff"], ["check"], ["get"], ["why"], ["rescue"], ["adopt"], ["verify"], ["life-max"],
                         ["export"], ["import"]):
             text = cli(node, *command, "--help").decode()
             assert text.index("Examples:") < text.index("Options:"), text

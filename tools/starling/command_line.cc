@@ -47,6 +47,7 @@ class CommandLine {
     add_everywhere();
     add_life();
     add_data();
+    add_life_max();
     add_watch();
     add_transfer();
     add_comparison();
@@ -529,6 +530,21 @@ class CommandLine {
         ->add_flag("--yes", adopt_.has_yes, "Do not ask for confirmation");
   }
 
+  void add_life_max() {
+    auto* const life_max = command(
+        "life-max", life_max_,
+        "Give the values of a database a longest life, for sessions and caches",
+        "  starling life-max                          the databases that have one\n"
+        "  starling life-max 7d --db 1 --yes          values of database 1 live for at most 7 "
+        "days\n"
+        "Deleted and expired keys of such a database leave the disks after this time, even while\n"
+        "a member is away. SET without an expiry gets this one. EXPIRE and PERSIST cannot go\n"
+        "beyond it: it counts from the last write of the value. The database must be empty, keeps\n"
+        "the limit for good, and takes only strings: no hashes, sets, sorted sets or INCR.\n");
+    life_max->add_option("TIME", life_max_.typed, "From 1s to 3650d");
+    life_max->add_flag("--yes", life_max_.has_yes, "Do not ask for confirmation");
+  }
+
   void add_verify() {
     auto* const verify = command(
         "verify", verify_,
@@ -664,6 +680,21 @@ class CommandLine {
     const bool is_by_rules = app_.get_subcommand("health")->get_option("--spec")->count() > 0;
     if (is_by_rules) health.specification = health_specification_;
     return {};
+  }
+
+  Outcome<void> finish(LifeMax& life_max) {
+    if (life_max.typed.empty()) return {};
+    const auto life = parse_duration(life_max.typed, std::chrono::days{3650});
+    if (!life || life->count() % 1000 != 0) {
+      return trouble(
+          "life-max " + escaped(life_max.typed) +
+              ": not a time; write a number and one of the units s, m, h and d, up to 3650d",
+          "starling life-max 7d --db 1");
+    }
+    life_max.life = *life;
+    if (invocation_.access.database) return {};
+    return trouble("life-max: name the database",
+                   "starling life-max " + life_max.typed + " --db 1");
   }
 
   Outcome<void> finish(Diff& diff) {
@@ -862,6 +893,7 @@ class CommandLine {
   std::string since_;
   Rescue rescue_;
   std::string rescue_action_;
+  LifeMax life_max_;
   Adopt adopt_;
   Verify verify_;
 };

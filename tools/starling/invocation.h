@@ -145,6 +145,11 @@ struct Rescue {
   bool is_dry_run = false;
   std::optional<std::size_t> keys_max;  // At most this many are shown.
 };
+struct LifeMax {
+  std::string typed;  // The time; empty: only show the limits.
+  std::chrono::milliseconds life{};
+  bool has_yes = false;
+};
 struct Adopt {
   bool has_yes = false;
 };
@@ -186,7 +191,7 @@ struct Restore {
 using Command = std::variant<Init, Status, Figures, Members, Health, Spec, Report, Top, Doctor,
                              Version, Get, Set, Del, Scan, Export, Import, Watch, Check, Diff, Why,
                              Conflicts, Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite,
-                             Join, RotateKey, Reunite, Backup, Restore, Expose, Upgrade>;
+                             Join, RotateKey, Reunite, Backup, Restore, Expose, Upgrade, LifeMax>;
 
 struct Invocation {
   Access access;
@@ -222,6 +227,7 @@ Outcome<Exit> run(const Why& command, Context context);
 Outcome<Exit> run(const Conflicts& command, Context context);
 Outcome<Exit> run(const Precedents& command, Context context);
 Outcome<Exit> run(const Rescue& command, Context context);
+Outcome<Exit> run(const LifeMax& command, Context context);
 Outcome<Exit> run(const Adopt& command, Context context);
 Outcome<Exit> run(const Verify& command, Context context);
 Outcome<Exit> run(const Freeze& command, Context context);

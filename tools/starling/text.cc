@@ -325,7 +325,7 @@ std::string stamp_text(std::string_view stamp, Milliseconds age) {
   return date_text(*ms) + " " + text;
 }
 
-std::optional<Milliseconds> parse_duration(std::string_view text) {
+std::optional<Milliseconds> parse_duration(std::string_view text, Milliseconds longest) {
   struct Unit {
     std::string_view name;
     std::uint64_t ms;
@@ -333,7 +333,7 @@ std::optional<Milliseconds> parse_duration(std::string_view text) {
   constexpr std::uint64_t day = 86'400'000;
   constexpr std::array<Unit, 5> units{
       {{"ms", 1}, {"s", 1000}, {"m", 60'000}, {"h", 3'600'000}, {"d", day}}};
-  constexpr auto most = 7 * day;
+  const auto most = static_cast<std::uint64_t>(longest.count());
   const auto digits = text.find_first_not_of("0123456789");
   if (digits == 0 || digits == std::string_view::npos) return std::nullopt;
   const auto number = whole_number(text.substr(0, digits));

@@ -60,8 +60,9 @@ std::string date_text(std::uint64_t ms_since_epoch);                 // 2026-03-
 // is only escaped.
 std::string stamp_text(std::string_view stamp, Milliseconds age);
 
-// "30s", "500ms", "2m", "1h": more than zero, at most a day. The unit is required.
-std::optional<Milliseconds> parse_duration(std::string_view text);
+// "30s", "500ms", "2m", "1h": more than zero, at most `longest`. The unit is required.
+std::optional<Milliseconds> parse_duration(std::string_view text,
+                                           Milliseconds longest = std::chrono::days{7});
 // The milliseconds of a stamp in the daemon's format, "<milliseconds>+<logical>".
 std::optional<std::uint64_t> milliseconds_of_stamp(std::string_view text);
 

@@ -8,7 +8,8 @@ namespace starling::node::testing {
 namespace {
 
 core::NodeId id(FakeHost& host) { return host.node.status(host.now).id; }
-std::string address(FakeHost& host) { return "host-" + std::to_string(id(host).value) + ":1"; }
+std::string address_of(core::NodeId id) { return "host-" + std::to_string(id.value) + ":1"; }
+std::string address(FakeHost& host) { return address_of(id(host)); }
 
 }
 
@@ -87,8 +88,8 @@ bool FakeTrio::pass_on(FakeHost& from) {
       to.deliver(FrameReceived{id(from), std::move(frame.frame)});
   }
   for (auto& datagram : datagrams) {
-    for (auto* to : hosts_) {
-      if (address(*to) != datagram.to || away.contains(to)) continue;
+    for (std::uint64_t number = 1; auto* to : hosts_) {
+      if (address_of({number++}) != datagram.to || away.contains(to)) continue;
       if (is_udp_blocked || apart.contains({&from, to})) continue;
       to->deliver(DatagramReceived{address(from), std::move(datagram.datagram)});
     }

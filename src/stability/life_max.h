@@ -1,0 +1,55 @@
+#pragma once
+// The rules of a database in which no value outlives its write by more than `life_max`. There a
+// tombstone may be purged by its age alone: every value that it has deleted has expired by then,
+// also on a host that is away. Pure rules over one record; replica/life_limits.h applies them.
+//
+//   write ──at most life_max──▶ expiry or delete ──life_max + margin──▶ aged: purged and refused
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+
+#include "core/limits.h"
+#include "core/record.h"
+#include "core/stamp.h"
+
+namespace starling::stability {
+
+struct LifeMax {
+  std::uint64_t seconds = 0;  // Not zero.
+
+  // The expiry that a value gets if a client asks for `wanted_ms`; 0 asks for no expiry.
+  constexpr std::uint64_t expiry_for(std::uint64_t written_ms, std::uint64_t wanted_ms) const {
+    const auto latest = written_ms + seconds * 1000;
+    return wanted_ms == 0 ? latest : std::min(wanted_ms, latest);
+  }
+
+  // False for a value whose writer did not know the limit. No node that knows it accepts that.
+  constexpr bool allows(const core::RecordHead& head) const {
+    return head.tombstone || head.expiry_ms == expiry_for(head.stamp.hlc.ms(), head.expiry_ms);
+  }
+
+  // What the holder of such a value stores instead. Every holder computes the same amendment. It
+  // directly follows the last change of the record, so it takes back no later EXPIRE.
+  constexpr core::RecordHead shortened(core::RecordHead head) const {
+    head.amended = {{head.made().hlc.value + 1}, core::origin_of_expiry};
+    head.expiry_ms = expiry_for(head.stamp.hlc.ms(), head.expiry_ms);
+    return head;
+  }
+
+  // Records that are purgeable at or below this reading are aged at `cut`.
+  constexpr core::Hlc aged_at(core::Cut cut) const {
+    const auto age = seconds + core::limits::life_margin_seconds;
+    return core::end_of({cut.second - std::min(cut.second, age)});
+  }
+
+  // The cut at which records have aged last. Steps are powers of two, so that databases with
+  // different limits take theirs together.
+  constexpr core::Cut step_below(core::Cut cut) const {
+    const auto step = std::bit_floor(std::clamp(seconds, core::limits::life_step_seconds_min,
+                                                core::limits::life_step_seconds_max));
+    return {cut.second / step * step};
+  }
+};
+
+}

@@ -1,0 +1,62 @@
+"""A database with a life_max on two real nodes: it is set and shown with the command line client, limits every life time,
+and loses its dead keys while the other node is down. That node brings nothing back."""
+import pathlib
+import sys
+import tempfile
+
+import redis
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+
+checks = Checks()
+
+
+def client(node, database=1):
+    return redis.Redis(port=node.redis_port, db=database, decode_responses=True)
+
+
+def refusal(call):
+    try:
+        call()
+    except redis.ResponseError as error:
+        return str(error)
+    return "it was accepted"
+
+
+with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+    with Cluster(pathlib.Path(folder, "c"), 2) as cluster:
+        a, b = checks.nodes = cluster.nodes
+        cluster.wait_equal(timeout=30)
+        with checks.case("only an empty database gets a life_max, and keeps it"):
+            client(a, 0).set("kept", "v")
+            contains(a.cli("life-max", "1s", "--db", "0", "--yes").stderr, "only an empty database")
+            contains(a.cli("life-max", "1s", "--yes").stderr, "name the database")
+            contains(a.cli("life-max", "1s", "--db", "1").stderr, "--yes")
+            a.cli("life-max", "1s", "--db", "1", "--yes", check=True)
+            a.cli("life-max", "30d", "--db", "2", "--yes", check=True)
+            wait_until(lambda: b.cli("life-max", "--plain").stdout == "1\t1\n2\t2592000\n", 10, "the other node has both limits")
+            contains(b.cli("life-max", "2s", "--db", "1", "--yes").stderr, "keeps it")
+        with checks.case("it takes only strings, and no life time goes beyond it"):
+            month = client(b, 2)
+            for write in (lambda: month.incr("n"), lambda: month.hset("h", "f", "v"), lambda: month.sadd("s", "m"),
+                          lambda: month.eval("return redis.call('zadd', 'z', 1, 'm')", 0)):
+                contains(refusal(write), "takes only strings")
+            month.set("k", "v")
+            client(b, 0).set("moved", "v")
+            client(b, 0).move("moved", 2)
+            for change in (lambda: None, lambda: month.persist("k"), lambda: month.expire("k", 10**8)):
+                change()
+                assert all(2_591_990 < month.ttl(key) <= 2_592_000 for key in ("k", "moved"))
+        with checks.case("dead keys leave while a member is down, and stay away when it returns"):
+            client(a).mset({f"session:{i}": i for i in range(1000)})
+            wait_until(lambda: client(b).dbsize() == 1000, 10, "the other node has the sessions")
+            b.kill()
+            wait_until(lambda: client(a).dbsize() == 0, 20, "the expired sessions are purged")
+            b.start()
+            b.wait_ready()
+            equal(b.status()["life_max"], a.status()["life_max"])
+            wait_until(lambda: client(b).dbsize() == 0, 20, "the node that was down has purged them, too")
+            equal((client(a).dbsize(), client(b, 0).get("kept")), (0, "v"))
+checks.end()

@@ -1,0 +1,325 @@
+// A model of one key in a database with a life_max, with the real code of stability/life_max.h.
+// Hosts exchange records and documents only when a history lets them, so each may be away for any
+// time. There is no horizon: only age removes a record. Records age every second, which is earlier
+// than in the steps of a node.
+
+#include "stability/life_max.h"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/prng.h"
+
+namespace starling::model::life_max_test {
+namespace {
+
+using Head = std::optional<core::RecordHead>;
+using stability::LifeMax;
+
+// What a history leaves out or adds.
+enum class Variant {
+  as_built,
+  prolongs,       // EXPIRE counts the limit from now, not from the write.
+  no_margin,      // Records age a second earlier.
+  takes_all,      // A host takes values whose writer did not know the limit.
+  no_walk,        // A host keeps such values when it learns of the limit.
+  amends_now,     // It shortens them by an ordinary EXPIRE.
+  only_copy_aged  // A clock that is far ahead removes a record that no other host holds.
+};
+
+struct Store {
+  Head record;
+  std::uint64_t life = 0;    // Seconds; 0: it has no document.
+  std::uint64_t walked = 0;  // As Meta::life_max.
+};
+
+struct Host {
+  std::uint64_t skew = 0;  // Seconds that its clock is ahead.
+  Store present, durable, backup;
+  Head seen;  // The newest version that it has held since it lost data.
+};
+
+enum class Act {
+  tick,
+  write,
+  erase,
+  persist,
+  expire,  // In a second.
+  declare_short,
+  declare_long,
+  get_document,
+  walk,
+  get_record,
+  remove_aged,
+  sync,
+  power_loss,
+  back_up,
+  restore,
+  clock_far_ahead,  // For a moment, and nobody notices: everything ages.
+  last_of_them,
+};
+struct Action {
+  Act act;
+  std::size_t host = 0;
+  std::size_t from = 0;
+};
+
+class History {
+ public:
+  // The first promise that is broken; empty: none.
+  static std::string broken_by(const std::vector<Action>& way, Variant variant) {
+    History history{variant};
+    for (const auto& [act, at, from] : way) {
+      auto& host = history.hosts_[at];
+      history.apply(act, host, history.hosts_[from].durable);
+      if (history.reads_older(host)) return "a host reads an older value than before";
+      if (auto broken = History{history}.heal(); !broken.empty()) return broken;
+    }
+    return {};
+  }
+
+ private:
+  explicit History(Variant variant) : variant_{variant} { hosts_[2].skew = 1; }
+
+  void apply(Act act, Host& host, const Store& other) {
+    switch (act) {
+      case Act::tick:
+        ++second_;
+        return;
+      case Act::write:
+        return write(host, {});
+      case Act::erase:
+        return is_live(host) ? write(host, {.tombstone = true}) : void();
+      case Act::persist:
+        return amend(host, 0);
+      case Act::expire:
+        return amend(host, now_ms(host) + 1000);
+      case Act::declare_short:
+      case Act::declare_long:
+        return is_live(host) ? void() : learn(host, act == Act::declare_short ? 2 : 3);
+      case Act::get_document:
+        return learn(host, other.life);
+      case Act::walk:
+        return walk(host);
+      case Act::get_record:
+        return take(host, other.record);
+      case Act::remove_aged:
+        return remove_aged(host);
+      case Act::sync:
+        return sync(host);
+      case Act::power_loss:
+        return go_back(host, host.durable);
+      case Act::back_up:
+        host.backup = host.durable;
+        return;
+      case Act::restore:
+        return lose(host, host.backup);
+      case Act::clock_far_ahead:
+        if (host.durable.life > 0) lose(host, {{}, host.durable.life, host.durable.walked});
+        return;
+      case Act::last_of_them:
+        return;
+    }
+  }
+
+  std::uint64_t now_ms(const Host& host) const { return (second_ + host.skew) * 1000; }
+  bool is_live(const Host& host) const {
+    return host.present.record && host.present.record->is_live(now_ms(host));
+  }
+  // Leaves room for the amendments of LifeMax::shortened.
+  core::Stamp stamp(const Host& host) {
+    const auto stored_ms = host.present.record ? host.present.record->made().hlc.ms() : 0;
+    const auto ms = std::max(now_ms(host), stored_ms);
+    return {{core::Hlc::from_ms(ms).value + 4 * ++stamps_}, {~std::uint64_t{0}}};
+  }
+
+  void write(Host& host, core::RecordHead head) {
+    head.stamp = stamp(host);
+    const LifeMax life{host.present.life};
+    if (life.seconds > 0 && !head.tombstone) head.expiry_ms = life.expiry_for(now_ms(host), 0);
+    host.present.record = head;
+  }
+
+  void amend(Host& host, std::uint64_t expiry_ms) {
+    if (!is_live(host)) return;
+    auto& head = *host.present.record;
+    head.amended = stamp(host);
+    const auto from = variant_ == Variant::prolongs ? now_ms(host) : head.stamp.hlc.ms();
+    const LifeMax life{host.present.life};
+    head.expiry_ms = life.seconds > 0 ? life.expiry_for(from, expiry_ms) : expiry_ms;
+  }
+
+  static void learn(Host& host, std::uint64_t life) {
+    auto& known = host.present.life;
+    if (life > 0 && (known == 0 || life < known)) known = life;
+  }
+
+  bool allows(std::uint64_t life, const core::RecordHead& head) const {
+    const bool is_prolonged =
+        variant_ == Variant::prolongs && head.is_amended() && head.expiry_ms != 0;
+    return life == 0 || is_prolonged || LifeMax{life}.allows(head);
+  }
+
+  void walk(Host& host) {
+    auto& [record, life, walked] = host.present;
+    if (walked == life) return;
+    sync(host);
+    walked = life;
+    if (!record || allows(life, *record) || variant_ == Variant::no_walk) return;
+    const core::Stamp fresh{stamp(host).hlc, core::origin_of_expiry};
+    record = LifeMax{life}.shortened(*record);
+    if (variant_ == Variant::amends_now) record->amended = fresh;
+  }
+
+  bool is_aged(const Host& host, const core::RecordHead& head) const {
+    const auto from = core::purgeable_from(head);
+    const auto cut = second_ + host.skew + (variant_ == Variant::no_margin ? 1 : 0);
+    // A stamp of the model stands for any moment of its second, also the first.
+    return host.present.life > 0 && from &&
+           from->ms() <= LifeMax{host.present.life}.aged_at({cut}).ms();
+  }
+
+  void take(Host& host, const Head& record) {
+    if (!record || is_aged(host, *record)) return;
+    if (!allows(host.present.life, *record) && variant_ != Variant::takes_all) return;
+    host.present.record = std::max(host.present.record, record);
+  }
+
+  void remove_aged(Host& host) {
+    if (!host.present.record || !is_aged(host, *host.present.record)) return;
+    sync(host);  // It was written seconds ago.
+    host.present.record.reset();
+  }
+
+  void sync(Host& host) {
+    host.durable = host.present;
+    const auto& record = host.present.record;
+    // The amendment of a walk is no command of a client.
+    if (record && !core::is_reserved(record->amended.origin)) {
+      newest_ = std::max(newest_, record);
+    }
+  }
+
+  static void go_back(Host& host, const Store& store) {
+    host.present = host.durable = Store{store};
+    host.seen.reset();
+  }
+
+  // A host loses only what another host holds, too.
+  void lose(Host& host, const Store& left) {
+    const auto& [record, life, walked] = host.durable;
+    const auto has_all = [&](const Host& other) {
+      return &other != &host && other.durable.life == life &&
+             (other.durable.record >= record || variant_ == Variant::only_copy_aged);
+    };
+    if (std::ranges::any_of(hosts_, has_all)) go_back(host, left);
+  }
+
+  bool reads_older(Host& host) {
+    const auto& record = host.present.record;
+    const bool is_older = is_live(host) && host.seen && record->stamp < host.seen->stamp;
+    host.seen = std::max(host.seen, record);
+    return is_older;
+  }
+
+  // All hosts meet. Then each reads what the newest command has left, within the limit.
+  std::string heal() {
+    for (int round = 0; round < 2; ++round) {
+      for (auto& host : hosts_) {
+        for (const auto& other : hosts_) learn(host, other.present.life);
+        for (const auto& other : hosts_) take(host, other.durable.record);
+        walk(host);
+        sync(host);
+      }
+    }
+    const auto life = hosts_[0].present.life;
+    auto wanted = newest_;
+    if (wanted && !allows(life, *wanted)) wanted = LifeMax{life}.shortened(*wanted);
+    for (auto& host : hosts_) {
+      for (const auto& other : hosts_) take(host, other.durable.record);
+      const bool must_live = wanted && wanted->is_live(now_ms(host));
+      if (is_live(host) && (!must_live || host.present.record->stamp != wanted->stamp)) {
+        return "a deleted, replaced or expired value is back";
+      }
+      if (must_live && !is_live(host)) return "a live value is gone";
+    }
+    return {};
+  }
+
+  Variant variant_;
+  std::array<Host, 3> hosts_;
+  std::uint64_t second_ = 10;
+  std::uint64_t stamps_ = 0;
+  Head newest_;  // Of all versions that commands have made, and that were durable.
+};
+
+std::vector<Action> random_way(std::uint64_t seed) {
+  core::Prng random{seed};
+  // Each way prefers other actions; otherwise all would be alike.
+  std::vector<Act> acts{Act::tick, Act::sync};
+  for (int act = 0; act < static_cast<int>(Act::last_of_them); ++act) {
+    acts.insert(acts.end(), random.below(4), static_cast<Act>(act));
+  }
+  std::vector<Action> way(60);
+  for (auto& action : way) {
+    action = {acts[random.below(acts.size())], random.below(3), random.below(3)};
+  }
+  return way;
+}
+
+TEST_CASE("under a life_max no value comes back, and none is lost") {
+  const char* const wanted = std::getenv("STARLING_MODEL_WALKS");
+  const std::uint64_t walks = wanted == nullptr ? 10'000 : std::stoull(wanted);
+  for (std::uint64_t seed = 1; seed <= walks; ++seed) {
+    const auto broken = History::broken_by(random_way(seed), Variant::as_built);
+    if (!broken.empty()) FAIL("seed ", seed, ": ", broken);
+  }
+}
+
+void expect_needed(Variant variant, const std::vector<Action>& way) {
+  CAPTURE(variant);
+  CHECK(History::broken_by(way, variant) != "");
+  CHECK(History::broken_by(way, Variant::as_built) == "");
+}
+
+TEST_CASE("each rule of a life_max is needed") {
+  using enum Act;
+  // Host 2 writes a value, and deletes it when host 1 has it.
+  const auto after_delete = [](std::vector<Action> way, const std::vector<Action>& more) {
+    way.insert(way.end(), {{write, 2}, {sync, 2}, {get_record, 1, 2}, {erase, 2}, {sync, 2}});
+    way.insert(way.end(), more.begin(), more.end());
+    return way;
+  };
+  const std::vector<Action> all_know{
+      {declare_short, 2}, {sync, 2}, {get_document, 1, 2}, {sync, 1}};
+  const std::vector<Action> declared_later{
+      {sync, 1}, {declare_short, 2}, {tick}, {tick}, {tick}, {tick}, {remove_aged, 2},
+      {walk, 2}, {get_record, 2, 1}};
+  expect_needed(
+      Variant::prolongs,
+      after_delete(all_know, {{tick}, {tick}, {persist, 1}, {tick}, {remove_aged, 2}, {sync, 2}}));
+  expect_needed(Variant::no_margin,
+                after_delete(all_know, {{tick}, {tick}, {remove_aged, 2}, {sync, 2}}));
+  expect_needed(Variant::only_copy_aged, after_delete(all_know, {{clock_far_ahead, 2}}));
+  expect_needed(Variant::takes_all, after_delete({}, declared_later));
+  expect_needed(Variant::no_walk, after_delete({}, declared_later));
+  expect_needed(Variant::amends_now, {{write, 0},
+                                      {sync, 0},
+                                      {get_record, 1, 0},
+                                      {declare_long, 2},
+                                      {sync, 2},
+                                      {expire, 0},
+                                      {sync, 0},
+                                      {get_document, 1, 2},
+                                      {walk, 1},
+                                      {tick}});
+}
+
+}
+}

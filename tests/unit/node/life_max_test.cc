@@ -1,0 +1,273 @@
+// Databases with a life_max, on several nodes: see "A longest life" in src/stability/README.md.
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <map>
+#include <string>
+
+#include "fake_trio.h"
+#include "replica/life_limits.h"
+
+namespace starling::node::life_max_test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::answer;
+using testing::FakeHost;
+
+constexpr core::Space sessions = 1;
+constexpr std::uint64_t minute_ms = 60'000;
+
+core::Bytes key_of(const std::string& name) { return core::encode_key(name, sessions); }
+Status status(FakeHost& host) { return host.node.status(host.now); }
+
+std::optional<LocalReply> change(FakeHost& host, const core::Bytes& key, auto how) {
+  return host.call({key}, true, [=](RecordAccess& records) {
+    how(records, key);
+    return core::Bytes{};
+  });
+}
+void put(FakeHost& host, const core::Bytes& key, const core::Bytes& value = "v") {
+  change(host, key, [=](auto& records, auto& one) { records.put(one, value, 0); });
+}
+void erase(FakeHost& host, const core::Bytes& key) {
+  change(host, key, [](auto& records, auto& one) { records.erase(one); });
+}
+// 0: PERSIST.
+void expire(FakeHost& host, const core::Bytes& key, std::uint64_t in_ms) {
+  change(host, key, [=](auto& records, auto& one) {
+    records.amend(one, in_ms == 0 ? 0 : records.now_ms() + in_ms);
+  });
+}
+std::optional<LocalReply> put_field(FakeHost& host, const core::Bytes& key) {
+  return change(host, key, [](auto& records, auto& one) {
+    records.collection(one).put(types::Type::hash, {"f", "v"});
+  });
+}
+void declare(FakeHost& host, std::chrono::seconds life) {
+  put(host, replica::life_max_document(sessions, static_cast<std::uint64_t>(life.count())), "");
+}
+
+// "absent", "for ever", or the seconds that are left.
+core::Bytes life_of(FakeHost& host, const core::Bytes& key) {
+  return answer(host.call({key}, false, [&](RecordAccess& records) -> core::Bytes {
+    const auto state = records.describe(key);
+    if (state.type == types::Type::none) return "absent";
+    if (state.expiry_ms == 0) return "for ever";
+    return std::to_string((state.expiry_ms - records.now_ms() + 500) / 1000);
+  }));
+}
+
+// Records of the database in the store, elements included.
+std::size_t stored(const FakeHost& host) {
+  return static_cast<std::size_t>(std::ranges::count_if(host.store.records, [](const auto& one) {
+    return core::is_in_a_space(one.first) &&
+           core::space_of(core::key_for_users(one.first)) == sessions;
+  }));
+}
+
+struct Fleet : testing::FakeTrio {
+  Fleet() {
+    start();
+    pass(5s);
+  }
+  void check_agreement() {
+    pass(20s, 1s);
+    for (auto* host : {&a, &b, &c}) {
+      REQUIRE(status(*host).root);
+      CHECK(status(*host).root == status(a).root);
+      CHECK(status(*host).counters.lost_below_horizon == 0);
+      CHECK(status(*host).counters.same_stamp_conflicts == 0);
+    }
+  }
+};
+
+TEST_CASE_FIXTURE(Fleet, "no value outlives its write by more than life_max, on any node") {
+  declare(a, 60s);
+  carry();
+  const auto k = key_of("k");
+  put(b, k);
+  CHECK(life_of(b, k) == "60");
+  pass(10s);
+  expire(c, k, 5'000);
+  CHECK(life_of(c, k) == "5");
+  SUBCASE("EXPIRE") { expire(c, k, 10 * minute_ms); }
+  SUBCASE("PERSIST") { expire(c, k, 0); }
+  CHECK(life_of(c, k) == "50");
+
+  change(a, k, [](auto& records, auto& one) {
+    records.put(one, "v", 0);
+    records.amend(one, 0);
+  });
+  CHECK(life_of(a, k) == "60");
+  a.set("k", "in another database");
+  CHECK(life_of(a, core::encode_key("k")) == "for ever");
+}
+
+TEST_CASE_FIXTURE(Fleet, "a database with a life_max refuses elements and increments") {
+  declare(a, 60s);
+  const auto increment = change(a, key_of("n"), [](auto& records, auto& one) {
+    records.collection(one).add(types::Decimal::from_integer(1));
+  });
+  for (const auto& reply : {increment, put_field(a, key_of("h"))}) {
+    CHECK(std::get<Refused>(reply.value()).why == Refusal::strings_only);
+  }
+  CHECK(stored(a) == 0);
+  CHECK(answer(put_field(a, core::encode_key("h"))) == "");
+}
+
+TEST_CASE_FIXTURE(Fleet, "while a host is away for three weeks, dead records stay for life_max") {
+  declare(a, 48h);
+  put(a, key_of("deleted"));
+  a.set("other", "v");
+  pass(5s);
+  send_away(c);
+  erase(a, key_of("deleted"));
+  a.del("other");
+  std::size_t most = 0;
+  for (int quarter = 0; quarter < 21 * 4; ++quarter) {
+    const auto name = std::to_string(quarter);
+    put(a, key_of("expires " + name));
+    expire(a, key_of("expires " + name), 1000);
+    put(b, key_of("ends " + name));
+    erase(b, key_of("ends " + name));
+    pass(2s, 1s);
+    pass(6h, 6h);
+    pass(2s, 1s);
+    most = std::max({most, stored(a), stored(b)});
+  }
+  CHECK(most >= 2 * 7);
+  CHECK(most <= 2 * 8 + 1);
+  CHECK(a.store.records.contains(core::encode_key("other")));  // Its tombstone waits.
+
+  bring_back(c);
+  check_agreement();
+  for (auto* host : {&a, &b, &c}) CHECK_FALSE(host->store.records.contains(key_of("deleted")));
+}
+
+TEST_CASE_FIXTURE(Fleet, "records age at the same cut on all nodes, so no repair is needed") {
+  declare(a, 8s);
+  pass(5s);
+  send_away(c);
+  pass(30s);
+  const auto differed = [&] {
+    return std::ranges::count_if(carried, [](const SendFrame& sent) {
+      return std::holds_alternative<reconcile::Message>(sent.frame.body);
+    });
+  };
+  const auto before = differed();
+  std::multimap<int, Datagram> late;  // Heartbeats of b take more than a cut.
+  for (int i = 0; i < 400; ++i) {
+    put(i % 2 == 0 ? a : b, key_of(std::to_string(i)));
+    a.pass(100ms);  // One node is the first to reach a cut.
+    carry();
+    if (i >= 200) put(b, key_of(std::to_string(i - 200)));  // Node a may have removed it already.
+    for (auto* host : {&b, &c}) host->pass(100ms);
+    std::erase_if(b.datagrams, [&](const SendDatagram& sent) {
+      const bool is_late = sent.datagram.heartbeat && sent.to == "host-1:1";
+      if (is_late) late.emplace(i + 15, sent.datagram);
+      return is_late;
+    });
+    while (auto due = late.extract(i)) a.deliver(DatagramReceived{"host-2:1", due.mapped()});
+    REQUIRE(std::ranges::none_of(status(a).members, &MemberStatus::differs));
+    carry();
+  }
+  CHECK(status(a).counters.purged > 50);
+  CHECK(differed() == before);
+}
+
+TEST_CASE_FIXTURE(Fleet, "an expired value may return when its tombstone has aged, without alarm") {
+  declare(a, 5min);
+  put(a, key_of("k"));
+  const auto written = status(a).hlc;
+  a.set("other", "v");
+  a.del("other");
+  pass(2min, 1s);
+  REQUIRE(status(c).horizon >= written);
+  send_away(c);
+  erase(a, key_of("k"));
+  pass(370s, 1s);
+  REQUIRE(stored(a) == 0);
+  bring_back(c);
+  check_agreement();
+  CHECK(stored(a) == 1);
+  CHECK(life_of(a, key_of("k")) == "absent");
+}
+
+TEST_CASE_FIXTURE(Fleet, "what a host wrote without knowing the limit is brought within it") {
+  send_away(c);
+  put(c, key_of("older"), "precious");
+  pass(2s);
+  declare(a, 60s);
+  pass(2s);
+  put(c, key_of("deleted"));
+  put_field(c, key_of("hash"));
+  pass(2s);
+  put(a, key_of("deleted"));
+  erase(a, key_of("deleted"));
+  pass(5min, 1s);
+  REQUIRE(stored(a) == 0);
+  put(c, key_of("young"));
+  CHECK(life_of(c, key_of("young")) == "for ever");
+
+  bring_back(c);
+  check_agreement();
+  for (auto* host : {&a, &b, &c}) {
+    CHECK(life_of(*host, key_of("young")) == "40");
+    CHECK(stored(*host) == 1);
+  }
+  CHECK(c.store.rescued.size() == 2);  // With the field.
+  CHECK(c.store.rescued.at(key_of("older")).value == "precious");
+  CHECK(c.has_noticed("starling rescue list"));
+}
+
+TEST_CASE_FIXTURE(Fleet, "of two limits that were declared apart, the shorter one counts") {
+  send_away(c);
+  declare(a, 60s);
+  declare(c, 1h);
+  pass(1s);
+  put(c, key_of("k"));
+  bring_back(c);
+  check_agreement();
+  for (auto* host : {&a, &b, &c}) {
+    CHECK(status(*host).life_max_seconds[sessions] == 60);
+    CHECK(life_of(*host, key_of("k")) == "40");
+  }
+}
+
+TEST_CASE("after a restart the limit is in force, whether the walk had ended or not") {
+  FakeHost before{1};
+  before.start();
+  declare(before, 60s);
+  for (int turn = 0; turn < 10; ++turn) before.pass(100ms);
+  Persisted persisted;
+  persisted.live_records = before.store.tree({}).live_records;
+  SUBCASE("it had") {
+    persisted.life_max_seconds = core::decode_by_space(before.store.meta.at(ports::Meta::life_max));
+    CHECK(persisted.life_max_seconds[sessions] == 60);
+  }
+  SUBCASE("it had not") {}
+  FakeHost after{1, {}, persisted};
+  after.store = before.store;
+  after.now = before.now;
+  after.start();
+  after.pass(1s);
+  put(after, key_of("k"));
+  CHECK(life_of(after, key_of("k")) == "60");
+}
+
+TEST_CASE_FIXTURE(Fleet, "a node whose clock is known to be ahead lets nothing age") {
+  FakeHost fourth{4, {"host-1:1"}};
+  add(fourth);
+  declare(a, 1h);
+  put(a, key_of("k"));
+  pass(10s, 1s);
+  a.now.wall.ms += 5 * 60 * static_cast<std::int64_t>(minute_ms);
+  pass(20s, 1s);
+  CHECK(status(a).refuses_writes != "");
+  CHECK(stored(a) == 1);
+}
+
+}
+}
