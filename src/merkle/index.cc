@@ -96,7 +96,10 @@ void Index::Inside::recount(BytesView record_key) {
   counting.add(leaf);
 }
 
-void Index::recount(BytesView record_key) { inside_->recount(record_key); }
+void Index::recount(BytesView record_key) {
+  inside_->recount(record_key);
+  inside_->sketch.start_again();
+}
 
 std::optional<Range> Index::take_count_request() { return inside_->counting.take_request(); }
 
@@ -237,11 +240,6 @@ void Index::on_removed(BytesView key, const RecordHead& stored, core::Hlc ended_
     in.leave(key, stored);
   }
   in.sketch.on_change(key, &stored, nullptr);
-}
-
-void Index::on_unreadable(BytesView key) {
-  inside_->recount(key);
-  inside_->sketch.begin_again();
 }
 
 // ---- cuts ---------------------------------------------------------------------------------------

@@ -64,7 +64,7 @@ class Index {
   // the store may be stamped above `largest`. Ranges that the list does not cover are counted
   // again. Returns false, changing nothing, if a leaf begins at a key that is no boundary here.
   bool restore(const std::vector<SavedLeaf>& leaves, core::Hlc largest);
-  // Counts the leaf that holds `key` again.
+  // Counts the leaf that holds `key` again. The sketch has no leaves: all of it is filled again.
   void recount(core::BytesView key);
   // The range to list next, from a snapshot that contains exactly what the index holds. One request
   // at a time.
@@ -119,9 +119,6 @@ class Index {
   // the delete that has removed it, if that is another record. Cuts before that keep the record, so
   // they do not depend on when a node gets to remove it; unless that is late, or memory is short.
   void on_removed(core::BytesView key, const core::RecordHead& stored, core::Hlc ended_at = {});
-  // The head of the stored record is unreadable, so the index cannot tell whether it holds the
-  // record, nor subtract it. Its leaf is counted again, and the sketch is filled again.
-  void on_unreadable(core::BytesView key);
 
   // ---- cuts -----------------------------------------------------------------------------------
   // Reports the time. A cut is applied when `hlc` is `settle_ms` beyond its end. Frees changes that
@@ -185,6 +182,7 @@ class Index {
   // fewer cells, or while the sketch is being filled.
   std::optional<Sketch> sketch_part(std::size_t from, std::size_t to, core::Cut cut) const;
   bool has_sketch() const;  // If true, every kept cut can be queried.
+  std::size_t sketch_cells() const;
   std::size_t sketch_bytes() const;
   // The range to list next to fill the sketch, once the tree is filled. The listing may end early;
   // it must come from a snapshot that contains exactly what the index holds. One request at a time.

@@ -189,7 +189,7 @@ std::optional<Sketch> Index::sketch_part(std::size_t from, std::size_t to, Cut c
   const auto cells = std::span{whole.cells}.subspan(from, to - from);
   Sketch part{static_cast<std::uint32_t>(from), {cells.begin(), cells.end()}, whole.tallies};
   const auto hlc_of = [&](const Change& change, const std::optional<RecordHead>& head) {
-    return head && !has_passed(change.key, *head) ? head->stamp.hlc : core::Hlc{};
+    return sketched_reading(head && !has_passed(change.key, *head) ? &*head : nullptr);
   };
   const auto since = inside_->settling.first_above(cut);
   inside_->tree.changes().visit_all(since, [&](const Change& change, auto) {
@@ -201,6 +201,7 @@ std::optional<Sketch> Index::sketch_part(std::size_t from, std::size_t to, Cut c
 }
 
 bool Index::has_sketch() const { return inside_->sketch.is_complete(); }
+std::size_t Index::sketch_cells() const { return inside_->sketch.whole().cells.size(); }
 std::size_t Index::sketch_bytes() const { return inside_->sketch.bytes(); }
 
 std::optional<Range> Index::take_sketch_request() { return inside_->sketch.take_request(); }

@@ -1,5 +1,6 @@
 #include "merkle/kept_sketch.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/assert.h"
@@ -19,8 +20,15 @@ void KeptSketch::on_change(core::BytesView key, const core::RecordHead* before,
     if (!watch_.is_on()) return;
     return watch_.on_change(key, after == nullptr ? std::nullopt : std::optional{*after});
   }
-  const auto hlc_of = [](const auto* head) { return head ? head->stamp.hlc : core::Hlc{}; };
-  sketch_.move(key_.key_hash(key), hlc_of(before), hlc_of(after));
+  sketch_.move(key_.key_hash(key), sketched_reading(before), sketched_reading(after));
+}
+
+void KeptSketch::start_again() {
+  is_request_void_ = watch_.is_on();
+  if (filled_to_ == core::keys_begin) return;
+  std::ranges::fill(sketch_.cells, SketchCell{});
+  sketch_.tallies = {};
+  filled_to_ = core::keys_begin;
 }
 
 std::optional<core::Range> KeptSketch::take_request() {
@@ -30,7 +38,7 @@ std::optional<core::Range> KeptSketch::take_request() {
 }
 
 void KeptSketch::add(core::BytesView key, const core::RecordHead& head) {
-  sketch_.move(key_.key_hash(key), {}, head.stamp.hlc);
+  sketch_.move(key_.key_hash(key), {}, sketched_reading(&head));
 }
 
 void KeptSketch::on_listed(core::BytesView covered_end, std::span<const KeyHead> records) {
@@ -45,12 +53,6 @@ void KeptSketch::on_listed(core::BytesView covered_end, std::span<const KeyHead>
     if (at->second) add(at->first, *at->second);
   }
   filled_to_ = covered_end;
-}
-
-void KeptSketch::begin_again() {
-  sketch_.cells.assign(sketch_.cells.size(), {});
-  filled_to_ = core::keys_begin;
-  is_request_void_ = watch_.is_on();
 }
 
 }

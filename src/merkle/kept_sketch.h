@@ -31,13 +31,13 @@ class KeptSketch {
                  const core::RecordHead* after);
 
   // ---- filling ----------------------------------------------------------------------------------
+  // Empties the sketch. The answer to an open request is ignored.
+  void start_again();
   // The range to list next, from a snapshot that contains exactly the changes reported so far. The
   // listing may end early. None while a request is open, and when nothing is left.
   std::optional<core::Range> take_request();
   // The answer: all newest records from the begin of the request to `covered_end`.
   void on_listed(core::BytesView covered_end, std::span<const KeyHead> records);
-  // Empties the sketch. The answer to a request that is open will be ignored.
-  void begin_again();
 
   // Whether the sketch contains every newest record.
   bool is_complete() const { return !sketch_.cells.empty() && filled_to_ >= core::keys_end; }

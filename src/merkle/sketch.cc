@@ -17,14 +17,19 @@ std::uint32_t tally_of(Mod61 key, core::Hlc hlc) {
 
 void Sketch::move(std::uint64_t key_hash, core::Hlc from, core::Hlc to) {
   const auto key = Mod61::of(key_hash);
-  const auto part = SketchCell::of(key, Mod61::of(to.value) - Mod61::of(from.value));
+  add(key, Mod61::of(to.value) - Mod61::of(from.value));
+  const auto tally = tally_of(key, to) - tally_of(key, from);
+  const auto spread = key.value / 4;  // The low bits already decide the cells.
+  auto& sum = tallies[spread / 2 % tallies.size()];
+  sum = static_cast<std::uint8_t>(spread % 2 == 0 ? sum + tally : sum - tally);
+}
+
+void Sketch::add(Mod61 key, Mod61 x) {
+  const auto part = SketchCell::of(key, x);
   const auto end = first + static_cast<std::uint32_t>(cells.size());
   for (SketchMapping mapping{key}; mapping.cell() < end; mapping.advance()) {
     if (mapping.cell() >= first) cells[mapping.cell() - first] += part;
   }
-  const auto tally = tally_of(key, to) - tally_of(key, from);
-  const auto spread = key.value / 4;  // The low bits already decide the cells.
-  tallies[spread / 2 % tallies.size()] += spread % 2 == 0 ? tally : 0 - tally;
 }
 
 Sketch difference_of(Sketch theirs, const Sketch& ours) {

@@ -4,13 +4,13 @@
 // (reconcile/sketch_decoder) if it has about 1.25 times as many cells as there are such keys.
 //
 //   k   the key, as a keyed hash         of a cell:   S0 = sum of x      S0 S2 = S1²  when it is
-//   x   the clock reading of its record               S1 = sum of k x    of one key, which then
+//   x   the reading of its record's made()            S1 = sum of k x    of one key, which then
 //       (none: 0)                                     S2 = sum of k² x   is S1 / S0
 //
 // In a difference, x is how far the peer's clock reading is ahead of ours. A record that both sides
 // hold in different versions is one difference, like a record that one side lacks. The sign of x
-// tells which side is newer. An overwrite adds the change of the clock reading to the cells of its
-// key.
+// tells which side has changed the key last. That side wins, unless it has only amended an older
+// version. An overwrite adds the change of the clock reading to the cells of its key.
 //
 // Two versions of a key with the same clock reading look equal in a sketch; only the roots show
 // that they differ. The hashes are keyed with the cluster's secret, but sums give no protection
@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "core/record.h"
 #include "core/stamp.h"
 #include "merkle/mod61.h"
 
@@ -56,8 +57,14 @@ struct SketchCell {
 // version of a record adds 1, -1 or 0 to one tally, at random. So the squares of the tallies'
 // differences add up to half the number of differing records (Alon, Matias, Szegedy, "The space
 // complexity of approximating the frequency moments", 1999; one tally for each record: Thorup and
-// Zhang, 2004).
-using SketchTallies = std::array<std::uint32_t, 128>;  // Modulo 2^32, like their differences.
+// Zhang, 2004). They count modulo 256, which is enough for some hundred thousand differences.
+using SketchTallies = std::array<std::uint8_t, 128>;
+
+// What a sketch holds of a record; null: no record. An amendment keeps the stamp of its value, so
+// the reading of the stamp would hide it.
+constexpr core::Hlc sketched_reading(const core::RecordHead* head) {
+  return head == nullptr ? core::Hlc{} : head->made().hlc;
+}
 
 struct Sketch {
   std::uint32_t first = 0;  // Index of cells[0] in the whole sketch.
@@ -66,6 +73,8 @@ struct Sketch {
 
   // The clock reading of a key's record changed; 0 means no record.
   void move(std::uint64_t key_hash, core::Hlc from, core::Hlc to);
+  // Adds to the x of a key, in the cells only.
+  void add(Mod61 key, Mod61 x);
 
   friend bool operator==(const Sketch&, const Sketch&) = default;
 };

@@ -220,7 +220,8 @@ bool RecordTable::on_corrupt(const core::Bytes& key, const core::RecordHead& hea
     index_.on_removed(key, head);
     count(key, head, false);
   } else {
-    index_.on_unreadable(key);
+    // Without the head, the index can neither tell whether it holds the record, nor subtract it.
+    index_.recount(key);
     // It counts as a record that was not deleted: see save_live_records().
     if (auto& live = live_[core::space_of(key)]; live > 0) --live;
   }

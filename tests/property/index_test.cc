@@ -275,7 +275,7 @@ void check_sums(const Replica& replica, Cut cut, const Set& expected) {
 void check_sketch(const Index& index, Cut cut, const Set& expected, std::size_t from) {
   Sketch part{.first = static_cast<std::uint32_t>(from),
               .cells = std::vector<SketchCell>(sketch_cells - from)};
-  for (const auto& [key, head] : expected) part.move(digests.key_hash(key), {}, head.stamp.hlc);
+  for (const auto& [key, head] : expected) part.move(digests.key_hash(key), {}, head.made().hlc);
   RC_ASSERT(index.sketch_part(from, sketch_cells, cut) == part);
   RC_ASSERT_FALSE(index.sketch_part(from, sketch_cells + 1, cut).has_value());
 }

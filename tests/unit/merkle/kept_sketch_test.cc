@@ -88,18 +88,28 @@ TEST_CASE("a record that was removed while a listing was running does not return
   CHECK(holds(sketch, {}));
 }
 
-TEST_CASE("a sketch that begins again forgets its records, and the listing that was running") {
+TEST_CASE("an amendment changes the sketch") {
   KeptSketch sketch{digests, 64};
   const auto one = head_at(1);
   sketch.take_request();
-  sketch.on_listed("ub", listing_of({{"ua", one}}));
+  sketch.on_listed(core::keys_end, listing_of({{"ua", one}}));
+  auto amended = one;
+  amended.amended = head_at(2).stamp;
+  sketch.on_change("ua", &one, &amended);
+  CHECK(holds(sketch, {{"ua", head_at(2)}}));
+}
+
+TEST_CASE("a sketch that starts again forgets its records and its open request") {
+  KeptSketch sketch{digests, 64};
   sketch.take_request();
-  sketch.begin_again();
-  sketch.on_listed(core::keys_end, listing_of({{"ux", one}}));
-  CHECK(holds(sketch, {}));
-  CHECK(sketch.take_request().value().begin == core::keys_begin);
-  sketch.on_listed(core::keys_end, listing_of({{"ux", one}}));
-  CHECK(holds(sketch, {{"ux", one}}));
+  sketch.on_listed("um", listing_of({{"ua", head_at(1)}}));
+  sketch.take_request();
+  sketch.start_again();
+  sketch.on_listed(core::keys_end, listing_of({{"uz", head_at(2)}}));
+  CHECK_FALSE(sketch.is_complete());
+  CHECK(sketch.take_request() == core::all_keys());
+  sketch.on_listed(core::keys_end, listing_of({{"uz", head_at(2)}}));
+  CHECK(holds(sketch, {{"uz", head_at(2)}}));
 }
 
 TEST_CASE("a listing is ignored if too many keys changed meanwhile") {

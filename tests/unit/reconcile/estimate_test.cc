@@ -64,10 +64,8 @@ TEST_CASE("the estimate is unbiased and within its stated error for all kinds of
   }
 }
 
-TEST_CASE("tallies of any size give an estimate without overflow") {
-  merkle::SketchTallies tallies;
-  tallies.fill(0x8000'0000);
-  CHECK(estimate_differences(tallies) == std::uint64_t{1} << 63);
+TEST_CASE("differences that overflow the tallies are still estimated as many") {
+  CHECK(estimate_of(3'000'000, 0, 1) > 500'000);
 }
 
 }
