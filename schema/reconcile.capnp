@@ -1,9 +1,11 @@
 @0xf1a51c56038cb29f;
 # A session finds the key ranges in which two nodes differ as of one cut, and moves the differing
-# records both ways. The initiator asks. The answerer keeps no state between answers: every request
-# carries all that its answer needs, so a request may be lost, repeated or abandoned.
+# records both ways. The initiator asks. Every request carries all that its answer needs, so it may
+# be lost, repeated or abandoned. Only a Seek may continue the one before.
 #
-#   Probe ──▶ ◀── ProbeReply        equal: done; else the answerer's upper fingerprints
+#   Probe ──▶ ◀── ProbeReply        equal: done; else the answerer's first cells or upper fingerprints
+#   MoreCells ──▶ ◀── CellsReply    after cells: until the initiator can decode them
+#   Seek ──▶ ◀── SeekReply          after cells: records of which the initiator knows only a hash
 #   Descend ──▶ ◀── DescendReply    alternating, each list one level deeper than the one it answers
 #   Pull ──▶ ◀── PullReply          records that the initiator lacks
 #   Push ──▶ ◀── PushReply          records that the answerer lacks
@@ -20,6 +22,14 @@
 # listing, is the low 32 bits of its keyed hash, which names it within a range; boundaries are sent
 # in key order. If two keys share the same 32 bits, a question is repeated, but no record is merged
 # wrongly.
+#
+# A sketch is a list of cells (src/merkle/sketch.h). The initiator subtracts its own cells from the
+# answerer's and decodes what differs. If that fails, or if the roots still differ afterwards, it
+# walks the tree. A session uses two sketches:
+#   of keys     k: the keyed hash of a key. x: the clock reading of its record's last change.
+#   of pieces   The key space is divided at all boundaries of one level or above. k: the boundary at
+#               which a piece begins, 0 for the first. x: its fingerprint with a count of one more,
+#               salted with the boundary at which it ends, 0 for the last.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("starling::schema");
@@ -54,6 +64,11 @@ struct Probe {
   digestVersion @9 :UInt16;
   current @10 :Bool;
   # The sender is current.
+  tallies @11 :List(UInt8);
+  # Offers to use sketches: the 128 tallies of the sketch of keys at the cut, from which the answerer
+  # estimates the number of differences. Only in a repair, and only from a node that is current.
+  sketchCells @12 :UInt32;
+  # With tallies: the number of cells that the sender keeps.
 }
 
 enum Verdict {
@@ -94,6 +109,28 @@ struct Division {
   }
 }
 
+struct SketchCell {
+  # The sums of x, k x and k² x over the members of a cell, each modulo 2^61 - 1 and below it.
+  clocks @0 :UInt64;
+  byKey @1 :UInt64;
+  bySquare @2 :UInt64;
+}
+
+struct SketchOpening {
+  expected @0 :UInt32;
+  # The estimated number of differences, at most 48,000.
+  sketchCells @1 :UInt32;
+  # Both nodes keep at least so many cells of the sketch of keys.
+  level @2 :UInt8;
+  # Of the pieces. Below 6.
+  needsPieces @3 :Bool;
+  # The store is too large to be searched for so few keys: decode the pieces, too.
+  ofKeys @4 :List(SketchCell);
+  # The first cells of each sketch. Those of keys come only if a few are expected to be enough.
+  ofPieces @5 :List(SketchCell);
+  # At most 4096.
+}
+
 struct ProbeReply {
   session @0 :UInt64;
   verdict @1 :Verdict;
@@ -113,6 +150,63 @@ struct ProbeReply {
   # The answerer gives records, but asks not to be given any: another repair is bringing it many.
   takesDeletesOnly @10 :Bool;
   # The answerer's disk is nearly full: give it tombstones, and no other records.
+  sketch @11 :SketchOpening;
+  # Instead of the opening division, if the probe has offered it. The answerer is current, and sets
+  # neither givesOnly nor takesDeletesOnly.
+}
+
+struct MoreCells {
+  # Asks for the cells [from, to) of each sketch as of the cut. Answered by CellsReply.
+  session @0 :UInt64;
+  cut @1 :UInt64;
+  request @2 :UInt32;
+  level @3 :UInt8;
+  ofKeys :group {
+    from @4 :UInt32;
+    to @5 :UInt32;
+    # At most 131,072.
+  }
+  ofPieces :group {
+    from @6 :UInt32;
+    to @7 :UInt32;
+    # At most 4096.
+  }
+}
+
+struct CellsReply {
+  # The next of the requested cells, at least one. Several replies follow each other until all
+  # cells are sent.
+  session @0 :UInt64;
+  request @1 :UInt32;
+  gone @2 :Bool;
+  # The answerer does not have these cells at the cut. This is the only reply then.
+  ofKeys @3 :List(SketchCell);
+  # At most 2048.
+  ofPieces @4 :List(SketchCell);
+}
+
+struct Seek {
+  # With keys: begins a search of the answerer's store, and asks for its first records. Without:
+  # asks for the next records. Answered by SeekReply. A session has one search at a time, with at
+  # most 4 open requests.
+  session @0 :UInt64;
+  request @1 :UInt32;
+  keys @2 :List(UInt32);
+  # The low 32 bits of k. At most 131,072.
+  level @3 :UInt8;
+  pieces @4 :List(UInt32);
+  # The boundaries of the pieces to search, at most 4096. Empty: search everything.
+  bytesMax @5 :UInt32;
+  # As in Pull.
+}
+
+struct SeekReply {
+  session @0 :UInt64;
+  request @1 :UInt32;
+  isComplete @2 :Bool = true;
+  # False: the search goes on. It answers after a second even if it has found nothing.
+  records @3 :List(Common.KeyedRecord);
+  # In their newest version, about 256 KiB, at most 4096.
 }
 
 struct ItemList {
@@ -190,7 +284,7 @@ struct PullReply {
   records @4 :List(Common.KeyedRecord);
   # In key order, about 256 KiB, at most 4096; at least one if any matches.
   valueBytes @5 :List(UInt64);
-  # For each record: the length of its value, whether the value is included or not.
+  # Where heads were wanted: the length of each value. Else empty.
 }
 
 struct Push {
@@ -255,5 +349,9 @@ struct Message {
     abort @8 :Abort;
     offer @9 :Offer;
     offerReply @10 :OfferReply;
+    moreCells @11 :MoreCells;
+    cellsReply @12 :CellsReply;
+    seek @13 :Seek;
+    seekReply @14 :SeekReply;
   }
 }

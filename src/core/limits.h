@@ -145,6 +145,16 @@ inline constexpr std::size_t sketch_cells_suggested = 64 * 1024;
 inline constexpr std::size_t sketch_cells_max = 128 * 1024;
 // Enough to tell about thirty differences.
 inline constexpr std::size_t sketch_cells_least = 64;
+// A repair that expects more differences walks the tree. The suggested cells decode this many.
+inline constexpr std::size_t sketch_differences_max = 48'000;
+// To get the cells of a cut, the event loop takes back each later change: some milliseconds for
+// this many. A node that is busier walks the tree.
+inline constexpr std::size_t sketch_changes_max = 64 * 1024;
+// The sketch of the pieces of the tree is made for each question, in a millisecond or two.
+inline constexpr std::size_t sketched_pieces_max = 16 * 1024;
+inline constexpr std::size_t piece_cells_max = 4096;
+// 48 KiB. Other messages can pass between the parts of a long answer.
+inline constexpr std::size_t cells_per_message_max = 2048;
 
 // ---- messages ---------------------------------------------------------------------------------
 // Tunnels swallow larger packets, often without a word. Every IPv6 network carries this size.

@@ -1,6 +1,7 @@
 #include "reconcile/answerer.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "core/guards.h"
@@ -8,6 +9,8 @@
 #include "core/limits.h"
 #include "reconcile/division.h"
 #include "reconcile/options.h"
+#include "reconcile/pieces.h"
+#include "reconcile/planner.h"
 
 namespace starling::reconcile {
 namespace {
@@ -18,6 +21,29 @@ using core::fail;
 
 // Each kind of question has its own credit.
 constexpr std::size_t jobs_per_session_max = 4 * limits::session_credit;
+
+// None if this node does not have all of these cells.
+std::optional<Cells> cells_of(const merkle::Index& index, const MoreCells& more) {
+  if (!index.is_kept(more.cut)) return std::nullopt;
+  Cells cells;
+  if (more.of_keys.from < more.of_keys.to) {
+    auto part = index.sketch_part(more.of_keys.from, more.of_keys.to, more.cut);
+    if (!part) return std::nullopt;
+    cells.of_keys = std::move(part->cells);
+  }
+  if (more.of_pieces.from < more.of_pieces.to) {
+    const auto pieces = Pieces::of(index, more.level, more.cut);
+    if (!pieces) return std::nullopt;
+    cells.of_pieces = pieces->cells(more.of_pieces);
+  }
+  return cells;
+}
+
+template <typename Work>
+bool goes_on(const Work&) {
+  return false;
+}
+bool goes_on(const SeekJob& work) { return work.goes_on(); }
 
 }
 
@@ -72,8 +98,12 @@ Verdict Answerer::on_probe(core::NodeId from, const Probe& probe, Objection obje
     }
   }
   if (reply.verdict == Verdict::differ) {
-    if (auto division = opening_division(index_, probe.basis))
+    if (!reply.gives_only) reply.sketch = sketch_opening(index_, local_state_, probe);
+    if (reply.sketch) {
+      find_asker(from, probe.session)->has_sketch = true;
+    } else if (auto division = opening_division(index_, probe.basis)) {
       reply.opening_division.push_back(std::move(*division));
+    }
     reply.count = index_.root(probe.basis.cut).count;
     reply.leaves = index_.leaves();
   }
@@ -225,6 +255,10 @@ core::Result<void> Answerer::on_message(core::NodeId from, Message message, core
     good = on(*asker, std::move(*push), effects);
   } else if (auto* offer = std::get_if<Offer>(&message)) {
     good = on(*asker, std::move(*offer), effects);
+  } else if (const auto* more = std::get_if<MoreCells>(&message)) {
+    good = on(*asker, *more, effects);
+  } else if (auto* seek = std::get_if<Seek>(&message)) {
+    good = on(*asker, std::move(*seek), now, effects);
   }
   if (good) asker->heard_at = now;
   return good;
@@ -280,6 +314,48 @@ core::Result<void> Answerer::on(const PeerSession& asker, Offer offer, Effects& 
   return {};
 }
 
+core::Result<void> Answerer::on(const PeerSession& asker, const MoreCells& more, Effects& effects) {
+  if (!asker.has_sketch) return fail(Errc::unexpected, "cells in a session without a sketch");
+  if (more.of_keys.to > limits::sketch_cells_max || more.of_pieces.to > limits::piece_cells_max) {
+    return fail(Errc::over_limit, "more cells than a sketch can have");
+  }
+  auto cells = cells_of(index_, more);
+  CellsReply reply{.session = more.session, .request = more.request, .gone = !cells};
+  std::span<const merkle::SketchCell> left;
+  if (cells) {
+    reply.cells.of_pieces = std::move(cells->of_pieces);
+    left = cells->of_keys;
+  }
+  do {
+    const auto part = left.first(std::min(left.size(), limits::cells_per_message_max));
+    left = left.subspan(part.size());
+    reply.cells.of_keys.assign(part.begin(), part.end());
+    effects.push_back(Send{asker.peer, reply});
+    reply.cells.of_pieces.clear();
+  } while (!left.empty());
+  return {};
+}
+
+core::Result<void> Answerer::on(const PeerSession& asker, Seek seek, core::Instant now,
+                                Effects& effects) {
+  if (!asker.has_sketch || asker.purpose == Purpose::compare) {
+    return fail(Errc::unexpected, "a search in a session without a sketch");
+  }
+  if (auto good = SeekJob::check(seek); !good) return good;
+  const auto job = std::ranges::find_if(jobs_, [&](const Job& one) {
+    return one.peer == asker.peer && one.session == asker.session &&
+           std::holds_alternative<SeekJob>(one.work);
+  });
+  if (job == jobs_.end()) {
+    // Without keys it is complete at once: the search has ended while the question was on its way.
+    begin<SeekJob>(asker, effects, index_, std::move(seek), now);
+    return {};
+  }
+  if (auto good = std::get<SeekJob>(job->work).on_question(seek, now); !good) return good;
+  go_on(job, effects);
+  return {};
+}
+
 // ---- jobs -------------------------------------------------------------------------------------
 
 template <typename Work, typename... Arguments>
@@ -293,8 +369,9 @@ void Answerer::begin(const PeerSession& asker, Effects& effects, Arguments&&... 
 void Answerer::go_on(std::list<Job>::iterator job, Effects& effects) {
   std::visit(
       [&](auto& work) {
-        if (work.is_done()) {
+        while (work.is_done()) {
           effects.push_back(Send{job->peer, work.take_reply()});
+          if (goes_on(work)) continue;
           jobs_.erase(job);
           return;
         }

@@ -1,7 +1,8 @@
 #pragma once
 // Answers the sessions that peers open. For each admitted session it keeps only the terms, a record
 // count and the time of the last question; every question carries all else that its answer needs.
-// Questions that need the store are jobs, a bounded number for each session.
+// Questions that need the store are jobs, a bounded number for each session. Only the job of a
+// search lives on between two questions.
 
 #include <cstddef>
 #include <cstdint>
@@ -19,6 +20,7 @@
 #include "reconcile/local_state.h"
 #include "reconcile/offer_job.h"
 #include "reconcile/pull_job.h"
+#include "reconcile/seek_job.h"
 
 namespace starling::reconcile {
 
@@ -38,8 +40,7 @@ class Answerer {
   // Answers a probe, and admits the session when the roots differ.
   Verdict on_probe(core::NodeId from, const Probe& probe, Objection objection, core::Instant now,
                    Effects& effects);
-  // Handles Descend, Pull, Push, Offer and Abort. Any other message is an error. An error changes
-  // nothing.
+  // Handles all other questions, and Abort. An answer is an error. An error changes nothing.
   core::Result<void> on_message(core::NodeId from, Message message, core::Instant now,
                                 Effects& effects);
   void on_link_down(core::NodeId peer);
@@ -67,6 +68,7 @@ class Answerer {
     core::Instant heard_at;
     stability::RepairTerms terms{};
     bool gives_only = false;  // As in ProbeReply.
+    bool has_sketch = false;  // A probe was answered with cells, so both sides are current.
     std::size_t records = 0;  // Pushed by the peer, or expected to be.
     bool is_paused = false;   // The link is down and may return.
   };
@@ -93,7 +95,7 @@ class Answerer {
 
     core::NodeId peer;
     SessionId session;
-    std::variant<PushJob, ListJob, PullJob, OfferJob> work;
+    std::variant<PushJob, ListJob, PullJob, OfferJob, SeekJob> work;
   };
 
   Verdict judge(const Probe& probe) const;
@@ -109,6 +111,8 @@ class Answerer {
   core::Result<void> on(const PeerSession& asker, Pull pull, core::Instant now, Effects& effects);
   core::Result<void> on(PeerSession& asker, Push push, Effects& effects);
   core::Result<void> on(const PeerSession& asker, Offer offer, Effects& effects);
+  core::Result<void> on(const PeerSession& asker, const MoreCells& more, Effects& effects);
+  core::Result<void> on(const PeerSession& asker, Seek seek, core::Instant now, Effects& effects);
   template <typename Work, typename... Arguments>
   void begin(const PeerSession& asker, Effects& effects, Arguments&&... arguments);
   void go_on(std::list<Job>::iterator job, Effects& effects);

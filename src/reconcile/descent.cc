@@ -57,9 +57,9 @@ bool are_disjoint(const DescendReply& reply) {
 }
 
 core::Result<void> Descent::on_opening_division(const std::vector<Division>& opening_division,
-                                                const Basis& basis) {
+                                                const Basis& basis, std::uint64_t round) {
   if (opening_division.empty()) {
-    wait_for({{core::all_keys(), list_level}}, 1);
+    wait_for({{core::all_keys(), list_level}}, round);
     return {};
   }
   const auto& whole = opening_division.front();
@@ -68,8 +68,14 @@ core::Result<void> Descent::on_opening_division(const std::vector<Division>& ope
     return fail(Errc::malformed, "an opening division that does not cover the whole key space");
   }
   ranges_compared_ += whole.fingerprints.size();
-  wait_for(differing(index_, whole, whole.level, basis, Width::half), 1);
+  wait_for(differing(index_, whole, whole.level, basis, Width::half), round);
   return {};
+}
+
+void Descent::begin_at(std::vector<core::Range> ranges, int level, std::uint64_t round) {
+  std::vector<Piece> pieces;
+  for (auto& range : ranges) pieces.push_back(piece_below(index_, std::move(range), level));
+  wait_for(std::move(pieces), round);
 }
 
 void Descent::wait_for(std::vector<Piece> pieces, std::uint64_t round) {

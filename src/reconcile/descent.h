@@ -39,7 +39,9 @@ class Descent {
   // Takes the peer's opening division; an empty one means: list everything. The index must keep the
   // cut of `basis`, here and below.
   core::Result<void> on_opening_division(const std::vector<Division>& opening_division,
-                                         const Basis& basis);
+                                         const Basis& basis, std::uint64_t round = 1);
+  // Instead: walks these ranges, which consist of pieces of `level` and are known to differ.
+  void begin_at(std::vector<core::Range> ranges, int level, std::uint64_t round);
 
   // Returns the next question, or none. It asks for lists only if `may_list`.
   std::optional<Descend> take_question(const Basis& basis, std::uint32_t request, bool may_list);

@@ -31,7 +31,7 @@ void Pulls::wait_first(Wish wish) {
 std::optional<Pull> Pulls::take_question(const Basis& basis, std::uint32_t request,
                                          ports::Want want) {
   if (wishes_.empty()) return std::nullopt;
-  Question question{};
+  Question question{.want = want};
   auto room = want == ports::Want::heads ? limits::batch_records_max : keys_per_question();
   std::size_t bytes = 0;
   while (room > 0 && !wishes_.empty() && bytes < limits::batch_bytes_max &&
@@ -66,7 +66,7 @@ std::uint64_t Pulls::expected_bytes() const {
 }
 
 core::Result<Pulls::Position> Pulls::check(const Question& question, const PullReply& reply) const {
-  if (reply.value_bytes.size() != reply.records.size()) {
+  if (question.want == ports::Want::heads && reply.value_bytes.size() != reply.records.size()) {
     return fail(Errc::malformed, "the numbers of records and value lengths differ");
   }
   if (!reply.is_complete && reply.records.empty()) {

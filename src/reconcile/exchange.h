@@ -49,8 +49,9 @@ class Pulls {
 
  private:
   struct Question {
-    std::vector<Wish> wishes;  // In key order.
-    std::uint64_t round;
+    ports::Want want;
+    std::vector<Wish> wishes{};  // In key order.
+    std::uint64_t round = 0;
   };
   // How far an answer got: all wishes before `wish`, and the keys before `key` of that one.
   struct Position {
@@ -79,6 +80,7 @@ class Pushes {
     std::uint64_t round = 0;
     // The peer cannot read its copy. If that was this very version, the peer takes ours.
     bool is_unreadable_there = false;
+    std::optional<core::RecordHead> theirs{};  // If it is known: ours is pushed only if it wins.
   };
 
   void offer(Offer offer) { offers_.push_back(std::move(offer)); }

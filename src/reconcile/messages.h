@@ -1,9 +1,10 @@
 #pragma once
 // The messages of a session. The initiator asks, and every request carries all that its answer
-// needs, so the answerer keeps no state between answers. The specification is
-// schema/reconcile.capnp; these structs are the protocol's view of it.
+// needs; only a Seek may continue the one before. The specification is schema/reconcile.capnp.
 //
-//   Probe ─▶ ◀─ ProbeReply      equal, or the answerer's upper fingerprints
+//   Probe ─▶ ◀─ ProbeReply      equal, or the answerer's first cells, or its upper fingerprints
+//   MoreCells ─▶ ◀─ CellsReply  after cells: until they can be decoded
+//   Seek ─▶ ◀─ SeekReply        after cells: records of which the initiator knows only a hash
 //   Descend ─▶ ◀─ DescendReply  repeated; each message lists one level deeper than the last
 //   Pull ─▶ ◀─ PullReply        records (or heads) that the initiator lacks
 //   Push ─▶ ◀─ PushReply        records that the answerer lacks
@@ -12,6 +13,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <optional>
 #include <variant>
 #include <vector>
 
@@ -19,6 +21,7 @@
 #include "core/record.h"
 #include "core/stamp.h"
 #include "merkle/listing.h"
+#include "merkle/sketch.h"
 #include "merkle/summary.h"
 #include "ports/store.h"
 
@@ -51,6 +54,9 @@ struct Probe {
   std::uint64_t roster_hash = 0;
   std::uint16_t digest_version = 0;
   bool is_current = false;  // Whether the sender is current or behind (local_state.h).
+  // Offers to use the sketch: its merkle::SketchTallies at the cut, and its size. Empty: no offer.
+  std::vector<std::uint8_t> tallies{};
+  std::uint32_t sketch_cells = 0;
   friend bool operator==(const Probe&, const Probe&) = default;
 };
 
@@ -78,6 +84,24 @@ struct Division {
   friend bool operator==(const Division&, const Division&) = default;
 };
 
+// Adjacent cells of two sketches. The kept sketch tells which keys differ, but only by their
+// hashes. The sketch of the pieces of the tree (pieces.h) tells where to look for these keys.
+struct Cells {
+  std::vector<merkle::SketchCell> of_keys{};
+  std::vector<merkle::SketchCell> of_pieces{};
+  friend bool operator==(const Cells&, const Cells&) = default;
+};
+
+// How the answerer wants to use the sketches (planner.h), and their first cells.
+struct SketchOpening {
+  std::uint32_t expected = 0;      // The estimated number of differences.
+  std::uint32_t sketch_cells = 0;  // Both sides keep at least so many.
+  std::uint8_t level = 0;          // Of the pieces.
+  bool needs_pieces = false;       // The whole store is too large to be searched for so few keys.
+  Cells cells{};
+  friend bool operator==(const SketchOpening&, const SketchOpening&) = default;
+};
+
 struct ProbeReply {
   SessionId session{};
   Verdict verdict = Verdict::equal;
@@ -93,7 +117,54 @@ struct ProbeReply {
   bool gives_only = false;
   // Asks for no records but deletes: the answerer's disk has no room for others.
   bool takes_deletes_only = false;
+  std::optional<SketchOpening> sketch{};  // Instead of the opening division.
   friend bool operator==(const ProbeReply&, const ProbeReply&) = default;
+};
+
+// The cells [from, to) of a sketch.
+struct CellSpan {
+  std::uint32_t from = 0;
+  std::uint32_t to = 0;
+  friend bool operator==(const CellSpan&, const CellSpan&) = default;
+};
+
+struct MoreCells {
+  SessionId session{};
+  core::Cut cut{};
+  std::uint32_t request = 0;
+  std::uint8_t level = 0;
+  CellSpan of_keys{};
+  CellSpan of_pieces{};
+  friend bool operator==(const MoreCells&, const MoreCells&) = default;
+};
+
+// The next of the requested cells. A long answer consists of several of these.
+struct CellsReply {
+  SessionId session{};
+  std::uint32_t request = 0;
+  bool gone = false;  // The answerer does not have these cells at the cut; nothing else is set.
+  Cells cells{};
+  friend bool operator==(const CellsReply&, const CellsReply&) = default;
+};
+
+// Asks for the newest records whose sought_hash (search.h) is in `keys`. Without keys it asks for
+// the next records of the search that is running.
+struct Seek {
+  SessionId session{};
+  std::uint32_t request = 0;
+  std::vector<std::uint32_t> keys{};
+  std::uint8_t level = 0;
+  std::vector<std::uint32_t> pieces{};  // The boundaries of the pieces to search. Empty: all.
+  std::uint32_t bytes_max = 0;          // As in Pull.
+  friend bool operator==(const Seek&, const Seek&) = default;
+};
+
+struct SeekReply {
+  SessionId session{};
+  std::uint32_t request = 0;
+  bool is_complete = true;  // False: the search goes on. The answer may be empty all the same.
+  std::vector<ports::KeyedRecord> records{};
+  friend bool operator==(const SeekReply&, const SeekReply&) = default;
 };
 
 // One record of a listed leaf, 16 bytes: identifies the key, tells which version is newer, and
@@ -156,7 +227,7 @@ struct PullReply {
   bool gone = false;
   bool is_complete = true;  // False: a limit was reached; ask again for the missing records.
   std::vector<ports::KeyedRecord> records{};
-  std::vector<std::uint64_t> value_bytes{};  // Length of each record's value, included or not.
+  std::vector<std::uint64_t> value_bytes{};  // With heads: the length of each record's value.
   friend bool operator==(const PullReply&, const PullReply&) = default;
 };
 
@@ -202,7 +273,8 @@ struct Abort {
   friend bool operator==(const Abort&, const Abort&) = default;
 };
 
-using Message = std::variant<Probe, ProbeReply, Descend, DescendReply, Pull, PullReply, Push,
-                             PushReply, Abort, Offer, OfferReply>;
+using Message =
+    std::variant<Probe, ProbeReply, Descend, DescendReply, Pull, PullReply, Push, PushReply, Abort,
+                 Offer, OfferReply, MoreCells, CellsReply, Seek, SeekReply>;
 
 }

@@ -148,7 +148,6 @@ void PullJob::on_fetched(Fetch::Records records) {
       reply_.is_complete = false;
       break;
     }
-    reply_.value_bytes.push_back(record.record.value.size());
     reply_.records.push_back(std::move(record));
   }
   // An incomplete answer must contain a record, so an empty one counts as complete. The next

@@ -11,11 +11,15 @@ namespace {
 
 namespace limits = core::limits;
 
+// Cells are useless until all have arrived, whereas a walk repairs a part in each short contact.
+constexpr std::size_t sessions_in_vain_max = 2;
+
 bool is_answer(const Message& message) {
   return std::holds_alternative<ProbeReply>(message) ||
          std::holds_alternative<DescendReply>(message) ||
          std::holds_alternative<PullReply>(message) || std::holds_alternative<PushReply>(message) ||
-         std::holds_alternative<OfferReply>(message);
+         std::holds_alternative<OfferReply>(message) ||
+         std::holds_alternative<CellsReply>(message) || std::holds_alternative<SeekReply>(message);
 }
 
 bool ends_repairs(LocalState before, const LocalState& after) {
@@ -98,6 +102,10 @@ void Reconcile::open_due(core::Instant now, Effects& effects) {
 
 Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& effects) {
   const auto id = options.id;
+  const auto in_vain = sessions_in_vain_.find(options.peer);
+  options.offers_sketch =
+      options.purpose == Purpose::repair &&
+      (in_vain == sessions_in_vain_.end() || in_vain->second < sessions_in_vain_max);
   const SessionSeams seams{index_, local_state_, pace_ ? &*pace_ : nullptr};
   auto& session = sessions_[id];
   session = std::make_unique<Session>(std::move(options), seams, prng_.fork("session"));
@@ -241,7 +249,9 @@ void Reconcile::reap(core::Instant now) {
     if (options.purpose == Purpose::compare) return true;
     const bool is_done =
         session.outcome() != Outcome::refused && session.outcome() != Outcome::failed;
+    if (session.were_cells_in_vain()) ++sessions_in_vain_[options.peer];
     if (is_done) {
+      sessions_in_vain_.erase(options.peer);
       opening_.on_done(options.peer, session.cut());
     } else if (session.outcome() == Outcome::refused && !session.is_for_others()) {
       opening_.on_refused(options.peer, now);

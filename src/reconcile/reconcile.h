@@ -109,6 +109,8 @@ class Reconcile {
   Opening opening_;
   Answerer answerer_;
   std::map<SessionId, std::unique_ptr<Session>> sessions_;
+  // For each peer, since the last repair that came to its end: Session::were_cells_in_vain.
+  std::map<core::NodeId, std::size_t> sessions_in_vain_;
   std::uint64_t compares_ = 0;
 };
 

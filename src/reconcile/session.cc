@@ -45,6 +45,7 @@ const char* text_of(Verdict verdict) {
 bool is_exchange(const Message& message) {
   const auto* pull = std::get_if<Pull>(&message);
   return std::holds_alternative<Push>(message) || std::holds_alternative<PushReply>(message) ||
+         std::holds_alternative<Seek>(message) ||
          (pull != nullptr && pull->want == ports::Want::values);
 }
 
@@ -67,6 +68,13 @@ void Session::start(core::Instant now, Effects& effects) {
   on_wait_over(now, effects);
 }
 
+bool Session::is_bulk() const {
+  const auto found =
+      figures_.records_received + pulls_.keys_waiting() + (seeking_ ? seeking_->keys_waiting() : 0);
+  return options_.purpose == Purpose::repair &&
+         std::max({found, lacking_, decoding_ ? coming_ : 0}) > bulk_records;
+}
+
 // ---- the probes -------------------------------------------------------------------------------
 
 core::Cut Session::cut_to_probe(State next) const {
@@ -86,15 +94,16 @@ void Session::probe(State next, core::Instant now, Effects& effects) {
   basis_ = {.cut = cut_to_probe(next), .salt = prng_.next()};
   probed_horizon_ = seams_.local_state.horizon;
   state_ = next;
-  say(Probe{.session = options_.id,
-            .purpose = options_.purpose,
-            .basis = basis_,
-            .root = seams_.index.root(basis_.cut),
-            .horizon = probed_horizon_,
-            .roster_hash = seams_.local_state.roster_hash,
-            .digest_version = merkle::digest_version,
-            .is_current = seams_.local_state.is_current},
-      now, effects);
+  Probe probe{.session = options_.id,
+              .purpose = options_.purpose,
+              .basis = basis_,
+              .root = seams_.index.root(basis_.cut),
+              .horizon = probed_horizon_,
+              .roster_hash = seams_.local_state.roster_hash,
+              .digest_version = merkle::digest_version,
+              .is_current = seams_.local_state.is_current};
+  offer_sketch(probe);
+  say(std::move(probe), now, effects);
 }
 
 void Session::look_again(State next, core::Instant now, Effects& effects) {
@@ -168,7 +177,7 @@ std::optional<std::string> Session::trouble_with(const ProbeReply& reply) const 
       reply.horizon == local_state.horizon && reply.roster_hash == local_state.roster_hash;
   if (!core::meets(core::Guard::session_horizon, is_same)) return "horizon or roster differs";
   if (local_state.is_current && !reply.is_current) return "";
-  if (has_opening_division_ && terms_.is_peer_current != reply.is_current)
+  if (method_ != Method::none && terms_.is_peer_current != reply.is_current)
     return "the peer has become current or has fallen behind";
   return std::nullopt;
 }
@@ -180,27 +189,21 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
     end(Outcome::refused, *std::move(trouble), TellPeer::yes, now, effects);
     return {};
   }
-  if (state_ == State::probing && !has_opening_division_) {
-    // The answer came so late that this node has dropped its cut.
-    if (!seams_.index.is_kept(basis_.cut)) {
-      on_answer(now);
-      look_again(State::probing, now, effects);
-      return {};
-    }
-    if (auto good = descent_.on_opening_division(reply.opening_division, basis_); !good)
-      return good;
-    has_opening_division_ = true;
-    if (options_.purpose == Purpose::repair) {
-      terms_ = seams_.local_state.terms_with(options_.peer, reply.is_current);
-      fetches_only_ = reply.gives_only;
-      gives_deletes_only_ = reply.takes_deletes_only;
-      leaves_.set_terms(terms_);
-      const auto ours = seams_.index.root(basis_.cut).count;
-      lacking_ = reply.count - std::min(ours, reply.count);
-    }
+  // A sketch does not see two versions with the same clock reading: the walk finds what is left.
+  const bool begins =
+      method_ == Method::none || (method_ == Method::sketch && state_ == State::verifying);
+  // The answer came so late that this node has dropped its cut.
+  if (begins && !seams_.index.is_kept(basis_.cut)) {
+    on_answer(now);
+    method_ = Method::none;
+    look_again(State::probing, now, effects);
+    return {};
+  }
+  if (begins) {
+    if (auto good = begin(reply); !good) return good;
   }
   on_answer(now);
-  if (state_ == State::verifying) {
+  if (!begins && state_ == State::verifying) {
     if (kept_back_ > 0 || fetches_only_) {
       end(Outcome::refused, {}, TellPeer::yes, now, effects);
     } else {
@@ -209,7 +212,28 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
     return {};
   }
   state_ = State::walking;
-  pump(now, effects);
+  if (decoding_ && is_bulk()) {
+    // Reconcile may end this session as a duplicate. Many cells must not be requested before that.
+    paced_until_ = now + 1ms;
+  } else {
+    pump(now, effects);
+  }
+  return {};
+}
+
+core::Result<void> Session::begin(const ProbeReply& reply) {
+  auto good = reply.sketch ? begin_sketch(reply)
+                           : descent_.on_opening_division(reply.opening_division, basis_, rounds());
+  if (!good) return good;
+  method_ = reply.sketch ? Method::sketch : Method::walk;
+  if (options_.purpose == Purpose::repair) {
+    terms_ = seams_.local_state.terms_with(options_.peer, reply.is_current);
+    fetches_only_ = reply.gives_only;
+    gives_deletes_only_ = reply.takes_deletes_only;
+    leaves_.set_terms(terms_);
+    const auto ours = seams_.index.root(basis_.cut).count;
+    lacking_ = reply.count - std::min(ours, reply.count);
+  }
   return {};
 }
 
@@ -258,9 +282,15 @@ void Session::say(Message message, core::Instant now, Effects& effects) {
   effects.push_back(Send{options_.peer, std::move(message)});
 }
 
+// The longest chain of dependent questions, with the first probe and without the others.
+std::uint64_t Session::rounds() const {
+  return std::max({descent_.rounds(), pulls_.rounds(), push_rounds_, offers_.rounds(),
+                   decoding_rounds_, seeking_ ? seeking_->rounds() : 0});
+}
+
 void Session::count_received(const Message& message) {
   const bool are_values =
-      std::holds_alternative<PushReply>(message) ||
+      std::holds_alternative<PushReply>(message) || std::holds_alternative<SeekReply>(message) ||
       (std::holds_alternative<PullReply>(message) && options_.purpose == Purpose::repair);
   (are_values ? figures_.exchange_received : figures_.descent_received) += size_of(message);
 }
@@ -284,7 +314,8 @@ void Session::go_on(core::Instant now) {
 
 void Session::on_link_moved(core::Instant now) {
   heard_at_ = now;
-  if (pulls_.in_flight() + pushing_.size() > 0) moved_at_ = now;
+  const auto sought = seeking_ ? seeking_->in_flight() : 0;
+  if (pulls_.in_flight() + pushing_.size() + sought > 0) moved_at_ = now;
 }
 
 void Session::on_time(core::Instant now, Effects& effects) {
@@ -327,9 +358,7 @@ void Session::end(Outcome outcome, std::string trouble, TellPeer tell_peer, core
   outcome_ = outcome;
   figures_.cut = basis_.cut;
   figures_.ranges_compared = descent_.ranges_compared();
-  figures_.round_trips =
-      std::max({descent_.rounds(), pulls_.rounds(), push_rounds_, offers_.rounds()}) +
-      std::max(probes_, std::size_t{1}) - 1;
+  figures_.round_trips = rounds() + std::max(probes_, std::size_t{1}) - 1;
   figures_.took = now - started_at_;
   effects.push_back(Ended{.peer = options_.peer,
                           .purpose = options_.purpose,

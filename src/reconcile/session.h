@@ -8,7 +8,9 @@
 //                               └──equal, refused─────────── any: silence, deadline ──────┘
 //
 // When either side drops a cut during the walk, the session probes again and walks the remaining
-// pieces at the newer cut. A comparison ends after its walk and moves no records.
+// pieces at the newer cut. A comparison ends after its walk and moves no records. A repair that is
+// answered with cells decodes them instead of walking; it walks if that does not make the roots
+// equal.
 
 #include <algorithm>
 #include <cstddef>
@@ -25,6 +27,7 @@
 #include "merkle/index.h"
 #include "pacing/token_bucket.h"
 #include "reconcile/batch_size.h"
+#include "reconcile/decoding.h"
 #include "reconcile/descent.h"
 #include "reconcile/effects.h"
 #include "reconcile/exchange.h"
@@ -32,6 +35,7 @@
 #include "reconcile/local_state.h"
 #include "reconcile/offers.h"
 #include "reconcile/options.h"
+#include "reconcile/seeking.h"
 
 namespace starling::reconcile {
 
@@ -39,9 +43,10 @@ struct SessionOptions {
   SessionId id;
   core::NodeId peer;
   Purpose purpose = Purpose::repair;
-  core::Range range;          // What is compared; for a repair, everything.
-  core::Cut cut;              // The session uses this cut or a later one.
-  std::uint64_t compare = 0;  // The number of the comparison.
+  core::Range range;           // What is compared; for a repair, everything.
+  core::Cut cut;               // The session uses this cut or a later one.
+  std::uint64_t compare = 0;   // The number of the comparison.
+  bool offers_sketch = false;  // Only for a repair.
 };
 
 // References that a session gets from Reconcile. All of them outlive the session.
@@ -76,11 +81,7 @@ class Session {
 
   // The session brings, or will bring, so many records that a second one would bring the same
   // again.
-  bool is_bulk() const {
-    const auto found = figures_.records_received + pulls_.keys_waiting();
-    return options_.purpose == Purpose::repair &&
-           std::max<std::uint64_t>(found, lacking_) > bulk_records;
-  }
+  bool is_bulk() const;
 
   State state() const { return state_; }
   const SessionOptions& options() const { return options_; }
@@ -88,12 +89,18 @@ class Session {
   Outcome outcome() const { return outcome_; }
   core::Cut cut() const { return basis_.cut; }
   bool was_unreachable() const { return was_unreachable_; }
+  // It has failed after an answer with cells, and before any record moved.
+  bool were_cells_in_vain() const {
+    return outcome_ == Outcome::failed && method_ == Method::sketch && was_equal();
+  }
   // Records remain that neither side may move, because neither is current. Only a current member
   // can resolve them.
   bool is_for_others() const { return kept_back_ > 0; }
 
  private:
   enum class TellPeer { yes, no };
+  // How the differences are found. None: the next answer "differ" decides.
+  enum class Method { none, sketch, walk };
 
   // ---- the probes -----------------------------------------------------------------------------
   // `next` is probing or verifying, the state in which the answer will be handled.
@@ -105,10 +112,20 @@ class Session {
   bool awaits_horizon(core::Instant now) const;
   core::Result<void> on(ProbeReply reply, core::Instant now, Effects& effects);
   core::Result<void> on_differ(const ProbeReply& reply, core::Instant now, Effects& effects);
+  core::Result<void> begin(const ProbeReply& reply);
   // Why the two nodes cannot repair now, as in Ended::trouble; none: they can.
   std::optional<std::string> trouble_with(const ProbeReply& reply) const;
   void on_no_such_cut(const ProbeReply& reply, core::Instant now, Effects& effects);
   void on_not_comparable(const ProbeReply& reply, core::Instant now, Effects& effects);
+
+  // ---- the sketch -----------------------------------------------------------------------------
+  void offer_sketch(Probe& probe);
+  core::Result<void> begin_sketch(const ProbeReply& reply);
+  core::Result<void> on(CellsReply reply, core::Instant now, Effects& effects);
+  void decode(core::Instant now, Effects& effects);
+  void on_searched(core::Instant now, Effects& effects);
+  void ask_sought(core::Instant now, Effects& effects);
+  core::Result<void> on(SeekReply reply, core::Instant now, Effects& effects);
 
   // ---- the walk -------------------------------------------------------------------------------
   core::Result<void> on(DescendReply reply, core::Instant now, Effects& effects);
@@ -119,6 +136,7 @@ class Session {
 
   // ---- the exchange ---------------------------------------------------------------------------
   core::Result<void> on(PullReply reply, core::Instant now, Effects& effects);
+  void merge(std::vector<ports::KeyedRecord> records, core::Instant now, Effects& effects);
   void push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now,
             Effects& effects);
   core::Result<void> on(PushReply reply, core::Instant now, Effects& effects);
@@ -139,12 +157,14 @@ class Session {
   bool may_spend(std::uint64_t bytes, core::Instant now);
   bool has_enough_waiting() const;
   bool may_list() const;
+  bool is_reading() const { return !leaves_.is_empty() || (seeking_ && seeking_->is_reading()); }
   bool has_room_for_what_waits() const;
   bool has_all_moved() const;
   void want_what_is_left();
 
   // ---- figures, timeouts, the end -------------------------------------------------------------
   void say(Message message, core::Instant now, Effects& effects);
+  std::uint64_t rounds() const;
   void count_received(const Message& message);
   void on_answer(core::Instant now);
   bool awaits_answer() const { return awaited_ > 0 && !is_paused_; }
@@ -162,12 +182,18 @@ class Session {
   Basis basis_;
   core::Hlc probed_horizon_;               // Ours when the last probe left.
   std::optional<core::Cut> peers_newest_;  // Set when the peer lacked a cut of ours.
-  bool has_opening_division_ = false;
-  stability::RepairTerms terms_;  // This and the next two: set by the first answer "differ".
-  bool fetches_only_ = false;     // The peer asked for no records.
+  Method method_ = Method::none;
+  bool has_offered_sketch_ = false;  // In the last probe.
+  bool has_used_sketch_ = false;     // A session tries it once.
+  stability::RepairTerms terms_;     // This and the next two: set by the first answer "differ".
+  bool fetches_only_ = false;        // The peer asked for no records.
   bool gives_deletes_only_ = false;
   std::uint64_t lacking_ = 0;    // The peer has so many records more than this node.
   std::uint64_t kept_back_ = 0;  // Records that differ and may not move.
+  std::uint64_t coming_ = 0;     // While decoding: the records that the peer is expected to send.
+  std::optional<Decoding> decoding_;
+  std::uint64_t decoding_rounds_ = 0;
+  std::optional<Seeking> seeking_;
   Descent descent_;
   Leaves leaves_;
   Pulls pulls_;
@@ -194,7 +220,7 @@ class Session {
   core::Instant heard_at_;  // Last answer, or the first question since no answer was due.
   core::Instant wake_at_;   // While waiting.
   core::Instant wait_ends_at_;
-  std::optional<core::Instant> paced_until_;  // When the rate limit lets the next request through.
+  std::optional<core::Instant> paced_until_;  // When the next request or step of work is due.
   std::uint64_t push_rounds_ = 0;
   Figures figures_;
   Outcome outcome_ = Outcome::failed;

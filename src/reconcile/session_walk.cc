@@ -125,24 +125,26 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
     auto differing = compare_records(options_.compare, options_.range, std::move(*ours), reply);
     for (auto& found : differing) find(std::move(found), effects);
   } else {
-    figures_.records_received += reply.records.size();
-    if (!reply.records.empty()) moved_at_ = now;
-    // Checked again: the peer may send a version that is newer than the listed one.
-    kept_back_ += std::erase_if(reply.records, [&](const ports::KeyedRecord& one) {
-      return !terms_.may_take(one.record.head, one.record.head.is_amended());
-    });
-    if (!reply.records.empty()) {
-      ++merging_;
-      const auto done = [this](core::Instant then, Effects& next, std::uint64_t) {
-        --merging_;
-        pump(then, next);
-      };
-      effects.push_back(
-          Merge{options_.peer, std::move(reply.records), terms_, lifetime_.guard(done)});
-    }
+    merge(std::move(reply.records), now, effects);
   }
   pump(now, effects);
   return {};
+}
+
+void Session::merge(std::vector<ports::KeyedRecord> records, core::Instant now, Effects& effects) {
+  figures_.records_received += records.size();
+  if (!records.empty()) moved_at_ = now;
+  // Checked again: the peer may send a version that is newer than the listed one.
+  kept_back_ += std::erase_if(records, [&](const ports::KeyedRecord& one) {
+    return !terms_.may_take(one.record.head, one.record.head.is_amended());
+  });
+  if (records.empty()) return;
+  ++merging_;
+  const auto done = [this](core::Instant then, Effects& next, std::uint64_t) {
+    --merging_;
+    pump(then, next);
+  };
+  effects.push_back(Merge{options_.peer, std::move(records), terms_, lifetime_.guard(done)});
 }
 
 void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now,
@@ -153,6 +155,7 @@ void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, co
     round = std::max(round, offers[i].round);
     if (!records[i]) continue;
     const auto& head = records[i]->head;
+    if (offers[i].theirs >= head) continue;
     if (!terms_.may_give(head) && !head.is_amended() && !offers[i].is_unreadable_there) continue;
     batch.push_back({std::move(offers[i].key), std::move(*records[i])});
   }
@@ -212,10 +215,14 @@ core::Result<void> Session::on(Abort, core::Instant now, Effects& effects) {
 // ---- the next step ----------------------------------------------------------------------------
 
 void Session::pump(core::Instant now, Effects& effects) {
-  if (!has_opening_division_ || state_ == State::finished || state_ == State::verifying) return;
+  paced_until_.reset();
+  if (decoding_ && state_ == State::walking) decode(now, effects);
+  if (method_ == Method::none || state_ == State::finished || state_ == State::verifying) return;
   // A leaf of a peer that is nearly empty may cover all our records.
   if (!has_enough_waiting()) leaves_.ask(effects, std::bind_front(&Session::on_listed, this));
-  paced_until_.reset();
+  if (seeking_ && !has_enough_waiting()) {
+    seeking_->ask(effects, std::bind_front(&Session::on_searched, this));
+  }
   const bool needs_cut =
       descent_.has_pieces() || (options_.purpose == Purpose::compare && pulls_.keys_waiting() > 0);
   if (state_ == State::walking && needs_cut && !seams_.index.is_kept(basis_.cut)) {
@@ -224,6 +231,7 @@ void Session::pump(core::Instant now, Effects& effects) {
   if (state_ == State::finished) return;
   if (state_ == State::walking) ask_divisions(now, effects);
   if (options_.purpose == Purpose::repair || state_ == State::walking) ask_records(now, effects);
+  if (seeking_) ask_sought(now, effects);
   fetch_offers(now, effects);
   ask_what_leaves(now, effects);
   if (state_ != State::walking || !has_all_moved()) return;
@@ -275,7 +283,7 @@ void Session::ask_divisions(core::Instant now, Effects& effects) {
 void Session::ask_records(core::Instant now, Effects& effects) {
   const bool is_repair = options_.purpose == Purpose::repair;
   // Small batches would use up the credit while leaves that are still being read bring more keys.
-  while (pulls_.keys_waiting() > 0 && (leaves_.is_empty() || pulls_.has_full_batch()) &&
+  while (pulls_.keys_waiting() > 0 && (!is_reading() || pulls_.has_full_batch()) &&
          pulls_.in_flight() + merging_ < limits::session_credit) {
     const bool deletes_only = is_repair && !has_room_for_what_waits();
     if (is_repair && !may_spend(pulls_.expected_bytes(), now)) return;
@@ -291,7 +299,7 @@ void Session::ask_records(core::Instant now, Effects& effects) {
 }
 
 void Session::fetch_offers(core::Instant now, Effects& effects) {
-  while (pushes_.waiting() > 0 && (leaves_.is_empty() || pushes_.has_full_batch()) &&
+  while (pushes_.waiting() > 0 && (!is_reading() || pushes_.has_full_batch()) &&
          fetching_ + pushing_.size() < limits::session_credit) {
     if (!may_spend(pushes_.batch_bytes(), now)) return;
     auto offers = pushes_.take_batch();
@@ -327,7 +335,8 @@ void Session::want_what_is_left() {
 
 bool Session::has_all_moved() const {
   return descent_.is_done() && leaves_.is_empty() && pulls_.is_done() && pushes_.waiting() == 0 &&
-         fetching_ == 0 && pushing_.empty() && merging_ == 0 && offers_.is_done() && leaving_ == 0;
+         fetching_ == 0 && pushing_.empty() && merging_ == 0 && offers_.is_done() &&
+         leaving_ == 0 && !decoding_ && (!seeking_ || seeking_->is_done());
 }
 
 }

@@ -5,10 +5,11 @@ namespace {
 
 constexpr std::size_t framing = 16;       // Of a message: session, request, flags.
 constexpr std::size_t list_overhead = 8;  // Of one list or text: its pointer and padding.
-constexpr std::size_t probe_bytes = 104;
+constexpr std::size_t probe_bytes = 112;
 constexpr std::size_t head_bytes = 40;  // Stamp, value hash, flags, expiry.
 constexpr std::size_t item_bytes = 16;
 constexpr std::size_t basis_bytes = 16;
+constexpr std::size_t cell_bytes = 24;
 
 template <typename List>
 std::size_t sum(const List& list) {
@@ -17,10 +18,15 @@ std::size_t sum(const List& list) {
   return total;
 }
 
+std::size_t size_of_cells(const Cells& cells) {
+  return 4 * list_overhead + cell_bytes * (cells.of_keys.size() + cells.of_pieces.size());
+}
+
 struct Weigh {
-  std::size_t operator()(const Probe&) const { return probe_bytes; }
+  std::size_t operator()(const Probe& probe) const { return probe_bytes + probe.tallies.size(); }
   std::size_t operator()(const ProbeReply& reply) const {
-    auto total = framing + 48 + list_overhead;
+    auto total = framing + 48 + 2 * list_overhead;
+    if (reply.sketch) total += 16 + size_of_cells(reply.sketch->cells);
     // Only half of each fingerprint of an opening division is sent.
     for (const auto& division : reply.opening_division) {
       total += size_of(division) - 4 * division.fingerprints.size();
@@ -45,6 +51,14 @@ struct Weigh {
   std::size_t operator()(const OfferReply& reply) const {
     return framing + list_overhead + 4 * reply.leave.size();
   }
+  std::size_t operator()(const MoreCells&) const { return framing + 24; }
+  std::size_t operator()(const CellsReply& reply) const {
+    return framing + size_of_cells(reply.cells);
+  }
+  std::size_t operator()(const Seek& seek) const {
+    return framing + 8 + 2 * list_overhead + 4 * (seek.keys.size() + seek.pieces.size());
+  }
+  std::size_t operator()(const SeekReply& reply) const { return framing + sum(reply.records); }
   std::size_t operator()(const Abort&) const { return framing; }
 };
 

@@ -28,7 +28,7 @@ std::int64_t with_sign(Mod61 difference) {
 
 }
 
-void SketchDecoder::add(std::span<const SketchCell> difference) {
+void SketchDecoder::add(std::span<const SketchCell> difference, std::size_t keys_max) {
   STARLING_ASSERT(cells_.size() + difference.size() <= core::limits::sketch_cells_max);
   for (const auto& cell : difference) {
     candidates_.push_back(static_cast<std::uint32_t>(cells_.size()));
@@ -36,13 +36,14 @@ void SketchDecoder::add(std::span<const SketchCell> difference) {
     if (is_empty(cell)) ++empty_cells_;
   }
   for (auto& single : found_) take_out(single);
-  peel();
+  peel(keys_max);
 }
 
 SketchDecoder::State SketchDecoder::state() const {
   if (is_senseless_) return State::senseless;
   const bool is_decoded = !cells_.empty() && empty_cells_ == cells_.size();
-  return is_decoded ? State::decoded : State::more_cells;
+  if (is_decoded) return State::decoded;
+  return candidates_.empty() ? State::more_cells : State::peeling;
 }
 
 std::vector<SketchDecoder::Difference> SketchDecoder::found() const {
@@ -54,8 +55,9 @@ std::vector<SketchDecoder::Difference> SketchDecoder::found() const {
   return differences;
 }
 
-void SketchDecoder::peel() {
-  while (!candidates_.empty() && !is_senseless_) {
+void SketchDecoder::peel(std::size_t keys_max) {
+  const auto found_before = found_.size();
+  while (!candidates_.empty() && !is_senseless_ && found_.size() - found_before < keys_max) {
     const auto place = candidates_.back();
     candidates_.pop_back();
     auto single = single_in(place);

@@ -4,7 +4,9 @@
 // which now hold a single key too. Cells may be added in any number of portions.
 //
 //   more_cells ──all cells so far are empty──▶ decoded
-//       └──more keys than cells: not a valid sketch──▶ senseless
+//     ▲   └──more keys than cells: not a valid sketch──▶ senseless
+//     ▼
+//   peeling: the caller has limited the work of one step
 //
 // In the state `decoded` the result is the whole difference, with two exceptions: a chance of about
 // 2^-61 for each cell of three keys or more, and versions that a sketch cannot tell apart. Roots
@@ -24,24 +26,27 @@ namespace starling::reconcile {
 
 class SketchDecoder {
  public:
-  enum class State { more_cells, decoded, senseless };
+  enum class State { more_cells, peeling, decoded, senseless };
 
   struct Difference {
     merkle::Mod61 key;
     // Their clock reading minus ours, in units of core::Hlc; a record that one side lacks counts as
-    // 0. Above 0: theirs is newer, or the only one. Valid for readings below 2^60 (until 2527).
+    // 0. Above 0: theirs is later, or the only one. Valid for readings below 2^60 (until 2527).
     std::int64_t ahead;
 
     friend auto operator<=>(const Difference&, const Difference&) = default;
   };
 
   // Adds the next cells of merkle::difference_of(theirs, ours), at most limits::sketch_cells_max in
-  // all.
-  void add(std::span<const merkle::SketchCell> difference);
+  // all. Then peels.
+  void add(std::span<const merkle::SketchCell> difference, std::size_t keys_max = SIZE_MAX);
+  // Stops when it has found `keys_max` further keys.
+  void peel(std::size_t keys_max);
 
   State state() const;
   std::size_t cells() const { return cells_.size(); }
-  // In the order found. Incomplete in the states `more_cells` and `senseless`.
+  std::size_t keys() const { return found_.size(); }
+  // In the order found. Complete only in the state `decoded`.
   std::vector<Difference> found() const;
 
  private:
@@ -51,7 +56,6 @@ class SketchDecoder {
     merkle::SketchMapping mapping;  // At the key's first cell that has not been added yet.
   };
 
-  void peel();
   // The only key of a cell; none when the cell is empty or holds several.
   std::optional<Single> single_in(std::uint32_t place) const;
   // Removes the key from its cells, starting at the current position of its mapping.

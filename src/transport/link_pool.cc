@@ -71,7 +71,11 @@ LinkBuffer::Priority priority_of(const node::StreamBody& body, std::size_t bytes
                       !std::holds_alternative<membership::Introduction>(body);
   if (const auto* const message = std::get_if<reconcile::Message>(&body)) {
     may_overtake = !std::holds_alternative<reconcile::Push>(*message) &&
-                   !std::holds_alternative<reconcile::PullReply>(*message);
+                   !std::holds_alternative<reconcile::PullReply>(*message) &&
+                   // These continue earlier messages of their kind.
+                   !std::holds_alternative<reconcile::Seek>(*message) &&
+                   !std::holds_alternative<reconcile::SeekReply>(*message) &&
+                   !std::holds_alternative<reconcile::CellsReply>(*message);
   }
   return may_overtake && bytes <= core::limits::link_urgent_bytes_max
              ? LinkBuffer::Priority::urgent

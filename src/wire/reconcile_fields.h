@@ -1,11 +1,13 @@
 #pragma once
 // schema/reconcile.capnp
 
+#include <algorithm>
 #include <cstddef>
 #include <vector>
 
 #include "core/limits.h"
 #include "merkle/listing.h"
+#include "merkle/sketch.h"
 #include "merkle/summary.h"
 #include "ports/store.h"
 #include "reconcile/messages.h"
@@ -71,6 +73,33 @@ void fields(auto& pass, Is<merkle::KeyHead> auto& offered) {
   pass(FIELD(Head), offered.head);
 }
 
+void fields(auto& pass, Is<merkle::SketchCell> auto& cell) {
+  pass(FIELD(Clocks), cell.clocks.value);
+  pass(FIELD(ByKey), cell.by_key.value);
+  pass(FIELD(BySquare), cell.by_square.value);
+  pass.require(std::max({cell.clocks, cell.by_key, cell.by_square}).value < merkle::Mod61::prime,
+               "a sum of a cell that is not below the prime");
+}
+
+// Not a struct of the schema, like the basis.
+void fields(auto& pass, Is<reconcile::Cells> auto& cells) {
+  pass(FIELD(OfKeys), cells.of_keys, AtMost{core::limits::cells_per_message_max, "cells"});
+  pass(FIELD(OfPieces), cells.of_pieces, AtMost{core::limits::piece_cells_max, "cells"});
+}
+
+void fields(auto& pass, Is<reconcile::SketchOpening> auto& opening) {
+  pass(FIELD(Expected), opening.expected);
+  pass(FIELD(SketchCells), opening.sketch_cells);
+  pass(FIELD(Level), opening.level);
+  pass(FIELD(NeedsPieces), opening.needs_pieces);
+  fields(pass, opening.cells);
+}
+
+void fields(auto& pass, Is<reconcile::CellSpan> auto& span) {
+  pass(FIELD(From), span.from);
+  pass(FIELD(To), span.to);
+}
+
 // ---- messages -----------------------------------------------------------------------------------
 
 void fields(auto& pass, Is<reconcile::Probe> auto& probe) {
@@ -82,6 +111,8 @@ void fields(auto& pass, Is<reconcile::Probe> auto& probe) {
   pass(FIELD(RosterHash), probe.roster_hash);
   pass(FIELD(DigestVersion), probe.digest_version);
   pass(FIELD(Current), probe.is_current);
+  pass.optional(FIELD(Tallies), probe.tallies, AtMost{merkle::SketchTallies{}.size(), "tallies"});
+  pass(FIELD(SketchCells), probe.sketch_cells);
 }
 
 void fields(auto& pass, Is<reconcile::ProbeReply> auto& reply) {
@@ -98,6 +129,39 @@ void fields(auto& pass, Is<reconcile::ProbeReply> auto& reply) {
   pass(FIELD(Current), reply.is_current);
   pass(FIELD(GivesOnly), reply.gives_only);
   pass(FIELD(TakesDeletesOnly), reply.takes_deletes_only);
+  pass.optional(FIELD(Sketch), reply.sketch);
+}
+
+void fields(auto& pass, Is<reconcile::MoreCells> auto& more) {
+  pass(FIELD(Session), more.session);
+  pass(FIELD(Cut), more.cut);
+  pass(FIELD(Request), more.request);
+  pass(FIELD(Level), more.level);
+  pass(FIELD(OfKeys), more.of_keys);
+  pass(FIELD(OfPieces), more.of_pieces);
+}
+
+void fields(auto& pass, Is<reconcile::CellsReply> auto& reply) {
+  pass(FIELD(Session), reply.session);
+  pass(FIELD(Request), reply.request);
+  pass(FIELD(Gone), reply.gone);
+  fields(pass, reply.cells);
+}
+
+void fields(auto& pass, Is<reconcile::Seek> auto& seek) {
+  pass(FIELD(Session), seek.session);
+  pass(FIELD(Request), seek.request);
+  pass(FIELD(Keys), seek.keys, AtMost{core::limits::sketch_cells_max, "keys"});
+  pass(FIELD(Level), seek.level);
+  pass(FIELD(Pieces), seek.pieces, AtMost{core::limits::piece_cells_max, "pieces"});
+  pass(FIELD(BytesMax), seek.bytes_max);
+}
+
+void fields(auto& pass, Is<reconcile::SeekReply> auto& reply) {
+  pass(FIELD(Session), reply.session);
+  pass(FIELD(Request), reply.request);
+  pass(FIELD(IsComplete), reply.is_complete);
+  pass(FIELD(Records), reply.records, batch_of_records);
 }
 
 void fields(auto& pass, Is<reconcile::Descend> auto& descend) {
@@ -139,7 +203,7 @@ void fields(auto& pass, Is<reconcile::PullReply> auto& reply) {
   pass(FIELD(IsComplete), reply.is_complete);
   pass(FIELD(Records), reply.records, batch_of_records);
   pass(FIELD(ValueBytes), reply.value_bytes, batch_of_records);
-  pass.require(reply.value_bytes.size() == reply.records.size(),
+  pass.require(reply.value_bytes.empty() || reply.value_bytes.size() == reply.records.size(),
                "not one value length for each record");
 }
 
@@ -173,7 +237,8 @@ void fields(auto& pass, Is<reconcile::Abort> auto& abort) { pass(FIELD(Session),
 void fields(auto& pass, Is<reconcile::Message> auto& message) {
   pass.one_of(message, FIELD(Probe), FIELD(ProbeReply), FIELD(Descend), FIELD(DescendReply),
               FIELD(Pull), FIELD(PullReply), FIELD(Push), FIELD(PushReply), FIELD(Abort),
-              FIELD(Offer), FIELD(OfferReply));
+              FIELD(Offer), FIELD(OfferReply), FIELD(MoreCells), FIELD(CellsReply), FIELD(Seek),
+              FIELD(SeekReply));
 }
 
 }

@@ -242,6 +242,18 @@ inline std::vector<NamedFrame> frames() {
                                                      .roster_hash = 27,
                                                      .is_current = true,
                                                      .takes_deletes_only = true});
+  const reconcile::Cells cells{{{{80}, {81}, {82}}, {{83}, {84}, {85}}}, {{{86}, {87}, {88}}}};
+  say("reconcile/probe_with_tallies",
+      reconcile::Probe{
+          .session = session, .basis = basis, .tallies = {89, 90, 255}, .sketch_cells = 91});
+  say("reconcile/probe_reply_with_cells",
+      reconcile::ProbeReply{.session = session,
+                            .verdict = reconcile::Verdict::differ,
+                            .sketch = reconcile::SketchOpening{92, 93, 1, true, cells}});
+  say("reconcile/more_cells", reconcile::MoreCells{session, basis.cut, 94, 2, {95, 96}, {97, 98}});
+  say("reconcile/cells_reply", reconcile::CellsReply{session, 99, true, cells});
+  say("reconcile/seek", reconcile::Seek{session, 100, {101, 102, 103}, 3, {104}, 105});
+  say("reconcile/seek_reply", reconcile::SeekReply{session, 106, false, records()});
   say("reconcile/descend", reconcile::Descend{.session = session,
                                               .basis = basis,
                                               .request = 26,

@@ -112,6 +112,15 @@ TEST_CASE("a datagram with a heartbeat takes 168 bytes") {
   CHECK(wire::encode_datagram(datagrams().front().message, cluster)->size() == 168);
 }
 
+TEST_CASE("a cell costs 24 bytes") {
+  const auto size_with = [](std::size_t cells) {
+    reconcile::CellsReply reply;
+    reply.cells.of_keys.resize(cells);
+    return wire::encode_frame({{}, reconcile::Message{reply}}, cluster).size();
+  };
+  CHECK(size_with(1002) - size_with(2) == 24'000);
+}
+
 TEST_CASE("a listed item costs 16 bytes") {
   const auto size_with = [](std::size_t items) {
     reconcile::DescendReply reply;

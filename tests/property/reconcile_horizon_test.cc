@@ -40,7 +40,8 @@ Stores draw_stores(core::Prng& prng) {
   constexpr std::uint64_t sizes[] = {1, 10, 100, 600, 2500};
   Stores stores;
   const auto keys = prng.below(sizes[prng.below(std::size(sizes))]) + 1;
-  const auto odds = 1 + prng.below(20);
+  // With few differences, two current sides use their sketches.
+  const auto odds = 1 + prng.below(prng.chance(1, 3) ? 500 : 20);
   for (std::uint64_t i = 0; i < keys; ++i) {
     const auto record = draw_record(prng);
     if (!prng.chance(1, 2 * odds)) stores.a[key_of(i)] = record;
@@ -140,7 +141,8 @@ TEST_CASE(
               {.seed = seed,
                .store_delay_us_max = prng.below(3) * 1000,
                .horizon = horizon,
-               .is_a_current = false}};
+               .is_a_current = false,
+               .sketch_cells = 256}};
     const auto wanted = wanted_of(stores, false, true);
     pair.heartbeat(prng.chance(1, 2) ? pair.a : pair.b);
     REQUIRE(pair.run());
@@ -168,7 +170,11 @@ TEST_CASE("two nodes that are behind exchange only records above the horizon") {
     const auto stores = draw_stores(prng);
     Pair pair{stores.a,
               stores.b,
-              {.seed = seed, .horizon = horizon, .is_a_current = false, .is_b_current = false}};
+              {.seed = seed,
+               .horizon = horizon,
+               .is_a_current = false,
+               .is_b_current = false,
+               .sketch_cells = 256}};
     const auto wanted = wanted_of(stores, false, false);
     pair.heartbeat(pair.a);
     REQUIRE(pair.run());
@@ -193,7 +199,7 @@ TEST_CASE("two current nodes become equal, and records that one had lost are cou
     CAPTURE(seed);
     core::Prng prng{seed};
     const auto stores = draw_stores(prng);
-    Pair pair{stores.a, stores.b, {.seed = seed, .horizon = horizon}};
+    Pair pair{stores.a, stores.b, {.seed = seed, .horizon = horizon, .sketch_cells = 256}};
     const auto wanted = wanted_of(stores, true, true);
     // A deletion that only the answerer's store remembers is sent when that side opens a session.
     for (auto* side : {&pair.a, &pair.b}) {

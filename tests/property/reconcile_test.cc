@@ -152,7 +152,10 @@ TEST_CASE("in a thousand pairs all differences are found and repaired, and stay 
     CAPTURE(seed);
     core::Prng prng{seed};
     const auto stores = draw_stores(prng);
-    Pair pair{stores.a, stores.b, {.seed = seed, .store_delay_us_max = prng.below(3) * 1000}};
+    Pair pair{
+        stores.a,
+        stores.b,
+        {.seed = seed, .store_delay_us_max = prng.below(3) * 1000, .sketch_cells = seed % 3 * 64}};
     check_comparison(pair, stores);
     check_repair(pair, stores);
     check_quiet(pair);

@@ -32,9 +32,9 @@ struct Stores {
 };
 
 // Each key is on one side or on both, sometimes in two versions.
-Stores draw_stores(core::Prng& prng, std::uint64_t keys) {
+Stores draw_stores(core::Prng& prng, std::uint64_t keys, std::uint64_t odds_least = 2) {
   Stores stores;
-  const auto odds = 2 + prng.below(30);
+  const auto odds = odds_least + prng.below(15 * odds_least);
   for (std::uint64_t i = 0; i < keys; ++i) {
     const auto record = record_at(prng, 1 + prng.below(500'000), 1);
     if (!prng.chance(1, odds)) stores.a[key_of(i)] = record;
@@ -210,13 +210,63 @@ void shuffle_size(core::Prng& prng, List& list) {
   if (!list.empty() && prng.chance(1, 4)) std::swap(list.front(), list.back());
 }
 
+void spoil(core::Prng& prng, reconcile::Cells& cells) {
+  for (auto* list : {&cells.of_keys, &cells.of_pieces}) {
+    shuffle_size(prng, *list);
+    if (list->empty() || prng.chance(1, 2)) continue;
+    // Looks like a key that differs, in this cell only.
+    (*list)[prng.below(list->size())] +=
+        merkle::SketchCell::of(merkle::Mod61::of(prng.next()), merkle::Mod61::of(prng.next()));
+  }
+}
+
+// Leaves most numbers as they are.
+template <typename Number>
+void spoil_number(core::Prng& prng, Number& number) {
+  if (prng.chance(1, 4)) number = static_cast<Number>(prng.next() >> (32 + prng.below(32)));
+}
+
 struct Spoil {
   core::Prng& prng;
-  void operator()(reconcile::Probe& probe) { probe.basis.cut.second += prng.below(3); }
+  void operator()(reconcile::Probe& probe) {
+    probe.basis.cut.second += prng.below(3);
+    shuffle_size(prng, probe.tallies);
+    spoil_number(prng, probe.sketch_cells);
+    spoil_number(prng, probe.root.count);
+  }
+  void operator()(reconcile::MoreCells& more) {
+    spoil_number(prng, more.level);
+    for (auto* span : {&more.of_keys, &more.of_pieces}) {
+      spoil_number(prng, span->from);
+      spoil_number(prng, span->to);
+    }
+  }
+  void operator()(reconcile::CellsReply& reply) {
+    if (prng.chance(1, 4)) reply = {reply.session, reply.request, true};
+    spoil(prng, reply.cells);
+  }
+  void operator()(reconcile::Seek& seek) {
+    spoil_number(prng, seek.level);
+    spoil_number(prng, seek.bytes_max);
+    shuffle_size(prng, seek.keys);
+    shuffle_size(prng, seek.pieces);
+  }
+  void operator()(reconcile::SeekReply& reply) {
+    shuffle_size(prng, reply.records);
+    reply.is_complete = prng.chance(1, 2);
+    spoil_number(prng, reply.request);
+  }
   void operator()(reconcile::ProbeReply& reply) {
     if (prng.chance(1, 4)) reply.verdict = static_cast<reconcile::Verdict>(prng.below(10));
     shuffle_size(prng, reply.opening_division);
     for (auto& division : reply.opening_division) spoil(prng, division);
+    if (!reply.sketch && prng.chance(1, 8)) reply.sketch.emplace();
+    if (!reply.sketch) return;
+    spoil_number(prng, reply.sketch->expected);
+    spoil_number(prng, reply.sketch->sketch_cells);
+    spoil_number(prng, reply.sketch->level);
+    reply.sketch->needs_pieces = prng.chance(1, 2);
+    spoil(prng, reply.sketch->cells);
   }
   void operator()(reconcile::Descend& descend) {
     shuffle_size(prng, descend.divisions);
@@ -250,7 +300,8 @@ struct Spoil {
   void operator()(reconcile::Push& push) {
     shuffle_size(prng, push.records);
     for (auto& record : push.records) {
-      if (prng.chance(1, 20)) record.key = garbage_key(prng);
+      // No key of a store: a peer that may push can put any record under such a key.
+      if (prng.chance(1, 20)) record.key = garbage_key(prng) + '?';
     }
   }
   void operator()(reconcile::PushReply& reply) {
@@ -266,11 +317,12 @@ struct Spoil {
 
 TEST_CASE("whatever a peer says, sessions end, and no record appears that was never written") {
   std::size_t refused = 0;
-  for (std::uint64_t seed = 1; seed <= 400; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 800; ++seed) {
     CAPTURE(seed);
     core::Prng prng{seed};
-    const auto stores = draw_stores(prng, prng.chance(1, 2) ? 100 : 2000);
-    Pair pair{stores.a, stores.b, {.seed = seed, .store_delay_us_max = 1000}};
+    // The second half differs so little that repairs use the sketch.
+    const auto stores = draw_stores(prng, prng.chance(1, 2) ? 100 : 2000, seed <= 400 ? 2 : 50);
+    Pair pair{stores.a, stores.b, {.seed = seed, .store_delay_us_max = 1000, .sketch_cells = 256}};
     const auto odds = 1 + prng.below(4);
     pair.on_the_way = [&](Side& from, Message& message) {
       if (from.id == pair.b.id && prng.chance(1, odds)) std::visit(Spoil{prng}, message);

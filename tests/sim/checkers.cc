@@ -212,6 +212,7 @@ std::span<const ports::KeyedRecord> given_records(const node::Frame& frame) {
   if (message == nullptr) return {};
   if (const auto* push = std::get_if<reconcile::Push>(message)) return push->records;
   if (const auto* reply = std::get_if<reconcile::PullReply>(message)) return reply->records;
+  if (const auto* reply = std::get_if<reconcile::SeekReply>(message)) return reply->records;
   return {};
 }
 

@@ -50,14 +50,25 @@ inline constexpr core::Instant noon{std::chrono::hours{12}};
 class Side {
  public:
   Side(core::NodeId self, const Records& records, std::uint64_t seed,
-       std::uint64_t bytes_per_second, core::Hlc horizon = {})
+       std::uint64_t bytes_per_second, core::Hlc horizon = {}, std::size_t sketch_cells = 0)
       : id{self},
         store{records},
-        index{pair_key(), core::limits::cut_sums_bytes_max},
+        index{pair_key(), core::limits::cut_sums_bytes_max, {.cells = sketch_cells}},
         reconcile{{self, bytes_per_second}, index, core::Prng{seed}} {
     index.start_after(core::PurgePoint::end_of(horizon));
     for (const auto& [key, record] : store) index.load({key, record.head});
     index.finish_loading();
+    if (index.take_sketch_request())
+      index.on_sketch_listed(core::keys_end, heads_of(core::all_keys()));
+  }
+
+  std::vector<merkle::KeyHead> heads_of(const core::Range& range) const {
+    std::vector<merkle::KeyHead> heads;
+    for (auto at = store.lower_bound(range.begin); at != store.end() && at->first < range.end;
+         ++at) {
+      heads.push_back({at->first, at->second.head});
+    }
+    return heads;
   }
 
   // Like the node: keeps the newer record and updates the index.
@@ -131,12 +142,7 @@ class Side {
 
   void split_leaves() {
     for (const auto& request : index.take_split_requests()) {
-      std::vector<merkle::KeyHead> heads;
-      for (auto at = store.lower_bound(request.range.begin);
-           at != store.end() && at->first < request.range.end; ++at) {
-        heads.push_back({at->first, at->second.head});
-      }
-      index.on_split_listed(request.id, heads);
+      index.on_split_listed(request.id, heads_of(request.range));
     }
   }
 
@@ -147,9 +153,21 @@ class Side {
   std::set<core::NodeId> members{{1}, {2}};
   Records rescued;
   std::uint64_t gains = 0;  // Records below the horizon that a current side received.
+  std::uint64_t records_listed = 0;
   std::vector<reconcile::Found> found;
   std::vector<reconcile::Ended> ended;
 };
+
+inline std::size_t size_beside_records(const reconcile::Message& message) {
+  auto bytes = reconcile::size_of(message);
+  const auto leave_out = [&](const auto& one) {
+    if constexpr (requires { one.records; }) {
+      for (const auto& record : one.records) bytes -= reconcile::size_of(record);
+    }
+  };
+  std::visit(leave_out, message);
+  return bytes;
+}
 
 struct PairOptions {
   std::uint64_t seed = 1;
@@ -159,6 +177,7 @@ struct PairOptions {
   core::Hlc horizon{};
   bool is_a_current = true;
   bool is_b_current = true;
+  std::size_t sketch_cells = 0;
 };
 
 class Pair {
@@ -166,8 +185,13 @@ class Pair {
   Pair(const Records& of_a, const Records& of_b, PairOptions options = {})
       : options_{options},
         prng_{options.seed},
-        a{{1}, of_a, prng_.next(), options.bytes_per_second, options.horizon},
-        b{{2}, of_b, prng_.next(), options.bytes_per_second, options.horizon} {
+        a{{1}, of_a, prng_.next(), options.bytes_per_second, options.horizon, options.sketch_cells},
+        b{{2},
+          of_b,
+          prng_.next(),
+          options.bytes_per_second,
+          options.horizon,
+          options.sketch_cells} {
     advance(core::Duration{});
     set_local_state(
         a, {.is_ready = true, .horizon = options.horizon, .is_current = options.is_a_current});
@@ -285,6 +309,7 @@ class Pair {
   void act(Side& side, reconcile::Send&& send) {
     auto& to = peer_of(side);
     if (!on_the_way(side, send.message)) return;
+    bytes_beside_records += size_beside_records(send.message);
     later(options_.one_way, [this, &side, &to, message = std::move(send.message)]() mutable {
       reconcile::Effects effects;
       const auto good = to.reconcile.on_message(side.id, std::move(message), now_, effects);
@@ -297,8 +322,10 @@ class Pair {
   }
   void act(Side& side, reconcile::List&& list) {
     later(store_delay(), [this, &side, list = std::move(list)] {
+      auto listing = side.list(list.range, list.options);
+      side.records_listed += listing.records.size();
       reconcile::Effects effects;
-      side.reconcile.on_done(list.done, now_, effects, side.list(list.range, list.options));
+      side.reconcile.on_done(list.done, now_, effects, std::move(listing));
       perform(side, std::move(effects));
     });
   }
@@ -342,6 +369,7 @@ class Pair {
   Side a;
   Side b;
   std::vector<std::string> errors;
+  std::uint64_t bytes_beside_records = 0;  // Of all messages, in both directions.
 };
 
 }

@@ -91,11 +91,19 @@ TEST_CASE("malformed and unrequested answers are refused and change nothing") {
   }
   SUBCASE("out of order") { std::swap(reply.records[0], reply.records[2]); }
   SUBCASE("the same twice") { reply.records[1] = reply.records[0]; }
-  SUBCASE("lengths are missing") { reply.value_bytes.pop_back(); }
   SUBCASE("an incomplete answer without records") { reply = {.request = 1, .is_complete = false}; }
   CHECK_FALSE(one.pulls.on_reply(reply).has_value());
   CHECK(one.pulls.in_flight() == 1);
   CHECK(one.pulls.on_reply(reply_with(1, {0})).has_value());
+}
+
+TEST_CASE("heads need the lengths of their values") {
+  Pulls pulls{pair_key()};
+  pulls.want(wish_for(0, 3));
+  pulls.take_question({}, 1, ports::Want::heads);
+  auto reply = reply_with(1, {0, 1});
+  reply.value_bytes.clear();
+  CHECK_FALSE(pulls.on_reply(reply).has_value());
 }
 
 TEST_CASE("a question that was put back is asked again") {

@@ -71,7 +71,7 @@ TEST_CASE("values are the newest versions, whatever the cut") {
   REQUIRE(reply.records.size() == 3);
   CHECK(reply.records[1].record.value == "new");
   CHECK(reply.records[2].key == numbered_key(4000));
-  CHECK(reply.value_bytes == std::vector<std::uint64_t>{5, 3, 5});
+  CHECK(reply.value_bytes.empty());
 }
 
 TEST_CASE("heads are those as of the cut, without values") {

@@ -43,6 +43,19 @@ std::vector<Difference> sorted(std::vector<Difference> differences) {
 
 }
 
+TEST_CASE("peeling in steps finds a limited number of keys in each, and all in the end") {
+  const auto differences = make_differences(100, 1);
+  SketchDecoder decoder;
+  decoder.add(cells_of(differences, 200), 30);
+  for (const std::size_t keys : {30, 60, 90}) {
+    CHECK(decoder.keys() == keys);
+    CHECK(decoder.state() == State::peeling);
+    decoder.peel(30);
+  }
+  CHECK(decoder.state() == State::decoded);
+  CHECK(sorted(decoder.found()) == differences);
+}
+
 TEST_CASE("one cell is enough to decode equal sets, and without cells nothing is decoded") {
   SketchDecoder decoder;
   CHECK(decoder.state() == State::more_cells);

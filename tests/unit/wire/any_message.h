@@ -154,6 +154,11 @@ class Draw {
     rumours.first_sequence = (rumours.first_sequence >> 1) | 1;
   }
   static void mend(reconcile::PullReply& reply) { reply.value_bytes.resize(reply.records.size()); }
+  static void mend(merkle::SketchCell& cell) {
+    for (auto* sum : {&cell.clocks, &cell.by_key, &cell.by_square}) {
+      *sum = merkle::Mod61::of(sum->value);
+    }
+  }
   static void mend(node::CompareEntry& entry) {
     if (!entry.ours && !entry.theirs) entry.ours = any_record().head;
   }

@@ -139,11 +139,25 @@ TEST_CASE("a pull may reach its limit of keys, not exceed it") {
   CHECK(refusal_of(pull({full, one})) == Errc::over_limit);
 }
 
-TEST_CASE("pulled records need exactly one value length each") {
+TEST_CASE("the sums of a cell lie below the prime, and cells and tallies have their limits") {
+  reconcile::CellsReply reply;
+  reply.cells.of_keys.assign(limits::cells_per_message_max, {{}, {merkle::Mod61::prime - 1}, {}});
+  CHECK_FALSE(refusal_of(reply));
+  ++reply.cells.of_keys.back().by_key.value;
+  CHECK(refusal_of(reply) == Errc::malformed);
+  reply.cells.of_keys.assign(limits::cells_per_message_max + 1, {});
+  CHECK(refusal_of(reply) == Errc::over_limit);
+  CHECK(refusal_of(reconcile::Probe{.tallies = std::vector<std::uint8_t>(129)}) ==
+        Errc::over_limit);
+}
+
+TEST_CASE("pulled records need one value length each, or none at all") {
   reconcile::PullReply reply{.session = {}, .records = golden::records(), .value_bytes = {1, 2, 3}};
   CHECK_FALSE(refusal_of(reply));
   reply.value_bytes.pop_back();
   CHECK(refusal_of(reply) == Errc::malformed);
+  reply.value_bytes.clear();
+  CHECK_FALSE(refusal_of(reply));
 }
 
 TEST_CASE("a batch may reach its limit of records, not exceed it") {
