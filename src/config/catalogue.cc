@@ -264,14 +264,15 @@ constexpr std::array table{
               return put_between(parse_rate(value.text), 64 * KiB, TiB,
                                  to.peers.repair_bytes_per_second);
             }},
-    Setting{"peers", "sketch_cells", Shape::number, "0",
-            "a whole number (64 to 131072), or 0 for none",
-            "Cells of an experimental sketch of the data, 24 bytes each; no repair uses it yet",
-            [](const Written& value, Settings& to) {
-              const auto cells = parse_number(value.text);
-              const auto least = cells == std::uint64_t{0} ? 0 : limits::sketch_cells_least;
-              return put_between(cells, least, limits::sketch_cells_max, to.peers.sketch_cells);
-            }},
+    Setting{
+        "peers", "sketch_cells", Shape::number, "65536",
+        "a whole number (64 to 131072), or 0 for none",
+        "Cells of the sketch that lets a repair find differences with less traffic, 24 bytes each",
+        [](const Written& value, Settings& to) {
+          const auto cells = parse_number(value.text);
+          const auto least = cells == std::uint64_t{0} ? 0 : limits::sketch_cells_least;
+          return put_between(cells, least, limits::sketch_cells_max, to.peers.sketch_cells);
+        }},
 
     Setting{"log", "level", Shape::text, "info", "\"debug\", \"info\", \"warning\" or \"alarm\"",
             "Least severity that is logged",

@@ -136,7 +136,7 @@ constexpr Figure rows[] = {
     gauge("leaves", Unit::count, "Leaves of the Merkle index.", status<&Status::leaves>),
     gauge("tree_bytes", Unit::bytes, "Memory of the Merkle index.", status<&Status::tree_bytes>),
     gauge("sketch_bytes", Unit::bytes,
-          "Memory of the sketch, which no repair uses yet; 0: this node keeps none.",
+          "Memory of the sketch that repairs use; 0: this node keeps none.",
           status<&Status::sketch_bytes>),
     gauge("sketch_complete", Unit::flag, "1 when the sketch covers all records.",
           status<&Status::is_sketch_complete>),

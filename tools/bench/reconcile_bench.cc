@@ -1,8 +1,14 @@
-// Measures a repair session: bytes per differing key, and round trips, with 100,000 keys of 31
-// bytes and values of 100 bytes. Sizes are estimated by size_of.
+// Measures a repair session with and without the sketch, with keys of 31 bytes and values of 100
+// bytes: the bytes in both directions without the records, the round trips with the final probe,
+// and the records that both sides list. Sizes are estimated by size_of.
+//
+//   starling_bench_reconcile [KEYS [DRAWS]]     100,000 keys; 10 draws of the differing keys
 
-#include <chrono>
+#include <algorithm>
 #include <cstdio>
+#include <cstdlib>
+#include <ctime>
+#include <set>
 #include <string>
 
 #include "core/key.h"
@@ -14,8 +20,6 @@ namespace {
 using testing::Pair;
 using testing::Records;
 
-constexpr std::size_t keys = 100'000;
-
 core::Bytes key_of(std::size_t number) {
   char text[32];
   std::snprintf(text, sizeof text, "bench/key/%018zu", number);
@@ -26,67 +30,107 @@ core::Record record_of(std::uint64_t ms) {
   return testing::value_record(core::Hlc::from_ms(ms).value, 1, core::Bytes(100, 'v'));
 }
 
-struct Case {
-  const char* name;
-  std::size_t differing;
-  std::size_t step;  // Distance between two differing keys.
-  bool is_stale;     // The key is older on one side, not missing.
+enum class Kind {
+  scattered,  // Missing, on the two sides in turn.
+  stale,      // The same, but older instead of missing.
+  one_side,   // Missing on the side that opens the session.
+  clustered,  // Adjacent keys, missing on the two sides in turn.
 };
 
-// The differences alternate between the two sides.
-Pair make_pair(const Case& of, const Records& all) {
-  auto a = all;
-  auto b = all;
-  for (std::size_t i = 0; i < of.differing; ++i) {
-    auto& side = i % 2 == 0 ? a : b;
-    const auto key = key_of(keys / 3 + i * of.step);
-    if (of.is_stale) {
-      side[key] = record_of(1);
+struct Case {
+  const char* name;
+  Kind kind;
+  std::size_t differing;
+};
+
+struct Stores {
+  Records a;
+  Records b;
+};
+
+Stores draw_stores(const Case& of, const Records& all, core::Prng& prng) {
+  std::set<std::size_t> numbers;
+  const auto first = prng.below(all.size() - of.differing + 1);
+  const bool is_run = of.kind == Kind::clustered || of.differing == all.size();
+  while (numbers.size() < of.differing) {
+    numbers.insert(is_run ? first + numbers.size() : prng.below(all.size()));
+  }
+  Stores stores{all, all};
+  for (std::size_t i = 0; const auto number : numbers) {
+    auto& side = of.kind == Kind::one_side || i++ % 2 == 0 ? stores.a : stores.b;
+    if (of.kind == Kind::stale) {
+      side[key_of(number)] = record_of(1);
     } else {
-      side.erase(key);
+      side.erase(key_of(number));
     }
   }
-  return Pair{a, b};
+  return stores;
 }
 
-void measure(const Case& of, const Records& all) {
-  auto compared = make_pair(of, all);
-  compared.compare(compared.a);
-  compared.run();
-  const auto& compare = compared.a.ended.at(0).figures;
+// Sums over the draws.
+struct Cost {
+  double bytes = 0;
+  double bytes_max = 0;
+  double rounds = 0;
+  double listed = 0;
+  double milliseconds = 0;
 
-  auto repaired = make_pair(of, all);
-  repaired.heartbeat(repaired.a);
-  // Let the allocator free the memory of the last case before the measurement.
-  core::Bytes(1024 * 1024, 'x').shrink_to_fit();
-  const auto begin = std::chrono::steady_clock::now();
-  repaired.run();
-  const auto took = std::chrono::steady_clock::now() - begin;
-  const auto& repair = repaired.a.ended.at(0).figures;
-  const auto d = static_cast<double>(of.differing);
-  const auto payload = static_cast<double>(repair.records_sent + repair.records_received) * 147;
-  const auto descent = static_cast<double>(repair.descent_sent + repair.descent_received);
-  const auto exchange = static_cast<double>(repair.exchange_sent + repair.exchange_received);
-  std::printf("%-22s %7.0f  %9.1f %9.1f %7llu   %9.1f %7llu %9.1f\n", of.name, d, descent / d,
-              (exchange - payload) / d, static_cast<unsigned long long>(repair.round_trips),
-              static_cast<double>(compare.descent_sent + compare.descent_received) / d,
-              static_cast<unsigned long long>(compare.round_trips),
-              std::chrono::duration<double, std::micro>(took).count() / d);
+  void add(const Stores& stores, std::size_t sketch_cells) {
+    Pair pair{stores.a, stores.b, {.sketch_cells = sketch_cells}};
+    pair.heartbeat(pair.a);
+    // Let the allocator free the memory of the last case before the measurement.
+    core::Bytes(1024 * 1024, 'x').shrink_to_fit();
+    const auto begin = std::clock();
+    pair.run();
+    milliseconds += 1000.0 * static_cast<double>(std::clock() - begin) / CLOCKS_PER_SEC;
+    if (pair.a.ended.at(0).outcome != reconcile::Outcome::repaired) std::abort();
+    bytes += static_cast<double>(pair.bytes_beside_records);
+    bytes_max = std::max(bytes_max, static_cast<double>(pair.bytes_beside_records));
+    rounds += static_cast<double>(pair.a.ended.at(0).figures.round_trips);
+    listed += static_cast<double>(pair.a.records_listed + pair.b.records_listed);
+  }
+  void print(double differing, double draws) const {
+    std::printf("  | %7.1f %7.1f %6.1f %8.0f %7.1f", bytes / draws / differing,
+                bytes_max / differing, rounds / draws, listed / draws, milliseconds / draws);
+  }
+};
+
+void measure(const Case& of, const Records& all, std::size_t draws) {
+  core::Prng prng{of.differing};
+  Cost with_sketch;
+  Cost walk;
+  for (std::size_t i = 0; i < draws; ++i) {
+    const auto stores = draw_stores(of, all, prng);
+    with_sketch.add(stores, core::limits::sketch_cells_suggested);
+    walk.add(stores, 0);
+  }
+  std::printf("%-10s %7zu", of.name, of.differing);
+  for (const auto& cost : {with_sketch, walk}) {
+    cost.print(static_cast<double>(of.differing), static_cast<double>(draws));
+  }
+  std::printf("\n");
+  std::fflush(stdout);
 }
 
 }
 }
 
-int main() {
+int main(int count, char** arguments) {
   using namespace starling;
+  const std::size_t keys = count > 1 ? std::stoul(arguments[1]) : 100'000;
+  const std::size_t draws = count > 2 ? std::stoul(arguments[2]) : 10;
   Records all;
-  for (std::size_t i = 0; i < keys; ++i) all.emplace(key_of(i), record_of(1000 + i));
-  std::printf("%-22s %7s  %9s %9s %7s   %9s %7s %9s\n", "100,000 keys", "d", "descent", "exchange",
-              "rounds", "compare", "rounds", "CPU");
-  std::printf("%-22s %7s  %9s %9s %7s   %9s %7s %9s\n", "", "", "B/diff", "B/diff", "", "B/diff",
-              "", "us/diff");
-  constexpr Case cases[] = {{"scattered", 1, 37, false},    {"scattered", 10, 3701, false},
-                            {"scattered", 100, 601, false}, {"scattered", 1000, 61, false},
-                            {"clustered", 1000, 1, false},  {"stale, scattered", 1000, 61, true}};
-  for (const auto& one : cases) measure(one, all);
+  for (std::size_t i = 0; i < keys; ++i) all.emplace(key_of(i), record_of(1000 + i % 900'000));
+  constexpr auto columns = "  |  B/diff   worst rounds   listed  CPU ms";
+  std::printf("%-18s%-43s%s\n", "", "  | with the sketch", "  | without");
+  std::printf("%-10s %7s%s%s\n", "", "differ", columns, columns);
+  using enum Kind;
+  const Case cases[] = {{"scattered", scattered, 1},         {"scattered", scattered, 3},
+                        {"scattered", scattered, 10},        {"scattered", scattered, 30},
+                        {"scattered", scattered, 100},       {"scattered", scattered, 1000},
+                        {"scattered", scattered, keys / 25}, {"stale", stale, 1000},
+                        {"one side", one_side, 1000},        {"clustered", clustered, 100},
+                        {"clustered", clustered, 1000}};
+  for (const auto& one : cases) measure(one, all, draws);
+  measure({"empty", one_side, keys}, all, 1);
 }

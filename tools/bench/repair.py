@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""How fast an empty node takes all records of a peer, and how long clients wait while nodes repair.
+"""How fast an empty node takes all records of a peer, how long clients wait while nodes repair, and what scattered
+differences cost with and without the sketch.
 
-    repair.py [--records 3000000] [--differing 200000]
+    repair.py [--records 3000000] [--differing 200000] [--among 100000] [--only-scattered]
 """
 import argparse
 import pathlib
+import random
 import sys
 import tempfile
 import time
@@ -72,11 +74,46 @@ def beside_clients(differing):
         return before, worst_p99(users), took
 
 
+def total(cluster, metric):
+    return sum(value for node in cluster.nodes for name, value in node.metrics().items() if metric in name)
+
+
+def scattered(records, settings):
+    """A frozen node misses overwrites of random keys. Yields (their number, the bytes to find them, all bytes on the link
+    meanwhile, the seconds until the repair has ended)."""
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
+            Cluster(pathlib.Path(folder, "c"), 2, settings) as cluster:
+        writer, frozen = cluster.nodes
+        cluster.wait_linked()
+        expiry.load(writer, range(records))
+        cluster.wait_equal(timeout=600)
+        for differing in (1, 10, 1000):
+            frozen.cli("freeze", check=True)
+            expiry.load(writer, random.sample(range(records), differing))
+            time.sleep(5)  # Until the writes are in a cut.
+            metrics = ("descent_bytes", 'peer_bytes_total{direction="out"')
+            before = [total(cluster, metric) for metric in metrics]
+            repaired = total(cluster, 'result="repaired"')
+            began = time.monotonic()
+            frozen.cli("thaw", check=True)
+            wait_until(lambda: total(cluster, 'result="repaired"') > repaired, 120, "the repair", interval=0.05)
+            took = time.monotonic() - began
+            yield differing, *(total(cluster, metric) - was for metric, was in zip(metrics, before)), took
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--records", type=int, default=3_000_000)
     parser.add_argument("--differing", type=int, default=200_000)
+    parser.add_argument("--among", type=int, default=100_000)
+    parser.add_argument("--only-scattered", action="store_true")
     options = parser.parse_args()
+    for name, settings in ("with the sketch", {}), ("without", {"peers.sketch_cells": 0}):
+        for differing, to_find, on_link, took in scattered(options.among, settings):
+            print(f"{name}: {differing:,} of {options.among:,} records differ: for each, {to_find / differing:,.0f} bytes to "
+                  f"find it, {on_link / differing:,.0f} on the link with the record; {took:.1f} s after the thaw", flush=True)
+    if options.only_scattered:
+        return
     before, meanwhile, took = beside_clients(options.differing)
     print(f"three nodes, {OPERATIONS_PER_SECOND:,} operations a second on each: p99 {before:.1f} ms before, {meanwhile:.1f} ms "
           f"while one takes {options.differing:,} records in {took:.0f} s (bar: the larger of 2 × before and 5 ms)", flush=True)
