@@ -45,6 +45,8 @@ struct MemberUpdate {
   # 4: disk full, 8: clock off, 16: frozen, 32: behind, 64: differs from most of its neighbours.
   site @8 :Text;
   # Free text, at most 32 bytes. Members with the same one prefer each other as neighbours.
+  release @9 :Text;
+  # Of the member's program, at most 32 bytes.
 }
 
 struct Claims {

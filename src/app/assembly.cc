@@ -426,6 +426,7 @@ void Assembly::Inside::make_node() {
   options.sketch_cells = settings.peers.sketch_cells;
   options.links = settings.peers.links;
   options.site = settings.peers.site;
+  options.release = version;
   options.conflict_alarm = settings.conflict_alarm;
   options.sync_delay = settings.sync;
   options.disk = {.full = settings.disk_full_bytes, .tight = settings.disk_tight_bytes};

@@ -40,8 +40,8 @@ core::Result<void> check(const MemberUpdate& update) {
   if (update.address.empty()) return core::fail(core::Errc::malformed, "a member without address");
   if (update.address.size() > limits::address_bytes_max ||
       update.name.size() > limits::node_name_bytes_max ||
-      update.site.size() > limits::site_bytes_max) {
-    return core::fail(core::Errc::over_limit, "name, site or address too long");
+      std::max(update.site.size(), update.release.size()) > limits::site_bytes_max) {
+    return core::fail(core::Errc::over_limit, "a text in a claim is too long");
   }
   // A larger number would keep all members from comparing their data.
   if (std::chrono::milliseconds{update.sync_later_ms} > limits::sync_delay_max) {
@@ -95,6 +95,7 @@ bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
   member.sync_later_ms = update.sync_later_ms;
   member.condition = update.condition;
   member.site = update.site;
+  member.release = update.release;
   count(member);
   return true;
 }

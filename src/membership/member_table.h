@@ -33,7 +33,8 @@ struct Member {
 
   // The content of this row, as a claim to send to others.
   MemberUpdate claim() const {
-    return {id, state, incarnation, address, name, accuser, sync_later_ms, condition, site};
+    return {id,      state,         incarnation, address, name,
+            accuser, sync_later_ms, condition,   site,    release};
   }
   // Dead or left: it receives nothing but a rare probe.
   bool is_gone() const { return state == MemberState::dead || state == MemberState::left; }
@@ -41,9 +42,10 @@ struct Member {
   core::NodeId accuser;  // The node that claimed the state suspect or dead.
   // The member through which this one was reached last. Zero: it has answered itself since.
   core::NodeId helper{};
-  std::uint16_t sync_later_ms = 0;  // These three as in MemberUpdate.
+  std::uint16_t sync_later_ms = 0;  // These four as in MemberUpdate.
   Condition condition = 0;
   std::string site{};
+  std::string release{};
 };
 
 const char* name_of(MemberState state);

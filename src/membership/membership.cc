@@ -72,7 +72,8 @@ Membership::Membership(MembershipOptions options, Identity self, core::Prng prng
             core::NodeId{},
             self.sync_later_ms,
             0,
-            std::move(self.site)},
+            std::move(self.site),
+            std::move(self.release)},
       prng_{prng.fork("membership")},
       order_{prng.fork("probe order")},
       sequence_{static_cast<std::uint32_t>(prng_.next())} {
@@ -267,7 +268,8 @@ void Membership::on_claim_about_self(const MemberUpdate& update, core::Instant n
   }
   if (update.address == self_.address) {
     const bool is_ours = update.incarnation == self_.incarnation &&
-                         update.condition == self_.condition && update.site == self_.site;
+                         update.condition == self_.condition && update.site == self_.site &&
+                         update.release == self_.release;
     if (is_ours) return;  // Our own claim came back.
   } else if (!may_correct_address(now)) {
     return;

@@ -43,6 +43,7 @@ struct Identity {
   std::uint64_t incarnation = 0;    // The number that was persisted last, plus one.
   std::uint16_t sync_later_ms = 0;  // As in MemberUpdate.
   std::string site{};
+  std::string release{};
 };
 
 class Membership {

@@ -57,7 +57,8 @@ struct MemberUpdate {
   // them later. At most limits::sync_delay_max.
   std::uint16_t sync_later_ms = 0;
   Condition condition = 0;
-  std::string site{};  // The setting of that name; empty: none.
+  std::string site{};     // The setting of that name; empty: none.
+  std::string release{};  // Of the member's program.
   friend bool operator==(const MemberUpdate&, const MemberUpdate&) = default;
 };
 

@@ -16,10 +16,11 @@ std::size_t bytes_of_text(const std::string& text) { return (text.size() + word)
 
 }
 
-// Four words of numbers and three pointers.
+// Four words of numbers and four pointers.
 std::size_t bytes_of(const MemberUpdate& update) {
-  return 7 * word + bytes_of_text(update.address) + bytes_of_text(update.name) +
-         (update.site.empty() ? 0 : bytes_of_text(update.site));
+  return 8 * word + bytes_of_text(update.address) + bytes_of_text(update.name) +
+         (update.site.empty() ? 0 : bytes_of_text(update.site)) +
+         (update.release.empty() ? 0 : bytes_of_text(update.release));
 }
 
 // Includes the part itself: its question, the list of updates and their pointers.

@@ -106,7 +106,7 @@ void Forwarding::on_cut(core::Cut newest) {
   for (const auto& [peer, waiting] : std::exchange(unacknowledged_, {})) {
     acknowledge(peer, waiting.through);
   }
-  log_.give_up_silent(now() - core::limits::rumour_answer_patience);
+  log_.give_up_silent(instant() - core::limits::rumour_answer_patience);
 }
 
 // Wishes first: a neighbour must not learn that its parent has none after a message that says that
@@ -117,7 +117,7 @@ void Forwarding::end_turn() {
     shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(wishes)}});
   }
   if (shared_.is_frozen()) return;
-  for (auto& [peer, message] : log_.take(now())) {
+  for (auto& [peer, message] : log_.take(instant())) {
     shared_.counters.rumours_forwarded += message.records->size();
     shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(message)}});
   }

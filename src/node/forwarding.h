@@ -30,7 +30,7 @@ class Forwarding {
     trees_.on_link_up(peer);
   }
   void on_link_ended(core::NodeId peer);
-  void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, now()); }
+  void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, instant()); }
   gossip::Trees& trees() { return trees_; }
 
   // In a large cluster: forwards the message if it is new. Otherwise returns its records, for
@@ -39,7 +39,7 @@ class Forwarding {
                                                   const gossip::Rumours& message);
   // The records of a forwarded message with this number and size have been merged or refused.
   void on_handled(core::NodeId from, std::uint64_t number, std::size_t bytes);
-  void on_ack(core::NodeId peer, std::uint64_t through) { log_.on_ack(peer, through, now()); }
+  void on_ack(core::NodeId peer, std::uint64_t through) { log_.on_ack(peer, through, instant()); }
   // Those of the records that a repair has brought which neighbours may have missed, too.
   gossip::SharedRecords recent_of(const std::vector<ports::KeyedRecord>& repaired);
   // This node had missed some of these records.
@@ -61,7 +61,7 @@ class Forwarding {
     std::size_t bytes = 0;
   };
 
-  core::Instant now() const { return shared_.replica.present().instant; }
+  core::Instant instant() const { return shared_.replica.present().instant; }
   void add(gossip::Rumours message, std::vector<core::NodeId> receivers);
   void acknowledge(core::NodeId peer, std::uint64_t through);
 

@@ -290,9 +290,11 @@ Standing Joining::standing_of(core::NodeId id, core::BytesView key) const {
 }
 
 // The other side may have ended a link long ago, while nothing got through. So the member must be
-// alive, too.
+// alive, too. In a large cluster the link may lead through other members.
 bool Joining::is_linked_to(core::BytesView key) const {
-  return std::ranges::any_of(links_.up(), [&](core::NodeId peer) {
+  const bool reaches_all = is_large() && !neighbours_.linked().empty();
+  return std::ranges::any_of(roster_.ids(), [&](core::NodeId peer) {
+    if (!reaches_all && !links_.is_up(peer)) return false;
     const auto* const contact = roster_.find(peer);
     const auto* const member = members_.members().find(peer);
     return contact != nullptr && contact->key == key && member != nullptr &&

@@ -16,6 +16,7 @@ using namespace std::chrono_literals;
 // A neighbour whose link is lost is probed this long, and by then suspected if it does not answer.
 constexpr core::Duration watched_without_link = 15s;
 constexpr core::Duration between_tries_of_dead = 5s;  // At least.
+constexpr auto unwanted_link = "neither side has a use for the link";
 
 }
 
@@ -31,7 +32,11 @@ void Neighbours::on_roster(const membership::Roster& roster) {
       std::exchange(is_large_, roster.size() > limits::small_cluster_peers_max + 1);
   if (is_large_) {
     rings_ = {shared_.options.id, roster.ids(), shared_.options.links / 2};
-    if (!was_large) dialled_ = links_.kept();
+    if (!was_large) {
+      dialled_ = links_.kept();
+      // The other members may not know yet that they must forward.
+      for (auto& [id, peer] : peers_) peer.wanted_at = instant();
+    }
     return update();
   }
   if (!was_large) return;
@@ -63,7 +68,7 @@ void Neighbours::recall(core::NodeId id) {
 }
 
 void Neighbours::lose(core::NodeId id) {
-  lost_.insert_or_assign(id, now() + limits::neighbour_skipped_for);
+  lost_.insert_or_assign(id, instant() + limits::neighbour_skipped_for);
   if (lost_.size() > limits::neighbours_lost_max) {
     lost_.erase(std::ranges::min_element(lost_, {}, [](const auto& one) { return one.second; }));
   }
@@ -73,7 +78,7 @@ void Neighbours::lose(core::NodeId id) {
 void Neighbours::on_link_up(core::NodeId peer, bool continues) {
   if (!continues) peers_.erase(peer);
   ++version_;
-  peers_[peer].wanted_at = now();
+  peers_[peer].wanted_at = instant();
   // This node was cut off. That it could not reach others says nothing about them.
   if (linked_.empty()) skipped_.clear();
   for (auto* const members : {&skipped_, &lost_, &watched_}) members->erase(peer);
@@ -85,8 +90,12 @@ bool Neighbours::on_link_down(core::NodeId id) {
   if (!is_large_ || peer == peers_.end()) return true;
   must_update_ = true;
   if (peer->second.is_wanted_here) lose(id);
-  if (!peer->second.is_wanted_here && !peer->second.is_wanted_there) return false;
-  watched_.insert_or_assign(id, now() + watched_without_link);
+  if (!peer->second.is_wanted_here && !peer->second.is_wanted_there) {
+    // Otherwise the transport would keep its frames for some minutes.
+    shared_.out.at_once(DropLink{id, unwanted_link});
+    return false;
+  }
+  watched_.insert_or_assign(id, instant() + watched_without_link);
   return true;
 }
 
@@ -110,14 +119,15 @@ void Neighbours::on_link_use(core::NodeId id, LinkUse use) {
 
 void Neighbours::visit(core::NodeId id) {
   if (!is_large_) return;
-  if (visited_.insert_or_assign(id, now() + limits::link_unwanted_for).second) must_update_ = true;
+  if (visited_.insert_or_assign(id, instant() + limits::link_unwanted_for).second)
+    must_update_ = true;
 }
 
 // ---- claims -------------------------------------------------------------------------------------
 
 core::Result<void> Neighbours::on_claims(core::NodeId id, const membership::Claims& claims,
                                          membership::Effects& effects) {
-  if (auto added = members_.add(claims.updates, now(), effects); !added) return added;
+  if (auto added = members_.add(claims.updates, instant(), effects); !added) return added;
   const auto peer = peers_.find(id);
   if (claims.parts.empty() || peer == peers_.end()) return {};
   peer->second.parts = claims.parts;
@@ -130,7 +140,7 @@ core::Result<void> Neighbours::on_claims(core::NodeId id, const membership::Clai
 // Another witness of a suspicion changes no hash.
 void Neighbours::tell_claims() {
   if (!is_large_ || !members_.has_news()) return;
-  claims_told_at_ = now();
+  claims_told_at_ = instant();
   const auto news = members_.take_news();
   const auto ours = members_.parts();
   for (const auto& [id, peer] : peers_) {
@@ -253,7 +263,7 @@ std::vector<core::NodeId> Neighbours::receivers() const {
 void Neighbours::on_time(membership::Effects& effects) {
   if (!is_large_) return;
   const auto end = [this](Deadlines& members) {
-    if (std::erase_if(members, [this](const auto& one) { return now() >= one.second; }) > 0) {
+    if (std::erase_if(members, [this](const auto& one) { return instant() >= one.second; }) > 0) {
       must_update_ = true;
     }
   };
@@ -270,10 +280,10 @@ void Neighbours::on_time(membership::Effects& effects) {
 void Neighbours::skip_unreachable(membership::Effects& effects) {
   for (auto& [id, chosen] : chosen_) {
     if (links_.is_up(id)) continue;
-    if (!chosen.unlinked_since) chosen.unlinked_since = now();
-    if (now() < *chosen.unlinked_since + limits::neighbour_patience) continue;
-    skipped_.insert_or_assign(id, now() + limits::neighbour_skipped_for);
-    if (chosen.follows_gone && !linked_.empty()) members_.suspect(id, now(), effects);
+    if (!chosen.unlinked_since) chosen.unlinked_since = instant();
+    if (instant() < *chosen.unlinked_since + limits::neighbour_patience) continue;
+    skipped_.insert_or_assign(id, instant() + limits::neighbour_skipped_for);
+    if (chosen.follows_gone && !linked_.empty()) members_.suspect(id, instant(), effects);
     must_update_ = true;
   }
   if (chosen_.empty() && linked_.empty() && !skipped_.empty()) {
@@ -288,10 +298,10 @@ void Neighbours::close_unwanted() {
     if (found == peers_.end()) continue;
     auto& peer = found->second;
     // With nobody left to choose, every link counts.
-    if (peer.is_wanted_here || peer.is_wanted_there || chosen_.empty()) peer.wanted_at = now();
-    if (now() < peer.wanted_at + limits::link_unwanted_for) continue;
-    peer.wanted_at = now();
-    shared_.out.at_once(DropLink{id, "neither side has a use for the link"});
+    if (peer.is_wanted_here || peer.is_wanted_there || chosen_.empty()) peer.wanted_at = instant();
+    if (instant() < peer.wanted_at + limits::link_unwanted_for) continue;
+    peer.wanted_at = instant();
+    shared_.out.at_once(DropLink{id, unwanted_link});
   }
 }
 
@@ -301,17 +311,20 @@ void Neighbours::try_dead_member() {
   const auto members = static_cast<std::int64_t>(roster_->size());
   const auto pause = std::max<core::Duration>(between_tries_of_dead, members * 500ms);
   if (!next_try_) {
-    next_try_ = now() + core::Duration{static_cast<std::int64_t>(
-                            prng_.below(static_cast<std::uint64_t>(pause.count())))};
+    // Right after the start, no member is known to be alive yet.
+    next_try_ = instant() + limits::neighbour_patience +
+                core::Duration{static_cast<std::int64_t>(
+                    prng_.below(static_cast<std::uint64_t>(pause.count())))};
   }
-  if (now() < *next_try_) return;
-  next_try_ = now() + pause;
+  if (instant() < *next_try_) return;
+  next_try_ = instant() + pause;
   auto missing = roster_->ids();
   std::erase_if(missing, [this](core::NodeId id) {
     return id == shared_.options.id || (members_.members().find(id) != nullptr && !is_gone(id));
   });
   if (missing.empty()) return;
-  visited_.try_emplace(missing[prng_.below(missing.size())], now() + limits::neighbour_patience);
+  visited_.try_emplace(missing[prng_.below(missing.size())],
+                       instant() + limits::neighbour_patience);
   must_update_ = true;
 }
 
@@ -334,14 +347,14 @@ void Neighbours::look_for_current_member() {
   std::erase_if(current, std::not_fn(is_current));
   if (current.empty()) return;
   giver_ = current[prng_.below(current.size())];
-  visited_.insert_or_assign(giver_, now() + limits::neighbour_patience);
+  visited_.insert_or_assign(giver_, instant() + limits::neighbour_patience);
   must_update_ = true;
 }
 
 void Neighbours::end_turn() {
   if (!is_large_) return;
   if (must_update_) update();
-  if (now() >= claims_told_at_ + limits::claims_pause) tell_claims();
+  if (instant() >= claims_told_at_ + limits::claims_pause) tell_claims();
 }
 
 std::optional<core::Instant> Neighbours::next_deadline() const {

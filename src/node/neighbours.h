@@ -74,7 +74,7 @@ class Neighbours {
   };
   using Deadlines = std::map<core::NodeId, core::Instant>;
 
-  core::Instant now() const { return shared_.replica.present().instant; }
+  core::Instant instant() const { return shared_.replica.present().instant; }
   bool is_gone(core::NodeId id) const;
   void choose();
   std::set<core::NodeId> wanted_links() const;

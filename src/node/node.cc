@@ -20,7 +20,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
     : shared_{options, persisted, store},
       members_{{},
                {options.id, options.name, options.address, persisted.incarnation + 1,
-                options.sync_later_ms(), options.site},
+                options.sync_later_ms(), options.site, options.release},
                prng.fork("membership")},
       neighbours_{shared_, members_, prng.fork("neighbours")},
       forwarding_{shared_, neighbours_},

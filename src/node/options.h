@@ -32,7 +32,8 @@ struct NodeOptions : replica::Options {
   std::uint64_t conflict_alarm = core::limits::conflict_alarm_default;
   // In a large cluster: to so many members, an even number, it chooses a link; 0: to all.
   std::size_t links = core::limits::links_default;
-  std::string site;  // See membership::MemberUpdate.
+  std::string site;     // See membership::MemberUpdate.
+  std::string release;  // Likewise.
   // A node with a new id waits this long for a member that it knows, then starts a roster of its
   // own.
   core::Duration first_start_patience = std::chrono::seconds{10};

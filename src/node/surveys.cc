@@ -21,11 +21,11 @@ constexpr core::Duration difference_counts_for = 30s;
 }
 
 void Surveys::ask(const gossip::Heartbeat& ours) {
-  if (asked_at_ && now() < *asked_at_ + between_surveys) return;
-  asked_at_ = now();
+  if (asked_at_ && instant() < *asked_at_ + between_surveys) return;
+  asked_at_ = instant();
   const Survey survey{shared_.options.id, next_number(), ours};
   open_.insert_or_assign(survey.asker,
-                         Open{{}, {survey.asker, survey.number}, ours, now() + survey_lasts});
+                         Open{{}, {survey.asker, survey.number}, ours, instant() + survey_lasts});
   pass_on(survey, {});
 }
 
@@ -53,11 +53,12 @@ void Surveys::on_survey(core::NodeId from, const Survey& survey) {
   newest = survey.number;
   if (survey.caller == shared_.options.id) return neighbours_.visit(survey.asker);
   if (survey.caller) return pass_on(survey, from);
-  std::erase_if(open_, [this](const auto& one) { return now() >= one.second.until; });
+  std::erase_if(open_, [this](const auto& one) { return instant() >= one.second.until; });
   if (open_.size() >= core::limits::surveys_max && !open_.contains(survey.asker)) return;
   pass_on(survey, from);
   SurveyReply ours{survey.asker, survey.number};
-  open_.insert_or_assign(survey.asker, Open{from, ours, survey.heartbeat, now() + survey_lasts});
+  open_.insert_or_assign(survey.asker,
+                         Open{from, ours, survey.heartbeat, instant() + survey_lasts});
   const auto is_equal = compare_(survey.heartbeat);
   if (!is_equal) return;
   const auto members = roster.members();
@@ -72,11 +73,11 @@ void Surveys::on_reply(const SurveyReply& reply) {
   auto& open = found->second;
   if (open.found.equal.unite(reply.equal)) open.has_news = true;
   if (open.found.different.unite(reply.different)) open.has_news = true;
-  if (open.has_news && !reply_at_) reply_at_ = now() + between_replies;
+  if (open.has_news && !reply_at_) reply_at_ = instant() + between_replies;
 }
 
 void Surveys::end_turn() {
-  if (!reply_at_ || now() < *reply_at_) return;
+  if (!reply_at_ || instant() < *reply_at_) return;
   reply_at_.reset();
   for (auto& [asker, open] : open_) {
     if (!std::exchange(open.has_news, false)) continue;
@@ -96,7 +97,7 @@ void Surveys::note(const Open& own) {
     if (own.found.equal.contains(place)) {
       answered_[members[place]] = {own.heartbeat.cut};
     } else if (own.found.different.contains(place)) {
-      answered_[members[place]].differs_until = now() + difference_counts_for;
+      answered_[members[place]].differs_until = instant() + difference_counts_for;
     }
   }
 }
@@ -104,7 +105,7 @@ void Surveys::note(const Open& own) {
 Surveys::Result Surveys::result_for(core::NodeId member) const {
   const auto found = answered_.find(member);
   if (found == answered_.end()) return {};
-  return {found->second.equal_at, now() < found->second.differs_until};
+  return {found->second.equal_at, instant() < found->second.differs_until};
 }
 
 }

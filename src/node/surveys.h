@@ -53,7 +53,7 @@ class Surveys {
     core::Instant differs_until{};
   };
 
-  core::Instant now() const { return shared_.replica.present().instant; }
+  core::Instant instant() const { return shared_.replica.present().instant; }
   std::uint64_t next_number();
   void pass_on(const Survey& survey, core::NodeId except);
   void note(const Open& own);

@@ -217,10 +217,15 @@ void starling_members(Caller caller, const Request&, Reply& reply) {
   reply.bulk(figures::members_json(caller.service.world.status()));
 }
 
-void starling_check(Caller caller, const Request&, Reply& reply) {
-  // Whoever asks will ask again until all are equal.
-  caller.service.world.submit(node::AwaitEquality{});
-  reply.bulk(figures::check_json(caller.service.world.status()));
+void starling_check(Caller caller, const Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const bool is_for_any = words.size() == 3 && core::equals_ignoring_case(words[2], "any");
+  if (words.size() > 2 && !is_for_any) return reply.error(texts::syntax);
+  const auto status = caller.service.world.status();
+  // Whoever asks will ask again until all are equal. In a large cluster that keeps every member
+  // busy, so a program that runs on all hosts, and needs only one equal member, says ANY.
+  if (!is_for_any || !status.is_large) caller.service.world.submit(node::AwaitEquality{});
+  reply.bulk(figures::check_json(status));
 }
 
 void starling_ack(Caller caller, const Request& request, Reply& reply) {
@@ -283,8 +288,9 @@ Rows starling_rows() {
        starling_spec},
       {"starling|members", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns the members, as JSON.", starling_members},
-      {"starling|check", 2, flags_tells, no_keys, "starling", "0.1.0",
-       "Returns whether all members hold equal data, as JSON.", starling_check},
+      {"starling|check", -2, flags_tells, no_keys, "starling", "0.1.0",
+       "[ANY]: whether all members hold equal data, as JSON. ANY: asks only neighbours.",
+       starling_check},
       {"starling|ack", 3, flags_anytime, no_keys, "starling", "0.1.0",
        "Sets when writes of this connection are answered: FAST or DURABLE (after a sync).",
        starling_ack},

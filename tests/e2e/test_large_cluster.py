@@ -142,13 +142,14 @@ def use_it(hosts):
     listed = here.cli("members", "--name", name).stdout
     assert name in listed and len(listed.splitlines()) <= 2, listed
     assert here.cli("members", "--state", "dead").returncode == 1
+    assert all(member["release"] for member in here.others())
 
     there.cli("freeze", check=True)
     here.redis("SET", "missed", 1)
     checked = here.cli("check", "--within", "8s")
     assert checked.returncode == 1 and re.search(name + r"\s+differs.*frozen", checked.stdout), checked.stdout
     assert f"frozen: {name}" in here.cli("doctor").stdout
-    compared = here.cli("diff", name)
+    compared = here.cli("diff", name, "--prefix", "missed")
     assert compared.returncode == 1 and "missed" in compared.stdout, compared.stdout + compared.stderr
     return there
 

@@ -130,7 +130,7 @@ inline wire::Hello hello() {
           .link = 10,
           .continues = 11,
           .received = 12,
-          .versions = {.oldest = 8, .newer = 1},
+          .versions = {.oldest = 9, .newer = 1},
           .release = "0.1.0"};
 }
 
@@ -207,6 +207,7 @@ inline std::vector<NamedFrame> frames() {
   auto claim = update();
   claim.condition = membership::condition::behind;
   claim.site = "berlin";
+  claim.release = "0.1.0";
   const membership::PartHashes parts(membership::part_count, 89);
   add("membership/claims", membership::Claims{{claim}, parts});
   add("membership/introduction_by_parts",

@@ -7,6 +7,7 @@
 
 #include "core/key.h"
 #include "core/little_endian.h"
+#include "replica/life_limits.h"
 #include "sim/checkers.h"
 #include "transport/link_pool.h"
 #include "wire/codec.h"
@@ -130,6 +131,11 @@ void Fleet::erase(std::size_t host, std::size_t key) {
        [key](node::RecordAccess& records) { records.erase(numbered_key(key)); });
 }
 
+void Fleet::set_life_max(std::size_t host, std::uint64_t seconds) {
+  const auto key = replica::life_max_document(0, seconds);
+  call(host, key, [key](node::RecordAccess& records) { records.put(key, {}, 0); });
+}
+
 Fleet::Write* Fleet::write_of(const core::Record& record) {
   if (record.value.size() != written_value_bytes) return nullptr;
   return &writes[core::from_little_endian(core::BytesView{record.value}.substr(0, 8))];
@@ -177,6 +183,7 @@ std::size_t Fleet::count_equal() {
 
 std::vector<std::string> Fleet::audit() {
   auto broken = broken_;
+  const auto now_ms = core::hlc_of(hosts_[0]->wall()).ms();
   for (const auto host : audited_) {
     if (!hosts_[host]->is_up()) continue;
     std::map<core::Bytes, core::RecordHead> held;
@@ -184,7 +191,7 @@ std::vector<std::string> Fleet::audit() {
       held.emplace(one.key, one.record.head);
     const auto wrong = std::ranges::count_if(book_, [&](const auto& newest) {
       const auto found = held.find(newest.first);
-      return found == held.end() ? !newest.second.tombstone : found->second != newest.second;
+      return found == held.end() ? newest.second.is_live(now_ms) : found->second != newest.second;
     });
     if (wrong > 0)
       broken.push_back(std::format("host {} lacks the newest version of {} keys", host, wrong));

@@ -40,6 +40,8 @@ class Fleet final : private Receiver, private Surroundings {
   // A client of the host writes 100 bytes, or deletes. Keys are numbered.
   void write(std::size_t host, std::size_t key);
   void erase(std::size_t host, std::size_t key);
+  // Of the database that these keys are in.
+  void set_life_max(std::size_t host, std::uint64_t seconds);
   // The answers to the event, if it has an asker from asker(), are added to `replies`.
   void deliver(std::size_t host, node::Event event) { hosts_[host]->deliver(std::move(event)); }
   node::Asker asker(std::size_t host) { return hosts_[host]->asker({1}, 0); }

@@ -30,7 +30,8 @@ class Stage {
     fleet.run_for(2s);
     time("all members know each other after",
          fleet.run_until([this] { return fleet.knows_who_is_alive(); }, 10min));
-    fleet.run_for(10s);
+    // Only claims tell the sites, so the first links may be others. They close after a minute.
+    fleet.run_for(options_.hosts_per_site > 0 ? 70s : 10s);
   }
   core::Duration lasts(core::Duration usual) const {
     return options_.lasts > 0s ? options_.lasts : usual;
@@ -247,6 +248,34 @@ SceneReport deletes(const SceneOptions& options) {
   return stage.end();
 }
 
+// Minutes stand for weeks: only their ratio to the life_max matters.
+SceneReport away(const SceneOptions& options) {
+  Stage stage{options};
+  auto& fleet = stage.fleet;
+  stage.begin(options.hosts);
+  constexpr std::uint64_t life_max = 60;
+  fleet.set_life_max(0, life_max);
+  fleet.run_for(3s);
+  stage.fill(0, 0, 10);
+  fleet.run_for(3s);
+  fleet.lose_power(options.hosts - 1);
+  double kept_for = 0;
+  for (const auto end = fleet.now() + stage.lasts(5min); fleet.now() < end;) {
+    fleet.write(0, fleet.writes.size());
+    fleet.run_for(5s);
+    auto& host = fleet.host(1);
+    for (const auto& one : host.everything().records) {
+      const auto expiry_ms = one.record.head.expiry_ms;
+      if (expiry_ms != 0)
+        kept_for = std::max(kept_for, (as_double(host.wall().ms) - as_double(expiry_ms)) / 1000);
+    }
+  }
+  stage.add("an expired value is kept for, with a life_max of 60 s", kept_for, "s");
+  fleet.start(options.hosts - 1);
+  stage.converge("roots are equal after the host returns", 2min);
+  return stage.end();
+}
+
 // The cluster has purged deletes before, so that joiners are behind.
 SceneReport join(const SceneOptions& options) {
   Stage stage{options};
@@ -322,6 +351,7 @@ constexpr Scene all_scenes[] = {
     {"region", "half of the hosts lose power at once, while others write", region},
     {"halves", "the cluster is cut in two, both sides write, and unite again", halves},
     {"deletes", "keys are deleted, and purged", deletes},
+    {"away", "sessions expire while one host is away", away},
     {"join", "four of five hosts join with invitations of one member", join},
     {"restart", "all hosts lose power, and start again", restart},
     {"nat", "four of five hosts cannot be dialled", nat},

@@ -111,6 +111,10 @@ TEST_CASE("200 clusters of four hosts keep all promises and reach every rare pat
   CHECK(sum.figures.keys_changed > 100);
 }
 
+TEST_CASE("clusters of eleven hosts, which forward records, keep all promises") {
+  expect_all_kept(run_seeds(1, 12, 11));
+}
+
 TEST_CASE("clocks that were ahead together cost no host its id, and clients hardly a write") {
   for (const std::uint64_t seed : {1, 2, 3}) {
     auto plan = make_plan({.seed = seed, .hosts = 4, .trouble = std::chrono::seconds{60}});

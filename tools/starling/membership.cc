@@ -100,7 +100,7 @@ Outcome<Json> await_status(const Access& access, Milliseconds patience, const ch
 bool has_equal_member(const Access& access, std::uint64_t cut) {
   auto client = Client::connect(access);
   // While somebody asks, the node asks the others for their roots.
-  if (!client || !client->ask({"STARLING", "CHECK"})) return false;
+  if (!client || !client->ask({"STARLING", "CHECK", "ANY"})) return false;
   const auto roster = ask_roster(*client);
   return roster && judge(*roster, cut, false).equal > 1;
 }

@@ -250,25 +250,25 @@ class Watcher {
     return true;
   }
 
-  static Json ask_for_json(Client& data, const char* what) {
-    const auto reply = data.ask({"STARLING", what});
+  static Json ask_for_json(Client& data, const std::vector<std::string>& words) {
+    const auto reply = data.ask(words);
     return Json::parse(reply ? reply->text : "", nullptr, false);
   }
 
   static std::string id_of(Client& data) {
-    const auto status = ask_for_json(data, "STATUS");
+    const auto status = ask_for_json(data, {"STARLING", "STATUS"});
     return status.is_object() ? status.value("id", "") : "";
   }
 
   static bool is_alone(Client& data) {
-    const auto check = ask_for_json(data, "CHECK");
+    const auto check = ask_for_json(data, {"STARLING", "CHECK", "ANY"});
     return check.is_object() && check.value("others", std::size_t{0}) == 0;
   }
 
   // Another member holds the same, or there is none. If the connection is broken, the next request
   // shows it.
   static bool has_caught_up(Client& data, bool needs_others) {
-    const auto check = ask_for_json(data, "CHECK");
+    const auto check = ask_for_json(data, {"STARLING", "CHECK", "ANY"});
     if (!check.is_object()) return true;
     const auto others = check.value("others", std::size_t{0});
     if (others == 0) return !needs_others;

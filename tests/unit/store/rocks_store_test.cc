@@ -112,7 +112,9 @@ TEST_CASE("the loop reads small blocks from the page cache, as many as it is all
   home.chill();
   home.chill();  // The first start has written the tables, and has cached their blocks.
   auto& store = home.rocks();
-  const auto read = [&](std::size_t at) { return store.read(changes[at].key, ports::Want::values); };
+  const auto read = [&](std::size_t at) {
+    return store.read(changes[at].key, ports::Want::values);
+  };
   REQUIRE(store.fetch(changes[0].key, ports::Want::values).has_value());
   CHECK(read(100).presence == Presence::not_in_memory);
 

@@ -105,6 +105,7 @@ class Draw {
     }
   }
   void draw(node::Interest& value) { value = {any_bool()}; }
+  void draw(node::LinkUse& value) { value = {any_bool()}; }
   void draw(core::NodeId& value) { value = {any_number() | 1}; }
   void draw(core::NodeId& value, OrNone) { value = {any_number()}; }
   void draw(core::Cut& value) { value = {any_number() % (core::Hlc::ms_max / 1000 + 1)}; }
@@ -153,6 +154,11 @@ class Draw {
   static void mend(gossip::Rumours& rumours) {
     rumours.first_sequence = (rumours.first_sequence >> 1) | 1;
   }
+  static void mend(membership::PartHashes& parts) {
+    if (!parts.empty()) parts.resize(membership::part_count);
+  }
+  static void mend(membership::Claims& claims) { mend(claims.parts); }
+  static void mend(membership::Introduction& introduction) { mend(introduction.parts); }
   static void mend(reconcile::PullReply& reply) { reply.value_bytes.resize(reply.records.size()); }
   static void mend(merkle::SketchCell& cell) {
     for (auto* sum : {&cell.clocks, &cell.by_key, &cell.by_square}) {
