@@ -96,8 +96,11 @@ void HorizonTracker::end_turn() {
     // horizon that it moved itself.
     const auto complete = std::min(replica_.stability.next_horizon(),
                                    replica_.stability.step_below(durable_completeness_));
+    // Settling a reading that purges nothing would delay the next one by a whole round.
     const auto settled =
-        settling_.on_reached(complete, replica_.hlc(), replica_.stability.collection());
+        replica_.purger().has_purgeable_at(complete)
+            ? settling_.on_reached(complete, replica_.hlc(), replica_.stability.collection())
+            : core::Hlc{};
     const auto reached = replica_.stability.step_below(
         stability::passable(settled, wall_of_members(), replica_.records.has_expiring()));
     const bool may_move = replica_.purger().has_purgeable_at(reached);
