@@ -57,6 +57,7 @@ void Neighbours::on_changed(const membership::Changed& change) {
   const bool was_gone = change.before == dead || change.before == left;
   const bool is_back = was_gone && !is_gone(change.id);
   if (is_back) skipped_.erase(change.id);
+  if (is_gone(change.id) && watched_.erase(change.id) > 0) must_update_ = true;
   // Only its claim tells the site of a member.
   const bool has_site = !shared_.options.site.empty() &&
                         members_.members().find(change.id)->site == shared_.options.site;
@@ -224,6 +225,8 @@ void Neighbours::update() {
     }
   }
   for (const auto id : std::views::keys(lost_)) dialled.insert(id);
+  // A member that has restarted can read no probe until there is a new link.
+  for (const auto id : std::views::keys(watched_)) dialled.insert(id);
   std::erase_if(dialled, is_no_member);
   for (const auto id : dialled_) {
     if (!dialled.contains(id)) links_.give_up(id);

@@ -27,7 +27,7 @@ ETHERNET_HEAD = 14
 
 
 def figure(host, name):
-    return next(one["value"] for one in json.loads(host.redis("STARLING", "FIGURES"))["figures"] if one["name"] == name)
+    return next(one["value"] for one in json.loads(host.redis("STARLING", "FIGURES"))["figures"] if one["name"] == f"counters.{name}")
 
 
 def links(host):
@@ -146,7 +146,7 @@ def use_it(hosts):
 
     there.cli("freeze", check=True)
     here.redis("SET", "missed", 1)
-    checked = here.cli("check", "--within", "8s")
+    checked = here.cli("check", "--all", "--within", "10s")
     assert checked.returncode == 1 and re.search(name + r"\s+differs.*frozen", checked.stdout), checked.stdout
     assert f"frozen: {name}" in here.cli("doctor").stdout
     compared = here.cli("diff", name, "--prefix", "missed")

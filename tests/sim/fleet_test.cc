@@ -137,6 +137,23 @@ TEST_CASE("a comparison opens a link, also to a host behind a router, and closes
   }
 }
 
+TEST_CASE_FIXTURE(Founded,
+                  "a member that restarts at once is not suspected by a node that it has visited") {
+  const auto other = some_distant();
+  fleet.deliver(other, node::LocalCompare{fleet.asker(other), "n0", core::all_keys()});
+  fleet.run_for(10s);
+  REQUIRE(member(other).is_linked);
+  fleet.lose_power(other);
+  fleet.start(other);
+  fleet.run_for(3s);
+  const auto incarnation = [&] {
+    return fleet.host(0).node().members().find(fleet.host(other).id())->incarnation;
+  };
+  const auto before = incarnation();
+  fleet.run_for(30s);
+  CHECK(incarnation() == before);  // It had no suspicion to refute.
+}
+
 TEST_CASE("hosts that reach only their head office stay connected") {
   Founded cluster{{.hosts = 60, .behind_nat_per_100 = 100}};
   auto& fleet = cluster.fleet;
