@@ -229,6 +229,11 @@ ports::ReadResult RocksStore::read(core::BytesView key, ports::Want want) const 
     found = inside_->reader->look(key, want, {});
     // RocksDB may have done without a filter. Then a worker must load it for the next reads.
     if (reads.has_refused()) return {ports::Presence::not_in_memory, {}};
+    // A small block may be a large value, compressed. The callers of fetch() account for those.
+    if (found && found->value_bytes() > core::limits::cached_read_bytes_max) {
+      inside_->cached_reads_left = 0;
+      return {ports::Presence::not_in_memory, {}};
+    }
   }
   // Other errors are reported by fetch, which can return them.
   if (!found) return {ports::Presence::not_in_memory, {}};
