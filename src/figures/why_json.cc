@@ -156,10 +156,10 @@ std::string why_json(const node::WhyReport& report, const MemberNames& names, co
       return row.finding.elements >= core::limits::key_report_elements_max;
     });
   }
-  json["unasked"] = report.unasked;
   json["rule"] = judgement.rule();
   json["below_horizon"] = judgement.is_below_horizon();
   json["horizon"] = text_of(report.horizon);
+  json["unasked"] = report.unasked;
   json["members"] = Json::array();
   for (const auto& row : report.rows) {
     json["members"].push_back(row_object(report.key, row, judgement, names, now));

@@ -46,6 +46,20 @@ Plan with_power_losses(std::uint64_t seed) {
   return plan;
 }
 
+// Rumours wait on one link for two minutes. The third host repairs both ends, and writes are so
+// rare that the horizon moves meanwhile.
+Plan with_stuck_link(std::uint64_t seed) {
+  auto plan = busy(seed);
+  plan.trouble = 128s;
+  plan.changes_keys = false;  // A new key would end the link.
+  plan.knobs.keys = 12;
+  plan.knobs.think_time = 6s;
+  plan.knobs.work_spread = 5ms;
+  plan.knobs.loss_per_1000 = 0;
+  plan.faults.push_back({FaultKind::stuck_link, 4s, 120s, {0, 1}});
+  return plan;
+}
+
 std::string first_violation(const Plan& plan) {
   const auto outcome = World{plan, false}.run();
   return outcome.violations.empty() ? std::string{} : outcome.violations.front().invariant;
@@ -69,7 +83,7 @@ std::string found_without(core::Guard guard, Plan (*plan)(std::uint64_t), std::u
 }
 
 TEST_CASE("without the horizon check for rumours, a promise is broken") {
-  CHECK(found_without(core::Guard::rumour_horizon, drawn, 50) != "");
+  CHECK(found_without(core::Guard::rumour_horizon, with_stuck_link, 1) != "");
 }
 // Open: no known plan shows this violation. The model in tests/model shows it.
 TEST_CASE("if a session continues under another horizon, a promise is broken" *

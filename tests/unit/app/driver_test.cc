@@ -28,11 +28,12 @@ node::NodeOptions lonely() {
   return options;
 }
 
-// Remembers which thread has written the newest batch.
+// Remembers which thread has written the newest batch with records. The loop may write a small
+// batch without any right after it.
 struct WatchedStore : store::MemoryStore {
   using MemoryStore::MemoryStore;
   core::Result<ports::WriteOutcome> write(const ports::Batch& batch) override {
-    writer = std::this_thread::get_id();
+    if (!batch.records.empty()) writer = std::this_thread::get_id();
     return MemoryStore::write(batch);
   }
   std::atomic<std::thread::id> writer;

@@ -191,9 +191,11 @@ TEST_CASE_FIXTURE(Fleet, "an expired value may return when its tombstone has age
   pass(370s, 1s);
   REQUIRE(stored(a) == 0);
   bring_back(c);
-  check_agreement();
+  // The horizon moves again, and soon purges the value. Look before that.
+  for (int second = 0; second < 20 && stored(a) == 0; ++second) pass(1s);
   CHECK(stored(a) == 1);
   CHECK(life_of(a, key_of("k")) == "absent");
+  check_agreement();
 }
 
 TEST_CASE_FIXTURE(Fleet, "what a host wrote without knowing the limit is brought within it") {

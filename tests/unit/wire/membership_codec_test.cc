@@ -106,7 +106,7 @@ TEST_CASE("a datagram may be full of updates, and a ping request needs a target"
     part.updates.resize(updates, MemberUpdate{.id = {1}, .address = {}, .name = {}, .accuser = {}});
     return part;
   };
-  const auto fits = (limits::datagram_bytes_max - 96 - 24) / 64 - 1;
+  const auto fits = (limits::datagram_bytes_max - 96 - 24) / 80 - 1;
   CHECK_FALSE(refusal_of(part_of(fits)));
   CHECK(refusal_of(membership::Part{membership::PingRequest{1, {}, "h:1"}, {}}) == Errc::malformed);
 }
