@@ -353,8 +353,8 @@ inline constexpr std::size_t rumour_message_bytes = 2 * 1024;
 // A change of life time takes a value of up to this size along, so that a peer which has not heard
 // of that value yet can take both. A larger value is not sent again.
 inline constexpr std::size_t value_resent_max = 128;
-inline constexpr std::size_t rumour_overhead_bytes =
-    256;  // Of a message that waits to be forwarded.
+// Memory that a message takes beside its records, while it waits to be forwarded.
+inline constexpr std::size_t rumour_overhead_bytes = 256;
 // Messages of one peer that are not acknowledged yet. Far more than the peer's window can hold.
 inline constexpr std::size_t rumour_receipts_max = 32 * 1024;
 // If a peer acknowledges no rumour for this long, and the link carries no data either, the rumours
@@ -400,17 +400,19 @@ inline constexpr std::size_t merge_slice_records = 128;
 // `sync_delay_max` later, cuts settle that much later.
 inline constexpr auto sync_delay_default = 10ms;
 inline constexpr auto sync_delay_max = 1s;
-inline constexpr std::size_t small_cluster_peers_max =
-    8;  // Heartbeats and rumours go to every peer.
+// In a small cluster, heartbeats and rumours go to every peer.
+inline constexpr std::size_t small_cluster_peers_max = 8;
+inline constexpr std::size_t small_cluster_members_max = small_cluster_peers_max + 1;
 
 // ---- large clusters ---------------------------------------------------------------------------
 // The setting `links`. With six, 98 % of the nodes stay connected when half of them fail at once.
 inline constexpr std::size_t links_default = 6;
 inline constexpr std::size_t links_least = 4;
 inline constexpr std::size_t links_most = 16;
-inline constexpr std::size_t site_bytes_max = 32;
-// A chosen member without a link after this time is skipped, and tried again after the second one.
+inline constexpr std::size_t site_bytes_max = 32;  // Also limits the release that a member tells.
+// A node skips a chosen member if there is no link after this time.
 inline constexpr auto neighbour_patience = 15s;
+// It tries a skipped member again after this time.
 inline constexpr auto neighbour_skipped_for = 10min;
 // Neighbours whose links were lost are dialled for as long as others are skipped, but only so many.
 inline constexpr std::size_t neighbours_lost_max = 16;
@@ -427,9 +429,9 @@ inline constexpr auto roster_pause = 5s;
 // The step of the horizon grows by its own length for each so many members. The sets of members
 // that a step needs then cost a node the same at every size.
 inline constexpr std::size_t members_per_horizon_step = 300;
-// Repaired records are passed on to neighbours, who may lack them too, if they are so recent and so
-// few in a second. Others are left to the repairs of the neighbours.
-inline constexpr std::uint64_t repaired_recent_ms = 30'000;
+// A node forwards records up to this age. Its neighbours get older records by repair.
+inline constexpr std::uint64_t forwarded_age_ms_max = 30'000;
+// Of the records that repairs bring, a node forwards this many in a second.
 inline constexpr std::size_t repaired_forwarded_max = 64;
 // Surveys of all members in which a node takes part at a time. Each holds two sets of members.
 inline constexpr std::size_t surveys_max = 32;

@@ -217,13 +217,12 @@ void data(const Facts& facts, const Sights& sights, Findings& findings) {
                         "starling members"});
   }
   if (shown > 0) return;
-  findings.push_back({"data", Level::ok,
-                      others == 0 ? "there is no other member to compare with"
-                      : status.is_large
-                          ? std::to_string(equal) + " of " + plural(others, "member", "members") +
-                                " that are alive are equal with their neighbours"
-                          : "equal with " + std::to_string(equal) + " of " +
-                                plural(others, "member", "members") + " that are alive"});
+  const auto some =
+      std::to_string(equal) + " of " + plural(others, "member", "members") + " that are alive";
+  const auto text =
+      status.is_large ? some + " are equal with their neighbours" : "equal with " + some;
+  findings.push_back(
+      {"data", Level::ok, others == 0 ? "there is no other member to compare with" : text});
 }
 
 void refused(const Status& status, Findings& findings) {

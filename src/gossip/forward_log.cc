@@ -10,7 +10,6 @@ namespace starling::gossip {
 std::size_t ForwardLog::add(Rumours message, std::vector<core::NodeId> receivers) {
   if (receivers.empty()) return 0;
   message.first_sequence = ++numbers_;
-  message.is_awaited = false;
   const auto bytes = size_of(message);
   bytes_ += bytes;
   waiting_.push_back({std::move(message), bytes, std::move(receivers)});
@@ -47,11 +46,10 @@ std::vector<std::pair<core::NodeId, Rumours>> ForwardLog::take(core::Instant now
 // A message larger than the window is sent alone.
 bool ForwardLog::send(core::NodeId peer, const Waiting& waiting, core::Instant now) {
   auto& window = windows_[peer];
-  if (window.is_full) return false;
+  if (window.full_at) return false;
   const auto& message = waiting.message;
   if (window.bytes > 0 && window.bytes + waiting.bytes > core::limits::rumour_window_bytes) {
-    window.is_full = true;
-    window.next = message.first_sequence;
+    window.full_at = message.first_sequence;
     return false;
   }
   if (window.bytes == 0) window.moved_at = now;
@@ -70,7 +68,7 @@ void ForwardLog::on_ack(core::NodeId peer, std::uint64_t through, core::Instant 
     window.bytes -= window.messages.front().bytes;
     window.messages.pop_front();
   }
-  if (std::exchange(window.is_full, false)) look_from_ = std::min(look_from_, window.next);
+  if (const auto next = std::exchange(window.full_at, {})) look_from_ = std::min(look_from_, *next);
 }
 
 void ForwardLog::on_link_moved(core::NodeId peer, core::Instant now) {

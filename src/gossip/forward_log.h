@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -42,7 +43,7 @@ class ForwardLog {
   struct Waiting {
     Rumours message;
     std::size_t bytes;
-    std::vector<core::NodeId> receivers;  // That it has not been sent to.
+    std::vector<core::NodeId> receivers;  // Peers that have not been sent it yet.
   };
   struct OnItsWay {
     std::uint64_t number;
@@ -53,8 +54,7 @@ class ForwardLog {
     std::deque<OnItsWay> messages;
     std::size_t bytes = 0;
     core::Instant moved_at;
-    bool is_full = false;
-    std::uint64_t next = 0;  // While it is full: the first message that did not fit.
+    std::optional<std::uint64_t> full_at;  // While it is full: the first message that did not fit.
   };
 
   bool send(core::NodeId peer, const Waiting& waiting, core::Instant now);

@@ -30,7 +30,8 @@ class Heartbeats {
  public:
   explicit Heartbeats(core::Prng prng) : prng_{prng} {}
 
-  // Returns those of `peers` that `heartbeat` must be sent to now. `is_large`: the cluster is.
+  // Returns those of `peers` that `heartbeat` must be sent to now.
+  // `is_large`: this node is in a large cluster.
   std::vector<core::NodeId> partners(const Heartbeat& heartbeat,
                                      std::span<const core::NodeId> peers, bool is_large = false);
   // A random one of `peers`, which must not be empty.

@@ -23,6 +23,12 @@ std::size_t size_of(const Rumours& message) {
   return bytes;
 }
 
+core::Hlc newest_of(const Rumours& message) {
+  core::Hlc newest;
+  for (const auto& one : *message.records) newest = std::max(newest, one.record.head.made().hlc);
+  return newest;
+}
+
 // ---- the log ------------------------------------------------------------------------------------
 
 // A new peer has missed the records that have left the log. Only an equal root closes that gap.

@@ -42,6 +42,8 @@ struct RumourCounts {
 
 // About as many bytes as it takes in memory, and more than on the wire.
 std::size_t size_of(const Rumours& message);
+// The newest clock reading at which one of its records was made; zero if it has none.
+core::Hlc newest_of(const Rumours& message);
 
 class RumourLog {
  public:

@@ -49,8 +49,8 @@ void Trees::on_missed(core::NodeId origin) {
   if (found != trees_.end() && found->second.parent) lose_parent(origin, found->second);
 }
 
-// Children are told, too. All other neighbours may be children, and then only their neighbours are
-// still in the tree.
+// The node asks its children, too. If all its neighbours are children, they must look for a new
+// parent among their own neighbours.
 void Trees::lose_parent(core::NodeId origin, Tree& tree) {
   tree.parent = {};
   for (auto& [peer, link] : links_) {

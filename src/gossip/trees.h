@@ -9,7 +9,7 @@
 //       ▲                          │
 //       └──────Wishes::wanted──────┘ the parent is lost or has none itself, or a repair was needed
 //
-// Invariant: parents form no circle. A node takes a parent only with a message that has come from
+// Invariant: parents form no cycle. A node takes a parent only with a message that has come from
 // its origin through parents alone; all other messages are marked as detours.
 
 #include <cstdint>

@@ -234,10 +234,10 @@ void Membership::apply(MemberUpdate update, core::Instant now, Effects& effects)
   // the end of either.
   const bool was_gone = before == MemberState::dead || before == MemberState::left;
   const bool is_return = was_gone && !member.is_gone() && now < gone_since + short_absence;
+  const bool has_changed = has_news || (was_gone != member.is_gone() && !is_return);
   // After each start all members are new. A large cluster would fill the log with them.
-  if (before ? has_news || (was_gone != member.is_gone() && !is_return) : !neighbours_) {
-    effects.push_back(notice_of(member, before));
-  }
+  const bool logs_new_members = !neighbours_;
+  if (before ? has_changed : logs_new_members) effects.push_back(notice_of(member, before));
 }
 
 void Membership::confirm(const MemberUpdate& update, const Member& member) {

@@ -14,6 +14,7 @@ namespace starling::membership {
 inline constexpr std::size_t part_count = 64;
 using PartHashes = std::vector<std::uint64_t>;  // One for each part, or empty.
 using PartSet = std::uint64_t;                  // One bit for each part.
+inline constexpr PartSet all_parts = ~PartSet{0};
 
 constexpr std::size_t part_of(core::NodeId id) { return id.value % part_count; }
 constexpr bool is_in(PartSet parts, core::NodeId id) { return (parts >> part_of(id) & 1) != 0; }

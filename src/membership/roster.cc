@@ -216,9 +216,8 @@ core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sen
   auto whole = this->contents(~sent);
   whole.history_id = contents.history_id;
   const auto add = [](auto& ours, const auto& more, auto id_of) {
-    const auto middle = ours.insert(ours.end(), more.begin(), more.end());
-    std::ranges::sort(middle, ours.end(), {}, id_of);
-    std::ranges::inplace_merge(ours, middle, {}, id_of);
+    ours.insert(ours.end(), more.begin(), more.end());
+    std::ranges::sort(ours, {}, id_of);
   };
   add(whole.entries, contents.entries, [](const RosterEntry& entry) { return entry.interval.id; });
   add(whole.forgotten, contents.forgotten, &stability::MembershipInterval::id);

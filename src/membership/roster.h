@@ -55,8 +55,8 @@ class Roster {
   // Those of all members but `id`.
   std::set<Address> addresses_without(core::NodeId id) const;
   // The members and forgotten ids of these parts.
-  RosterContents contents(PartSet parts = ~PartSet{0}) const;
-  // They cover what hash() and hash_of_keys() do, but the history id.
+  RosterContents contents(PartSet parts = all_parts) const;
+  // The hashes cover all that hash() and hash_of_keys() cover, except the history id.
   PartHashes parts() const;
   // The roster of another node, which has sent the parts `sent` of it. All other parts are taken
   // from this roster. Fails as from() does, and if the result does not have the hashes `theirs`.

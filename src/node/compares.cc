@@ -297,11 +297,10 @@ void Compares::on_time() {
   for (auto& [number, walk] : walks_) {
     // A long comparison keeps its links.
     if (walk.peer) neighbours_.visit(walk.peer);
-    if (const auto* asker = std::get_if<Peer>(&walk.asker)) neighbours_.visit(asker->id);
-    if (std::holds_alternative<Peer>(walk.asker) &&
-        now >= walk.told_at + limits::compare_sign_of_life) {
-      send_gathered(walk, {});
-    }
+    const auto* asker = std::get_if<Peer>(&walk.asker);
+    if (asker == nullptr) continue;
+    neighbours_.visit(asker->id);
+    if (now >= walk.told_at + limits::compare_sign_of_life) send_gathered(walk, {});
   }
   forwarded_.on_time(now, [&](std::uint64_t number, const Forwarded& forwarded, core::NodeId) {
     cancel_forwarded(number, forwarded);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "gossip/rumours.h"
 
 namespace starling::node {
 
@@ -11,10 +12,10 @@ using gossip::Route;
 
 namespace {
 
-// Older records have waited for a cut to end. They would flood all links before a tree has formed.
-// A repair moves each of them once.
+// Older records come from the other side of a partition that has ended. Forwarding them would flood
+// all links before a tree has formed. Repairs move each of them once.
 bool is_recent(core::Hlc stamp, core::Hlc now) {
-  return stamp.ms() + core::limits::repaired_recent_ms >= now.ms();
+  return stamp.ms() + core::limits::forwarded_age_ms_max >= now.ms();
 }
 
 }
@@ -40,8 +41,7 @@ gossip::Trees::Verdict Forwarding::judge(gossip::Trees::Arrival arrival) {
 std::optional<gossip::SharedRecords> Forwarding::on_rumours(core::NodeId from,
                                                             const gossip::Rumours& message) {
   if (message.route == Route::repair) return message.records;
-  core::Hlc newest;
-  for (const auto& one : *message.records) newest = std::max(newest, one.record.head.made().hlc);
+  const auto newest = gossip::newest_of(message);
   if (!is_recent(newest, shared_.replica.hlc())) return std::nullopt;
   auto verdict =
       judge({.origin = message.origin, .from = from, .route = message.route, .mark = newest.value});
@@ -109,11 +109,12 @@ void Forwarding::on_cut(core::Cut newest) {
   log_.give_up_silent(instant() - core::limits::rumour_answer_patience);
 }
 
-// Wishes first: a neighbour must not learn that its parent has none after a message that says that
-// it has one again.
+// Wishes go first. A wish may say that this node has lost its parent, and a message of the same
+// turn that it has a new one. A child must hear of the two in this order.
 void Forwarding::end_turn() {
-  for (auto& [peer, wishes] : trees_.take_wishes()) {
-    if (!neighbours_.is_large()) break;
+  auto all_wishes = trees_.take_wishes();
+  if (!neighbours_.is_large()) all_wishes.clear();
+  for (auto& [peer, wishes] : all_wishes) {
     shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(wishes)}});
   }
   if (shared_.is_frozen()) return;

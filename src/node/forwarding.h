@@ -40,7 +40,7 @@ class Forwarding {
   // The records of a forwarded message with this number and size have been merged or refused.
   void on_handled(core::NodeId from, std::uint64_t number, std::size_t bytes);
   void on_ack(core::NodeId peer, std::uint64_t through) { log_.on_ack(peer, through, instant()); }
-  // Those of the records that a repair has brought which neighbours may have missed, too.
+  // Picks the records of a repair that are recent, so that neighbours may have missed them, too.
   gossip::SharedRecords recent_of(const std::vector<ports::KeyedRecord>& repaired);
   // This node had missed some of these records.
   void on_repaired(core::NodeId from, gossip::SharedRecords records);
@@ -51,7 +51,7 @@ class Forwarding {
   bool is_bringing(core::NodeId peer, core::Hlc bound) const { return log_.is_behind(peer, bound); }
   std::size_t bytes() const { return log_.bytes(); }
 
-  // This node has reached this cut. May be said again.
+  // Call it in every turn, with the newest cut.
   void on_cut(core::Cut newest);
   void end_turn();
 

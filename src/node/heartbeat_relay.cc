@@ -34,16 +34,6 @@ bool HeartbeatRelay::has_since(core::NodeId member, core::Cut since) const {
   return known != nullptr && known->heard && known->heard->cut >= since;
 }
 
-std::vector<core::NodeId> HeartbeatRelay::some_of(std::vector<core::NodeId> ids,
-                                                  std::size_t count) {
-  count = std::min(count, ids.size());
-  for (std::size_t i = 0; i < count; ++i) {
-    std::swap(ids[i], ids[i + prng_.below(ids.size() - i)]);
-  }
-  ids.resize(count);
-  return ids;
-}
-
 HeartbeatRelay::Requests HeartbeatRelay::on_cut(core::Cut newest,
                                                 std::span<const core::NodeId> alive,
                                                 core::Instant now) {
@@ -65,15 +55,16 @@ HeartbeatRelay::Requests HeartbeatRelay::on_cut(core::Cut newest,
   if (is_hurried || alive.size() <= core::limits::small_cluster_peers_max) {
     auto silent = linked;
     std::erase_if(silent, [&](core::NodeId id) { return has_since(id, since_linked); });
-    for (const auto id : some_of(std::move(silent), gossip::heartbeats_asked_max)) {
+    for (const auto id : prng_.sample(std::move(silent), gossip::heartbeats_asked_max)) {
       requests.emplace_back(id, gossip::HeartbeatRequest{{id}, since});
     }
   }
   if (!unheard.empty() && !linked.empty()) {
     const gossip::HeartbeatRequest request{
-        some_of(std::move(unheard), is_hurried ? gossip::heartbeats_asked_max : members_at_once),
+        prng_.sample(std::move(unheard),
+                     is_hurried ? gossip::heartbeats_asked_max : members_at_once),
         since};
-    for (const auto peer : some_of(linked, is_hurried ? peers_if_hurried : 1)) {
+    for (const auto peer : prng_.sample(linked, is_hurried ? peers_if_hurried : 1)) {
       requests.emplace_back(peer, request);
     }
   }

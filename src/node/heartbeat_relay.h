@@ -43,7 +43,6 @@ class HeartbeatRelay {
 
  private:
   bool has_since(core::NodeId member, core::Cut since) const;
-  std::vector<core::NodeId> some_of(std::vector<core::NodeId> ids, std::size_t count);
 
   const gossip::Heartbeats& heartbeats_;
   const Links& links_;

@@ -114,13 +114,10 @@ void Joining::start() {
 void Joining::look_for_home() {
   look_further_at_.reset();
   std::vector<membership::Address> homes{rejoin_addresses_.begin(), rejoin_addresses_.end()};
-  if (introducers_.size() > core::limits::small_cluster_peers_max + 1) {
+  if (introducers_.size() > core::limits::small_cluster_members_max) {
     std::erase_if(homes,
                   [this](const auto& home) { return std::ranges::contains(looked_at_, home); });
-    for (std::size_t i = 0; i < std::min(homes_at_once, homes.size()); ++i) {
-      std::swap(homes[i], homes[i + prng_.below(homes.size() - i)]);
-    }
-    homes.resize(std::min(homes_at_once, homes.size()));
+    homes = prng_.sample(std::move(homes), homes_at_once);
     look_further_at_ = replica_.present().instant + homes_pause;
     for (; looked_at_.size() + homes.size() > homes_dialled_max; looked_at_.pop_front()) {
       links_.stop_looking(looked_at_.front());
@@ -368,18 +365,21 @@ std::uint64_t Joining::uptime_ms() const {
       std::chrono::duration_cast<std::chrono::milliseconds>(uptime).count());
 }
 
+membership::PartSet Joining::parts_to_send(core::NodeId peer) const {
+  if (!is_large()) return membership::all_parts;
+  const auto theirs = parts_of_peers_.find(peer);
+  // Until the peer has told its hashes, assume that it has the same roster.
+  if (theirs == parts_of_peers_.end()) return 0;
+  return membership::parts_that_differ(parts_, theirs->second);
+}
+
 void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
   if (replica_.is_renewing() || !is_welcome(peer)) return;
   if (wants_answer) {
     asked_.insert_or_assign(peer, replica_.present().instant);
     if (!has_past() && !roster_.contains(peer)) unanswered_.insert(peer);
   }
-  // Until the peer has told its hashes, it is taken to have the same roster.
-  const auto theirs = parts_of_peers_.find(peer);
-  const auto parts = !is_large() ? ~membership::PartSet{0}
-                     : theirs == parts_of_peers_.end()
-                         ? 0
-                         : membership::parts_that_differ(parts_, theirs->second);
+  const auto parts = parts_to_send(peer);
   Introduction ours{.self = members_.self(),
                     .horizon = replica_.stability.horizon(),
                     .reach = tracker_.reach(),
@@ -593,12 +593,14 @@ void Joining::take_members(membership::Roster next) {
     if (!next_roster_.membership_history().is_forgotten(interval.id)) drop_member(interval.id);
   }
   tell_vouched_for(next);
-  // The peer has met these members there, which need not be where they say that they are.
-  for (const auto& [member, contact] : next.contacts()) {
-    if (next.size() > core::limits::small_cluster_peers_max + 1) break;  // Few will be dialled.
-    const bool is_new = member != id && !next_roster_.contains(member);
-    if (is_new && !contact.address.empty() && links_.met_at(member).empty()) {
-      links_.recall(member, contact.address);
+  // The peer has met these members there, which need not be where they say that they are. In a
+  // large cluster this node will dial only a few of them.
+  if (next.size() <= core::limits::small_cluster_members_max) {
+    for (const auto& [member, contact] : next.contacts()) {
+      const bool is_new = member != id && !next_roster_.contains(member);
+      if (is_new && !contact.address.empty() && links_.met_at(member).empty()) {
+        links_.recall(member, contact.address);
+      }
     }
   }
   next_roster_ = std::move(next);

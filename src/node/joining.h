@@ -114,6 +114,7 @@ class Joining {
   std::uint64_t uptime_ms() const;
   bool has_past() const { return next_roster_.membership_history().has_past(); }
   // Sends our introduction, as a request for the peer's or as the answer to it.
+  membership::PartSet parts_to_send(core::NodeId peer) const;
   void introduce_to(core::NodeId peer, bool wants_answer);
   void answer(core::NodeId peer, const membership::Introduction& theirs,
               stability::Relation relation);
@@ -121,7 +122,7 @@ class Joining {
   // Whether the introduction has all parts in which its roster differs from ours. If not, asks for
   // them.
   bool has_all_parts(core::NodeId peer, const membership::Introduction& theirs);
-  // None: it is ours.
+  // The peer's whole roster; none if it equals ours.
   core::Result<std::optional<membership::Roster>> roster_of(core::NodeId peer,
                                                             const membership::Introduction& theirs);
   bool is_welcome(core::NodeId peer) const;
@@ -203,17 +204,18 @@ class Joining {
   membership::Roster next_roster_;    // The newest one; it may not be durable yet.
   membership::PartHashes parts_;      // Of `roster_`.
   std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.
-  std::optional<core::Instant> put_in_force_at_;                   // When that was done last.
-  bool is_change_waiting_ = false;                                 // For put_in_force_soon().
-  std::map<core::NodeId, bool> answers_waiting_;  // For that change; whether they want an answer.
-  core::Bytes persisted_;                         // The roster as last written to the store.
+  std::optional<core::Instant> put_in_force_at_;                   // When the roster last changed.
+  bool is_change_waiting_ = false;  // put_in_force_soon() has put it off.
+  // Peers that get an introduction after that change, and whether it asks for an answer.
+  std::map<core::NodeId, bool> answers_waiting_;
+  core::Bytes persisted_;  // The roster as last written to the store.
   std::map<core::NodeId, core::Instant> asked_;
   // Peers that owe an answer to an introduction that we sent while we had no past. They may have
   // admitted us as a joiner already.
   std::set<core::NodeId> unanswered_;
   core::Hlc host_expected_;  // Until then.
   Addresses rejoin_addresses_;
-  std::deque<membership::Address> looked_at_;  // Of these, the ones that are dialled.
+  std::deque<membership::Address> looked_at_;  // The rejoin addresses that are being dialled.
   std::optional<core::Instant> look_further_at_;
   membership::Roster introducers_;  // Accepted as peers until this node is in a roster with them.
   Discovery discovery_;

@@ -29,7 +29,7 @@ void Neighbours::on_roster(const membership::Roster& roster) {
   roster_ = &roster;
   ++version_;
   const bool was_large =
-      std::exchange(is_large_, roster.size() > limits::small_cluster_peers_max + 1);
+      std::exchange(is_large_, roster.size() > limits::small_cluster_members_max);
   if (is_large_) {
     rings_ = {shared_.options.id, roster.ids(), shared_.options.links / 2};
     if (!was_large) {
@@ -109,7 +109,7 @@ void Neighbours::on_link_drained(core::NodeId id) {
   const auto peer = peers_.find(id);
   if (!is_large_ || peer == peers_.end()) return;
   send(id, LinkUse{peer->second.is_wanted_here});
-  send(id, membership::Claims{members_.claims_in(~membership::PartSet{0})});
+  send(id, membership::Claims{members_.claims_in(membership::all_parts)});
 }
 
 void Neighbours::on_link_use(core::NodeId id, LinkUse use) {
@@ -145,7 +145,7 @@ void Neighbours::tell_claims() {
   const auto news = members_.take_news();
   const auto ours = members_.parts();
   for (const auto& [id, peer] : peers_) {
-    const auto parts = peer.parts.empty() ? ~membership::PartSet{0}
+    const auto parts = peer.parts.empty() ? membership::all_parts
                                           : membership::parts_that_differ(ours, peer.parts);
     membership::Claims claims;
     std::ranges::copy_if(news, std::back_inserter(claims.updates), [&](const auto& claim) {

@@ -100,10 +100,12 @@ class Neighbours {
   std::map<core::NodeId, Peer> peers_;  // Links that are up, or may go on.
   std::vector<core::NodeId> linked_;
   std::set<core::NodeId> dialled_;
-  // Until when members are: not chosen, dialled, probed without a link, wanted for a command.
-  Deadlines skipped_, lost_, watched_, visited_;
+  Deadlines skipped_;   // Unreachable: not chosen.
+  Deadlines lost_;      // Their link was lost: dialled.
+  Deadlines watched_;   // Probed without a link.
+  Deadlines visited_;   // Dialled for a command, or for a try.
   core::NodeId giver_;  // A current member, while this node and all its neighbours are behind.
-  std::optional<core::Instant> next_try_;  // Of a dead member.
+  std::optional<core::Instant> next_try_;  // When this node dials a dead member next.
   core::Instant claims_told_at_{};
 };
 

@@ -30,7 +30,7 @@ struct NodeOptions : replica::Options {
   bool is_repair_rate_auto = false;  // It follows LoadMeasured.
   // The operator is told of so many conflicts in an hour; 0: never.
   std::uint64_t conflict_alarm = core::limits::conflict_alarm_default;
-  // In a large cluster: to so many members, an even number, it chooses a link; 0: to all.
+  // The number of links that a node chooses in a large cluster. Even; 0: all members.
   std::size_t links = core::limits::links_default;
   std::string site;     // See membership::MemberUpdate.
   std::string release;  // Likewise.

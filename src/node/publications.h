@@ -66,7 +66,7 @@ class Publications {
   std::vector<Publication> due_;
   std::vector<std::pair<Publication, std::vector<core::NodeId>>> forwarded_;  // Due, and for whom.
   std::uint64_t numbers_ = 0;
-  bool forwards_ = false;             // Peers know that this node wants messages for that.
+  bool forwards_ = false;             // Peers were told that this node forwards messages.
   std::uint64_t held_bytes_ = 0;      // Of messages that wait for a sync, or are due.
   std::uint64_t arriving_bytes_ = 0;  // Of messages of peers that wait for records.
   bool is_interested_ = false;

@@ -42,8 +42,7 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
     intake_.on_kept(arrival->receipt, 0);
     return {};
   }
-  core::Hlc newest;
-  for (const auto& one : *rumours.records) newest = std::max(newest, one.record.head.made().hlc);
+  const auto newest = gossip::newest_of(rumours);
   take(peer, std::move(rumours),
        [this, receipt = arrival->receipt, newest, is_refused = refuses()](std::uint64_t refused) {
          refused > 0 ? replica_.on_rumours_missed(receipt.peer)

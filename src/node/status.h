@@ -162,7 +162,7 @@ struct Status {
   std::uint64_t unsynced_bytes = 0;
   std::uint64_t roster_hash = 0;
   std::size_t roster_members = 0;
-  bool is_large = false;  // The cluster is: this node has links to some members only.
+  bool is_large = false;  // In a large cluster this node has links to some members only.
   core::Hlc horizon;      // 0: it has never moved.
   std::optional<core::Duration> horizon_age{};  // How far the horizon is behind our clock.
   std::optional<HorizonHolder> held_by{};

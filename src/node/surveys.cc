@@ -33,7 +33,7 @@ void Surveys::call(core::NodeId member) {
   pass_on({.asker = shared_.options.id, .number = next_number(), .caller = member}, {});
 }
 
-// Above those of earlier processes, too.
+// The clock keeps the number above those that this node sent before a restart.
 std::uint64_t Surveys::next_number() {
   auto& newest = newest_[shared_.options.id];
   return newest = std::max(newest + 1, shared_.replica.hlc().value);

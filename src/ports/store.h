@@ -103,8 +103,8 @@ enum class Meta : std::uint8_t {
   key,               // The hash of the key that belongs to `origin`.
   invitation,        // The hash of the invitation of the configuration that was used.
   places_met,        // Where this node has met each member last.
-  life_max,       // core/by_space.h: seconds that all stored records keep: replica/life_limits.h.
-  host_expected,  // 8 bytes: until then, a host that was let in may be on its way.
+  life_max,          // core/by_space.h: the limits, in seconds, that all stored records obey.
+  host_expected,     // 8 bytes: until then, a host that was let in may be on its way.
 };
 
 // A saved leaf of the tree, as encoded by merkle/saved_leaf.h.

@@ -51,8 +51,9 @@ class SeekJob {
   Pushes found_;
   std::deque<Question> questions_;
   core::Instant now_;  // Of the last call.
-  core::Instant
-      late_at_;  // Then the first question gets an answer, so that the peer keeps waiting.
+  // At this time the first question gets an answer, even an empty one, so that the peer keeps
+  // waiting.
+  core::Instant late_at_;
   bool is_fetching_ = false;
   std::optional<std::vector<ports::KeyedRecord>> fetched_;
   Lifetime lifetime_;

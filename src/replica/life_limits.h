@@ -3,10 +3,10 @@
 // brings the stored records within a new limit, and removes records that have aged. See "A longest
 // life" in stability/README.md.
 //
-//   document ─▶ limit in force ─▶ walk of the database ─▶ Meta::life_max, so that no start repeats
-//   it new step ─▶ bound rises: the merger refuses what has aged ─▶ aged records leave store and
-//   tree
-//               └───────────────────────────── is_stepping ─────────────────────────────────────┘
+//   document ─▶ limit in force ─▶ walk of the database ─▶ Meta::life_max: no start repeats it
+//
+//   new step ─▶ the merger refuses aged records ─▶ they leave store and tree
+//               └───────────────────── is_stepping ────────────────────────┘
 
 #include <cstdint>
 #include <map>

@@ -222,8 +222,8 @@ void starling_check(Caller caller, const Request& request, Reply& reply) {
   const bool is_for_any = words.size() == 3 && core::equals_ignoring_case(words[2], "any");
   if (words.size() > 2 && !is_for_any) return reply.error(texts::syntax);
   const auto status = caller.service.world.status();
-  // Whoever asks will ask again until all are equal. In a large cluster that keeps every member
-  // busy, so a program that runs on all hosts, and needs only one equal member, says ANY.
+  // A client asks again until all members are equal. In a large cluster that keeps every member
+  // busy. So a client that needs only one equal member says ANY.
   if (!is_for_any || !status.is_large) caller.service.world.submit(node::AwaitEquality{});
   reply.bulk(figures::check_json(status));
 }

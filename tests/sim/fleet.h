@@ -76,8 +76,8 @@ class Fleet final : private Receiver, private Surroundings {
     std::uint32_t received = 0;  // Copies, by all hosts.
   };
   struct Traffic {
-    std::uint64_t bytes =
-        0;  // Sent, with the headers of IP, UDP, TCP and TLS, without keep-alives.
+    // Sent, with the headers of IP, UDP, TCP and TLS, without keep-alives.
+    std::uint64_t bytes = 0;
     std::uint64_t records_sent = 0;
   };
   std::vector<Write> writes;

@@ -306,7 +306,7 @@ Plan make_plan(const PlanOptions& options) {
   }
   plan.changes_keys = !prng.chance(1, 8);
   // A new key ends the links of its host, and what it was forwarding then needs a repair.
-  if (plan.is_calm && plan.hosts > core::limits::small_cluster_peers_max + 1)
+  if (plan.is_calm && plan.hosts > core::limits::small_cluster_members_max)
     plan.changes_keys = false;
   const auto faults = plan.is_calm ? 0 : prng.below(10);
   for (std::uint64_t i = 0; i < faults; ++i) plan.faults.push_back(make_fault(prng, plan));

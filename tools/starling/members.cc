@@ -159,13 +159,16 @@ Outcome<Exit> run(const Members& command, Context context) {
   }
   const bool has_filter = !(command.state + command.site + command.name).empty();
   const auto exit = members.empty() && has_filter ? Exit::no : Exit::yes;
+  if (output.is_json() && !has_filter) {
+    output.line(asked->text);
+    return exit;
+  }
   if (output.is_json()) {
     auto& rows = asked->object["members"].get_ref<Json::array_t&>();
     std::erase_if(rows, [&](const Json& row) {
       return !std::ranges::contains(members, text_field(row, "id"), &Member::id);
     });
-    output.line(has_filter ? asked->object.dump(-1, ' ', false, Json::error_handler_t::replace)
-                           : asked->text);
+    output.line(asked->object.dump(-1, ' ', false, Json::error_handler_t::replace));
     return exit;
   }
   const bool lists_all =

@@ -62,7 +62,7 @@ TEST_CASE_FIXTURE(Fixture, "two messages that cross do not make a node decline b
   CHECK(trees.take_wishes().empty());
 }
 
-TEST_CASE_FIXTURE(Fixture, "a detour makes no parent, so that parents form no circle") {
+TEST_CASE_FIXTURE(Fixture, "a detour makes no parent, so that parents form no cycle") {
   CHECK(hear(a, 1, Route::detour).route == Route::detour);
   hear(b, 1);
   CHECK(trees.take_wishes().empty());
@@ -90,8 +90,7 @@ TEST_CASE_FIXTURE(Fixture, "publications have marks of their own") {
   CHECK(trees.on_message({origin, a, Route::tree, Trees::Series::publications, 5}).is_new);
 }
 
-// ---- the log of forwarded messages
-// ----------------------------------------------------------------
+// ---- the log of forwarded messages -------------------------------------------------------------
 
 constexpr core::Instant noon{12h};
 
@@ -134,8 +133,7 @@ TEST_CASE("a neighbour that acknowledges nothing costs no more than the log hold
   CHECK(log.bytes() == 0);
 }
 
-// ---- sets of members
-// ------------------------------------------------------------------------------
+// ---- sets of members ---------------------------------------------------------------------------
 
 TEST_CASE("levels round down to steps, and keep the least cut") {
   const std::vector<core::Cut> cuts{{61}, {95}, {92}, {64}};

@@ -69,8 +69,7 @@ TEST_CASE("a choice tells whether the member before it is gone, and a ring may s
   }
 }
 
-// ---- rosters in parts
-// -----------------------------------------------------------------------------
+// ---- rosters in parts --------------------------------------------------------------------------
 
 Roster roster_up_to(std::uint64_t last) {
   RosterContents contents;
