@@ -67,9 +67,9 @@ bool counts_for_equality(const node::MemberStatus& member) {
 
 // The reason why the member's data is not known to equal ours; empty: it is equal.
 std::string_view why_unequal(const node::MemberStatus& member) {
-  if (member.is_equal() && member.equal_at) return "";
   if (member.state != membership::MemberState::alive) return membership::name_of(member.state);
-  return member.differs ? "differs" : "not compared yet";
+  if (member.differs) return "differs";
+  return member.equal_at ? "" : "not compared yet";
 }
 
 Json problems_of(const node::MemberStatus& member) {

@@ -84,6 +84,10 @@ void Trees::on_frames_dropped(core::NodeId peer) {
   for (const auto& [origin, tree] : trees_) wishes_[peer][origin] = true;
 }
 
+void Trees::on_frozen() {
+  for (auto& [origin, tree] : trees_) lose_parent(origin, tree);
+}
+
 void Trees::on_wishes(core::NodeId peer, const Wishes& wishes) {
   const auto link = links_.find(peer);
   if (link == links_.end()) return;

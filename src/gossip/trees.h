@@ -48,6 +48,8 @@ class Trees {
   void on_link_ended(core::NodeId peer);
   // Wishes for this peer may have been lost.
   void on_frames_dropped(core::NodeId peer);
+  // This node forwards nothing for now, so its children must look for other parents.
+  void on_frozen();
   void on_wishes(core::NodeId peer, const Wishes& wishes);
 
   // To be sent now, in this order with the messages of each link.

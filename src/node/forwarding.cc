@@ -31,7 +31,8 @@ gossip::Trees::Verdict Forwarding::judge(gossip::Trees::Arrival arrival) {
   const auto& members = shared_.replica.stability.membership_history();
   if (arrival.origin == shared_.options.id || !members.contains(arrival.origin)) return {};
   auto verdict = trees_.on_message(arrival);
-  if (!neighbours_.is_large()) verdict.receivers.clear();
+  // A frozen node forwards no records, and a publication must not overtake them.
+  if (!neighbours_.is_large() || shared_.is_frozen()) verdict.receivers.clear();
   std::erase_if(verdict.receivers, [&](core::NodeId peer) {
     return !shared_.links.is_up(peer) || !members.contains(peer);
   });

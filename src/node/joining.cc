@@ -145,6 +145,7 @@ void Joining::on_link_up(const LinkUp& link) {
 void Joining::on_link_down(core::NodeId peer) {
   unanswered_.erase(peer);
   parts_of_peers_.erase(peer);
+  if (!next_roster_.contains(peer)) links_.forget(peer);
   discovery_.hurry(replica_.present().instant);
 }
 
@@ -713,7 +714,7 @@ void Joining::note_loss() {
 void Joining::drop_member(core::NodeId id) {
   members_.forget(id);
   unanswered_.erase(id);
-  links_.give_up(id);
+  links_.forget(id);
   if (links_.is_up(id) || roster_.contains(id)) {
     out_.at_once(DropLink{id, "it was forgotten", true});
   }
@@ -729,7 +730,7 @@ void Joining::on_changed(const membership::Changed& change) {
   if (next_roster_.contains(change.id)) {
     neighbours_.on_address(change.id, member->address);
   } else {
-    links_.give_up(change.id);
+    links_.forget(change.id);
   }
 }
 

@@ -22,7 +22,19 @@ void Links::give_up(core::NodeId id) {
   if (found == places_.end()) return;
   dial_instead(id, dialled(found->second), {});
   found->second.is_kept = false;
-  if (!is_up(id)) places_.erase(found);
+  drop_if_needless(id);
+}
+
+void Links::forget(core::NodeId id) {
+  give_up(id);
+  if (!is_up(id)) places_.erase(id);
+}
+
+void Links::drop_if_needless(core::NodeId id) {
+  const auto found = places_.find(id);
+  if (found == places_.end() || found->second.is_kept || is_up(id)) return;
+  const auto& place = found->second;
+  if (place.met.empty() || place.met == place.told) places_.erase(found);
 }
 
 void Links::recall(core::NodeId id, const Address& met_at) {
@@ -89,13 +101,16 @@ bool Links::is_up_at(const Address& address) const {
 void Links::on_up(const LinkUp& link) {
   up_.insert_or_assign(link.peer, Up{link.protection, link.keys, link.inviter, link.version});
   const auto& there = link.met_at.empty() ? link.address : link.met_at;
-  if (membership::has_host(there)) recall(link.peer, there);
+  if (!membership::has_host(there)) return;
+  recall(link.peer, there);
+  if (auto& place = places_.at(link.peer); !place.is_kept && membership::has_host(link.address)) {
+    place.told = link.address;
+  }
 }
 
 void Links::on_down(core::NodeId peer) {
   up_.erase(peer);
-  const auto found = places_.find(peer);
-  if (found != places_.end() && !found->second.is_kept) places_.erase(found);
+  drop_if_needless(peer);
 }
 
 void Links::on_datagram(core::NodeId peer, const Address& from) {

@@ -31,7 +31,10 @@ class Links {
   // Keeps a link to this node from now on. `told`: where the node says that it is.
   void keep(core::NodeId id, const Address& told);
   // Dials the node no more. A link that exists stays until one side closes it.
+  // If the node was met elsewhere than it says, that address is remembered for the next keep().
   void give_up(core::NodeId id);
+  // The same for a node that is no member. Nothing is remembered of it, unless it has a link.
+  void forget(core::NodeId id);
   // An earlier process has met the node at this address, or another member has.
   void recall(core::NodeId id, const Address& met_at);
   // Dials this address, whichever node is there, until stop_looking() was called as often.
@@ -39,7 +42,7 @@ class Links {
   void stop_looking(const Address& address);
 
   std::set<core::NodeId> kept() const;
-  // Where the node was met last; empty if it never was, or is not kept.
+  // Where the node was met last; empty if it never was, or that is not remembered.
   Address met_at(core::NodeId id) const;
   // Where datagrams reach the node: the newest of what it has told and where it was met. None if
   // that is not known.
@@ -72,7 +75,7 @@ class Links {
     core::NodeId inviter;
     PeerVersion version;
   };
-  // Of a node that is kept, or has a link.
+  // Of a node that is kept, has a link, or was met elsewhere than it says.
   struct Place {
     bool is_kept = false;
     Address told;
@@ -83,6 +86,7 @@ class Links {
   static std::set<Address> dialled(const Place& place);
   void dial_instead(core::NodeId id, const std::set<Address>& before,
                     const std::set<Address>& after);
+  void drop_if_needless(core::NodeId id);
 
   Outgoing& out_;
   std::map<core::NodeId, Place> places_;

@@ -34,8 +34,14 @@ void Neighbours::on_roster(const membership::Roster& roster) {
     rings_ = {shared_.options.id, roster.ids(), shared_.options.links / 2};
     if (!was_large) {
       dialled_ = links_.kept();
+      linked_at_ = instant();
       // The other members may not know yet that they must forward.
       for (auto& [id, peer] : peers_) peer.wanted_at = instant();
+      // All nodes may be about to stop probing a member that has just died.
+      for (const auto id : dialled_) {
+        const bool is_missed = members_.members().find(id) != nullptr && !links_.is_up(id);
+        if (is_missed && !is_gone(id)) watched_.emplace(id, instant() + watched_without_link);
+      }
     }
     return update();
   }
@@ -197,10 +203,12 @@ std::set<core::NodeId> Neighbours::wanted_links() const {
     wanted.insert(id);
     if (links_.is_up(id)) ++linked;
   }
+  // The last link stays, also while every other member is skipped.
+  const auto places = std::max<std::size_t>(chosen_.size(), 1);
   // Those that stood in before come first.
   for (const bool was_wanted : {true, false}) {
     for (const auto id : linked_) {
-      const bool stands_in = linked < chosen_.size() && peers_.at(id).is_wanted_here == was_wanted;
+      const bool stands_in = linked < places && peers_.at(id).is_wanted_here == was_wanted;
       if (stands_in && wanted.insert(id).second) ++linked;
     }
   }
@@ -214,6 +222,7 @@ void Neighbours::update() {
   const auto is_no_member = [this](core::NodeId id) { return !roster_->contains(id); };
   const auto were_linked = std::exchange(linked_, {links_.up().begin(), links_.up().end()});
   std::erase_if(linked_, is_no_member);
+  if (!linked_.empty() || !were_linked.empty()) linked_at_ = instant();
   choose();
   auto dialled = wanted_links();
   for (auto& [id, peer] : peers_) {
@@ -363,6 +372,12 @@ void Neighbours::end_turn() {
 std::optional<core::Instant> Neighbours::next_deadline() const {
   if (!is_large_ || !members_.has_news()) return std::nullopt;
   return claims_told_at_ + limits::claims_pause;
+}
+
+// The incarnation rises at every start, whatever the clock shows. Its 26 bits last for 20 years of
+// a refuted suspicion every ten seconds.
+std::uint64_t Neighbours::next_number() {
+  return number_ = std::max(number_ + 1, members_.self().incarnation << 38);
 }
 
 void Neighbours::send(core::NodeId peer, StreamBody body) {

@@ -59,6 +59,12 @@ class Neighbours {
   // The members for which this node keeps its writes, and a number that changes with them.
   std::vector<core::NodeId> receivers() const;
   std::uint64_t version() const { return version_; }
+  // Since when this node has had no link in a large cluster. It hears nothing of any member then.
+  std::optional<core::Instant> cut_off_since() const {
+    return is_large_ && linked_.empty() ? std::optional{linked_at_} : std::nullopt;
+  }
+  // For a message that is forwarded to all members: larger than any that this node has used.
+  std::uint64_t next_number();
 
  private:
   struct Peer {
@@ -95,10 +101,12 @@ class Neighbours {
   bool is_large_ = false;
   bool must_update_ = false;
   std::uint64_t version_ = 0;
+  std::uint64_t number_ = 0;
   membership::Rings rings_;
   std::map<core::NodeId, Chosen> chosen_;
   std::map<core::NodeId, Peer> peers_;  // Links that are up, or may go on.
   std::vector<core::NodeId> linked_;
+  core::Instant linked_at_;  // When `linked_` was last seen with a member, or the start.
   std::set<core::NodeId> dialled_;
   Deadlines skipped_;   // Unreachable: not chosen.
   Deadlines lost_;      // Their link was lost: dialled.

@@ -431,6 +431,7 @@ void Node::on(LocalAdmin&& event) {
   switch (event.act) {
     case LocalAdmin::Act::freeze:
       shared_.set_frozen(true);
+      forwarding_.trees().on_frozen();
       break;
     case LocalAdmin::Act::thaw:
       shared_.set_frozen(false);

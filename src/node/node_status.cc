@@ -167,7 +167,13 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.offset_ms.reset();
     // Only its neighbours hear it. Their claim tells about when it fell silent.
     row.heard_ago = now - member.since;
-    if (member.state == membership::MemberState::alive) row.heard_ago.reset();
+    if (member.state == membership::MemberState::alive) {
+      row.heard_ago.reset();
+      if (const auto since = neighbours_.cut_off_since()) {
+        row.state = membership::MemberState::suspect;
+        row.heard_ago = now - *since;
+      }
+    }
   }
   // A neighbour that is idle tells its root seldom, so the survey may be newer.
   const auto surveyed = surveys_.result_for(id);

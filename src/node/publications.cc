@@ -39,8 +39,7 @@ void Publications::end_turn() {
   }
   for (auto& message : std::exchange(due_, {})) {
     held_bytes_ -= bytes_of(message);
-    // The clock keeps the number above those that this node sent before a restart.
-    if (forwards_) message.number = numbers_ = std::max(numbers_ + 1, shared_.replica.hlc().value);
+    if (forwards_) message.number = neighbours_.next_number();
     for (const auto& [id, peer] : peers_) send(message, id);
   }
   for (const auto& [message, receivers] : std::exchange(forwarded_, {})) {

@@ -22,7 +22,7 @@ namespace starling::node {
 class Publications {
  public:
   // All outlive this.
-  Publications(Shared& shared, RumourTraffic& rumours, const Neighbours& neighbours,
+  Publications(Shared& shared, RumourTraffic& rumours, Neighbours& neighbours,
                Forwarding& forwarding)
       : shared_{shared}, rumours_{rumours}, neighbours_{neighbours}, forwarding_{forwarding} {}
 
@@ -61,11 +61,10 @@ class Publications {
 
   Shared& shared_;
   RumourTraffic& rumours_;
-  const Neighbours& neighbours_;
+  Neighbours& neighbours_;
   Forwarding& forwarding_;
   std::vector<Publication> due_;
   std::vector<std::pair<Publication, std::vector<core::NodeId>>> forwarded_;  // Due, and for whom.
-  std::uint64_t numbers_ = 0;
   bool forwards_ = false;             // Peers were told that this node forwards messages.
   std::uint64_t held_bytes_ = 0;      // Of messages that wait for a sync, or are due.
   std::uint64_t arriving_bytes_ = 0;  // Of messages of peers that wait for records.

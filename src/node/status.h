@@ -107,9 +107,10 @@ struct MemberStatus {
   bool is_distant = false;
 
   // A peer that is there, and whose data was equal when last compared: to ours, or if it is
-  // distant, to that of its neighbours.
+  // distant, to that of its neighbours. A frozen one would tell a difference only a minute later.
   bool is_equal() const {
-    return state == membership::MemberState::alive && (equal_at || is_distant) && !differs;
+    const bool is_known = is_distant ? !is_frozen : equal_at.has_value();
+    return state == membership::MemberState::alive && is_known && !differs;
   }
 };
 

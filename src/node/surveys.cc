@@ -23,20 +23,14 @@ constexpr core::Duration difference_counts_for = 30s;
 void Surveys::ask(const gossip::Heartbeat& ours) {
   if (asked_at_ && instant() < *asked_at_ + between_surveys) return;
   asked_at_ = instant();
-  const Survey survey{shared_.options.id, next_number(), ours};
+  const Survey survey{shared_.options.id, neighbours_.next_number(), ours};
   open_.insert_or_assign(survey.asker,
                          Open{{}, {survey.asker, survey.number}, ours, instant() + survey_lasts});
   pass_on(survey, {});
 }
 
 void Surveys::call(core::NodeId member) {
-  pass_on({.asker = shared_.options.id, .number = next_number(), .caller = member}, {});
-}
-
-// The clock keeps the number above those that this node sent before a restart.
-std::uint64_t Surveys::next_number() {
-  auto& newest = newest_[shared_.options.id];
-  return newest = std::max(newest + 1, shared_.replica.hlc().value);
+  pass_on({.asker = shared_.options.id, .number = neighbours_.next_number(), .caller = member}, {});
 }
 
 void Surveys::pass_on(const Survey& survey, core::NodeId except) {

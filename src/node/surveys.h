@@ -54,7 +54,6 @@ class Surveys {
   };
 
   core::Instant instant() const { return shared_.replica.present().instant; }
-  std::uint64_t next_number();
   void pass_on(const Survey& survey, core::NodeId except);
   void note(const Open& own);
 

@@ -53,6 +53,7 @@ Fleet::Fleet(const FleetOptions& options)
   for (std::size_t i = 0; i < options.hosts; ++i) {
     HostOptions host{.index = i, .skew_ms = static_cast<std::int64_t>(prng_.below(41)) - 20};
     if (options.hosts_per_site > 0) host.site = std::format("site-{}", i / options.hosts_per_site);
+    host.is_behind_nat = i == 0 && options.first_tells_wrong_address;
     if (i > 0 && prng_.chance(options.behind_nat_per_100, 100)) network_.shut_in(i);
     Surroundings& around = *this;
     hosts_.push_back(std::make_unique<Host>(host, knobs_, timeline_, around,
@@ -69,7 +70,7 @@ void Fleet::found(std::size_t members) {
   membership::RosterContents contents;
   for (std::size_t i = 0; i < members; ++i) {
     const auto contact = hosts_[i]->enrol(*hosts_[0]);
-    contents.entries.push_back({{contact.id}, contact.name, contact.address, contact.key});
+    contents.entries.push_back({{contact.id}, contact.name, hosts_[i]->place(), contact.key});
   }
   std::ranges::sort(contents.entries, {}, [](const auto& entry) { return entry.interval.id; });
   const auto roster = membership::Roster::from(contents).value().encode();
@@ -90,11 +91,11 @@ void Fleet::start(std::size_t host) {
   host_of_id_[hosts_[host]->id()] = host;
 }
 
-void Fleet::lose_power(std::size_t host) {
+void Fleet::lose_power(std::size_t host, bool is_noticed) {
   hosts_[host]->lose_power();
   were_down_.insert(host);
   dials_[host].clear();
-  network_.host_down(host, false);
+  network_.host_down(host, is_noticed);
 }
 
 void Fleet::on_restart_process(std::size_t host, const std::string& reason) {
@@ -312,12 +313,14 @@ void Fleet::on_link_moved(std::size_t host, std::size_t peer) {
 }
 
 void Fleet::on_dial(std::size_t host, const node::Dial& effect) {
+  if (!host_of_address_.contains(effect.address)) return;
   const auto there = host_of_address_.at(effect.address);
   dials_[host].insert(there);
   network_.dial(host, there);
 }
 
 void Fleet::on_undial(std::size_t host, const node::Undial& effect) {
+  if (!host_of_address_.contains(effect.address)) return;
   const auto there = host_of_address_.at(effect.address);
   dials_[host].erase(dials_[host].find(there));
   if (!dials_[host].contains(there)) network_.undial(host, there);

@@ -23,6 +23,7 @@ struct FleetOptions {
   std::uint64_t loss_per_1000 = 0;  // Of all packets.
   std::size_t hosts_per_site = 0;   // 0: hosts name no site.
   std::size_t behind_nat_per_100 = 0;
+  bool first_tells_wrong_address = false;  // Others must dial it where they have met it.
 };
 
 class Fleet final : private Receiver, private Surroundings {
@@ -35,7 +36,8 @@ class Fleet final : private Receiver, private Surroundings {
   // The host joins with an invitation of the first one.
   void invite(std::size_t host);
   void start(std::size_t host);
-  void lose_power(std::size_t host);
+  // `is_noticed`: its links are closed at once, as if only the process had ended.
+  void lose_power(std::size_t host, bool is_noticed = false);
   void split(std::size_t first_of_other_side) { network_.split(first_of_other_side); }
   // A client of the host writes 100 bytes, or deletes. Keys are numbered.
   void write(std::size_t host, std::size_t key);

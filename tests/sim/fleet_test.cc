@@ -77,6 +77,7 @@ TEST_CASE_FIXTURE(Founded,
   fleet.run_for(5s);
   CHECK(member(odd).is_frozen);
   CHECK_FALSE(member(odd).differs);
+  CHECK_FALSE(member(odd).is_equal());
   fleet.deliver(0, node::AwaitEquality{});
   fleet.run_for(2s);
   for (std::size_t host = 1; host < fleet.size(); ++host) {
@@ -164,6 +165,80 @@ TEST_CASE("hosts that reach only their head office stay connected") {
     CHECK(fleet.writes.back().holders == fleet.size());
   }
   CHECK(fleet.false_deaths.empty());
+}
+
+TEST_CASE("a head office that tells a wrong address is found again after each restart") {
+  Founded cluster{{.hosts = 14, .behind_nat_per_100 = 100, .first_tells_wrong_address = true}};
+  auto& fleet = cluster.fleet;
+  for (std::size_t key = 0; key < 4; ++key) {
+    fleet.run_for(4min);
+    fleet.lose_power(0);
+    fleet.run_for(2min);
+    fleet.start(0);
+    fleet.write(1, key);
+    CHECK(fleet.run_until([&] { return fleet.writes.back().holders == fleet.size(); }, 1min));
+  }
+}
+
+TEST_CASE_FIXTURE(Founded, "a node without links takes no member for alive or equal") {
+  fleet.deliver(0, node::AwaitEquality{});
+  fleet.run_for(2s);
+  fleet.split(1);
+  fleet.run_for(1min);
+  const auto members = fleet.host(0).status()->members;
+  CHECK(std::ranges::count(members, membership::MemberState::alive, &node::MemberStatus::state) ==
+        1);
+  CHECK(std::ranges::none_of(members, &node::MemberStatus::is_equal));
+  fleet.split(0);
+  CHECK(fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 1min));
+}
+
+TEST_CASE("a host that dies just before the cluster becomes large is found dead") {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    Fleet fleet{{.hosts = 10, .seed = seed}};
+    fleet.found(9);
+    fleet.run_for(20s);
+    fleet.lose_power(5, true);
+    fleet.invite(9);
+    fleet.run_for(30s);
+    CHECK(fleet.knows_who_is_alive());
+  }
+}
+
+TEST_CASE_FIXTURE(Founded, "a publication follows the writes around frozen members") {
+  for (std::size_t host = 9; host < fleet.size(); ++host)
+    fleet.deliver(host, node::Listen{.to_publications = true});
+  fleet.write(0, 0);
+  fleet.run_for(2s);
+  for (std::size_t host = 1; host <= 8; ++host) freeze(host);
+  fleet.run_for(2s);
+  fleet.write(0, 1);
+  fleet.deliver(0, node::Publish{"news", "1"});
+  for (int step = 0; step < 1'000; ++step) {
+    fleet.run_for(1ms);
+    // A record is stored a moment after it can be read.
+    if (fleet.published.size() == fleet.size() - 9) break;
+  }
+  REQUIRE(fleet.published.size() == fleet.size() - 9);
+  fleet.run_for(50ms);
+  CHECK(fleet.writes.back().holders == fleet.size() - 8);
+}
+
+TEST_CASE_FIXTURE(Founded, "messages and checks of a node count after its clock was ahead") {
+  const auto listener = some_distant();
+  fleet.deliver(listener, node::Listen{.to_publications = true});
+  for (const std::int64_t step_ms : {3'600'000, -3'600'000}) {
+    fleet.lose_power(0);
+    fleet.host(0).step_clock(step_ms);
+    fleet.start(0);
+    fleet.run_for(20s);
+    fleet.published.clear();
+    fleet.deliver(0, node::Publish{"news", "1"});
+    fleet.deliver(0, node::AwaitEquality{});
+    fleet.run_for(2s);
+  }
+  CHECK(fleet.published.size() == 1);
+  CHECK(member(listener).equal_at.has_value());
 }
 
 TEST_CASE_FIXTURE(Founded, "halves find each other after an hour") {

@@ -47,16 +47,15 @@ void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, 
                 "; include it with --all");
   }
   if (verdict.ignored.size() > doubts_shown_max) output.note(more(verdict.ignored.size()));
-  const auto how_many =
-      grouped(verdict.equal) + " of " + plural(verdict.members, "member", "members");
+  const auto of_all = " of " + plural(verdict.members, "member", "members");
   if (verdict.is_equal()) {
-    output.line(output.painted(Paint::good, "equal") + ": " + how_many + " at cut " +
-                clock_text(verdict.cut.value_or(asked_cut) * 1000, false) + ", after " +
-                took_text(took));
+    output.line(output.painted(Paint::good, "equal") + ": " + grouped(verdict.equal) + of_all +
+                " at cut " + clock_text(verdict.cut.value_or(asked_cut) * 1000, false) +
+                ", after " + took_text(took));
     return;
   }
-  output.line(output.painted(Paint::bad, "not equal") + ": " + how_many + " after " +
-              took_text(took));
+  output.line(output.painted(Paint::bad, "not equal") + ": " + grouped(verdict.doubts.size()) +
+              of_all + " did not match this node within " + took_text(took));
   for (const auto& doubt : verdict.doubts | std::views::take(doubts_shown_max)) {
     output.line(" !  " + escaped(doubt.name) + "   " + doubt.why);
   }

@@ -112,8 +112,14 @@ Outcome<Roster> ask_roster(Client& client) {
 }
 
 Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster) {
+  // A member that has not answered yet is least likely to be the cause.
+  auto members = roster.members;
+  std::ranges::stable_partition(members, [](const Member& member) {
+    return member.differs || member.is_frozen || member.state != "alive";
+  });
+  std::ranges::stable_partition(members, &Member::is_frozen);
   Verdict verdict;
-  for (const auto& member : roster.members) {
+  for (const auto& member : members) {
     if (member.state == "left") continue;
     const auto why = member.is_self ? "" : why_not_equal(member, cut);
     if (!is_whole_roster && member.state != "alive" && !member.is_self) {

@@ -66,7 +66,7 @@ struct Verdict {
   std::size_t members = 0;             // Members that were checked, including this node.
   std::size_t equal = 0;               // Including this node.
   std::optional<std::uint64_t> cut{};  // The oldest of the cuts at which members were last equal.
-  std::vector<Doubt> doubts;           // Checked members that are not known to be equal.
+  std::vector<Doubt> doubts;           // Checked, and not known to be equal. The worst first.
   std::vector<Doubt> ignored;          // Not alive, and `is_whole_roster` was false.
 
   bool is_equal() const { return doubts.empty(); }

@@ -570,7 +570,7 @@ function members_view(monitor) {
 
 // The report /api/v1/members has other fields than the worst members of /api/v1/monitor.
 function from_report(member) {
-  const is_compared = number(member.equal_at) !== null || member.distant === true && member.state === "alive";
+  const is_compared = member.distant === true ? member.state === "alive" && !member.frozen : number(member.equal_at) !== null;
   const is_equal = member.differs === false && is_compared;
   return {...member, verdict: member.differs === true ? "differs" : is_equal ? "equal" : "unknown"};
 }

@@ -40,6 +40,14 @@ TEST_CASE("a member that was equal and differs now is not equal") {
   CHECK(verdict_on({member}).doubts.at(0).next == "starling diff edge-c edge-b");
 }
 
+TEST_CASE("frozen members come first, and those that have not answered last") {
+  std::vector members{other("slow", cut - 1), other("odd", cut - 1), other("cold", cut - 1)};
+  members[1].differs = members[2].differs = members[2].is_frozen = true;
+  std::string names;
+  for (const auto& doubt : verdict_on(members).doubts) names += doubt.name + " ";
+  CHECK(names == "cold odd slow ");
+}
+
 TEST_CASE("an unreachable member is reported with --all, and ignored without it") {
   auto gone = other("edge-c", cut + 5);
   gone.state = "dead";

@@ -50,6 +50,21 @@ TEST_CASE("a node is dialled where it says that it is, and where it was met") {
   CHECK(node.done() == "-bridge:1 -met:1 ");
 }
 
+TEST_CASE("an address that a member does not tell is remembered while it is not dialled") {
+  Fixture node;
+  node.link(2, "told:1", "met:1");
+  node.link(3, "same:1", "same:1");
+  for (const auto id : {2U, 3U}) node.links.on_down({id});
+  CHECK(node.links.met_at({3}) == "");
+  node.links.keep({2}, "told:1");
+  node.links.give_up({2});
+  node.done();
+  node.links.keep({2}, "told:1");
+  CHECK(node.done() == "+met:1 +told:1 ");
+  node.links.forget({2});
+  CHECK(node.links.met_at({2}) == "");
+}
+
 TEST_CASE("datagrams go to where the peer was heard last") {
   Fixture node;
   CHECK_FALSE(node.links.route_to({2}));
