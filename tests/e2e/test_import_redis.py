@@ -99,7 +99,7 @@ def under_load(node, port, keys):
         took = time.monotonic() - began
         printed.seek(0)
         *left_out, summary = map(json.loads, printed)
-    print(f"      {keys:,} keys in {took:.1f} s: {summary}")
+    print(f"      {keys:,} keys in {took:.1f} s: {summary}", flush=True)
     for database in (3, 0):
         theirs, ours = contents(port, database), contents(node.redis_port, database)
         equal([key for key in theirs.keys() | ours.keys() if theirs.get(key) != ours.get(key)][:5], [],

@@ -47,6 +47,7 @@ Reply copied(const redisReply& from) {
       return {Reply::Kind::integer, {}, from.integer};
     case REDIS_REPLY_ARRAY: {
       Reply reply{Reply::Kind::array, {}};
+      reply.elements.reserve(from.elements);
       for (std::size_t at = 0; at < from.elements; ++at) {
         reply.elements.push_back(copied(*from.element[at]));
       }
@@ -183,16 +184,17 @@ Outcome<std::vector<Reply>> Client::ask_all(const std::vector<std::vector<std::s
 
 Outcome<void> Client::send(const std::vector<std::string>& words) {
   auto* const context = opened(context_.get());
-  std::vector<const char*> starts;
-  std::vector<std::size_t> sizes;
+  // The formatting of hiredis takes a tenth of the time of an import.
+  auto request = "*" + std::to_string(words.size()) + "\r\n";
   for (const auto& word : words) {
-    starts.push_back(word.data());
-    sizes.push_back(word.size());
+    request.append("$")
+        .append(std::to_string(word.size()))
+        .append("\r\n")
+        .append(word)
+        .append("\r\n");
   }
-  if (redisAppendCommandArgv(context, static_cast<int>(words.size()), starts.data(),
-                             sizes.data()) != REDIS_OK) {
+  if (redisAppendFormattedCommand(context, request.data(), request.size()) != REDIS_OK)
     return broken();
-  }
   return {};
 }
 

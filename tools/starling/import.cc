@@ -230,8 +230,8 @@ class Importer {
     unanswered_.push_back(std::move(what));
     const bool is_enough =
         unanswered_.size() >= unanswered_keys_max || unanswered_bytes_ >= unanswered_bytes_max;
-    // Half of the writes stay on their way, so that the node never waits for this program.
-    return is_enough ? receive_until(unanswered_.size() / 2) : Outcome<void>{};
+    // Most writes stay on their way, so that the node works while this program reads its source.
+    return is_enough ? receive_until(unanswered_.size() * 7 / 8) : Outcome<void>{};
   }
 
   // Receives replies until at most `left` are missing. Fails if the node has refused a write, now

@@ -41,23 +41,27 @@ std::unexpected<Trouble> server_is_odd() {
   return trouble("the server does not answer as Redis does");
 }
 
-// Sends commands together, and returns the reply to the last one.
-Outcome<Reply> ask_server(Client& client, const std::vector<std::vector<std::string>>& commands) {
-  for (const auto& words : commands) {
-    if (auto sent = client.send(words); !sent) return server_is_lost(sent.error());
-  }
-  Outcome<Reply> reply;
-  for (const auto& words : commands) {
-    reply = client.receive();
-    if (!reply) return server_is_lost(reply.error());
-    if (reply->kind != Reply::Kind::error) continue;
-    const bool is_login = reply->text.starts_with("NOAUTH") || words[0] == "AUTH";
-    return trouble("the Redis server has refused " + words[0] + ": " + shortened(reply->text, 200),
+// Sends commands together. Fails if the server refuses one.
+Outcome<std::vector<Reply>> ask_server_all(Client& client,
+                                           const std::vector<std::vector<std::string>>& commands) {
+  auto replies = client.ask_all(commands);
+  if (!replies) return server_is_lost(replies.error());
+  for (const auto& [words, reply] : std::views::zip(commands, *replies)) {
+    if (reply.kind != Reply::Kind::error) continue;
+    const bool is_login = reply.text.starts_with("NOAUTH") || words[0] == "AUTH";
+    return trouble("the Redis server has refused " + words[0] + ": " + shortened(reply.text, 200),
                    is_login ? "REDISCLI_AUTH=PASSWORD starling import redis://[USER@]HOST:PORT"
                             : "check that it is Redis 6 or newer, and that this user may read all "
                               "keys and use INFO, MULTI, SUBSCRIBE and CLIENT");
   }
-  return reply;
+  return replies;
+}
+
+// The same; returns the reply to the last command.
+Outcome<Reply> ask_server(Client& client, const std::vector<std::vector<std::string>>& commands) {
+  auto replies = ask_server_all(client, commands);
+  if (!replies) return std::unexpected(replies.error());
+  return std::move(replies->back());
 }
 
 // One step of SCAN. Advances `cursor`.
@@ -212,43 +216,60 @@ Outcome<void> RedisSource::hear_messages() {
     }
     for (auto& key : keys.elements) {
       if (since_flush_) since_flush_->insert(key.text);
-      changed_.insert(std::move(key.text));
+      changed_.insert_or_assign(std::move(key.text), std::nullopt);
     }
   }
 }
 
+// A key may change after its type was read. The server tells of that, so the key is read again.
 Outcome<void> RedisSource::read(unsigned database, const std::vector<std::string>& keys,
                                 const Take& take) {
   for (const auto some : keys | std::views::chunk(keys_at_once)) {
-    std::vector<std::vector<std::string>> commands{
-        {"SELECT", std::to_string(database)}, {"MULTI"}, {"MGET"}};
-    for (const auto& key : some) {
-      commands[2].push_back(key);
-      commands.push_back({"TYPE", key});
-      commands.push_back({"PTTL", key});
-    }
-    commands.push_back({"EXEC"});
-    auto reply = ask_server(reader_, commands);
-    if (!reply) return std::unexpected(reply.error());
-    auto& replies = reply->elements;
-    if (replies.size() != 1 + 2 * some.size() || replies[0].elements.size() != some.size())
-      return server_is_odd();
+    std::vector<std::vector<std::string>> commands{{"SELECT", std::to_string(database)}};
+    for (const auto& key : some) commands.push_back({"TYPE", key});
+    const auto types = ask_server_all(reader_, commands);
+    if (!types) return std::unexpected(types.error());
+    std::vector<std::string> strings;
     std::vector<KeyPart> collections;
-    for (std::size_t at = 0; const auto& key : some) {
-      SourceKey found{database, key, replies[1 + 2 * at].text,
-                      std::move(replies[0].elements[at].text)};
-      if (const auto ms = replies[2 + 2 * at].integer; ms >= 0) found.life_time = Milliseconds{ms};
-      ++at;
-      if (found.type != "none") read_from_.insert(database);
-      if (const auto* type = collection_type(found.type)) {
+    for (std::size_t at = 1; const auto& key : some) {
+      const auto& name = (*types)[at++].text;
+      if (name != "none") read_from_.insert(database);
+      if (name == "string") {
+        strings.push_back(key);
+      } else if (const auto* type = collection_type(name)) {
         collections.push_back({key, type});
-      } else if (auto taken = take(std::move(found)); !taken) {
+      } else if (auto taken = take({database, key, name}); !taken) {
         return taken;
       }
     }
+    if (auto done = read_strings(database, std::move(strings), take); !done) return done;
     if (auto done = read_collections(database, std::move(collections), take); !done) return done;
     // A server disconnects a listener that leaves too much unread.
     if (auto heard = hear_changes(); !heard) return heard;
+  }
+  return {};
+}
+
+Outcome<void> RedisSource::read_strings(unsigned database, std::vector<std::string> keys,
+                                        const Take& take) {
+  if (keys.empty()) return {};
+  std::vector<std::vector<std::string>> commands{{"MULTI"}, {"MGET"}};
+  for (const auto& key : keys) {
+    commands[1].push_back(key);
+    commands.push_back({"PTTL", key});
+  }
+  commands.push_back({"EXEC"});
+  auto reply = ask_server(reader_, commands);
+  if (!reply) return std::unexpected(reply.error());
+  auto& replies = reply->elements;
+  if (replies.size() != 1 + keys.size() || replies[0].elements.size() != keys.size())
+    return server_is_odd();
+  for (std::size_t at = 0; at < keys.size(); ++at) {
+    auto& value = replies[0].elements[at];
+    SourceKey found{database, std::move(keys[at]),
+                    value.kind == Reply::Kind::text ? "string" : "none", std::move(value.text)};
+    if (const auto ms = replies[1 + at].integer; ms >= 0) found.life_time = Milliseconds{ms};
+    if (auto taken = take(std::move(found)); !taken) return taken;
   }
   return {};
 }
@@ -276,6 +297,10 @@ Outcome<void> RedisSource::read_all(const Take& take) {
     do {
       const auto keys = scan_server(reader_, database, cursor);
       if (!keys) return std::unexpected(keys.error());
+      for (const auto& key : *keys) {
+        if (const auto found = changed_.find(key); found != changed_.end())
+          found->second = database;
+      }
       if (auto done = read(database, *keys, take); !done) return done;
       if (changed_.size() <= changed_keys_max) continue;
       if (auto done = read_changed(take); !done) return std::unexpected(done.error());
@@ -287,12 +312,15 @@ Outcome<void> RedisSource::read_all(const Take& take) {
 Outcome<std::size_t> RedisSource::read_changed(const Take& take) {
   if (auto heard = hear_changes(); !heard) return std::unexpected(heard.error());
   if (auto seen = look_at_databases(); !seen) return std::unexpected(seen.error());
-  const std::vector<std::string> keys{changed_.begin(), changed_.end()};
-  changed_.clear();
+  const auto changed = std::exchange(changed_, {});
   for (const auto database : databases_) {
+    std::vector<std::string> keys;
+    for (const auto& [key, read_in] : changed) {
+      if (read_in != database) keys.push_back(key);
+    }
     if (auto done = read(database, keys, take); !done) return std::unexpected(done.error());
   }
-  return keys.size();
+  return changed.size();
 }
 
 }

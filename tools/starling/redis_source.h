@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
@@ -67,6 +68,7 @@ class RedisSource {
   Outcome<void> hear_changes();
   Outcome<void> hear_messages();
   Outcome<bool> has_key_from_before_flush(unsigned database);
+  Outcome<void> read_strings(unsigned database, std::vector<std::string> keys, const Take& take);
   Outcome<void> read_collections(unsigned database, std::vector<KeyPart> keys, const Take& take);
   Outcome<void> read(unsigned database, const std::vector<std::string>& keys, const Take& take);
 
@@ -75,7 +77,8 @@ class RedisSource {
   std::optional<unsigned> only_;
   std::set<unsigned> databases_;
   std::uint64_t keys_ = 0;
-  std::unordered_set<std::string> changed_;
+  // With the database in which the scan has read the key after that change, if it has.
+  std::unordered_map<std::string, std::optional<unsigned>> changed_;
   std::set<unsigned> read_from_;  // Databases in which a key was found.
   // The server has told of FLUSHDB or FLUSHALL, but never tells of which database. While that is
   // being found out: the keys that have changed since.
