@@ -108,6 +108,7 @@ struct Assembly::Inside {
   void restart_process(const std::string& topic, const std::string& reason,
                        core::Severity severity = core::Severity::alarm);
   void give_up(const core::Error& error);
+  void keep_to_memory();
   void back_up(const node::OnReply& answer, const std::string& folder);
   void answer_from_worker(const node::OnReply& answer, std::move_only_function<node::Said()> job);
   void housekeep();
@@ -142,6 +143,8 @@ struct Assembly::Inside {
   config::Orders orders;
   const config::Settings& settings = orders.settings;
   const MemorySplit memory = split_memory(settings.memory_bytes);
+  core::Instant memory_seen_at{};
+  std::size_t resident_least = 0;  // Since memory was last returned.
   const DescriptorSplit descriptors = split_descriptors(raise_descriptor_limit());
   const std::string& version = surroundings.version;
   wire::Versions spoken;
@@ -592,9 +595,27 @@ Outlets Assembly::Inside::outlets() {
   outlets.published = [this](node::Published&& effect) { clients->on_published(effect); };
   outlets.keys_changed = [this](node::KeysChanged&& effect) { clients->on_keys_changed(effect); };
   outlets.notice = [this](core::Notice&& effect) { notice(std::move(effect)); };
-  outlets.turn_ended = [this] { store->allow_cached_reads(core::limits::cached_reads_per_turn); };
+  outlets.turn_ended = [this] {
+    store->allow_cached_reads(core::limits::cached_reads_per_turn);
+    keep_to_memory();
+  };
   outlets.give_up = [this](const core::Error& error) { give_up(error); };
   return outlets;
+}
+
+// The allocator keeps freed memory for a second. Large calls free some 20 MiB each.
+void Assembly::Inside::keep_to_memory() {
+  constexpr std::chrono::milliseconds between_looks{10};
+  const auto now = loop.now().instant;
+  if (now < memory_seen_at + between_looks) return;
+  memory_seen_at = now;
+  const auto resident = resident_bytes();
+  resident_least = std::min(resident_least, resident);
+  // A steady load would only fetch the same pages again.
+  if (resident <= std::max(settings.memory_bytes, resident_least + settings.memory_bytes / 32))
+    return;
+  return_memory_now();
+  resident_least = resident_bytes();
 }
 
 // Damaged data is repaired by a restart. Every other disk error ends the process: a failed sync

@@ -7,6 +7,8 @@
 //   settling  1/3   at most: changes of the most recent cuts. Not part of the sum, because it is
 //                   nearly empty except under a load that also pauses clients
 //   rest      3/10  tree, sessions, links, rumours: each has its limit in core/limits.h
+//
+// While clients use much of their part, records and settling get less (node::ClientsHold).
 
 #include <cstddef>
 #include <cstdint>

@@ -17,6 +17,9 @@
 #include "config/text_file.h"
 #include "core/limits.h"
 
+extern "C" [[gnu::weak]] int mallctl(const char* name, void* old, std::size_t* old_size, void* set,
+                                     std::size_t set_size);
+
 namespace starling::app {
 
 std::uint64_t resident_bytes() {
@@ -26,6 +29,19 @@ std::uint64_t resident_bytes() {
   std::uint64_t resident = 0;
   if (!file || std::fscanf(file.get(), "%lu %lu", &total, &resident) != 2) return 0;
   return resident * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+}
+
+// Without a thread of its own, jemalloc returns memory only while the process allocates: an idle
+// node would keep what its last load has freed. The thread cannot be requested in malloc_conf,
+// because that is read before threads can start.
+void return_memory_when_idle() {
+  bool is_on = true;
+  if (mallctl != nullptr) mallctl("background_thread", nullptr, nullptr, &is_on, sizeof is_on);
+}
+
+// Arena 4096 stands for all arenas.
+void return_memory_now() {
+  if (mallctl != nullptr) mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
 }
 
 DescriptorSplit split_descriptors(std::size_t limit) {

@@ -9,6 +9,10 @@ namespace starling::app {
 
 // Resident memory; 0 when it is unknown.
 std::uint64_t resident_bytes();
+// These two let the allocator give freed memory back to the system. Without jemalloc they do
+// nothing.
+void return_memory_when_idle();
+void return_memory_now();
 
 // How many file descriptors each part of the process may open. What the store needs is reserved:
 // if it cannot open a file, the process must end.

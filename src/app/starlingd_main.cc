@@ -23,19 +23,9 @@
 // otherwise the resident size stays at its peak. Measured in store/README.md.
 extern "C" {
 const char* malloc_conf = "narenas:2,dirty_decay_ms:1000,muzzy_decay_ms:0";
-[[gnu::weak]] int mallctl(const char* name, void* old, std::size_t* old_size, void* set,
-                          std::size_t set_size);
 }
 
 namespace {
-
-// Without a thread of its own, jemalloc returns memory only while the process allocates: an idle
-// node would keep what its last load has freed. The thread cannot be requested in malloc_conf,
-// because that is read before threads can start.
-void return_memory_when_idle() {
-  bool is_on = true;
-  if (mallctl != nullptr) mallctl("background_thread", nullptr, nullptr, &is_on, sizeof is_on);
-}
 
 #ifdef STARLING_IS_NEXT  // For tests of upgrades.
 constexpr starling::wire::Versions spoken{.oldest = starling::wire::Versions{}.newest(),
@@ -130,7 +120,7 @@ int run(int argc, char** argv) {
 }
 
 int main(int argc, char** argv) {
-  return_memory_when_idle();
+  starling::app::return_memory_when_idle();
   if (argc > 1 && std::string_view{argv[1]} == "restore") return restore(argc, argv);
   return run(argc, argv);
 }

@@ -72,7 +72,7 @@ void CutSums::on_change(core::BytesView key, const std::optional<RecordHead>& be
   }
   if (changes.size() > added_at_.size()) added_at_.assign(2 * added_at_.size(), {});
   added_at_[slot_of(after, added_at_.size())] = place;
-  make_room();
+  make_room(dropped_per_change);
 }
 
 void CutSums::on_ended(core::BytesView key, const RecordHead& before, core::Cut cut,
@@ -81,7 +81,7 @@ void CutSums::on_ended(core::BytesView key, const RecordHead& before, core::Cut 
   window.sum += delta;
   ++window.changes;
   tree_.add(delta, {key, before, std::nullopt, cut});
-  make_room();
+  make_room(dropped_per_change);
 }
 
 ChangeLog::Place CutSums::place_of(core::BytesView key, const RecordHead& added) {
@@ -133,7 +133,7 @@ void CutSums::insert(core::BytesView key, const RecordHead& newest, const Record
     remember({key, shown, head, cut_of(head)});
     shown = head;
   }
-  make_room();
+  make_room(dropped_per_change);
 }
 
 void CutSums::remember(const Change& change) {
@@ -194,11 +194,16 @@ void CutSums::keep_from(core::Cut cut) {
   windows_.erase(windows_.begin(), windows_.upper_bound(oldest_));
 }
 
-void CutSums::make_room() {
-  for (int i = 0; i < dropped_per_change; ++i) {
+void CutSums::lend(std::size_t bytes) {
+  const auto before = std::exchange(lent_, std::min(bytes, bytes_max_));
+  if (lent_ > before) make_room(changes() + core::limits::cuts_kept);
+}
+
+void CutSums::make_room(std::size_t steps) {
+  for (; steps > 0; --steps) {
     if (can_drop()) {
       tree_.changes().drop_oldest();
-    } else if (bytes() > bytes_max_ && oldest_ < newest_) {
+    } else if (bytes() > bytes_max_ - lent_ && oldest_ < newest_) {
       keep_from({oldest_.second + 1});
     } else {
       return;
@@ -210,7 +215,9 @@ std::size_t CutSums::bytes() const {
   return tree_.changes().bytes() + changes() * slots_per_change * sizeof(ChangeLog::Place);
 }
 
-bool CutSums::is_full() const { return bytes() > bytes_max_ && oldest_ >= newest_ && !can_drop(); }
+bool CutSums::exceeds(std::size_t limit) const {
+  return bytes() > limit && oldest_ >= newest_ && !can_drop();
+}
 
 // Changes are freed in order of arrival. A version that is stamped ahead of time delays those
 // behind it until its own cut has passed.

@@ -63,7 +63,11 @@ class CutSums {
   Summary summary_of(const Change& change) const;
 
   // The memory limit is exceeded, and nothing can be freed before the next cut.
-  bool is_full() const;
+  bool is_full() const { return exceeds(bytes_max_); }
+  // Gives up old cuts as if the limit were so much lower, until the next call.
+  void lend(std::size_t bytes);
+  // As is_full(), with that lower limit.
+  bool is_tight() const { return exceeds(bytes_max_ - lent_); }
   std::size_t bytes() const;
   std::size_t changes() const { return tree_.changes().size(); }
   // The changes that `cut` does not contain.
@@ -85,12 +89,14 @@ class CutSums {
   void insert(core::BytesView key, const core::RecordHead& newest, const core::RecordHead& late);
   void remember(const Change& change);
   void forget(const Change& change, ChangeLog::Place place);
-  void make_room();
+  bool exceeds(std::size_t limit) const;
+  void make_room(std::size_t steps);
   bool can_drop() const;
 
   LeafIndex& tree_;
   const DigestKey& key_;
   const std::size_t bytes_max_;
+  std::size_t lent_ = 0;
   std::map<core::Cut, Window> windows_;  // Only cuts above the oldest one.
   // A hash table from the stamp of a newest version to the place of its change. It lets a busy key
   // have one change for each cut. If two stamps collide, the older entry is lost, and its key gets

@@ -260,6 +260,8 @@ Summary Index::root(Cut cut) const {
 Summary Index::newest() const { return inside_->tree.total(); }
 core::Hlc Index::largest_hlc() const { return inside_->largest_hlc; }
 bool Index::is_full() const { return inside_->settling.is_full(); }
+void Index::lend(std::size_t bytes) { inside_->settling.lend(bytes); }
+bool Index::is_tight() const { return inside_->settling.is_tight(); }
 std::size_t Index::settling_bytes() const { return inside_->settling.bytes(); }
 std::size_t Index::settling_changes() const { return inside_->settling.changes(); }
 std::size_t Index::changes_above(Cut cut) const { return inside_->settling.changes_above(cut); }

@@ -135,8 +135,12 @@ class Index {
   // The largest stamp ever loaded or received. After a start, send no root until a cut above this
   // reading is applied.
   core::Hlc largest_hlc() const;
-  // The memory for cuts is used up: clients must pause and rumours are refused until the next cut.
+  // The memory for cuts is used up: rumours are refused until the next cut.
   bool is_full() const;
+  // So much of the memory for cuts is needed elsewhere, until the next call. Old cuts are given up.
+  void lend(std::size_t bytes);
+  // What is not lent is used up: clients must pause until the next cut.
+  bool is_tight() const;
   std::size_t settling_bytes() const;
   std::size_t settling_changes() const;
   std::size_t changes_above(core::Cut cut) const;

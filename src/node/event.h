@@ -138,6 +138,11 @@ struct LoadMeasured {
   bool has_clients;
 };
 
+// Requests and replies of clients take so much memory, or did a moment ago. Zero: little.
+struct ClientsHold {
+  std::size_t bytes;
+};
+
 // An application publishes a message to the subscribers of all linked members. Those of this node
 // are not its concern.
 struct Publish {
@@ -164,6 +169,7 @@ using Event =
                  LinkDrained, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
                  LocalConflicts, LocalCompare, LocalWhy, LocalWait, LocalRescue, LocalVerify,
                  LocalCancel, LocalAdmin, LocalForget, LocalReunite, Welcomed, KeyRotated,
-                 LoadMeasured, RepairNow, AwaitEquality, Restrict, Combine, Publish, Listen>;
+                 LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish,
+                 Listen>;
 
 }

@@ -103,6 +103,7 @@ class Node {
   void on(Combine&& event);
   void on(Publish&& event) { publications_.publish(std::move(event)); }
   void on(Listen&& event);
+  void on(ClientsHold&& event) { replica_.on_clients_hold(event.bytes); }
   void on(Written&& event) { replica_.on(std::move(event)); }
   void on(Synced&& event) { replica_.on(event); }
   void on(StoreRead&& event) { event.take(); }

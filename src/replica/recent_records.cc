@@ -26,7 +26,8 @@ RecentRecords::RecentRecords(std::size_t bytes_max)
 void RecentRecords::limit(std::size_t bytes_max) {
   const auto table = sets_.size() * sizeof(Set);
   bytes_max_ = std::max(bytes_max, table) - table;
-  make_room(sets_.size() * Set::places * bytes_per_place / share_max);
+  const auto excess = bytes_ - std::min(bytes_, bytes_max_);
+  make_room(std::max(excess, sets_.size() * Set::places * bytes_per_place / share_max));
 }
 
 RecentRecords::Header RecentRecords::header_of(const Block& block) {

@@ -27,8 +27,7 @@ class RecentRecords {
  public:
   // `bytes_max` includes the table itself; zero disables the cache.
   explicit RecentRecords(std::size_t bytes_max);
-  // Sets another size, not above that of the beginning. Evicts some of what is too much; call it
-  // regularly.
+  // Sets another size, not above that of the beginning. Evicts what is too much.
   void limit(std::size_t bytes_max);
 
   // Loads what finding the key with this hash needs into the processor's cache: waiting for memory

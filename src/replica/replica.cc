@@ -116,7 +116,18 @@ void Replica::limit_cache() {
   const auto bytes = options.recent_records_bytes;
   const auto tree_bytes = index.tree_bytes() / 2 * 3;
   const auto excess = tree_bytes - std::min(tree_bytes, bytes / 3);
-  records.limit_cache(bytes - std::min(bytes, excess));
+  // Clients first get what the cuts do not use.
+  const auto cuts_max = options.cut_sums_bytes_max;
+  const auto unused = cuts_max - std::min(cuts_max, index.settling_bytes());
+  const auto lent = std::min(lent_bytes_ - std::min(lent_bytes_, unused), bytes / 5 * 4);
+  records.limit_cache(bytes - std::min(bytes, excess + lent));
+}
+
+// The call that belongs to a large request or answer takes about twice as much again.
+void Replica::on_clients_hold(std::size_t bytes) {
+  lent_bytes_ = 3 * bytes;
+  index.lend(std::min(lent_bytes_, options.cut_sums_bytes_max / 2));
+  limit_cache();
 }
 
 // The lease is a bound above all stamps of the turn. It is written in the same batch as the records
@@ -288,7 +299,7 @@ std::uint64_t Replica::amount_of(Refusal why) const {
 bool Replica::must_pause() const {
   const auto bytes_max =
       outbox.is_writing() ? core::limits::next_batch_bytes_max : core::limits::turn_bytes_max;
-  return is_clock_unjudged_ || index.is_full() || outbox.is_stalled(now_.instant) ||
+  return is_clock_unjudged_ || index.is_tight() || outbox.is_stalled(now_.instant) ||
          outbox.is_congested(now_.instant) || records.batch_bytes() >= bytes_max ||
          is_disk_used_up() || sweeper.is_busy() ||
          records.changed_elements() >= core::limits::call_records_max / 8;

@@ -181,6 +181,8 @@ class Replica {
   // Writes must wait because the disk is behind or has to free space first, because the index must
   // drop an old cut, or because the clock is unjudged.
   bool must_pause() const;
+  // Clients hold so much outside of this replica. The caches and the old cuts make room for that.
+  void on_clients_hold(std::size_t bytes);
   // For Transaction. None: `floor` is too far ahead.
   std::optional<core::Stamp> issue_above(core::Hlc floor);
   // For Transaction: stores a record whose newest stamp this node has just issued. `is_write`: it
@@ -301,6 +303,7 @@ class Replica {
   void fetch(std::vector<core::Bytes> keys, ports::Want want);
   void renew_lease();
   void limit_cache();
+  std::size_t lent_bytes_ = 0;              // To clients.
   void look_again(const core::Bytes& key);  // A listing found the key corrupt.
 
   core::Clock clock_;  // Reads the common clock, not the wall clock.

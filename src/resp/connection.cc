@@ -112,6 +112,7 @@ Connection::~Connection() {
   service_.subscriptions.remove_all(session_.id);
   service_.sessions.erase(session_.id);
   service_.buffered_bytes -= session_.held_bytes;
+  leave_place();
 }
 
 // ---- input --------------------------------------------------------------------------------------
@@ -158,7 +159,10 @@ void Connection::consume(core::BytesView& bytes) {
     if (commands_expected > 0) --commands_expected;
     switch (parser_.next(bytes, parser_limits())) {
       case RespParser::Outcome::hungry:
-        return;
+        if (bytes.empty()) return;
+        update_account();
+        if (lacks_place()) return;
+        break;
       case RespParser::Outcome::command:
         behind_ = bytes;
         execute(parser_.take_arguments());
@@ -200,7 +204,8 @@ ParserLimits Connection::parser_limits() const {
           .memory_bytes_max = memory_bytes_max,
           .is_trusted = session_.is_authenticated,
           .takes_inline = session_.via == Via::unix_socket,
-          .keys_bytes_max = service_.settings.buffer_bytes_max / 4};
+          .keys_bytes_max = service_.settings.buffer_bytes_max / 4,
+          .takes_long = takes_long()};
 }
 
 void Connection::finish() {
@@ -634,6 +639,35 @@ bool Connection::has_calls_out() const {
   return std::ranges::any_of(slots_, [this](const Slot& slot) { return !is_answered(slot); });
 }
 
+// The node runs long commands one after another. If all were read at once, they would exceed the
+// memory together, and their connections would be closed.
+void Connection::update_place(std::size_t held) {
+  if (takes_long()) {
+    if (parser_.is_within_command() || blocked_by_ != 0 || session_.transaction) return;
+    is_slow_ = false;
+    return leave_place();
+  }
+  if (!lacks_place()) return;
+  const auto bytes_max = service_.settings.buffer_bytes_max;
+  const auto wanted = std::max(held, std::min(parser_.bytes_expected(), bytes_max / 4));
+  const auto with_all = service_.buffered_bytes - session_.held_bytes + wanted;
+  const bool is_crowded = service_.place_bytes > 0 && service_.place_bytes + wanted > bytes_max / 6;
+  if (is_crowded || with_all > bytes_max) return;
+  place_bytes_ = wanted;
+  was_sending_ = false;
+  service_.place_bytes += wanted;
+}
+
+void Connection::leave_place() { service_.place_bytes -= std::exchange(place_bytes_, 0); }
+
+void Connection::on_tick() {
+  const bool is_sending = place_bytes_ > 0 && blocked_by_ == 0;
+  if (!std::exchange(was_sending_, is_sending) || !is_sending) return;
+  is_slow_ = true;
+  leave_place();
+  update_account();
+}
+
 void Connection::update_account() {
   auto held = output_bytes() + backlog_.capacity() + parser_.held_bytes();
   if (session_.transaction) held += session_.transaction->bytes;
@@ -642,7 +676,9 @@ void Connection::update_account() {
   if (blocked_by_ == 0) session_.reserved_bytes = 0;
   if (blocked_by_ != 0) held += running_bytes_ + session_.reserved_bytes;
   if (operation_ && has_asked_) held += operation_->held_bytes();
-  if (lacks_room()) {
+  update_place(held);
+  held = std::max(held, place_bytes_);
+  if (lacks_room_for_argument() && !lacks_place()) {
     const auto to_come = parser_.bytes_to_come();
     const auto with_all = service_.buffered_bytes - session_.held_bytes + held + to_come;
     if (with_all <= service_.settings.buffer_bytes_max) {

@@ -37,7 +37,9 @@ class Connection {
   void on_reply(std::uint64_t ticket, node::LocalReply answer);
   // Continues with what receive() kept. can_resume(): whether there is anything to do.
   void resume();
-  bool can_resume() const { return may_ask() || (!backlog_.empty() && can_execute()); }
+  bool can_resume() const {
+    return may_ask() || (!backlog_.empty() && can_execute() && !lacks_place());
+  }
 
   // While false, do not read from the socket: the bytes would only be kept in memory.
   bool wants_input() const { return backlog_.empty() && can_execute() && !lacks_room(); }
@@ -45,11 +47,13 @@ class Connection {
   bool is_held_up() const;
   // This client will free memory without needing more first.
   bool will_free_memory() const {
-    return (awaits_argument() && !lacks_room()) || output_bytes() > 0 ||
+    return ((awaits_argument() || place_bytes_ > 0) && !lacks_room()) || output_bytes() > 0 ||
            (has_calls_out() && !lacks_room_to_ask());
   }
   // A large argument is on its way, or waits for memory.
   bool awaits_argument() const { return parser_.bytes_to_come() > core::limits::client_free_bytes; }
+  // Call it each second. A client that is slow to send a long command must not hold up others.
+  void on_tick();
   // The replies that are ready to be sent.
   core::Bytes take_output();
   // Answers are complete and wait for their writes to be safe: take_output() gives them after the
@@ -82,6 +86,8 @@ class Connection {
   void finish();
   // The ticket of the command that holds up all later ones; 0: none.
   std::uint64_t blocked_by() const { return blocked_by_; }
+  // That command needs several calls, or other members. Otherwise it waits only for this node.
+  bool is_in_operation() const { return operation_ != nullptr; }
   // Whether the node still owes an answer.
   bool has_calls_out() const;
   // More output waits than one client may have; the connection must be closed.
@@ -111,8 +117,18 @@ class Connection {
   // it goes on: only its end frees memory.
   bool lacks_room_to_ask() const;
   void ask();
-  // There was no memory to reserve for a large argument, so nothing more is read.
-  bool lacks_room() const { return awaits_argument() && !parser_.has_reserved_argument(); }
+  // There was no memory to reserve for a large argument or a long command, so nothing more is read.
+  bool lacks_room() const { return lacks_room_for_argument() || lacks_place(); }
+  bool lacks_room_for_argument() const {
+    return awaits_argument() && !parser_.has_reserved_argument();
+  }
+  // A command with many arguments needs a place among the few that are read at one time. It keeps
+  // the place until it has run.
+  bool lacks_place() const { return !takes_long() && parser_.is_long(); }
+  bool takes_long() const { return place_bytes_ > 0 || is_slow_; }
+  // `held`: what this connection holds now.
+  void update_place(std::size_t held);
+  void leave_place();
   std::size_t output_bytes() const;
   ParserLimits parser_limits() const;
   void consume(core::BytesView& bytes);
@@ -157,7 +173,10 @@ class Connection {
   RespParser parser_;
   core::Bytes backlog_;  // Received, and not parsed yet from `consumed_` on.
   std::size_t consumed_ = 0;
-  core::BytesView behind_;  // While a command executes: what has arrived behind it.
+  std::size_t place_bytes_ = 0;  // Reserved for a long command; see lacks_place().
+  bool was_sending_ = false;     // With its place, at the last tick.
+  bool is_slow_ = false;         // It has lost its place, and goes on without one.
+  core::BytesView behind_;       // While a command executes: what has arrived behind it.
   // How many of the next commands the last keys_ahead() has covered.
   std::size_t commands_ahead_ = 0;
   std::deque<Slot> slots_;  // Commands not answered yet, in order, by rising ticket.

@@ -100,7 +100,7 @@ RespParser::Outcome RespParser::next(core::BytesView& input, const ParserLimits&
       }
       state_ = State::bulk_header;
     }
-    if (input.empty()) return Outcome::hungry;
+    if (input.empty() || (!limits.takes_long && is_long())) return Outcome::hungry;
     const auto step =
         state_ == State::between ? begin_command(input, limits) : begin_bulk(input, limits);
     if (step == Outcome::command || step == Outcome::broken) return step;
@@ -280,6 +280,16 @@ std::size_t RespParser::held_bytes() const {
   const auto reserved =
       arguments_.empty() ? 0 : arguments_.back().capacity() - arguments_.back().size();
   return held + bytes_ - bytes_to_come() + reserved;
+}
+
+bool RespParser::is_long() const {
+  return arguments_left_ > core::limits::few_keys && !arguments_.empty() &&
+         held_bytes() > core::limits::client_free_bytes;
+}
+
+std::size_t RespParser::bytes_expected() const {
+  const auto each = bytes_ / arguments_.size() + sizeof(core::Bytes);
+  return each * (arguments_.size() + arguments_left_);
 }
 
 std::size_t RespParser::bytes_to_come() const {

@@ -29,6 +29,8 @@ struct ParserLimits {
   bool takes_inline;
   // Instead of `command_bytes_max`, if larger, as long as no argument is larger than a key may be.
   std::size_t keys_bytes_max = 0;
+  // False: next() is `hungry` as soon as is_long(), and leaves the rest of the input.
+  bool takes_long = true;
 };
 
 class RespParser {
@@ -49,8 +51,13 @@ class RespParser {
   const std::string& error() const { return error_; }
   // Memory that the unfinished command takes. Announced bytes that have not arrived do not count.
   std::size_t held_bytes() const;
+  bool is_within_command() const { return state_ != State::between; }
   // What the present argument still lacks, as announced. Zero for one that is only read past.
   std::size_t bytes_to_come() const;
+  // The unfinished command has outgrown limits::client_free_bytes, and many arguments are to come.
+  bool is_long() const;
+  // Its memory when it is complete, guessed from the arguments so far. Requires is_long().
+  std::size_t bytes_expected() const;
   // Takes the memory for the whole argument. From now on it counts as held.
   void reserve_argument() { arguments_.back().reserve(arguments_.back().size() + bytes_to_come()); }
   bool has_reserved_argument() const {

@@ -25,6 +25,7 @@ constexpr auto farewell_patience = 5s;
 // Refused clients that are still being sent the error. Further ones are closed without it.
 constexpr std::size_t refusals_max = 64;
 constexpr auto tick = 1s;
+constexpr auto pause_max = 10s;
 constexpr net::StreamLimits stream_limits{.queue_bytes_max = core::limits::output_soft_bytes};
 
 struct Client {
@@ -39,6 +40,7 @@ struct Client {
   std::unique_ptr<identity::SecureStream> stream;
   Connection connection;
   std::uint64_t blocked_by = 0;  // Connection::blocked_by() at the last tick.
+  core::Instant blocked_at;      // The first tick at which it was so.
   bool is_touched = false;
   bool is_awaiting = false;   // Listed in `awaiting`.
   bool is_held_up = false;    // Listed in `held_up`.
@@ -69,6 +71,8 @@ struct RespServer::Inside {
   std::vector<node::ClientId> gone;       // Clients whose calls to cancel in the next turn.
   std::vector<std::uint64_t> publishers;  // Clients that wait until there is room for messages.
   std::map<std::uint64_t, core::Instant> readers;  // For whom messages wait, since then.
+  std::size_t peak_bytes = 0;                      // Of bytes_held(), since the last tick.
+  std::size_t told_bytes = 0;                      // To the node.
   net::AtTurnEnd at_turn_end;
   net::Wakeup next_turn;
   net::Timer timer;
@@ -136,7 +140,20 @@ struct RespServer::Inside {
     refusals.emplace(key, std::move(stream));
   }
 
+  // In steps, so that the node hears nothing of ordinary commands.
+  std::size_t bytes_held() const {
+    const auto step = service.settings.buffer_bytes_max / 8 + 1;
+    return service.buffered_bytes / step * step;
+  }
+
+  // The node makes room before the next command runs. It takes the room back a second later.
+  void tell_memory() {
+    peak_bytes = std::max(peak_bytes, bytes_held());
+    if (peak_bytes > told_bytes) service.world.submit(node::ClientsHold{told_bytes = peak_bytes});
+  }
+
   void receive(Client& client, core::BytesView bytes) {
+    tell_memory();
     client.connection.set_undelivered(client.queued_bytes());
     client.connection.receive(bytes);
     // Do not read what cannot be executed now: let it wait in the kernel.
@@ -174,7 +191,8 @@ struct RespServer::Inside {
       return true;
     });
     end_deadlock();
-    if (can_read_values() || service.subscriptions.has_messages()) next_turn.signal();
+    if (can_read_values() || service.subscriptions.has_messages() || bytes_held() > told_bytes)
+      next_turn.signal();
     closed.clear();
   }
 
@@ -279,6 +297,7 @@ struct RespServer::Inside {
   // ---- the next turn ----------------------------------------------------------------------------
 
   void go_on() {
+    tell_memory();
     service.tell_interest();
     service.subscriptions.release(service.world.submit);
     deliver_messages();
@@ -293,6 +312,7 @@ struct RespServer::Inside {
       auto* const client = find(id);
       if (client == nullptr) continue;
       if (client->connection.can_resume()) {
+        tell_memory();
         client->connection.resume();
         served.push_back(client);
       } else {
@@ -351,18 +371,25 @@ struct RespServer::Inside {
     service.rates.sample(now, {.commands = service.clients.commands,
                                .bytes_in = service.clients.bytes_in,
                                .bytes_out = service.clients.bytes_out});
+    const auto peak = std::max(std::exchange(peak_bytes, 0), bytes_held());
+    if (peak != told_bytes) service.world.submit(node::ClientsHold{told_bytes = peak});
     std::vector<Client*> stuck;
     std::vector<std::uint64_t> left;
     for (auto& [id, client] : clients) {
       // Nothing is read while a command holds up later ones, so the end of the client is not
-      // reported. WAIT may hold them up for ever.
+      // reported. WAIT may hold them up for ever. A write pauses for seconds under load, and its
+      // client may have closed only its sending side.
       const auto blocked_by = client->connection.blocked_by();
-      const bool is_stuck = blocked_by != 0 && blocked_by == client->blocked_by;
-      client->blocked_by = blocked_by;
+      const bool is_same = std::exchange(client->blocked_by, blocked_by) == blocked_by;
+      if (!is_same) client->blocked_at = now;
+      const bool is_stuck =
+          blocked_by != 0 && is_same &&
+          (client->connection.is_in_operation() || now - client->blocked_at > pause_max);
       if (is_stuck && client->stream->stream().has_peer_closed()) {
         left.push_back(id);
         continue;
       }
+      client->connection.on_tick();
       const auto queued = client->queued_bytes();
       client->connection.set_undelivered(queued);
       const auto taken = client->bytes_written - queued;

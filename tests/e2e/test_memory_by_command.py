@@ -13,6 +13,7 @@ Without --all and COMMAND, a selection runs: commands that hold much for their s
 import argparse
 import contextlib
 import pathlib
+import re
 import socket
 import sys
 import tempfile
@@ -149,6 +150,11 @@ def table(node):
     return [row for row in rows_of(node.redis("COMMAND")) if row["name"] not in LEFT_OUT]
 
 
+def closed_for_memory(node):
+    found = re.search(r'^starling_resp_rejected_total{.*"memory".*} (\d+)', node.http("/metrics")[1], re.MULTILINE)
+    return int(found[1]) if found else 0
+
+
 def load(client):
     for key in KEYS:
         if not client.exists(key):
@@ -189,6 +195,7 @@ def main():
         patience = max(5 * other.stop()[0], PATIENCE_MS)
         worst = []
         waits = []
+        closed = 0
         for row in rows:
             requests = requests_of(row)
             node.peak_bytes(reset=True)
@@ -208,7 +215,9 @@ def main():
                 waited.append(other.stop()[0])
             worst.append((node.peak_bytes(), row["name"]))
             waits.append((*waited, row["name"]))
-            print(f"{worst[-1][0] / MIB:6.0f} MiB", *(f"{wait:7.1f} ms" for wait in waited), f" {row['name']}, {count} times", flush=True)
+            before, closed = closed, closed_for_memory(node)
+            print(f"{worst[-1][0] / MIB:6.0f} MiB", *(f"{wait:7.1f} ms" for wait in waited),
+                  f" {row['name']}, {count} times; {closed - before} connections closed", flush=True)
             assert node.is_running(), f"{row['name']} ended the node:\n{node.log_tail()}"
             client = redis.Redis(port=node.redis_port)
             load(client)

@@ -36,6 +36,6 @@ class OtherClient:
     def stop(self):
         """(99th percentile, longest wait) in milliseconds."""
         self.is_over.set()
-        found = self.answer.get()
         self.process.join()
-        return found
+        assert self.process.exitcode == 0, "the other client has failed: see its error above"
+        return self.answer.get()

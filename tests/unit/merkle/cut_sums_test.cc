@@ -200,6 +200,24 @@ TEST_CASE("old cuts are dropped when memory is short; is_full() is true only whe
   CHECK_FALSE(set.settling.is_full());
 }
 
+TEST_CASE("memory that is lent costs old cuts, and makes the rest tight but not full") {
+  constexpr std::size_t bytes_max = 1'000'000;
+  AtCut10 set{bytes_max};
+  for (std::uint64_t i = 0; i < 1'600; ++i) {
+    set.change(std::nullopt, head_at(3'001 + i * 5), "u" + std::to_string(i));
+  }
+  const auto before = set.settling.bytes();
+  set.settling.lend(bytes_max - before / 2);
+  CHECK(set.settling.bytes() <= before / 2);
+  CHECK_FALSE(set.settling.is_tight());
+
+  set.settling.lend(bytes_max - 1);
+  CHECK(set.settling.is_tight());
+  CHECK_FALSE(set.settling.is_full());
+  set.settling.lend(0);
+  CHECK_FALSE(set.settling.is_tight());
+}
+
 TEST_CASE("a busy key has one change for each cut") {
   AtCut10 set;
   auto before = head_at(8'000);
