@@ -11,11 +11,12 @@
 namespace starling::cli {
 namespace {
 
-// Read in one transaction. Other clients of the server wait meanwhile, and their values are in the
-// memory of both sides.
+// Their strings are read in one transaction. Other clients of the server wait meanwhile, and their
+// values are in the memory of both sides.
 constexpr std::size_t keys_at_once = 100;
 // With more changed keys than this, the scan waits until they are read.
 constexpr std::size_t changed_keys_max = 200'000;
+constexpr int reads_of_a_key_max = 20;
 
 bool read_number(std::string_view digits, unsigned& number, int base) {
   const auto [end, error] = std::from_chars(digits.begin(), digits.end(), number, base);
@@ -41,18 +42,21 @@ std::unexpected<Trouble> server_is_odd() {
   return trouble("the server does not answer as Redis does");
 }
 
+std::unexpected<Trouble> refusal_of(const std::string& command, const std::string& error) {
+  const bool is_login = error.starts_with("NOAUTH") || command == "AUTH";
+  return trouble("the Redis server has refused " + command + ": " + shortened(error, 200),
+                 is_login ? "REDISCLI_AUTH=PASSWORD starling import redis://[USER@]HOST:PORT"
+                          : "check that it is Redis 6 or newer, and that this user may read all "
+                            "keys and use INFO, PING, MULTI, SUBSCRIBE and CLIENT");
+}
+
 // Sends commands together. Fails if the server refuses one.
 Outcome<std::vector<Reply>> ask_server_all(Client& client,
                                            const std::vector<std::vector<std::string>>& commands) {
   auto replies = client.ask_all(commands);
   if (!replies) return server_is_lost(replies.error());
   for (const auto& [words, reply] : std::views::zip(commands, *replies)) {
-    if (reply.kind != Reply::Kind::error) continue;
-    const bool is_login = reply.text.starts_with("NOAUTH") || words[0] == "AUTH";
-    return trouble("the Redis server has refused " + words[0] + ": " + shortened(reply.text, 200),
-                   is_login ? "REDISCLI_AUTH=PASSWORD starling import redis://[USER@]HOST:PORT"
-                            : "check that it is Redis 6 or newer, and that this user may read all "
-                              "keys and use INFO, MULTI, SUBSCRIBE and CLIENT");
+    if (reply.kind == Reply::Kind::error) return refusal_of(words[0], reply.text);
   }
   return replies;
 }
@@ -207,6 +211,7 @@ Outcome<void> RedisSource::hear_messages() {
   for (;;) {
     auto message = listener_.receive();
     if (!message) return server_is_lost(message.error());
+    if (message->kind == Reply::Kind::error) return refusal_of("PING", message->text);
     if (message->elements.empty()) return server_is_odd();
     if (message->elements.front().text == "pong") return {};
     auto& keys = message->elements.back();
@@ -221,9 +226,18 @@ Outcome<void> RedisSource::hear_messages() {
   }
 }
 
-// A key may change after its type was read. The server tells of that, so the key is read again.
-Outcome<void> RedisSource::read(unsigned database, const std::vector<std::string>& keys,
+// The server tells of a key that changes its type while it is read. But this may be the last round.
+Outcome<void> RedisSource::read(unsigned database, std::vector<std::string> keys,
                                 const Take& take) {
+  for (int tries = 0; tries < reads_of_a_key_max && !keys.empty(); ++tries) {
+    if (auto done = read_once(database, keys, take); !done) return done;
+    keys = std::exchange(retyped_, {});
+  }
+  return {};
+}
+
+Outcome<void> RedisSource::read_once(unsigned database, const std::vector<std::string>& keys,
+                                     const Take& take) {
   for (const auto some : keys | std::views::chunk(keys_at_once)) {
     std::vector<std::vector<std::string>> commands{{"SELECT", std::to_string(database)}};
     for (const auto& key : some) commands.push_back({"TYPE", key});
@@ -266,8 +280,11 @@ Outcome<void> RedisSource::read_strings(unsigned database, std::vector<std::stri
     return server_is_odd();
   for (std::size_t at = 0; at < keys.size(); ++at) {
     auto& value = replies[0].elements[at];
-    SourceKey found{database, std::move(keys[at]),
-                    value.kind == Reply::Kind::text ? "string" : "none", std::move(value.text)};
+    if (value.kind != Reply::Kind::text) {
+      retyped_.push_back(std::move(keys[at]));
+      continue;
+    }
+    SourceKey found{database, std::move(keys[at]), "string", std::move(value.text)};
     if (const auto ms = replies[1 + at].integer; ms >= 0) found.life_time = Milliseconds{ms};
     if (auto taken = take(std::move(found)); !taken) return taken;
   }
@@ -283,7 +300,10 @@ Outcome<void> RedisSource::read_collections(unsigned database, std::vector<KeyPa
   };
   const auto on_miss = [&](const std::string& key, const std::string& error) -> Outcome<void> {
     if (error.empty()) return take({database, key, "none"});
-    if (error.starts_with("WRONGTYPE")) return {};  // The server tells of that change.
+    if (error.starts_with("WRONGTYPE")) {
+      retyped_.push_back(key);
+      return {};
+    }
     return trouble(
         "the Redis server has refused to read " + escaped(key) + ": " + shortened(error, 200),
         "check that this user may read all keys");

@@ -70,7 +70,9 @@ class RedisSource {
   Outcome<bool> has_key_from_before_flush(unsigned database);
   Outcome<void> read_strings(unsigned database, std::vector<std::string> keys, const Take& take);
   Outcome<void> read_collections(unsigned database, std::vector<KeyPart> keys, const Take& take);
-  Outcome<void> read(unsigned database, const std::vector<std::string>& keys, const Take& take);
+  Outcome<void> read(unsigned database, std::vector<std::string> keys, const Take& take);
+  Outcome<void> read_once(unsigned database, const std::vector<std::string>& keys,
+                          const Take& take);
 
   Client reader_;
   Client listener_;
@@ -79,7 +81,8 @@ class RedisSource {
   std::uint64_t keys_ = 0;
   // With the database in which the scan has read the key after that change, if it has.
   std::unordered_map<std::string, std::optional<unsigned>> changed_;
-  std::set<unsigned> read_from_;  // Databases in which a key was found.
+  std::vector<std::string> retyped_;  // Keys that had another type when their values were read.
+  std::set<unsigned> read_from_;      // Databases in which a key was found.
   // The server has told of FLUSHDB or FLUSHALL, but never tells of which database. While that is
   // being found out: the keys that have changed since.
   std::optional<std::unordered_set<std::string>> since_flush_;
