@@ -112,7 +112,6 @@ Connection::~Connection() {
   service_.subscriptions.remove_all(session_.id);
   service_.sessions.erase(session_.id);
   service_.buffered_bytes -= session_.held_bytes;
-  leave_place();
 }
 
 // ---- input --------------------------------------------------------------------------------------
@@ -166,6 +165,7 @@ void Connection::consume(core::BytesView& bytes) {
       case RespParser::Outcome::command:
         behind_ = bytes;
         execute(parser_.take_arguments());
+        if (place_.may_read()) leave_place_if_done();
         break;
       case RespParser::Outcome::too_large:
         note_command();
@@ -205,7 +205,7 @@ ParserLimits Connection::parser_limits() const {
           .is_trusted = session_.is_authenticated,
           .takes_inline = session_.via == Via::unix_socket,
           .keys_bytes_max = service_.settings.buffer_bytes_max / 4,
-          .takes_long = takes_long()};
+          .takes_long = place_.may_read()};
 }
 
 void Connection::finish() {
@@ -250,7 +250,8 @@ void Connection::execute(Arguments arguments) {
   }
   if (has_many_keys && bytes > core::limits::client_free_bytes) {
     // Many arguments have arrived in several parts, and count already.
-    const auto counted = std::min(arguments_bytes, session_.held_bytes);
+    const auto counted =
+        std::min(std::max(arguments_bytes, std::min(bytes, place_.bytes())), session_.held_bytes);
     const auto& settings = service_.settings;
     auto bytes_max = settings.buffer_bytes_max;
     if (is_sliced && want_of(request) == ports::Want::values) {
@@ -639,33 +640,24 @@ bool Connection::has_calls_out() const {
   return std::ranges::any_of(slots_, [this](const Slot& slot) { return !is_answered(slot); });
 }
 
-// The node runs long commands one after another. If all were read at once, they would exceed the
-// memory together, and their connections would be closed.
-void Connection::update_place(std::size_t held) {
-  if (takes_long()) {
-    if (parser_.is_within_command() || blocked_by_ != 0 || session_.transaction) return;
-    is_slow_ = false;
-    return leave_place();
-  }
-  if (!lacks_place()) return;
+void Connection::ask_for_place(std::size_t held) {
   const auto bytes_max = service_.settings.buffer_bytes_max;
-  const auto wanted = std::max(held, std::min(parser_.bytes_expected(), bytes_max / 4));
-  const auto with_all = service_.buffered_bytes - session_.held_bytes + wanted;
-  const bool is_crowded = service_.place_bytes > 0 && service_.place_bytes + wanted > bytes_max / 6;
-  if (is_crowded || with_all > bytes_max) return;
-  place_bytes_ = wanted;
-  was_sending_ = false;
-  service_.place_bytes += wanted;
+  // As memory_to_run(). A transaction may have more such commands.
+  const auto [arguments, bytes] = parser_.expected();
+  auto wanted = 2 * bytes + arguments * core::limits::read_key_bytes;
+  if (session_.transaction) wanted = std::max(held + wanted, bytes_max / 12);
+  const auto of_others = std::min(service_.buffered_bytes - session_.held_bytes, bytes_max);
+  place_.ask(std::min(wanted, bytes_max / 4), bytes_max - of_others, bytes_max / 4);
 }
 
-void Connection::leave_place() { service_.place_bytes -= std::exchange(place_bytes_, 0); }
+void Connection::leave_place_if_done() {
+  if (!parser_.is_within_command() && blocked_by_ == 0 && !session_.transaction) place_.leave();
+}
 
 void Connection::on_tick() {
-  const bool is_sending = place_bytes_ > 0 && blocked_by_ == 0;
-  if (!std::exchange(was_sending_, is_sending) || !is_sending) return;
-  is_slow_ = true;
-  leave_place();
-  update_account();
+  // A client that is not read does not count as stalled.
+  if (lacks_place()) session_.active_at = service_.world.now().instant;
+  place_.on_tick(blocked_by_ != 0);
 }
 
 void Connection::update_account() {
@@ -676,8 +668,9 @@ void Connection::update_account() {
   if (blocked_by_ == 0) session_.reserved_bytes = 0;
   if (blocked_by_ != 0) held += running_bytes_ + session_.reserved_bytes;
   if (operation_ && has_asked_) held += operation_->held_bytes();
-  update_place(held);
-  held = std::max(held, place_bytes_);
+  if (place_.may_read()) leave_place_if_done();
+  if (lacks_place()) ask_for_place(held);
+  held = std::max(held, place_.bytes());
   if (lacks_room_for_argument() && !lacks_place()) {
     const auto to_come = parser_.bytes_to_come();
     const auto with_all = service_.buffered_bytes - session_.held_bytes + held + to_come;

@@ -47,12 +47,12 @@ class Connection {
   bool is_held_up() const;
   // This client will free memory without needing more first.
   bool will_free_memory() const {
-    return ((awaits_argument() || place_bytes_ > 0) && !lacks_room()) || output_bytes() > 0 ||
+    return ((awaits_argument() || place_.may_read()) && !lacks_room()) || output_bytes() > 0 ||
            (has_calls_out() && !lacks_room_to_ask());
   }
   // A large argument is on its way, or waits for memory.
   bool awaits_argument() const { return parser_.bytes_to_come() > core::limits::client_free_bytes; }
-  // Call it each second. A client that is slow to send a long command must not hold up others.
+  // Call it each second.
   void on_tick();
   // The replies that are ready to be sent.
   core::Bytes take_output();
@@ -86,8 +86,10 @@ class Connection {
   void finish();
   // The ticket of the command that holds up all later ones; 0: none.
   std::uint64_t blocked_by() const { return blocked_by_; }
-  // That command needs several calls, or other members. Otherwise it waits only for this node.
-  bool is_in_operation() const { return operation_ != nullptr; }
+  // That command may take very long, or wait for other members. Otherwise it reads or writes keys.
+  bool may_block_for_long() const {
+    return operation_ != nullptr && !session_.last_command->has(flag_slices);
+  }
   // Whether the node still owes an answer.
   bool has_calls_out() const;
   // More output waits than one client may have; the connection must be closed.
@@ -122,13 +124,10 @@ class Connection {
   bool lacks_room_for_argument() const {
     return awaits_argument() && !parser_.has_reserved_argument();
   }
-  // A command with many arguments needs a place among the few that are read at one time. It keeps
-  // the place until it has run.
-  bool lacks_place() const { return !takes_long() && parser_.is_long(); }
-  bool takes_long() const { return place_bytes_ > 0 || is_slow_; }
+  bool lacks_place() const { return !place_.may_read() && parser_.is_long(); }
   // `held`: what this connection holds now.
-  void update_place(std::size_t held);
-  void leave_place();
+  void ask_for_place(std::size_t held);
+  void leave_place_if_done();
   std::size_t output_bytes() const;
   ParserLimits parser_limits() const;
   void consume(core::BytesView& bytes);
@@ -173,10 +172,8 @@ class Connection {
   RespParser parser_;
   core::Bytes backlog_;  // Received, and not parsed yet from `consumed_` on.
   std::size_t consumed_ = 0;
-  std::size_t place_bytes_ = 0;  // Reserved for a long command; see lacks_place().
-  bool was_sending_ = false;     // With its place, at the last tick.
-  bool is_slow_ = false;         // It has lost its place, and goes on without one.
-  core::BytesView behind_;       // While a command executes: what has arrived behind it.
+  Place place_{service_.places};
+  core::BytesView behind_;  // While a command executes: what has arrived behind it.
   // How many of the next commands the last keys_ahead() has covered.
   std::size_t commands_ahead_ = 0;
   std::deque<Slot> slots_;  // Commands not answered yet, in order, by rising ticket.

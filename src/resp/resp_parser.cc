@@ -287,9 +287,10 @@ bool RespParser::is_long() const {
          held_bytes() > core::limits::client_free_bytes;
 }
 
-std::size_t RespParser::bytes_expected() const {
+std::pair<std::size_t, std::size_t> RespParser::expected() const {
   const auto each = bytes_ / arguments_.size() + sizeof(core::Bytes);
-  return each * (arguments_.size() + arguments_left_);
+  const auto arguments = arguments_.size() + arguments_left_;
+  return {arguments, each * arguments};
 }
 
 std::size_t RespParser::bytes_to_come() const {

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "core/bytes.h"
@@ -56,8 +57,8 @@ class RespParser {
   std::size_t bytes_to_come() const;
   // The unfinished command has outgrown limits::client_free_bytes, and many arguments are to come.
   bool is_long() const;
-  // Its memory when it is complete, guessed from the arguments so far. Requires is_long().
-  std::size_t bytes_expected() const;
+  // The number of its arguments, and their memory as guessed from those so far. Requires is_long().
+  std::pair<std::size_t, std::size_t> expected() const;
   // Takes the memory for the whole argument. From now on it counts as held.
   void reserve_argument() { arguments_.back().reserve(arguments_.back().size() + bytes_to_come()); }
   bool has_reserved_argument() const {

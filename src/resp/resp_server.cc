@@ -384,7 +384,7 @@ struct RespServer::Inside {
       if (!is_same) client->blocked_at = now;
       const bool is_stuck =
           blocked_by != 0 && is_same &&
-          (client->connection.is_in_operation() || now - client->blocked_at > pause_max);
+          (client->connection.may_block_for_long() || now - client->blocked_at > pause_max);
       if (is_stuck && client->stream->stream().has_peer_closed()) {
         left.push_back(id);
         continue;

@@ -26,6 +26,7 @@
 #include "policy/book.h"
 #include "resp/cursors.h"
 #include "resp/key_events.h"
+#include "resp/places.h"
 #include "resp/rates.h"
 #include "resp/session.h"
 #include "resp/subscriptions.h"
@@ -169,7 +170,7 @@ class Service {
   std::vector<CommandStatistics> commands;      // Parallel to the command table.
   std::map<node::ClientId, Session*> sessions;  // Of the connected clients.
   std::size_t buffered_bytes = 0;               // Held by all clients together.
-  std::size_t place_bytes = 0;  // Reserved for long commands: see Connection::lacks_place.
+  Place::Queue places;
   // The node holds back calls that read large values, until there is so much room for the answer to
   // the first one; zero: it does not.
   std::size_t awaited_bytes = 0;

@@ -1,0 +1,84 @@
+#pragma once
+// Lets few long commands be read at one time, in order of arrival. The node runs them one after
+// another. If all were read at once, they would exceed the memory of clients together, and their
+// connections would be closed. A Place belongs to one connection.
+//
+//   unused ──ask──▶ waits ──its turn──▶ taken ──the command has run──▶ unused
+//                     │                   └──the client sends for over a second──▶ exempt
+//                     └──no command has made progress for three seconds──────────▶ exempt
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <utility>
+
+namespace starling::resp {
+
+class Place {
+ public:
+  // What all places share.
+  struct Queue {
+    std::deque<const Place*> waiting;
+    std::size_t bytes = 0;       // Of the places that are taken.
+    std::uint64_t progress = 0;  // Grows while commands with a place run or end.
+  };
+
+  // `queue` outlives this.
+  explicit Place(Queue& queue) : queue_{queue} {}
+  ~Place() { become(State::unused); }
+  Place(const Place&) = delete;
+
+  bool may_read() const { return state_ == State::taken || state_ == State::exempt; }
+  // The memory that is reserved for the command.
+  std::size_t bytes() const { return bytes_; }
+
+  // Takes the place if it is the next, and `bytes` are `free`. Places that are taken together have
+  // at most `together_max`. Otherwise it waits: ask again. Requires !may_read().
+  void ask(std::size_t bytes, std::size_t free, std::size_t together_max) {
+    if (state_ == State::unused) {
+      become(State::waits);
+      queue_.waiting.push_back(this);
+    }
+    const bool is_crowded = queue_.bytes > 0 && queue_.bytes + bytes > together_max;
+    if (queue_.waiting.front() != this || is_crowded || bytes > free) return;
+    become(State::taken);
+    queue_.bytes += bytes_ = bytes;
+  }
+
+  // The command has run, or was refused.
+  void leave() {
+    if (state_ == State::taken) ++queue_.progress;
+    become(State::unused);
+  }
+
+  // Call it each second. `is_running`: the command is complete, and waits for the node.
+  void on_tick(bool is_running) {
+    if (state_ == State::taken) {
+      if (is_running) ++queue_.progress;
+      ticks_ = is_running ? 0 : ticks_ + 1;
+      if (ticks_ == 2) become(State::exempt);
+    } else if (state_ == State::waits) {
+      ticks_ = std::exchange(progress_, queue_.progress) != queue_.progress ? 0 : ticks_ + 1;
+      if (ticks_ == 3) become(State::exempt);
+    }
+  }
+
+ private:
+  enum class State : std::uint8_t { unused, waits, taken, exempt };
+
+  void become(State next) {
+    if (std::exchange(state_, next) == State::waits) std::erase(queue_.waiting, this);
+    queue_.bytes -= std::exchange(bytes_, 0);
+    ticks_ = 0;
+    progress_ = queue_.progress;
+  }
+
+  Queue& queue_;
+  State state_ = State::unused;
+  std::size_t bytes_ = 0;
+  int ticks_ = 0;               // Without progress.
+  std::uint64_t progress_ = 0;  // Of the queue, at the last tick.
+};
+
+}
