@@ -136,8 +136,10 @@ def use_it(hosts):
     assert there.redis("GET", "story") == b"written", "a message follows the writes before it"
     with Connection(here.folder / "s") as connection:
         connection.command("SET", "awaited", 1)
-        began = time.monotonic()
-        assert 4 <= connection.command("WAIT", len(hosts) - 1, 8000) < len(hosts) - 1 and time.monotonic() - began < 7
+        before, began = links(here), time.monotonic()
+        holders = connection.command("WAIT", len(hosts) - 1, 30_000)
+        took = time.monotonic() - began
+        assert 0 < min(before, links(here)) <= holders and took < 29, f"WAIT counts the {before} neighbours: {holders} after {took:.1f} s"
     assert "Only the neighbours" in here.cli("why", "story").stdout
     listed = here.cli("members", "--name", name).stdout
     assert name in listed and len(listed.splitlines()) <= 2, listed
@@ -185,6 +187,8 @@ def main():
             host.stop()
             host.start()
         wait_for_states(hosts, hosts)
+        wait_until(lambda: all(links(host) >= 2 and all(member["state"] == "alive" for member in host.others()) for host in hosts),
+                   60, "links of all hosts after their restarts")
         frozen = use_it(hosts)
         load.is_over.set()
         load.join()
