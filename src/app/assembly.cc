@@ -516,7 +516,12 @@ core::Result<void> Assembly::Inside::open_clients() {
   clients = std::make_unique<resp::RespServer>(
       loop, resp_settings(),
       resp::World{
-          [this](node::Event event) { driver->deliver(std::move(event)); },
+          [this](node::Event event) {
+            const bool makes_room = std::holds_alternative<node::ClientsHold>(event);
+            driver->deliver(std::move(event));
+            // Large buffers do not fit into the gaps that small records leave.
+            if (makes_room) return_memory_now();
+          },
           [this] { return node->status(loop.now()); }, [this] { return loop.now(); },
           [this] { return measure(); },
           [this](const node::OnReply& answer, const std::string& folder) {
