@@ -13,6 +13,8 @@ constexpr std::size_t bytes_per_place = 128;
 constexpr std::size_t rounding_bytes = 12;
 // A record larger than 1/64 of the cache is not cached: it would evict too many others.
 constexpr std::size_t share_max = 64;
+// Evicting so many bytes of small records holds up the event loop for some milliseconds.
+constexpr std::size_t evicted_at_once_max = 24 * 1024 * 1024;
 
 }
 
@@ -26,7 +28,7 @@ RecentRecords::RecentRecords(std::size_t bytes_max)
 void RecentRecords::limit(std::size_t bytes_max) {
   const auto table = sets_.size() * sizeof(Set);
   bytes_max_ = std::max(bytes_max, table) - table;
-  const auto excess = bytes_ - std::min(bytes_, bytes_max_);
+  const auto excess = std::min(bytes_ - std::min(bytes_, bytes_max_), evicted_at_once_max);
   make_room(std::max(excess, sets_.size() * Set::places * bytes_per_place / share_max));
 }
 

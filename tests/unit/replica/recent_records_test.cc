@@ -94,16 +94,23 @@ TEST_CASE_FIXTURE(Fixture,
   CHECK(recent.bytes() == 0);
 }
 
-TEST_CASE_FIXTURE(Fixture, "a cache that must become smaller does so in steps") {
+TEST_CASE_FIXTURE(Fixture, "a small cache that must become smaller does so at once") {
   for (int i = 0; i < 10'000; ++i) keep(i);
   CHECK(recent.bytes() > room / 2);
   recent.limit(room / 4);
-  CHECK(recent.bytes() > room / 4);
-  for (int turn = 0; turn < 100; ++turn) recent.limit(room / 4);
   CHECK(recent.bytes() <= room / 4);
   recent.limit(0);
-  for (int turn = 0; turn < 100; ++turn) recent.limit(0);
   CHECK(recent.bytes() == 0);
+}
+
+TEST_CASE("a large cache that must become smaller does so in steps") {
+  constexpr std::size_t budget = 96 * 1024 * 1024;
+  RecentRecords recent{budget};
+  for (int i = 0; i < 250; ++i) recent.keep(key_of(i), holding(std::string(400'000, 'v')));
+  recent.limit(budget / 4);
+  CHECK(recent.bytes() > budget / 4);
+  for (int turn = 0; turn < 100; ++turn) recent.limit(budget / 4);
+  CHECK(recent.bytes() <= budget / 4);
 }
 
 TEST_CASE_FIXTURE(Fixture,
