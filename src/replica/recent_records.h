@@ -27,7 +27,8 @@ class RecentRecords {
  public:
   // `bytes_max` includes the table itself; zero disables the cache.
   explicit RecentRecords(std::size_t bytes_max);
-  // Sets another size, not above that of the beginning. Evicts what is too much.
+  // Sets another size, not above that of the beginning. Evicts what is too much, but a large
+  // cache needs several calls for that.
   void limit(std::size_t bytes_max);
 
   // Loads what finding the key with this hash needs into the processor's cache: waiting for memory
