@@ -113,8 +113,8 @@ class Joining {
   stability::Position position() const;
   std::uint64_t uptime_ms() const;
   bool has_past() const { return next_roster_.membership_history().has_past(); }
-  // Sends our introduction, as a request for the peer's or as the answer to it.
   membership::PartSet parts_to_send(core::NodeId peer) const;
+  // Sends our introduction, as a request for the peer's or as the answer to it.
   void introduce_to(core::NodeId peer, bool wants_answer);
   void answer(core::NodeId peer, const membership::Introduction& theirs,
               stability::Relation relation);

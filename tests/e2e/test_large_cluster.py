@@ -137,9 +137,10 @@ def use_it(hosts):
     with Connection(here.folder / "s") as connection:
         connection.command("SET", "awaited", 1)
         before, began = links(here), time.monotonic()
-        holders = connection.command("WAIT", len(hosts) - 1, 30_000)
+        holders = connection.command("WAIT", len(hosts) - 1, 8000)
         took = time.monotonic() - began
-        assert 0 < min(before, links(here)) <= holders and took < 29, f"WAIT counts the {before} neighbours: {holders} after {took:.1f} s"
+        assert 2 <= min(before, links(here)) <= holders < len(hosts) - 1 and took < 7, \
+            f"WAIT counts the {before} neighbours: {holders} after {took:.1f} s"
     assert "Only the neighbours" in here.cli("why", "story").stdout
     listed = here.cli("members", "--name", name).stdout
     assert name in listed and len(listed.splitlines()) <= 2, listed
