@@ -52,7 +52,6 @@ class SecureStream {
   void limit_unsent(std::size_t bytes) { stream_->limit_unsent(bytes); }
   void close();
 
-  bool is_encrypted() const { return tls_ != nullptr; }
   // The handshake is over, if there is one.
   bool is_ready() const { return is_ready_; }
   // The stream ended because the handshake failed, not because the connection did.

@@ -68,7 +68,7 @@ struct RefusedPeer {
   bool was_dialled = true;  // By this node. Anybody can dial this one.
 };
 
-// The algorithms that protect a link; empty: the link is in clear.
+// The algorithms that protect a link; empty: there is no link.
 struct LinkProtection {
   std::string key_exchange;  // "X25519MLKEM768"
   std::string signature;     // "ML-DSA-65"

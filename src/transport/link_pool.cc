@@ -120,14 +120,14 @@ struct LinkPool::Inside final : LinkOwner {
   RecentFrames recent;
   std::unique_ptr<net::Listener> listener;
 
-  Inside(net::EventLoop& on, LinkOptions chosen, const core::Prng& seeded,
+  Inside(net::EventLoop& on, LinkOptions chosen, const Security& security, const core::Prng& seeded,
          std::move_only_function<void(node::Event)> told)
       : loop{on},
         options{std::move(chosen)},
         terms{options.cluster,
               options.self,
               options.times,
-              options.security,
+              security,
               {options.self.node, options.self.run},
               options.queue},
         prng{seeded.fork("dial")},
@@ -153,9 +153,9 @@ struct LinkPool::Inside final : LinkOwner {
   // else tries.
   bool may_greet(const std::string& peer) {
     const auto host = host_of(peer);
-    const bool is_stranger = terms.security != nullptr && !is_host_of_member(host);
+    const bool is_stranger = !is_host_of_member(host);
     // First, so that a thousand connections a second cost little.
-    if (terms.security != nullptr && !may_shake_hands(host, is_stranger)) return false;
+    if (!may_shake_hands(host, is_stranger)) return false;
     std::size_t half_open = 0;
     std::size_t alike = 0;
     for (const auto& link : greeting) {
@@ -165,7 +165,7 @@ struct LinkPool::Inside final : LinkOwner {
       if (other == host || (is_stranger && !is_host_of_member(other))) ++alike;
     }
     constexpr auto half_open_max = core::limits::links_half_open_max;
-    return half_open < half_open_max && (terms.security == nullptr || alike < half_open_max / 2);
+    return half_open < half_open_max && alike < half_open_max / 2;
   }
 
   bool may_shake_hands(const std::string& host, bool is_stranger) {
@@ -273,18 +273,17 @@ struct LinkPool::Inside final : LinkOwner {
   }
 
   void on_pass(PeerLink& link) override {
-    terms.security->welcome(
-        link.peer().pass, link.tls()->peer_key(),
-        [this, number = link.number()](const wire::Welcome& welcome) {
-          if (welcome.refusal.empty()) {
-            sink(node::HostLetIn{});
-          } else {
-            ++counters.passes_refused;
-          }
-          const auto found =
-              std::ranges::find(greeting, number, [](const auto& each) { return each->number(); });
-          if (found != greeting.end()) (*found)->answer(welcome);
-        });
+    terms.security.welcome(link.peer().pass, link.tls().peer_key(),
+                           [this, number = link.number()](const wire::Welcome& welcome) {
+                             if (welcome.refusal.empty()) {
+                               sink(node::HostLetIn{});
+                             } else {
+                               ++counters.passes_refused;
+                             }
+                             const auto found = std::ranges::find(
+                                 greeting, number, [](const auto& each) { return each->number(); });
+                             if (found != greeting.end()) (*found)->answer(welcome);
+                           });
   }
 
   // Empty when the peer dialled.
@@ -343,11 +342,10 @@ struct LinkPool::Inside final : LinkOwner {
       if (!link.has_continued()) sink(node::LinkEnded{peer});
     }
     up[peer] = take(link);
-    if (const auto* const tls = link.tls()) {
-      terms.security->channels.open(peer, tls->peer_key(),
-                                    tls->shared_secret("datagrams", SealedChannels::secret_bytes),
-                                    link.side() == PeerLink::Side::dialled, loop.now().instant);
-    }
+    terms.security.channels.open(
+        peer, link.tls().peer_key(),
+        link.tls().shared_secret("datagrams", SealedChannels::secret_bytes),
+        link.side() == PeerLink::Side::dialled, loop.now().instant);
     if (link.side() == PeerLink::Side::accepted) note_host_of_member(host_of(link.stream().peer()));
     if (auto* const entry = dialled_by(link)) {
       entry->dialler->on_good();
@@ -359,11 +357,10 @@ struct LinkPool::Inside final : LinkOwner {
 
   // This node may be the one that dials the next time.
   void note_resumption(const PeerLink& link) {
-    if (link.tls() == nullptr) return;
     const auto host = host_of(link.stream().peer());
     for (const auto& [address, entry] : dialled) {
       if (entry.peer == link.peer().node) {
-        link.tls()->resume_at(host + address.substr(address.rfind(':') + 1));
+        link.tls().resume_at(host + address.substr(address.rfind(':') + 1));
       }
     }
   }
@@ -376,12 +373,10 @@ struct LinkPool::Inside final : LinkOwner {
       if (address == link.peer().address) entry.peer = peer;
       if (!misses_peer(entry)) stop_trying(entry);
     }
-    node::LinkProtection protection;
-    if (const auto* const tls = link.tls()) protection = {tls->group(), tls->signature()};
     sink(node::LinkUp{peer,
                       link.peer().address,
                       link.peer().name,
-                      std::move(protection),
+                      {link.tls().group(), link.tls().signature()},
                       link.keys(),
                       link.inviter(),
                       met_at(link),
@@ -538,9 +533,8 @@ struct LinkPool::Inside final : LinkOwner {
     const auto found = up.find(peer);
     auto link = std::move(found->second);
     up.erase(found);
-    if (link->tls() != nullptr &&
-        terms.security->standing_of(peer, link->tls()->peer_key()) == node::Standing::forgotten) {
-      terms.security->channels.close(peer);
+    if (terms.security.standing_of(peer, link->tls().peer_key()) == node::Standing::forgotten) {
+      terms.security.channels.close(peer);
     }
     for (auto& [address, entry] : dialled) {
       if (entry.link == nullptr && leads_to(entry, peer)) entry.dialler->try_later();
@@ -623,9 +617,10 @@ struct LinkPool::Inside final : LinkOwner {
   }
 };
 
-LinkPool::LinkPool(net::EventLoop& loop, LinkOptions options, const core::Prng& prng,
-                   std::move_only_function<void(node::Event)> sink)
-    : inside_{std::make_unique<Inside>(loop, std::move(options), prng, std::move(sink))} {}
+LinkPool::LinkPool(net::EventLoop& loop, LinkOptions options, const Security& security,
+                   const core::Prng& prng, std::move_only_function<void(node::Event)> sink)
+    : inside_{std::make_unique<Inside>(loop, std::move(options), security, prng, std::move(sink))} {
+}
 
 LinkPool::~LinkPool() = default;
 
@@ -765,8 +760,8 @@ std::vector<LinkReport> LinkPool::links() const {
                        .was_dialled = link->side() == PeerLink::Side::dialled,
                        .queued_bytes = link->queued_bytes(),
                        .round_trip = link->stream().round_trip(),
-                       .group = link->tls() == nullptr ? "" : link->tls()->group(),
-                       .was_resumed = link->tls() != nullptr && link->tls()->was_resumed()});
+                       .group = link->tls().group(),
+                       .was_resumed = link->tls().was_resumed()});
   }
   return reports;
 }

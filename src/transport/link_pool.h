@@ -42,7 +42,6 @@ struct LinkOptions {
   LinkTimes times;
   LinkQueueLimits queue;
   DialOptions dial;
-  const Security* security = nullptr;  // Null: links are in clear. Outlives the pool.
 };
 
 // For people: what `members` and `status` show.
@@ -51,15 +50,16 @@ struct LinkReport {
   bool was_dialled;
   std::size_t queued_bytes;
   std::optional<core::Duration> round_trip;
-  std::string group;         // Of the key exchange; empty: the link is in clear.
+  std::string group;         // Of the key exchange.
   bool was_resumed = false;  // It continues an earlier TLS session.
 };
 
 class LinkPool {
  public:
-  // `sink` is called only from the loop, never from inside a call of this object.
-  LinkPool(net::EventLoop& loop, LinkOptions options, const core::Prng& prng,
-           std::move_only_function<void(node::Event)> sink);
+  // `security` outlives this. `sink` is called only from the loop, never from inside a call of this
+  // object.
+  LinkPool(net::EventLoop& loop, LinkOptions options, const Security& security,
+           const core::Prng& prng, std::move_only_function<void(node::Event)> sink);
   ~LinkPool();
 
   // Listens at `address`. Connections dialled later leave from the same host, so that a peer sees

@@ -29,8 +29,7 @@ constexpr core::Duration sign_pause_max = std::chrono::seconds{5};
 
 std::shared_ptr<identity::TlsSession> session_for(const LinkTerms& terms, Side side,
                                                   const net::ByteStream& stream) {
-  if (terms.security == nullptr) return nullptr;
-  auto& tls = *terms.security->tls;
+  auto& tls = *terms.security.tls;
   return side == Side::dialled ? tls.connect(stream.peer()) : tls.accept();
 }
 
@@ -48,8 +47,8 @@ PeerLink::PeerLink(net::EventLoop& loop, std::uint64_t number, Side side,
       follow_up_{loop, [this] { confirm_frames(); }},
       timer_{loop, [this] { on_time(); }},
       // The session is made first: it needs the stream's address.
-      stream_{session_for(terms, side, *stream), std::move(stream),
-              terms.security == nullptr ? nullptr : &terms.security->workers, counters} {}
+      stream_{session_for(terms, side, *stream), std::move(stream), &terms.security.workers,
+              counters} {}
 
 void PeerLink::start() {
   STARLING_ASSERT(began_at_ == core::Instant{});
@@ -58,13 +57,12 @@ void PeerLink::start() {
                  .on_bytes = [this](core::BytesView bytes) { on_bytes(bytes); },
                  .on_drained = [this] { pump(); },
                  .on_closed = [this](const std::string& reason) { on_stream_closed(reason); }});
-  if (!stream_.is_encrypted()) greet();
   arm();
 }
 
 void PeerLink::greet() {
   if (side_ == Side::dialled) {
-    const auto* const known = stream_.is_encrypted() ? owner_.last_hello_of(*this) : nullptr;
+    const auto* const known = owner_.last_hello_of(*this);
     if (known == nullptr) return;
     peer_ = *known;
     peer_.wants_voucher = false;
@@ -72,10 +70,7 @@ void PeerLink::greet() {
     return answer_hello();
   }
   auto ours = terms_.self;
-  if (const auto* const tls = stream_.tls()) {
-    const auto standing = terms_.security->standing_of({}, tls->peer_key());
-    ours.wants_voucher = standing == Standing::stranger;
-  }
+  ours.wants_voucher = terms_.security.standing_of({}, tls().peer_key()) == Standing::stranger;
   write(wire::encode_hello(ours, terms_.cluster));
 }
 
@@ -300,7 +295,7 @@ void PeerLink::on_hello(core::BytesView payload) {
   peer_ = std::move(*hello);
   if (peer_.refusal != LinkRefusal::none) return on_refusal();
   const bool has_dialled = side_ == Side::dialled;
-  if (stream_.is_encrypted() && !has_dialled && !peer_.pass.empty()) {
+  if (!has_dialled && !peer_.pass.empty()) {
     state_ = State::refusing;  // One pass for each connection.
     return owner_.on_pass(*this);
   }
@@ -311,8 +306,8 @@ void PeerLink::on_hello(core::BytesView payload) {
 void PeerLink::answer_hello() {
   const bool has_dialled = side_ == Side::dialled;
   auto ours = terms_.self;
-  if (peer_.wants_voucher && stream_.is_encrypted()) {
-    ours.voucher = terms_.security->voucher;
+  if (peer_.wants_voucher) {
+    ours.voucher = terms_.security.voucher;
     if (!has_dialled && ours.voucher.empty()) {
       owner_.on_refused(*this, LinkRefusal::stranger, true);
       return refuse(LinkRefusal::stranger);
@@ -393,13 +388,11 @@ void PeerLink::on_second_hello(core::BytesView payload) {
 
 Verdict PeerLink::judge(bool may_be_asked) {
   node::Greeting greeting{.id = peer_.node, .run = peer_.run, .alive_after = began_at_};
-  if (const auto* const tls = stream_.tls()) {
-    const auto& key = tls->peer_key();
-    greeting.standing = terms_.security->standing_of(peer_.node, key);
-    greeting.is_id_of_key = identity::id_of_key(key) == peer_.node;
-    greeting.is_vouched_for = is_vouched_for(greeting.standing);
-    greeting.may_be_asked = may_be_asked;
-  }
+  const auto& key = tls().peer_key();
+  greeting.standing = terms_.security.standing_of(peer_.node, key);
+  greeting.is_id_of_key = identity::id_of_key(key) == peer_.node;
+  greeting.is_vouched_for = is_vouched_for(greeting.standing);
+  greeting.may_be_asked = may_be_asked;
   return terms_.greetings.judge(greeting, loop_.now().instant);
 }
 
@@ -429,13 +422,13 @@ bool PeerLink::is_welcome(bool may_be_asked) {
 }
 
 bool PeerLink::is_vouched_for(Standing standing) {
-  const auto& key = stream_.tls()->peer_key();
+  const auto& key = tls().peer_key();
   if (standing == Standing::member) keys_ = {key};
   if (standing == Standing::member || standing == Standing::forgotten) return false;
   keys_ = identity::keys_vouched_for(
       peer_.node, key, peer_.voucher, standing == Standing::other_key,
       [this](const identity::Signer& signer) {
-        if (terms_.security->standing_of(signer.id, signer.key) != Standing::member) return false;
+        if (terms_.security.standing_of(signer.id, signer.key) != Standing::member) return false;
         if (signer.id != peer_.node) inviter_ = signer.id;
         return true;
       });
@@ -443,18 +436,17 @@ bool PeerLink::is_vouched_for(Standing standing) {
 }
 
 bool PeerLink::is_member() const {
-  return !stream_.is_encrypted() ||
-         terms_.security->standing_of(peer_.node, stream_.tls()->peer_key()) == Standing::member;
+  return terms_.security.standing_of(peer_.node, tls().peer_key()) == Standing::member;
 }
 
 bool PeerLink::has_key_of(const PeerLink& other) const {
-  return !stream_.is_encrypted() || stream_.tls()->peer_key() == other.tls()->peer_key();
+  return tls().peer_key() == other.tls().peer_key();
 }
 
 // Only a member is believed. Of any other peer this node says what it knows itself.
 void PeerLink::on_refusal() {
-  const bool is_by_member = is_member() || is_vouched_for(terms_.security->standing_of(
-                                               peer_.node, stream_.tls()->peer_key()));
+  const bool is_by_member =
+      is_member() || is_vouched_for(terms_.security.standing_of(peer_.node, tls().peer_key()));
   owner_.on_refused(*this, is_by_member ? peer_.refusal : judge(false).reason, is_by_member);
   fail("the peer has refused the link");
 }

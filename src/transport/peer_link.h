@@ -58,7 +58,7 @@ struct LinkTerms {
   core::ClusterId cluster;
   wire::Hello self;
   LinkTimes times;
-  const Security* security;  // Null: links are in clear.
+  const Security& security;
   node::Greetings greetings;
   LinkQueueLimits queue;
 };
@@ -140,13 +140,13 @@ class PeerLink {
   core::Instant began_at() const { return began_at_; }
   // Valid until the link is closed.
   const net::ByteStream& stream() const { return stream_.stream(); }
-  // Null for a link in clear.
-  const identity::TlsSession* tls() const { return stream_.tls(); }
+  // Valid once the peer's hello has arrived.
+  const identity::TlsSession& tls() const { return *stream_.tls(); }
   // See node::LinkUp.
   const std::vector<core::Bytes>& keys() const { return keys_; }
   // The member that has vouched for the peer; zero if this node knew the peer's key.
   core::NodeId inviter() const { return inviter_; }
-  // Whether the peers of both links have proved the same key. True for links in clear.
+  // Whether the peers of both links have proved the same key.
   bool has_key_of(const PeerLink& other) const;
   // At a sign that the network works, such as a datagram of the peer: nothing gets through this
   // connection all the same. Repeated data is not acknowledged, or an
@@ -177,7 +177,7 @@ class PeerLink {
   bool is_welcome(bool may_be_asked);
   // Sets keys_ if the peer is a member, or if its vouchers say so.
   bool is_vouched_for(node::Standing standing);
-  // Whether the peer's key is that of the member that its hello names. True for a link in clear.
+  // Whether the peer's key is that of the member that its hello names.
   bool is_member() const;
   void refuse(node::LinkRefusal reason);
   // The accepting end: continues the link that the peer has named, or begins a new one.

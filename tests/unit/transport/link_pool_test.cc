@@ -8,17 +8,19 @@
 #include <vector>
 
 #include "core/key.h"
-#include "net/connecting.h"
 #include "net/listener.h"
 #include "transport/framing.h"
 #include "unit/net/until.h"
 #include "unit/transport/relay.h"
+#include "unit/transport/talker.h"
 
 namespace starling::transport::link_pool_test {
 namespace {
 
 using net::testing::run_until;
+using testing::key_of;
 using testing::Relay;
+using testing::Talker;
 using namespace std::chrono_literals;
 
 constexpr core::ClusterId ours{77};
@@ -35,6 +37,14 @@ LinkOptions options_for(std::uint64_t id) {
   return options;
 }
 
+// The ids 1 to 9 are members, each with the key of that index. Zero: any of them.
+node::Standing standing_of(core::NodeId id, core::BytesView key) {
+  for (std::uint64_t member = 1; member <= 9; ++member) {
+    if ((!id || id.value == member) && key_of(member).hash() == key) return node::Standing::member;
+  }
+  return node::Standing::stranger;
+}
+
 // A pool that records its events.
 struct Node {
   core::NodeId id;
@@ -45,12 +55,18 @@ struct Node {
   std::vector<node::PeerRefused> refused;
   int drained = 0;
   int ended = 0;
+  std::unique_ptr<identity::Tls> tls;
+  net::WorkerPool workers;
+  SealedChannels channels;
+  Security security{tls.get(), workers, channels, {}, standing_of, {}};
   LinkPool pool;
   net::SocketAddress address;
 
   Node(net::EventLoop& loop, const LinkOptions& options)
       : id{options.self.node},
-        pool{loop, options, core::Prng{options.self.node.value},
+        tls{identity::Tls::make(key_of(id.value)).value()},
+        workers{loop, {.threads = 1, .jobs_max = 100}},
+        pool{loop, options, security, core::Prng{options.self.node.value},
              [this](node::Event event) { on_event(std::move(event)); }},
         address{pool.listen(any_port()).value()} {}
   Node(net::EventLoop& loop, std::uint64_t number) : Node{loop, options_for(number)} {}
@@ -99,26 +115,6 @@ node::Frame value_of(std::size_t bytes) {
   return {core::Hlc{1}, gossip::Rumours{.records = {{core::encode_key("k"), std::move(record)}}}};
 }
 
-// A client that sends arbitrary bytes to a pool.
-struct Stranger {
-  std::unique_ptr<net::ByteStream> stream;
-  std::string heard;
-  bool closed = false;
-  net::Connecting connecting;
-
-  Stranger(net::EventLoop& loop, const net::SocketAddress& address, std::string says)
-      : connecting{loop,
-                   address,
-                   {.patience = 5s, .limits = {.queue_bytes_max = 1 << 20}},
-                   [this, says](auto outcome) {
-                     stream = std::move(outcome.value());
-                     stream->start({.on_bytes = [this](auto bytes) { heard += bytes; },
-                                    .on_drained = {},
-                                    .on_closed = [this](const auto&) { closed = true; }});
-                     CHECK(stream->write(says));
-                   }} {}
-};
-
 std::string hello_of(std::uint64_t id, core::ClusterId cluster = ours) {
   wire::Hello hello;
   hello.node = core::NodeId{id};
@@ -128,27 +124,24 @@ std::string hello_of(std::uint64_t id, core::ClusterId cluster = ours) {
 }
 
 // A peer that accepts, sends its hello, and confirms only when told to.
-struct SlowPeer {
-  std::uint64_t id;
-  std::unique_ptr<net::ByteStream> stream;
-  bool heard_hello = false;
-  bool closed = false;
+struct SlowPeer : Talker {
+  int connections = 0;
   std::unique_ptr<net::Listener> listener;
 
-  SlowPeer(net::EventLoop& loop, std::uint64_t number)
-      : id{number},
+  SlowPeer(net::EventLoop& loop, std::uint64_t id)
+      : Talker{loop, id, hello_of(id)},
         listener{net::Listener::on_tcp(loop, any_port(), {.queue_bytes_max = 1 << 20},
                                        {[this](auto accepted) { greet(std::move(accepted)); }})
                      .value()} {}
 
+  // Keeps the first connection that brings a hello.
   void greet(std::unique_ptr<net::ByteStream> accepted) {
-    if (stream) return;  // Only the first connection counts.
-    stream = std::move(accepted);
-    stream->start({.on_bytes = [this](auto) { heard_hello = true; },
-                   .on_drained = {},
-                   .on_closed = [this](const auto&) { closed = true; }});
-    CHECK(stream->write(hello_of(id)));
+    if (heard_hello()) return;
+    ++connections;
+    is_closed = false;
+    accept(std::move(accepted));
   }
+  bool heard_hello() const { return !heard.empty(); }
   std::string text() const { return listener->address().to_text(); }
 };
 
@@ -157,18 +150,18 @@ TEST_CASE("if two nodes dial each other, the smaller id's connection stays: ours
   Node a{loop, 5};
   SlowPeer peer{loop, 9};
   a.pool.dial(peer.text());
-  REQUIRE(run_until(loop, [&] { return peer.heard_hello; }));
-  Stranger crossing{loop, a.address, hello_of(9)};
-  REQUIRE(run_until(loop, [&] { return crossing.closed; }));
+  REQUIRE(run_until(loop, [&] { return peer.heard_hello(); }));
+  Talker crossing{loop, 9, a.text(), hello_of(9)};
+  REQUIRE(run_until(loop, [&] { return crossing.is_closed; }));
   CHECK(a.story.empty());
   CHECK(peer.stream->write(make_frame("")));
   REQUIRE(run_until(loop, [&] { return a.is_linked(); }));
 
   // The other order: the peer's hello arrives when our connection is already confirmed.
-  Stranger late{loop, a.address, hello_of(9)};
-  REQUIRE(run_until(loop, [&] { return late.closed; }));
+  Talker late{loop, 9, a.text(), hello_of(9)};
+  REQUIRE(run_until(loop, [&] { return late.is_closed; }));
   CHECK(a.story == "up 9 ");
-  CHECK_FALSE(peer.closed);
+  CHECK_FALSE(peer.is_closed);
 }
 
 TEST_CASE("if two nodes dial each other, the smaller id's connection stays: the peer's") {
@@ -176,12 +169,12 @@ TEST_CASE("if two nodes dial each other, the smaller id's connection stays: the 
   Node a{loop, 5};
   SlowPeer peer{loop, 2};
   a.pool.dial(peer.text());
-  REQUIRE(run_until(loop, [&] { return peer.heard_hello; }));
-  Stranger crossing{loop, a.address, hello_of(2)};
-  REQUIRE(run_until(loop, [&] { return peer.closed; }));
+  REQUIRE(run_until(loop, [&] { return peer.heard_hello(); }));
+  Talker crossing{loop, 2, a.text(), hello_of(2)};
+  REQUIRE(run_until(loop, [&] { return peer.is_closed; }));
   CHECK(a.story == "up 2 ");
   CHECK(a.pool.counters().handshakes_timed_out == 0);  // Closed at once, not by the timeout.
-  CHECK_FALSE(crossing.closed);
+  CHECK_FALSE(crossing.is_closed);
 }
 
 TEST_CASE("a hello from a linked peer replaces the link, unless the link is very new") {
@@ -191,12 +184,12 @@ TEST_CASE("a hello from a linked peer replaces the link, unless the link is very
   Node a{loop, options};
   SlowPeer peer{loop, 9};
   a.pool.dial(peer.text());
-  REQUIRE(run_until(loop, [&] { return peer.heard_hello; }));
+  REQUIRE(run_until(loop, [&] { return peer.heard_hello(); }));
   CHECK(peer.stream->write(make_frame("")));
   REQUIRE(run_until(loop, [&] { return a.is_linked(); }));
   pass(loop, 60ms);
-  Stranger returned{loop, a.address, hello_of(9)};
-  REQUIRE(run_until(loop, [&] { return peer.closed; }));
+  Talker returned{loop, 9, a.text(), hello_of(9)};
+  REQUIRE(run_until(loop, [&] { return peer.is_closed; }));
   CHECK(a.story == "up 9 down 9 up 9 ");
 }
 
@@ -387,25 +380,26 @@ TEST_CASE("a peer is met where it was dialled, or at the address from which it c
 TEST_CASE("a new connection of a linked peer replaces the link, and both events are reported") {
   net::EventLoop loop;
   Node a{loop, 1};
-  Stranger first{loop, a.address, hello_of(9)};
+  Talker first{loop, 9, a.text(), hello_of(9)};
   REQUIRE(run_until(loop, [&] { return a.is_linked(); }));
-  Stranger second{loop, a.address, hello_of(9)};
-  REQUIRE(run_until(loop, [&] { return first.closed; }));
+  Talker second{loop, 9, a.text(), hello_of(9)};
+  REQUIRE(run_until(loop, [&] { return first.is_closed; }));
   CHECK(a.story == "up 9 down 9 up 9 ");
   CHECK(a.last_reason == "replaced by a newer connection");
-  CHECK_FALSE(second.closed);
+  CHECK_FALSE(second.is_closed);
 }
 
 TEST_CASE("foreign connections are closed and counted by reason") {
   net::EventLoop loop;
   Node a{loop, 1};
-  Stranger foreign{loop, a.address, hello_of(9, core::ClusterId{78})};
-  Stranger own_id{loop, a.address, hello_of(1)};
-  Stranger noise{loop, a.address, make_frame("this is no hello")};
-  Stranger oversized{loop, a.address, std::string{"\xff\xff\xff\xff", 4} + "claims 4 GiB"};
-  Stranger web{loop, a.address, "GET / HTTP/1.1\r\n\r\n"};
+  Talker foreign{loop, 9, a.text(), hello_of(9, core::ClusterId{78})};
+  Talker own_id{loop, 1, a.text(), hello_of(1)};
+  Talker noise{loop, 9, a.text(), make_frame("this is no hello")};
+  Talker oversized{loop, 9, a.text(), std::string{"\xff\xff\xff\xff", 4} + "claims 4 GiB"};
+  Talker web{loop, 9, a.text(), "GET / HTTP/1.1\r\n\r\n"};
   REQUIRE(run_until(loop, [&] {
-    return foreign.closed && own_id.closed && noise.closed && oversized.closed && web.closed;
+    return foreign.is_closed && own_id.is_closed && noise.is_closed && oversized.is_closed &&
+           web.is_closed;
   }));
   CHECK(a.story.empty());
   CHECK(a.pool.counters().foreign_cluster == 1);
@@ -447,12 +441,12 @@ TEST_CASE("a malformed frame closes only its own link") {
   Node a{loop, 1};
   Node b{loop, 2};
   b.pool.dial(a.text());
-  Stranger garbage{loop, a.address, hello_of(8)};
-  Stranger oversized{loop, a.address, hello_of(9)};
+  Talker garbage{loop, 8, a.text(), hello_of(8)};
+  Talker oversized{loop, 9, a.text(), hello_of(9)};
   REQUIRE(run_until(loop, [&] { return a.pool.links().size() == 3; }));
   CHECK(garbage.stream->write(make_frame("garbage!")));
   CHECK(oversized.stream->write("\xff\xff\xff\x7f"));
-  REQUIRE(run_until(loop, [&] { return garbage.closed && oversized.closed; }));
+  REQUIRE(run_until(loop, [&] { return garbage.is_closed && oversized.is_closed; }));
   CHECK(a.pool.counters().hostile_frames == 2);
   CHECK(a.story.contains("down 8 "));
   CHECK(a.story.contains("down 9 "));
@@ -465,17 +459,17 @@ TEST_CASE("connections without a hello are bounded in number and closed in time"
   auto options = options_for(1);
   options.times.handshake_patience = 100ms;
   Node a{loop, options};
-  std::vector<std::unique_ptr<Stranger>> silent;
-  for (std::size_t i = 0; i < core::limits::links_half_open_max + 5; ++i) {
-    silent.push_back(std::make_unique<Stranger>(loop, a.address, ""));
-  }
-  REQUIRE(run_until(loop, [&] { return a.pool.counters().half_open_refused == 5; }));
+  constexpr auto allowed = core::limits::stranger_handshakes_at_once_max;
+  std::vector<std::unique_ptr<Talker>> silent;
+  while (silent.size() < allowed + 5)
+    silent.push_back(std::make_unique<Talker>(loop, 9, a.text(), ""));
   REQUIRE(run_until(loop, [&] {
-    return a.pool.counters().handshakes_timed_out == core::limits::links_half_open_max;
+    return std::ranges::all_of(silent, [](const auto& each) { return each->is_closed; });
   }));
-  CHECK(run_until(loop, [&] {
-    return std::ranges::all_of(silent, [](const auto& each) { return each->closed; });
-  }));
+  const auto& counters = a.pool.counters();
+  CHECK(counters.half_open_refused > 0);
+  CHECK(counters.handshakes_timed_out >= allowed);
+  CHECK(counters.half_open_refused + counters.handshakes_timed_out == silent.size());
 }
 
 TEST_CASE("a handshake may outlast a short contact, but not that of a stranger") {
@@ -483,15 +477,15 @@ TEST_CASE("a handshake may outlast a short contact, but not that of a stranger")
   auto options = options_for(1);
   options.times.handshake_patience = 50ms;
   Node a{loop, options};
-  Stranger stranger{loop, a.address, ""};
-  REQUIRE(run_until(loop, [&] { return stranger.closed; }));
+  Talker stranger{loop, 9, a.text(), ""};
+  REQUIRE(run_until(loop, [&] { return stranger.is_closed; }));
   SlowPeer slow{loop, 9};
   a.pool.dial(slow.text(), {9});
-  REQUIRE(run_until(loop, [&] { return slow.heard_hello; }));
-  Stranger from_there{loop, a.address, ""};
+  REQUIRE(run_until(loop, [&] { return slow.heard_hello(); }));
+  Talker from_there{loop, 9, a.text(), ""};
   pass(loop, 200ms);
-  CHECK_FALSE(slow.closed);
-  CHECK_FALSE(from_there.closed);
+  CHECK_FALSE(slow.is_closed);
+  CHECK_FALSE(from_there.is_closed);
   CHECK(slow.stream->write(make_frame("")));
   CHECK(run_until(loop, [&] { return a.story == "up 9 "; }));
 }
@@ -506,14 +500,14 @@ TEST_CASE("an idle link stays up through empty frames, a silent link is down unt
   Node b{loop, options};
   a.pool.dial(b.text());
   REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
-  Stranger silent{loop, a.address, hello_of(9)};
+  Talker silent{loop, 9, a.text(), hello_of(9)};
   REQUIRE(run_until(loop, [&] { return a.story.contains("down 9"); }));
   CHECK(a.last_reason == "nothing received for too long");
   CHECK(silent.heard.ends_with(std::string(8, '\0')));
   CHECK(a.story == "up 2 up 9 down 9 ");
   CHECK(silent.stream->write(make_frame("")));
   REQUIRE(run_until(loop, [&] { return a.story == "up 2 up 9 down 9 on 9 "; }));
-  CHECK_FALSE(silent.closed);
+  CHECK_FALSE(silent.is_closed);
   CHECK(b.story == "up 1 ");
 }
 
@@ -522,10 +516,10 @@ TEST_CASE("a link that receives nothing is closed early if datagrams of the peer
   auto options = options_for(1);
   options.times.ping_interval = 20ms;
   Node a{loop, options};
-  Stranger silent{loop, a.address, hello_of(9)};
+  Talker silent{loop, 9, a.text(), hello_of(9)};
   REQUIRE(run_until(loop, [&] {
     a.pool.on_datagram({9});
-    return silent.closed && !a.last_reason.empty();
+    return silent.is_closed && !a.last_reason.empty();
   }));
   CHECK(a.last_reason == "stuck: no data gets through, only datagrams");
   CHECK(a.story == "up 9 down 9 ");
@@ -538,26 +532,15 @@ TEST_CASE("a silent connection may go on by itself for some time before another 
   options.times.ping_interval = 20ms;
   options.times.silence_max = 60ms;
   Node a{loop, options};
-  Stranger silent{loop, a.address, hello_of(9)};
+  Talker silent{loop, 9, a.text(), hello_of(9)};
   REQUIRE(run_until(loop, [&] { return a.story == "up 9 down 9 "; }));
 
-  int connections = 0;
-  std::vector<std::unique_ptr<net::ByteStream>> streams;
-  bool is_answered = false;
-  const auto listener = net::Listener::on_tcp(
-      loop, any_port(), {.queue_bytes_max = 1 << 20}, [&](std::unique_ptr<net::ByteStream> stream) {
-        ++connections;
-        stream->start({.on_bytes = [&](auto) { is_answered = true; },
-                       .on_drained = {},
-                       .on_closed = [](const auto&) {}});
-        CHECK(stream->write(hello_of(9)));
-        streams.push_back(std::move(stream));
-      });
+  SlowPeer again{loop, 9};
   const auto began = loop.now().instant;
-  a.pool.dial(listener.value()->address().to_text(), {9});
-  REQUIRE(run_until(loop, [&] { return is_answered; }));
+  a.pool.dial(again.text(), {9});
+  REQUIRE(run_until(loop, [&] { return again.heard_hello(); }));
   CHECK(loop.now().instant - began >= 2s);
-  CHECK(connections > 2);
+  CHECK(again.connections > 2);
 }
 
 TEST_CASE("a full queue refuses frames, and LinkDrained follows") {

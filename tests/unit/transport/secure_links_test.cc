@@ -11,6 +11,7 @@
 #include "transport/link_pool.h"
 #include "unit/net/until.h"
 #include "unit/transport/relay.h"
+#include "unit/transport/talker.h"
 
 namespace starling::transport::secure_links_test {
 namespace {
@@ -18,15 +19,11 @@ namespace {
 using net::testing::run_until;
 using node::LinkRefusal;
 using node::Standing;
+using testing::key_of;
+using testing::Talker;
 using namespace std::chrono_literals;
 
 constexpr core::ClusterId ours{77};
-
-const identity::NodeKey& key_of(std::size_t index) {
-  static std::vector<identity::NodeKey> keys;
-  while (keys.size() <= index) keys.push_back(identity::NodeKey::make().value());
-  return keys[index];
-}
 
 // A node with the key of this index. It accepts those of `members`.
 struct Node {
@@ -79,7 +76,7 @@ struct Node {
                                .roster = joiner,
                                .voucher = make_voucher(key, key.id(), joiner).value()});
                      }},
-        pool{loop, options(id, run), core::Prng{index},
+        pool{loop, options(id, run), security, core::Prng{index},
              [this](node::Event event) { on_event(std::move(event)); }},
         address{pool.listen(net::SocketAddress::parse("127.0.0.1:0").value())->to_text()} {}
 
@@ -91,7 +88,6 @@ struct Node {
     chosen.self.run = run;
     chosen.dial.retry = {50ms, 100ms};
     chosen.dial.spacing = 0ms;
-    chosen.security = &security;
     return chosen;
   }
 
@@ -189,46 +185,22 @@ TEST_CASE("a stranger is refused, and both operators are told why") {
     REQUIRE(run_until(loop, [&] { return !a.refusals.empty(); }));
     CHECK(has(a.refusals, LinkRefusal::stranger, true));
   }
-  SUBCASE("its peers are not authenticated") {
-    auto options = a.options(5);
-    options.security = nullptr;
-    LinkPool clear{loop, options, core::Prng{9}, [](const node::Event&) {}};
-    const auto address = clear.listen(net::SocketAddress::parse("127.0.0.1:0").value());
-    a.pool.dial(address->to_text());
+  SUBCASE("it speaks no TLS") {
+    std::vector<std::unique_ptr<net::ByteStream>> streams;
+    const auto in_clear = net::Listener::on_tcp(
+        loop, net::SocketAddress::parse("127.0.0.1:0").value(), {.queue_bytes_max = 1 << 20},
+        [&](std::unique_ptr<net::ByteStream> stream) {
+          stream->start({.on_bytes = [](auto) {}, .on_drained = {}, .on_closed = [](auto) {}});
+          CHECK(stream->write(make_frame(wire::encode_hello({.node = {5}}, ours))));
+          streams.push_back(std::move(stream));
+        });
+    a.pool.dial(in_clear.value()->address().to_text());
     REQUIRE(run_until(loop, [&] { return !a.refusals.empty(); }));
     CHECK(has(a.refusals, LinkRefusal::not_encrypted));
   }
   CHECK(a.story.empty());
   CHECK(b.story.empty());
 }
-
-// A peer with the key of this index that says what it likes, without listening.
-struct Talker {
-  std::unique_ptr<identity::Tls> tls;
-  net::WorkerPool workers;
-  LinkCounters counters;
-  std::unique_ptr<identity::SecureStream> stream;
-  std::string heard;
-  bool is_closed = false;
-  net::Connecting connecting;
-
-  Talker(net::EventLoop& loop, std::size_t index, const std::string& to, core::Bytes says)
-      : tls{identity::Tls::make(key_of(index)).value()},
-        workers{loop, {.threads = 1, .jobs_max = 100}},
-        connecting{loop,
-                   net::SocketAddress::parse(to).value(),
-                   {.patience = 5s, .limits = {.queue_bytes_max = 1 << 20}},
-                   [this, says](auto outcome) { start(std::move(outcome.value()), says); }} {}
-
-  void start(std::unique_ptr<net::ByteStream> connected, const core::Bytes& says) {
-    stream = std::make_unique<identity::SecureStream>(tls->connect("it"), std::move(connected),
-                                                      &workers, counters);
-    stream->start({.on_ready = [this, says] { CHECK(stream->write(says)); },
-                   .on_bytes = [this](core::BytesView bytes) { heard += bytes; },
-                   .on_drained = [] {},
-                   .on_closed = [this](const std::string&) { is_closed = true; }});
-  }
-};
 
 core::Bytes say(const wire::Hello& hello) { return make_frame(wire::encode_hello(hello, ours)); }
 
@@ -534,7 +506,7 @@ TEST_CASE("a handshake that is never finished ends after its patience") {
   Node a{loop, 0};
   auto options = a.options(0);
   options.times.handshake_patience = 50ms;
-  LinkPool pool{loop, options, core::Prng{9}, [](node::Event) {}};
+  LinkPool pool{loop, options, a.security, core::Prng{9}, [](node::Event) {}};
   const auto address = pool.listen(net::SocketAddress::parse("127.0.0.1:0").value());
   std::unique_ptr<net::ByteStream> stream;
   bool is_closed = false;
