@@ -5,8 +5,6 @@
 #include <functional>
 #include <map>
 
-#include "core/limits.h"
-
 namespace starling::figures {
 namespace {
 
@@ -35,6 +33,10 @@ std::string span_text(std::int64_t ms) {
 }
 std::string span_text(core::Duration duration) {
   return span_text(std::chrono::duration_cast<std::chrono::milliseconds>(duration).count());
+}
+
+bool fails(Check check, const Facts& facts) {
+  return judge(check, facts).result == policy::Result::fail;
 }
 
 // A member as a word that can be pasted into a shell: its id if the name is not one, or not its
@@ -290,8 +292,7 @@ HealthFinding certificate(const Measurements& from, core::Now now) {
 HealthFinding memory(const Facts& facts) {
   const auto text = "the process has " + std::to_string(facts.resident_bytes >> 20) +
                     " MiB, with a budget of " + std::to_string(facts.memory_bytes >> 20) + " MiB";
-  if (judge(Check::memory, facts).result != policy::Result::fail)
-    return {"memory", Level::ok, text};
+  if (!fails(Check::memory, facts)) return {"memory", Level::ok, text};
   return {"memory", Level::warning, text,
           "raise the setting memory, or find the client that needs it: redis-cli client list"};
 }
@@ -299,7 +300,7 @@ HealthFinding memory(const Facts& facts) {
 HealthFinding horizon(const Status& status) {
   const auto& held = status.held_by;
   // A step of the horizon takes a while, and hosts restart: both are no reason to act.
-  if (held && held->held_for >= core::limits::horizon_held_first_told) {
+  if (fails(Check::horizon, {status})) {
     return {"horizon", Level::warning,
             held->name + " has held back the purge of " +
                 plural(status.tombstones, "delete", "deletes") + " for " +
@@ -338,9 +339,7 @@ HealthFinding rescue(const Status& status) {
 HealthFinding conflicts(const Status& status) {
   const auto text = plural(status.conflicts_last_hour, "write", "writes") +
                     " lost to a concurrent write in the last hour";
-  const bool is_alarm =
-      status.conflict_alarm != 0 && status.conflicts_last_hour >= status.conflict_alarm;
-  if (!is_alarm) return {"conflicts", Level::ok, text};
+  if (!fails(Check::conflicts, {status})) return {"conflicts", Level::ok, text};
   return {"conflicts", Level::warning, text, "starling conflicts list --since 1h"};
 }
 
@@ -405,7 +404,7 @@ bool is_long_gone(const MemberStatus& member, const Status& status) {
 
 std::string advice_about_holder(const Status& status) {
   const auto& held = status.held_by;
-  if (!held || held->held_for < core::limits::horizon_held_first_told) return "";
+  if (!fails(Check::horizon, {status})) return "";
   const auto found = std::ranges::find(status.members, held->id, &MemberStatus::id);
   if (found == status.members.end()) return "see starling members";
   const auto& member = *found;

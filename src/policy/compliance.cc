@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <limits>
+
+#include "core/limits.h"
 
 namespace starling::policy {
 namespace {
@@ -122,6 +125,14 @@ CheckFinding finding_of(const Rule& rule, const Measured& measured) {
           measured.member, value};
 }
 
+// Mostly the default of documents. The log warns of these two earlier, or as the operator has set.
+Rule own_rule(Check check, const node::Status& node) {
+  if (check == Check::horizon) return {check, ms_of(core::limits::horizon_held_first_told) - 1};
+  if (check != Check::conflicts) return {check, kind_of(check).bound};
+  if (node.conflict_alarm == 0) return {check, std::numeric_limits<std::int64_t>::max()};
+  return {check, static_cast<std::int64_t>(node.conflict_alarm) - 1};
+}
+
 template <typename Measure>
 Compliance judge_by(const Specification& specification, Measure measure_check) {
   Compliance compliance;
@@ -142,11 +153,11 @@ Compliance judge_by(const Specification& specification, Measure measure_check) {
 }
 
 CheckFinding judge(Check check, const Facts& facts) {
-  return finding_of({check, kind_of(check).bound}, measure(check, facts));
+  return finding_of(own_rule(check, facts.node), measure(check, facts));
 }
 
 CheckFinding judge(Check check, const Facts& facts, const node::MemberStatus& member) {
-  return finding_of({check, kind_of(check).bound}, measure_member(check, facts, member));
+  return finding_of(own_rule(check, facts.node), measure_member(check, facts, member));
 }
 
 Compliance judge(const Specification& specification, const Facts& facts) {

@@ -43,7 +43,7 @@ struct Compliance {
   bool is_at_least(std::uint64_t threshold) const { return score && *score >= threshold; }
 };
 
-// By the bound that holds where no document gives one. `starling doctor` judges in this way.
+// By the bounds at which the node itself warns. `doctor`, `top` and the web page judge in this way.
 CheckFinding judge(Check check, const Facts& facts);
 CheckFinding judge(Check check, const Facts& facts, const node::MemberStatus& member);
 

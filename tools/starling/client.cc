@@ -184,7 +184,7 @@ Outcome<std::vector<Reply>> Client::ask_all(const std::vector<std::vector<std::s
 
 Outcome<void> Client::send(const std::vector<std::string>& words) {
   auto* const context = opened(context_.get());
-  // The formatting of hiredis takes a tenth of the time of an import.
+  // hiredis formats each length with sprintf, which slows down an import.
   auto request = "*" + std::to_string(words.size()) + "\r\n";
   for (const auto& word : words) {
     request.append("$")

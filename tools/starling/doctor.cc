@@ -119,8 +119,10 @@ Line data_directory(const Settings& settings) {
             "if the node runs as another user: sudo starling doctor"};
   }
   struct statvfs disk{};
+  // Only a running node knows what its store needs. No store of a usual disk needs less than this.
+  constexpr std::uint64_t free_bytes_least = 16 * 1024 * 1024;
   if (statvfs(folder.c_str(), &disk) == 0 && disk.f_blocks > 0 &&
-      disk.f_bavail * 100 / disk.f_blocks < 8) {
+      disk.f_bavail * disk.f_frsize < free_bytes_least) {
     return {"failure", "disk",
             std::to_string(disk.f_bavail * 100 / disk.f_blocks) + " % of the disk of " + folder +
                 " are free",

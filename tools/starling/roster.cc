@@ -1,6 +1,7 @@
 #include "tools/starling/roster.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "tools/starling/fields.h"
 #include "tools/starling/text.h"
@@ -113,13 +114,13 @@ Outcome<Roster> ask_roster(Client& client) {
 
 Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster) {
   // A member that has not answered yet is least likely to be the cause.
-  auto members = roster.members;
-  std::ranges::stable_partition(members, [](const Member& member) {
-    return member.differs || member.is_frozen || member.state != "alive";
+  std::vector<std::reference_wrapper<const Member>> members{roster.members.begin(),
+                                                            roster.members.end()};
+  std::ranges::stable_sort(members, {}, [](const Member& member) {
+    return member.is_frozen ? 0 : member.differs || member.state != "alive" ? 1 : 2;
   });
-  std::ranges::stable_partition(members, &Member::is_frozen);
   Verdict verdict;
-  for (const auto& member : members) {
+  for (const Member& member : members) {
     if (member.state == "left") continue;
     const auto why = member.is_self ? "" : why_not_equal(member, cut);
     if (!is_whole_roster && member.state != "alive" && !member.is_self) {
