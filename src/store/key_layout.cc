@@ -1,7 +1,11 @@
 #include "store/key_layout.h"
 
+#include <bit>
+
 #include "core/assert.h"
 #include "core/key.h"
+#include "core/limits.h"
+#include "core/little_endian.h"
 
 namespace starling::store {
 namespace {
@@ -22,6 +26,18 @@ core::Bytes purge_key(core::Hlc purgeable_from, core::BytesView key) {
     out.push_back(static_cast<char>(purgeable_from.value >> shift & 0xFF));
   }
   out += key;
+  return out;
+}
+
+core::Bytes begin_of_values(core::BytesView key) {
+  static_assert(core::limits::encoded_key_bytes_max >> 8 < core::first_space);
+  return core::Bytes{static_cast<char>(key.size() >> 8), static_cast<char>(key.size())}.append(key);
+}
+
+core::Bytes value_key(core::BytesView key, const core::Stamp& stamp) {
+  auto out = begin_of_values(key);
+  core::append_little_endian(out, std::byteswap(stamp.hlc.value), 8);
+  core::append_little_endian(out, stamp.origin.value, 8);
   return out;
 }
 

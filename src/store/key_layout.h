@@ -28,6 +28,13 @@ std::optional<core::RecordHead> decode_purge_value(core::BytesView bytes);
 core::Bytes purge_keys_after(const core::PurgePoint& point);
 core::Bytes end_of_purge_keys();
 
+// Where a large value lies in its own column family: the length of the record's key (2 bytes,
+// big-endian), that key, and the stamp. So an amendment keeps the value, and no write overwrites
+// another one. Formats before 8 had the key alone, which is larger than all of these.
+core::Bytes value_key(core::BytesView key, const core::Stamp& stamp);
+// What the values of all stamps of this key begin with.
+core::Bytes begin_of_values(core::BytesView key);
+
 // Facts about the node are stored by name, so that a dump is readable.
 core::BytesView name_of(ports::Meta meta);
 std::optional<ports::Meta> meta_named(core::BytesView name);

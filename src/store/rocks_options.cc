@@ -93,6 +93,12 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
   table.block_cache = memory.cache;
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   table.cache_index_and_filter_blocks = true;  // Otherwise their memory is not bounded.
+  // Filters and indexes of 7 million records exceed the usual cache. Whole ones would then be read
+  // again and again, some 100 KiB for one key. A partition has 4 KiB.
+  if (family == records) {
+    table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+    table.partition_filters = true;
+  }
   table.cache_usage_options.options_overrides = {
       {rocksdb::CacheEntryRole::kBlockBasedTableReader, charged()},
       {rocksdb::CacheEntryRole::kFilterConstruction, charged()},

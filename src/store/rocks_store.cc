@@ -23,6 +23,7 @@
 
 #include "core/assert.h"
 #include "core/key.h"
+#include "core/limits.h"
 #include "store/cached_reads.h"
 #include "store/conflict_row.h"
 #include "store/key_layout.h"
@@ -39,13 +40,11 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr std::string_view format_key = "format";
-constexpr std::string_view format_version = "7";
-// The same without elements (types/README.md).
-constexpr std::string_view former_version = "6";
+constexpr std::string_view format_version = "8";
+// Their large values lie under the key alone, until they are replaced. 6 has no elements.
+constexpr std::string_view former_versions[] = {"6", "7"};
 constexpr auto room_interval = 200ms;  // Between two checks for free space.
 constexpr std::uint64_t room_to_resume = 1024 * 1024;
-// For tombstones, until the records that they replace have left the disk.
-constexpr std::uint64_t room_to_delete = 16 * 1024 * 1024;
 // Unless it is urgent, free_space() rewrites the records when at least one of so many is stale.
 constexpr std::uint64_t stale_share = 64;
 constexpr std::uint64_t unmerged_files_max = 4;
@@ -103,8 +102,9 @@ struct RocksStore::Inside {
   // What was deleted or replaced since free_space() last gave it back.
   std::atomic<std::uint64_t> stale_values = 0;  // Those that lie apart.
   std::atomic<std::uint64_t> stale_records = 0;
-  bool is_short = false;         // RocksDB does not compact by itself: see mind_room.
-  std::uint64_t file_bytes = 0;  // See file_bytes_on().
+  bool is_short = false;                  // RocksDB does not compact by itself: see mind_room.
+  bool has_values_without_stamp = false;  // Of a former format, when the store was opened.
+  std::uint64_t file_bytes = 0;           // See file_bytes_on().
   const core::Duration resume_patience;
   std::atomic<std::chrono::steady_clock::time_point> resumes_since{};  // Zero: it does not.
   // Null if a test has given its own files.
@@ -130,7 +130,8 @@ struct RocksStore::Inside {
   void compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batch);
   rocksdb::WriteBatch compose(const ports::Batch& batch, const std::vector<core::Bytes>& outdated);
   core::Result<std::vector<core::Bytes>> find_outdated(const ports::Batch& batch) const;
-  bool may_lie_apart(core::BytesView key) const;
+  void compose_value(rocksdb::WriteBatch& out, const ports::RecordChange& change);
+  void delete_if_stored(rocksdb::WriteBatch& out, core::BytesView place);
   bool may_resume() const;
   std::uint64_t free_bytes() const;
   rocksdb::Status resume();
@@ -161,7 +162,7 @@ core::Result<void> check_never_written(const Inside& inside) {
 }
 
 core::Result<void> check_version(const Inside& inside, const std::string& found) {
-  if (found == format_version || found == former_version) return {};
+  if (found == format_version || std::ranges::contains(former_versions, found)) return {};
   const bool is_number = found.size() <= 9 && std::ranges::all_of(found, [](char digit) {
                            return '0' <= digit && digit <= '9';
                          });
@@ -173,6 +174,14 @@ core::Result<void> check_version(const Inside& inside, const std::string& found)
           ". To keep its data, start the version that wrote it and run `starling export FILE`; "
           "then start this version with an empty directory and run `starling import FILE`. Without "
           "the file, other nodes of this version will fill the directory");
+}
+
+// Also true if the family cannot be read.
+bool has_keys_from(const Inside& inside, Family family, core::BytesView begin) {
+  const std::unique_ptr<rocksdb::Iterator> cursor{
+      inside.db->NewIterator({}, inside.families[family])};
+  cursor->Seek(slice(begin));
+  return cursor->Valid() || !cursor->status().ok();
 }
 
 // Opens read-only, because opening for writing replays the WAL into new files.
@@ -323,9 +332,10 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
   core::Bytes encoded;
   for (const auto& entry : outdated) out.Delete(families[records], entry);
   compose_removals(out, batch);
-  bool some_lie_apart = false;  // In this batch, which may hold a key twice.
-  for (const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours,
-                    may_end_elements] : batch.records) {
+  for (const auto& change : batch.records) {
+    const auto& key = change.key;
+    const auto& before = change.before;
+    const auto& after = change.after;
     STARLING_ASSERT(core::is_in_a_space(key));
     if (before) ++stale_records;
     const auto old_entry = before ? purgeable_from(*before) : std::nullopt;
@@ -336,23 +346,11 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
     }
     if (lies_apart(after)) {
       out.Put(families[records], slice(key), encode_apart(after));
-      // An amendment keeps the stored value.
-      const bool has_value = before && before_bytes == after.value.size() &&
-                             before->stamp == after.head.stamp &&
-                             before->value_hash == after.head.value_hash;
-      if (!has_value) out.Put(families[values], slice(key), slice(after.value));
-      if (!has_value && before) ++stale_values;
-      some_lie_apart = true;
     } else {
       core::encode_record(after, encoded);
       out.Put(families[records], slice(key), encoded);
-      const bool may_leave_a_value = before_bytes ? *before_bytes >= value_apart_bytes_min
-                                                  : some_lie_apart || may_lie_apart(key);
-      if (may_leave_a_value) {
-        out.Delete(families[values], slice(key));
-        ++stale_values;
-      }
     }
+    compose_value(out, change);
   }
   for (const auto& [key, value] : batch.derived) {
     STARLING_ASSERT(core::is_derived(key));
@@ -380,6 +378,31 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
   return out;
 }
 
+// Deletes the large value that the change replaces, and stores its own one.
+void Inside::compose_value(rocksdb::WriteBatch& out, const ports::RecordChange& change) {
+  const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours, may_end_elements] =
+      change;
+  const bool is_amendment = before && before_bytes == after.value.size() &&
+                            before->stamp == after.head.stamp &&
+                            before->value_hash == after.head.value_hash;
+  if (is_amendment) return;
+  const bool may_leave_a_value =
+      before && !before->tombstone && (!before_bytes || *before_bytes >= value_apart_bytes_min);
+  if (is_before_unreadable) {
+    const auto all = core::range_beginning(begin_of_values(key));
+    out.DeleteRange(families[values], all.begin, all.end);
+  } else if (may_leave_a_value) {
+    out.Delete(families[values], value_key(key, before->stamp));
+  }
+  if (is_before_unreadable || may_leave_a_value) {
+    if (has_values_without_stamp) out.Delete(families[values], slice(key));
+    ++stale_values;
+  }
+  if (lies_apart(after)) {
+    out.Put(families[values], value_key(key, after.head.stamp), slice(after.value));
+  }
+}
+
 void Inside::compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batch) {
   const auto& purged = batch.purged;
   if (purged) {
@@ -393,20 +416,21 @@ void Inside::compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batc
     if (has_entry) out.Delete(families[records], purge_key(*entry, key));
     out.Delete(families[records], slice(key));
     // A tombstone has no value: the write that made it has deleted it.
-    if (!before.tombstone && may_lie_apart(key)) {
-      out.Delete(families[values], slice(key));
-      ++stale_values;
-    }
+    if (before.tombstone) continue;
+    delete_if_stored(out, value_key(key, before.stamp));
+    if (has_values_without_stamp) delete_if_stored(out, key);
   }
 }
 
-// Uses only memory and filters. Also true if only the disk could tell: an unnecessary delete costs
-// a few bytes, but a forgotten value would stay forever.
-bool Inside::may_lie_apart(core::BytesView key) const {
+// Uses only memory and filters. Also deletes if only the disk could tell: an unnecessary delete
+// costs a few bytes, but a forgotten value would stay forever.
+void Inside::delete_if_stored(rocksdb::WriteBatch& out, core::BytesView place) {
   rocksdb::ReadOptions options;
   options.read_tier = rocksdb::kBlockCacheTier;
   rocksdb::PinnableSlice value;
-  return !db->Get(options, families[values], slice(key), &value).IsNotFound();
+  if (db->Get(options, families[values], slice(place), &value).IsNotFound()) return;
+  out.Delete(families[values], slice(place));
+  ++stale_values;
 }
 
 // RocksDB 9.10 may forget a flush that it has scheduled when a write, a flush or a compaction
@@ -453,7 +477,7 @@ std::uint64_t Inside::needed_bytes() const {
   };
   std::uint64_t blob_bytes = 0;
   db->GetIntProperty(families[values], rocksdb::DB::Properties::kTotalBlobFileSize, &blob_bytes);
-  return 2 * memory.memtable_bytes_max + room_to_delete +
+  return 2 * memory.memtable_bytes_max + core::limits::disk_to_delete_bytes +
          std::min(size_of(rocksdb::DB::Properties::kTotalSstFilesSize),
                   compaction_bytes(file_bytes)) +
          std::min(blob_bytes, 2 * blob_file_bytes(file_bytes));
@@ -664,9 +688,10 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   if (!status.ok()) return failure(status, options.path);
   inside->db.reset(db);
   inside->reader.emplace(inside->path, *db, inside->families);
+  inside->has_values_without_stamp = has_keys_from(*inside, values, core::keys_begin);
   std::string found;
   status = db->Get({}, inside->families[meta], slice(format_key), &found);
-  if (status.IsNotFound() || (status.ok() && found == former_version)) {
+  if (status.IsNotFound() || (status.ok() && found != format_version)) {
     rocksdb::WriteOptions durably;
     durably.sync = true;
     status = db->Put(durably, inside->families[meta], slice(format_key), slice(format_version));

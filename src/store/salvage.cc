@@ -214,11 +214,13 @@ class DamagedStore {
     return merged;
   }
 
-  std::optional<core::Bytes> value_of(core::BytesView key) {
+  std::optional<core::Bytes> value_of(core::BytesView key, const core::Stamp& stamp) {
     core::Bytes value;
     for (auto* handle : handles_) {
       if (handle->GetName() != "values") continue;
-      if (db_->Get({}, handle, rocksdb::Slice{key.data(), key.size()}, &value).ok()) return value;
+      for (const auto& place : {value_key(key, stamp), core::Bytes{key}}) {
+        if (db_->Get({}, handle, place, &value).ok()) return value;
+      }
     }
     return std::nullopt;
   }
@@ -310,7 +312,8 @@ class Copy {
   std::optional<core::Record> read(core::BytesView key, core::BytesView bytes) {
     const auto stored = decode_stored(bytes);
     if (stored) {
-      const auto apart = stored->is_apart ? from_.value_of(key) : std::nullopt;
+      const auto apart =
+          stored->is_apart ? from_.value_of(key, stored->header.head.stamp) : std::nullopt;
       auto whole = read_result(*stored, apart ? core::BytesView{*apart} : stored->value);
       if (whole.presence == ports::Presence::found) return std::move(whole.record);
     }

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/key_layout.h"
 #include "store/rocks_store.h"
 #include "support/memory_store.h"
 #include "support/records.h"
@@ -118,6 +119,12 @@ class RawStore {
     }
     return found;
   }
+  // The keys under which large values of this record lie.
+  std::vector<core::Bytes> values_of(core::BytesView key) {
+    auto found = keys("values");
+    std::erase_if(found, [&](auto& one) { return !one.starts_with(store::begin_of_values(key)); });
+    return found;
+  }
 
  private:
   std::unique_ptr<rocksdb::DB> db_;
@@ -152,13 +159,13 @@ class RocksHome {
     close();
     {
       RawStore raw{path()};
-      const auto key = core::encode_key(user_key);
+      auto key = core::encode_key(user_key);
       std::string bytes;
       auto* family = raw.family("values");
-      if (!raw.db().Get({}, family, key, &bytes).ok()) {
-        family = raw.family("records");
-        REQUIRE(raw.db().Get({}, family, key, &bytes).ok());
-      }
+      const auto apart = raw.values_of(key);
+      if (apart.empty()) family = raw.family("records");
+      if (!apart.empty()) key = apart.front();
+      REQUIRE(raw.db().Get({}, family, key, &bytes).ok());
       bytes.back() = static_cast<char>(bytes.back() ^ 0x10);
       REQUIRE(raw.db().Put({}, family, key, bytes).ok());
     }

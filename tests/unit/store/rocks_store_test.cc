@@ -207,7 +207,7 @@ TEST_CASE("a new store has all column families and its format") {
   for (const auto* name : {"records", "values", "meta", "leaves", "rescue"}) raw.family(name);
   std::string format;
   REQUIRE(raw.db().Get({}, raw.family("meta"), "format", &format).ok());
-  CHECK(format == "7");
+  CHECK(format == "8");
 }
 
 TEST_CASE("a store of the former format is opened, and has the new one from then on") {
@@ -226,7 +226,32 @@ TEST_CASE("a store of the former format is opened, and has the new one from then
   format_of("6");
   home.restart();
   home.close();
-  CHECK(format_of(nullptr) == "7");
+  CHECK(format_of(nullptr) == "8");
+}
+
+TEST_CASE(
+    "a large value of a former format is read, survives an amendment, and goes when replaced") {
+  RocksHome home;
+  const auto key = encode_key("large");
+  const auto large = make_value(1, make_noise(5000, 1));
+  write(home.store(), make_change("large", large));
+  home.close();
+  {
+    RawStore raw{home.path()};
+    REQUIRE(raw.db().Delete({}, raw.family("values"), raw.values_of(key).at(0)).ok());
+    REQUIRE(raw.db().Put({}, raw.family("values"), key, large.value).ok());
+  }
+  home.open();
+  auto amended = large;
+  amended.head.amended = {core::Hlc::from_ms(2000), large.head.stamp.origin};
+  write(home.store(), ports::RecordChange{key, large.head, amended, large.value.size()});
+  CHECK(home.store().fetch(key, ports::Want::values)->record == amended);
+
+  const auto next = make_value(3, make_noise(6000, 2));
+  write(home.store(), ports::RecordChange{key, amended.head, next, large.value.size()});
+  CHECK(home.store().fetch(key, ports::Want::values)->record == next);
+  home.close();
+  CHECK(RawStore{home.path()}.keys("values") == std::vector{value_key(key, next.head.stamp)});
 }
 
 TEST_CASE("a store of an unknown format is refused with its number and left unchanged") {
@@ -243,7 +268,7 @@ TEST_CASE("a store of an unknown format is refused with its number and left unch
     const auto error = error_of_opening(home.path());
     CHECK(error.code == Errc::format_unknown);
     CHECK(error.detail.contains(said));
-    CHECK(error.detail.contains("knows format 7"));
+    CHECK(error.detail.contains("knows format 8"));
     CHECK(error.detail.contains(home.path()));
     CHECK(files_of(home.path()) == before);
   }
@@ -322,7 +347,9 @@ TEST_CASE("no large value remains when its record becomes small or is removed") 
   const auto twice = batch_of({make_change("twice", large), make_change("twice", small, large)});
   REQUIRE(home.store().write(twice).has_value());
   home.close();
-  CHECK(RawStore{home.path()}.keys("values") == std::vector{encode_key("stays")});
+  RawStore raw{home.path()};
+  CHECK(raw.keys("values").size() == 1);
+  CHECK(raw.values_of(encode_key("stays")).size() == 1);
 }
 
 TEST_CASE("an overwrite between reading header and value does not look like corruption") {
@@ -403,7 +430,8 @@ TEST_CASE("a header whose value is missing is reported as corrupt, not as absent
   home.close();
   {
     RawStore raw{home.path()};
-    REQUIRE(raw.db().Delete({}, raw.family("values"), encode_key("large")).ok());
+    REQUIRE(
+        raw.db().Delete({}, raw.family("values"), raw.values_of(encode_key("large")).at(0)).ok());
   }
   home.open();
   const auto fetched = home.store().fetch(encode_key("large"), ports::Want::values);
