@@ -450,9 +450,8 @@ core::Result<void> Assembly::Inside::open_peers() {
   transport::LinkOptions options;
   options.cluster = secure_peers->cluster();
   options.self = hello();
-  options.security = &secure_peers->security();
   links = std::make_unique<transport::LinkPool>(
-      loop, std::move(options), prng.fork("links"),
+      loop, std::move(options), secure_peers->security(), prng.fork("links"),
       [this](node::Event event) { driver->deliver(std::move(event)); });
   if (auto listening = links->listen(settings.peers.listen); !listening) {
     return std::unexpected(listening.error());
@@ -543,7 +542,7 @@ core::Result<void> Assembly::Inside::open_clients() {
           },
           [this]() -> const policy::Book& { return rules->book(); },
           [this](const node::OnReply& answer, std::size_t minutes) { report(answer, minutes); },
-          [this](core::BytesView key) { node->expect(key); },
+          [this](auto... record) { node->expect(record...); },
           [this](node::LocalCall& call) { return node->run(call, loop.now()); }});
   if (auto made = open_client_tls(); !made) return made;
   for (const auto& address : settings.resp.listen) {

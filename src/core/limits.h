@@ -441,6 +441,8 @@ inline constexpr std::size_t surveys_max = 32;
 // applications cannot write. Never more than this share of the disk, and this many bytes.
 inline constexpr std::uint64_t disk_full_percent = 8;
 inline constexpr std::uint64_t disk_full_bytes_max = std::uint64_t{512} * 1024 * 1024;
+// No store needs less: room for tombstones, until the records that they replace have left the disk.
+inline constexpr std::uint64_t disk_to_delete_bytes = 16 * 1024 * 1024;
 // When less than twice as much is free, and less than this share, repair leaves the space to
 // applications.
 inline constexpr std::uint64_t disk_tight_percent = 15;
@@ -481,6 +483,15 @@ inline constexpr std::size_t values_read_max = 8 * 1024 * 1024;
 // Each connection may hold so much of its replies, and of one argument, whatever others do. So
 // ordinary commands never wait for large ones.
 inline constexpr std::size_t client_free_bytes = 16 * 1024;
+// A command with many arguments gives up its reservation if its client is still sending after this
+// time. One that waits for a reservation is read without it if no such command makes progress.
+inline constexpr int reservation_sending_seconds = 2;
+inline constexpr int reservation_waiting_seconds = 3;
+// A write pauses for seconds under load. A client that has closed its sending side gets this time.
+inline constexpr auto half_closed_patience = 10s;
+// A call whose elements take more memory makes caches and old cuts give way, for so long.
+inline constexpr std::size_t large_call_bytes = 1024 * 1024;
+inline constexpr auto large_call_remembered = 3s;
 // Memory for each watched key, besides its bytes.
 inline constexpr std::size_t watched_key_bytes = 128;
 // Above this limit of unsent replies, no further command of that client is read. What one command

@@ -15,6 +15,7 @@ using core::RecordHead;
 // for a whole cut at once, and memory never grows faster than it can be freed.
 constexpr int dropped_per_change = 4;
 constexpr int dropped_per_turn = 1024;
+constexpr std::size_t dropped_when_lending = 128 * 1024;  // Some milliseconds.
 // Upper bound for the size of added_at_ per change.
 constexpr std::size_t slots_per_change = 2;
 
@@ -196,7 +197,7 @@ void CutSums::keep_from(core::Cut cut) {
 
 void CutSums::lend(std::size_t bytes) {
   const auto before = std::exchange(lent_, std::min(bytes, bytes_max_));
-  if (lent_ > before) make_room(changes() + core::limits::cuts_kept);
+  if (lent_ > before) make_room(dropped_when_lending);
 }
 
 void CutSums::make_room(std::size_t steps) {

@@ -74,7 +74,9 @@ class Node {
   // Where `key` lies in the order of this node's records, from 0 to below `parts`.
   std::size_t place_of(core::BytesView key, std::size_t parts) const;
   // A call on this key will follow, see RecentRecords::expect.
-  void expect(core::BytesView key) { replica_.records.expect(key); }
+  void expect(core::BytesView key, types::Type type, core::BytesView name) {
+    type == types::Type::none ? replica_.records.expect(key) : replica_.expect(key, type, name);
+  }
   // The one way to run a call. None: the node has taken the call over, and its asker gets the
   // answer. See LocalCall::before_waiting.
   std::optional<Ran> run(LocalCall& call, core::Now now);

@@ -25,6 +25,10 @@ bool Directory::is_in_filter(core::BytesView root) const {
   return std::ranges::all_of(cells_of(root), [this](std::size_t at) { return cells_[at] != 0; });
 }
 
+void Directory::load_filter(core::BytesView root) const {
+  __builtin_prefetch(&cells_[cells_of(root).front()]);
+}
+
 void Directory::on_change(core::BytesView root, std::optional<core::BytesView> before,
                           std::optional<core::BytesView> after) {
   auto& keys = keys_[core::space_of(root)];

@@ -16,6 +16,10 @@ class Directory {
  public:
   // `root`: an encoded key.
   bool may_have(core::BytesView root) const { return entries_ != 0 && is_in_filter(root); }
+  // Loads what may_have() needs into the processor's cache.
+  void expect(core::BytesView root) const {
+    if (entries_ != 0) load_filter(root);
+  }
   // The entry of a key has changed. None: there is no entry.
   void on_change(core::BytesView root, std::optional<core::BytesView> before,
                  std::optional<core::BytesView> after);
@@ -26,6 +30,7 @@ class Directory {
 
  private:
   bool is_in_filter(core::BytesView root) const;
+  void load_filter(core::BytesView root) const;
 
   std::vector<std::uint8_t> cells_;  // A cell that has reached its maximum stays there.
   std::uint64_t entries_ = 0;

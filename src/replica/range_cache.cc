@@ -64,6 +64,25 @@ RangeCache::Run* RangeCache::find(core::BytesView place, core::Direction directi
   return at->second.get();
 }
 
+RangeCache::Passed RangeCache::pass_from(const Run& run, core::BytesView limit,
+                                         core::Direction direction, std::uint64_t rows_max) {
+  const bool is_forwards = direction == core::Direction::forwards;
+  Passed passed{&run};
+  for (auto at = run_of(run.range.begin); is_forwards || at != runs_.begin(); ++passed.runs) {
+    std::advance(at, is_forwards ? 1 : -1);
+    if (at == runs_.end()) break;
+    auto& next = *at->second;
+    const auto& last = passed.last->range;
+    const bool follows = is_forwards ? next.range.begin == last.end && next.range.end <= limit
+                                     : next.range.end == last.begin && next.range.begin >= limit;
+    if (!follows || next.count > rows_max - passed.rows) break;
+    next.is_used = true;
+    passed.rows += next.count;
+    passed.last = &next;
+  }
+  return passed;
+}
+
 core::Range RangeCache::gap(core::Range range, core::Direction direction) const {
   if (direction == core::Direction::forwards) {
     const auto next = runs_.lower_bound(range.begin);

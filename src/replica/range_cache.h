@@ -59,6 +59,15 @@ class RangeCache {
 
   // The run with the next keys from `place` on in this direction; null: there is a gap.
   Run* find(core::BytesView place, core::Direction direction);
+  struct Passed {
+    const Run* last;
+    std::uint64_t rows = 0;
+    std::uint64_t runs = 0;
+  };
+  // Counts the whole runs that follow `run` without a gap in this direction, up to the key `limit`
+  // and to `rows_max` rows. That is faster than a find() for each.
+  Passed pass_from(const Run& run, core::BytesView limit, core::Direction direction,
+                   std::uint64_t rows_max);
   // The part of `range` from its begin, or back from its end, up to the next run.
   core::Range gap(core::Range range, core::Direction direction) const;
   // Makes runs of the parts of the listing that are gaps.

@@ -4,6 +4,8 @@
 #include <cstring>
 #include <utility>
 
+#include "core/key.h"
+
 namespace starling::replica {
 namespace {
 
@@ -41,7 +43,8 @@ RecentRecords::Header RecentRecords::header_of(const Block& block) {
 void RecentRecords::read_context(const Block& block, const Header& header, core::Context& context) {
   context.resize(header.context_entries);
   if (context.empty()) return;
-  std::memcpy(context.data(), block.get() + sizeof header, context.size() * sizeof(core::Stamp));
+  std::memcpy(context.data(), block.get() + header.context_at(),
+              context.size() * sizeof(core::Stamp));
 }
 
 core::BytesView RecentRecords::key_of(const Block& block, const Header& header) {
@@ -74,9 +77,9 @@ void RecentRecords::Set::move_to_front(std::size_t place) {
 }
 
 // In two steps, because the set must have arrived before it can tell where the record is.
-void RecentRecords::expect(std::uint64_t hash) {
+void RecentRecords::expect(std::uint64_t hash, Lane lane) {
   if (sets_.empty()) return;
-  const auto before = std::exchange(expected_, hash);
+  const auto before = std::exchange(expected_[std::to_underlying(lane)], hash);
   const auto& present = set_of(before);
   if (const auto place = present.find(tag_of(before)); place != Set::places) {
     const auto* const block = present.blocks[place].get();
@@ -84,6 +87,7 @@ void RecentRecords::expect(std::uint64_t hash) {
   }
   const auto& next = set_of(hash);
   __builtin_prefetch(&next.tags);
+  __builtin_prefetch(&next.bytes);
   __builtin_prefetch(&next.blocks[0]);
   __builtin_prefetch(&next.blocks[Set::places / 2]);
 }
@@ -111,7 +115,8 @@ bool RecentRecords::find(const HashedKey& hashed, ports::Want want, ports::ReadR
   result.presence = header.is_found ? ports::Presence::found : ports::Presence::absent;
   result.bytes_left_out = want == ports::Want::values ? 0 : header.value_bytes;
   auto& record = result.record;
-  record.head = header.head;
+  record.head = {};
+  if (header.has_head) std::memcpy(&record.head, block.get() + sizeof header, sizeof record.head);
   record.value = want == ports::Want::values ? value_of(block, header) : core::BytesView{};
   read_context(block, header, record.context);
   return true;
@@ -124,11 +129,11 @@ void RecentRecords::keep(const HashedKey& hashed, const ports::ReadResult& store
   const bool is_large = key.size() + record.value.size() > bytes_max_ / share_max;
   if (presence == ports::Presence::corrupt || is_large) return forget(hashed);
 
-  const Header header{.head = record.head,
-                      .value_bytes = static_cast<std::uint32_t>(record.value.size()),
+  const Header header{.value_bytes = static_cast<std::uint32_t>(record.value.size()),
                       .key_bytes = static_cast<std::uint16_t>(key.size()),
                       .context_entries = static_cast<std::uint8_t>(record.context.size()),
-                      .is_found = presence == ports::Presence::found};
+                      .is_found = presence == ports::Presence::found,
+                      .has_head = !core::is_derived(key) && record.head != core::RecordHead{}};
   const auto key_at = header.key_at();
   const auto bytes = key_at + key.size() + record.value.size();
 
@@ -149,8 +154,10 @@ void RecentRecords::keep(const HashedKey& hashed, const ports::ReadResult& store
   }
   set.tags[place] = tag_of(hash);
   std::memcpy(block.get(), &header, sizeof header);
+  if (header.has_head) std::memcpy(block.get() + sizeof header, &record.head, sizeof record.head);
   if (!record.context.empty()) {
-    std::memcpy(block.get() + sizeof header, record.context.data(), key_at - sizeof header);
+    std::memcpy(block.get() + header.context_at(), record.context.data(),
+                key_at - header.context_at());
   }
   std::ranges::copy(key, block.get() + key_at);
   std::ranges::copy(record.value, block.get() + key_at + key.size());

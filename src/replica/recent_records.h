@@ -33,8 +33,9 @@ class RecentRecords {
 
   // Loads what finding the key with this hash needs into the processor's cache: waiting for memory
   // is the largest part of a find(). This call loads the place in the table, and the next one, for
-  // another key, the record.
-  void expect(std::uint64_t hash);
+  // another key in the same lane, the record.
+  enum class Lane : std::uint8_t { root, directory, element };
+  void expect(std::uint64_t hash, Lane lane = Lane::root);
   // Sets `result` to what is cached for the key, which may be "absent", and reuses its memory.
   // False: nothing is cached, ask the store. For `heads` the value is left out.
   bool find(const HashedKey& key, ports::Want want, ports::ReadResult& result);
@@ -47,15 +48,18 @@ class RecentRecords {
   std::size_t bytes() const { return bytes_; }
 
  private:
-  // A record takes one block of memory: this, the context, the key, the value.
+  // A record takes one block of memory: this, the head, the context, the key, the value.
   struct Header {
-    core::RecordHead head;
     std::uint32_t value_bytes;
     std::uint16_t key_bytes;
     std::uint8_t context_entries;
-    bool is_found;
+    bool is_found : 1;
+    bool has_head : 1;  // Absent records and derived entries have none.
 
-    std::size_t key_at() const { return sizeof *this + context_entries * sizeof(core::Stamp); }
+    std::size_t context_at() const {
+      return sizeof *this + (has_head ? sizeof(core::RecordHead) : 0);
+    }
+    std::size_t key_at() const { return context_at() + context_entries * sizeof(core::Stamp); }
   };
   using Block = std::unique_ptr<char[]>;
   // Records with the same place in the table, by last use. Most calls look at the tags only, which
@@ -90,8 +94,8 @@ class RecentRecords {
   std::vector<Set> sets_;
   std::size_t bytes_max_;
   std::size_t bytes_ = 0;
-  std::uint64_t expected_ = 0;  // Hash of the key that was expected last.
-  std::size_t hand_ = 0;        // The set from which make_room() evicted last.
+  std::array<std::uint64_t, 3> expected_{};  // The hash that was expected last in each lane.
+  std::size_t hand_ = 0;                     // The set from which make_room() evicted last.
 };
 
 }

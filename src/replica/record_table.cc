@@ -13,6 +13,7 @@ namespace starling::replica {
 namespace {
 
 constexpr auto minus_one = ~std::uint64_t{0};  // Added to an unsigned number.
+constexpr std::size_t moves_ahead = 2;         // RecentRecords::expect takes two steps.
 constexpr std::uint64_t stamp_bytes = sizeof(core::Hlc) + sizeof(core::NodeId);
 
 bool holds_value(const ports::ReadResult& stored) {
@@ -46,6 +47,12 @@ RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
                        persisted.purgeable.tombstones * stamp_bytes},
       passed_{persisted.purgeable.passed},
       oldest_waiting_{persisted.purgeable.next} {}
+
+void RecordTable::expect(core::BytesView root, core::BytesView element) {
+  expect(root);
+  recent_.expect(hashed(core::directory_key(root)).hash, RecentRecords::Lane::directory);
+  recent_.expect(hashed(element).hash, RecentRecords::Lane::element);
+}
 
 bool RecordTable::read(core::BytesView key, ports::Want want, ports::ReadResult& result,
                        bool& is_unwritten) {
@@ -428,6 +435,8 @@ bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
   written_ = batch;
   for (; !moves_.empty() && moves_.front().batch <= batch; --changes_max) {
     if (changes_max == 0) return false;
+    // Each record returns to the cache, which the processor has not seen since it was read.
+    if (moves_.size() > moves_ahead) recent_.expect(moves_[moves_ahead].at->first.hash);
     const auto move = std::move(moves_.front());
     moves_.pop_front();
     move_index(move);

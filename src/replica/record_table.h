@@ -67,7 +67,12 @@ class RecordTable {
               std::size_t recent_bytes_max = 0);
 
   // See RecentRecords::expect.
-  void expect(core::BytesView key) { recent_.expect(hashed(key).hash); }
+  void expect(core::BytesView key) {
+    recent_.expect(hashed(key).hash);
+    directory_.expect(key);
+  }
+  // The same for a root, its directory entry and one of its elements.
+  void expect(core::BytesView root, core::BytesView element);
   // Sets `result` to the newest version of the record, found or absent, and reuses its memory.
   // False if the record must be fetched from disk, or is unreadable. Sets `is_unwritten` if the
   // store does not have this version yet.

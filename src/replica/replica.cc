@@ -116,18 +116,35 @@ void Replica::limit_cache() {
   const auto bytes = options.recent_records_bytes;
   const auto tree_bytes = index.tree_bytes() / 2 * 3;
   const auto excess = tree_bytes - std::min(tree_bytes, bytes / 3);
-  // Clients first get what the cuts do not use.
+  if (now_.instant > large_call_at_ + core::limits::large_call_remembered) large_call_bytes_ = 0;
+  // The call that belongs to a large request or answer takes about twice as much again. The changes
+  // of a large call are in memory once more in the store.
+  const auto wanted = std::max(3 * clients_bytes_, 2 * large_call_bytes_);
   const auto cuts_max = options.cut_sums_bytes_max;
+  index.lend(std::min(wanted, cuts_max / 2));
+  // First they get what the cuts do not use.
   const auto unused = cuts_max - std::min(cuts_max, index.settling_bytes());
-  const auto lent = std::min(lent_bytes_ - std::min(lent_bytes_, unused), bytes / 5 * 4);
+  const auto lent = std::min(wanted - std::min(wanted, unused), bytes / 5 * 4);
   records.limit_cache(bytes - std::min(bytes, excess + lent));
 }
 
-// The call that belongs to a large request or answer takes about twice as much again.
 void Replica::on_clients_hold(std::size_t bytes) {
-  lent_bytes_ = 3 * bytes;
-  index.lend(std::min(lent_bytes_, options.cut_sums_bytes_max / 2));
+  clients_bytes_ = bytes;
   limit_cache();
+}
+
+void Replica::on_large_call(std::size_t bytes) {
+  if (bytes < large_call_bytes_ / 2) return;
+  large_call_bytes_ = std::max(large_call_bytes_, bytes);
+  large_call_at_ = now_.instant;
+  limit_cache();
+}
+
+void Replica::expect(core::BytesView root, types::Type type, core::BytesView name) {
+  const bool is_counter = type == types::Type::string;
+  auto element = types::element_key(root, types::kind_of(type), is_counter ? "" : name);
+  if (is_counter) element = core::encode_share(element, options.id, 0);
+  records.expect(root, element);
 }
 
 // The lease is a bound above all stamps of the turn. It is written in the same batch as the records

@@ -183,6 +183,10 @@ class Replica {
   bool must_pause() const;
   // Clients hold so much outside of this replica. The caches and the old cuts make room for that.
   void on_clients_hold(std::size_t bytes);
+  // The same for a run that has needed so much for its elements: more such runs will follow.
+  void on_large_call(std::size_t bytes);
+  // As RecordTable::expect, for a call on the element `name`. Type::string: on a counter.
+  void expect(core::BytesView root, types::Type type, core::BytesView name);
   // For Transaction. None: `floor` is too far ahead.
   std::optional<core::Stamp> issue_above(core::Hlc floor);
   // For Transaction: stores a record whose newest stamp this node has just issued. `is_write`: it
@@ -303,7 +307,6 @@ class Replica {
   void fetch(std::vector<core::Bytes> keys, ports::Want want);
   void renew_lease();
   void limit_cache();
-  std::size_t lent_bytes_ = 0;              // To clients.
   void look_again(const core::Bytes& key);  // A listing found the key corrupt.
 
   core::Clock clock_;  // Reads the common clock, not the wall clock.
@@ -322,6 +325,10 @@ class Replica {
   bool has_lost_ = false;
   std::shared_ptr<const core::ConflictRules> conflict_rules_ =
       std::make_shared<const core::ConflictRules>();
+
+  std::size_t clients_bytes_ = 0;
+  std::size_t large_call_bytes_ = 0;
+  core::Instant large_call_at_;
 
   bool is_listing_purgeable_ = false;
   std::uint64_t batches_ = 0;

@@ -208,10 +208,10 @@ class Transaction::Walk {
       }
       if (run == nullptr || !charge(1)) break;
       const auto kept = run->shared_from_this();  // A visit may list other runs, and drop this one.
-      const Span part{std::max<core::BytesView>(rest.begin, run->range.begin),
-                      std::min<core::BytesView>(rest.end, run->range.end)};
+      Span part{std::max<core::BytesView>(rest.begin, run->range.begin),
+                std::min<core::BytesView>(rest.end, run->range.end)};
       if (is_skipped) {
-        skip_ -= run->count;
+        if (!skip_from(*run, rest, part)) break;
       } else if (!visit(*run->rows, part)) {
         break;
       }
@@ -239,6 +239,19 @@ class Transaction::Walk {
   bool can_skip(const RangeCache::Run& run, const Span& rest) const {
     return skip_ > 0 && skip_ >= run.count && rest.begin <= run.range.begin &&
            run.range.end <= rest.end && slots_in({run.range.begin, run.range.end}).empty();
+  }
+
+  // Leaves out this run, and as many further ones as possible. Extends `part` by these. False: the
+  // walk ends.
+  bool skip_from(const RangeCache::Run& run, const Span& rest, Span& part) {
+    skip_ -= run.count;
+    if (!slots_in(rest).empty()) return true;
+    const bool is_forwards = direction_ == Direction::forwards;
+    const auto [last, rows, runs] = transaction_.records_.ranges().pass_from(
+        run, is_forwards ? rest.end : rest.begin, direction_, skip_);
+    skip_ -= rows;
+    is_forwards ? part.end = last->range.end : part.begin = last->range.begin;
+    return charge(runs);
   }
 
   // False: the walk ends.
@@ -475,6 +488,7 @@ void Transaction::clear() {
     conflicts_.clear();
     collections_.clear();
   }
+  if (element_memory_ > core::limits::large_call_bytes) replica_.on_large_call(element_memory_);
   element_slots_ = element_memory_ = bytes_ = 0;
   roots_added_ = {};
 }

@@ -1,6 +1,7 @@
 #include "resp/connection.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <functional>
 #include <span>
@@ -42,6 +43,12 @@ std::size_t cost_of_reply(const Command& command, std::size_t bytes) {
 // While one command runs, the record of the next one is being loaded into the processor's cache,
 // and the part of the table that shows where the record after that is.
 constexpr std::size_t commands_expected_max = 3;
+
+types::Type type_of_group(std::string_view group) {
+  if (group == "hash") return types::Type::hash;
+  if (group == "set") return types::Type::set;
+  return group == "string" ? types::Type::string : types::Type::zset;
+}
 
 // Read from disk in a few milliseconds. With small values, 64 records take at most 256 KiB.
 constexpr std::size_t keys_ahead_max = 64;
@@ -145,27 +152,20 @@ void Connection::consume(core::BytesView& bytes) {
   command_began_ = std::chrono::steady_clock::now();
   core::BytesView ahead;
   std::size_t commands_expected = 0;
-  core::Bytes expected;
   while (can_execute()) {
     if (commands_expected == 0) ahead = bytes;
-    for (; commands_expected < commands_expected_max; ++commands_expected) {
-      const auto key = pass_command(ahead);
-      if (!key) break;
-      if (key->size() > core::limits::key_bytes_max) continue;
-      core::encode_key(*key, session_.database, expected);
-      service_.world.expect(expected);
-    }
+    while (commands_expected < commands_expected_max && expect_next(ahead)) ++commands_expected;
     if (commands_expected > 0) --commands_expected;
     switch (parser_.next(bytes, parser_limits())) {
       case RespParser::Outcome::hungry:
         if (bytes.empty()) return;
         update_account();
-        if (lacks_place()) return;
+        if (lacks_reservation()) return;
         break;
       case RespParser::Outcome::command:
         behind_ = bytes;
         execute(parser_.take_arguments());
-        if (place_.may_read()) leave_place_if_done();
+        if (reservation_.may_read()) release_if_done();
         break;
       case RespParser::Outcome::too_large:
         note_command();
@@ -178,6 +178,29 @@ void Connection::consume(core::BytesView& bytes) {
         break;
     }
   }
+}
+
+// Tells the node which records the command at the front of `ahead` will probably use, and moves
+// past it. A wrong guess does no harm. False: no whole command is there.
+bool Connection::expect_next(core::BytesView& ahead) {
+  std::array<core::BytesView, 4> words;
+  const auto count = pass_command(ahead, words);
+  if (count < 2) return count > 0;
+  const auto* const command = command_called(words[0]);
+  if (command == nullptr) return true;
+  const auto key = words[command->has(flag_script) ? 3 : 1];
+  if (key.size() > core::limits::key_bytes_max) return true;
+  core::encode_key(key, session_.database, service_.key_memory);
+  const auto type = command->has(flag_elements) ? type_of_group(command->group) : types::Type::none;
+  service_.world.expect(service_.key_memory, type,
+                        words[type == types::Type::zset ? count - 1 : 2]);
+  return true;
+}
+
+const Command* Connection::command_called(core::BytesView name) const {
+  const auto* const last = session_.last_command;  // Most clients repeat a command many times.
+  return last != nullptr && core::equals_ignoring_case(name, last->name) ? last
+                                                                         : find_command(name);
 }
 
 bool Connection::can_execute() const {
@@ -205,7 +228,7 @@ ParserLimits Connection::parser_limits() const {
           .is_trusted = session_.is_authenticated,
           .takes_inline = session_.via == Via::unix_socket,
           .keys_bytes_max = service_.settings.buffer_bytes_max / 4,
-          .takes_long = place_.may_read()};
+          .takes_long = reservation_.may_read()};
 }
 
 void Connection::finish() {
@@ -250,8 +273,8 @@ void Connection::execute(Arguments arguments) {
   }
   if (has_many_keys && bytes > core::limits::client_free_bytes) {
     // Many arguments have arrived in several parts, and count already.
-    const auto counted =
-        std::min(std::max(arguments_bytes, std::min(bytes, place_.bytes())), session_.held_bytes);
+    const auto counted = std::min(std::max(arguments_bytes, std::min(bytes, reservation_.bytes())),
+                                  session_.held_bytes);
     const auto& settings = service_.settings;
     auto bytes_max = settings.buffer_bytes_max;
     if (is_sliced && want_of(request) == ports::Want::values) {
@@ -279,10 +302,7 @@ void Connection::note_command() {
 
 // The row of the command. `complaint` is set if the command is unknown or not allowed now.
 const Command* Connection::resolve(const Arguments& arguments, std::string& complaint) const {
-  const auto* command = session_.last_command;  // Most clients repeat a command many times.
-  if (command == nullptr || !core::equals_ignoring_case(arguments[0], command->name)) {
-    command = find_command(arguments[0]);
-  }
+  const auto* command = command_called(arguments[0]);
   if (command == nullptr || command->is_subcommand()) {
     complaint = complaint_about(arguments);
     return nullptr;
@@ -640,24 +660,25 @@ bool Connection::has_calls_out() const {
   return std::ranges::any_of(slots_, [this](const Slot& slot) { return !is_answered(slot); });
 }
 
-void Connection::ask_for_place(std::size_t held) {
+void Connection::reserve(std::size_t held) {
   const auto bytes_max = service_.settings.buffer_bytes_max;
   // As memory_to_run(). A transaction may have more such commands.
   const auto [arguments, bytes] = parser_.expected();
   auto wanted = 2 * bytes + arguments * core::limits::read_key_bytes;
   if (session_.transaction) wanted = std::max(held + wanted, bytes_max / 12);
   const auto of_others = std::min(service_.buffered_bytes - session_.held_bytes, bytes_max);
-  place_.ask(std::min(wanted, bytes_max / 4), bytes_max - of_others, bytes_max / 4);
+  reservation_.ask(std::min(wanted, bytes_max / 4), bytes_max - of_others, bytes_max / 4);
 }
 
-void Connection::leave_place_if_done() {
-  if (!parser_.is_within_command() && blocked_by_ == 0 && !session_.transaction) place_.leave();
+void Connection::release_if_done() {
+  if (!parser_.is_within_command() && blocked_by_ == 0 && !session_.transaction)
+    reservation_.leave();
 }
 
 void Connection::on_tick() {
   // A client that is not read does not count as stalled.
-  if (lacks_place()) session_.active_at = service_.world.now().instant;
-  place_.on_tick(blocked_by_ != 0);
+  if (lacks_reservation()) session_.active_at = service_.world.now().instant;
+  reservation_.on_tick(blocked_by_ != 0);
 }
 
 void Connection::update_account() {
@@ -668,10 +689,10 @@ void Connection::update_account() {
   if (blocked_by_ == 0) session_.reserved_bytes = 0;
   if (blocked_by_ != 0) held += running_bytes_ + session_.reserved_bytes;
   if (operation_ && has_asked_) held += operation_->held_bytes();
-  if (place_.may_read()) leave_place_if_done();
-  if (lacks_place()) ask_for_place(held);
-  held = std::max(held, place_.bytes());
-  if (lacks_room_for_argument() && !lacks_place()) {
+  if (reservation_.may_read()) release_if_done();
+  if (lacks_reservation()) reserve(held);
+  held = std::max(held, reservation_.bytes());
+  if (lacks_room_for_argument() && !lacks_reservation()) {
     const auto to_come = parser_.bytes_to_come();
     const auto with_all = service_.buffered_bytes - session_.held_bytes + held + to_come;
     if (with_all <= service_.settings.buffer_bytes_max) {

@@ -38,7 +38,7 @@ class Connection {
   // Continues with what receive() kept. can_resume(): whether there is anything to do.
   void resume();
   bool can_resume() const {
-    return may_ask() || (!backlog_.empty() && can_execute() && !lacks_place());
+    return may_ask() || (!backlog_.empty() && can_execute() && !lacks_reservation());
   }
 
   // While false, do not read from the socket: the bytes would only be kept in memory.
@@ -47,8 +47,8 @@ class Connection {
   bool is_held_up() const;
   // This client will free memory without needing more first.
   bool will_free_memory() const {
-    return ((awaits_argument() || place_.may_read()) && !lacks_room()) || output_bytes() > 0 ||
-           (has_calls_out() && !lacks_room_to_ask());
+    return ((awaits_argument() || reservation_.may_read()) && !lacks_room()) ||
+           output_bytes() > 0 || (has_calls_out() && !lacks_room_to_ask());
   }
   // A large argument is on its way, or waits for memory.
   bool awaits_argument() const { return parser_.bytes_to_come() > core::limits::client_free_bytes; }
@@ -120,17 +120,19 @@ class Connection {
   bool lacks_room_to_ask() const;
   void ask();
   // There was no memory to reserve for a large argument or a long command, so nothing more is read.
-  bool lacks_room() const { return lacks_room_for_argument() || lacks_place(); }
+  bool lacks_room() const { return lacks_room_for_argument() || lacks_reservation(); }
   bool lacks_room_for_argument() const {
     return awaits_argument() && !parser_.has_reserved_argument();
   }
-  bool lacks_place() const { return !place_.may_read() && parser_.is_long(); }
+  bool lacks_reservation() const { return !reservation_.may_read() && parser_.is_long(); }
   // `held`: what this connection holds now.
-  void ask_for_place(std::size_t held);
-  void leave_place_if_done();
+  void reserve(std::size_t held);
+  void release_if_done();
   std::size_t output_bytes() const;
   ParserLimits parser_limits() const;
   void consume(core::BytesView& bytes);
+  bool expect_next(core::BytesView& ahead);
+  const Command* command_called(core::BytesView name) const;
   void keep(core::BytesView bytes);
 
   // Every command that has arrived, whether it can run or not.
@@ -172,7 +174,7 @@ class Connection {
   RespParser parser_;
   core::Bytes backlog_;  // Received, and not parsed yet from `consumed_` on.
   std::size_t consumed_ = 0;
-  Place place_{service_.places};
+  Reservation reservation_{service_.reservations};
   core::BytesView behind_;  // While a command executes: what has arrived behind it.
   // How many of the next commands the last keys_ahead() has covered.
   std::size_t commands_ahead_ = 0;

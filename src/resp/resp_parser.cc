@@ -298,16 +298,15 @@ std::size_t RespParser::bytes_to_come() const {
   return is_kept ? payload_left_ - crlf_bytes : 0;
 }
 
-std::optional<core::BytesView> pass_command(core::BytesView& input) {
+std::size_t pass_command(core::BytesView& input, std::span<core::BytesView> first) {
   auto rest = input;
-  std::size_t arguments = 0;
-  core::BytesView second;
-  const auto note = [&](core::BytesView argument) {
-    if (++arguments == 2) second = argument;
+  std::size_t count = 0;
+  const auto note = [&](core::BytesView word) {
+    if (count < first.size()) first[count++] = word;
   };
-  if (!pass_whole(rest, note) || arguments < 2) return std::nullopt;
+  if (!pass_whole(rest, note)) return 0;
   input = rest;
-  return second;
+  return count;
 }
 
 namespace {

@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -87,9 +88,9 @@ class RespParser {
   std::string error_;
 };
 
-// Looks at the command at the front of `input` without taking it: moves past it, and returns its
-// second argument, usually a key. None if it is incomplete, long or malformed.
-std::optional<core::BytesView> pass_command(core::BytesView& input);
+// Looks at the command at the front of `input` without taking it: moves past it, and returns how
+// many of `first` it has set to its words. Zero if it is incomplete, long or malformed.
+std::size_t pass_command(core::BytesView& input, std::span<core::BytesView> first);
 
 // Splits an inline command into words, with quotes and escapes as in redis-cli. False when a quote
 // is not closed, or its closing quote is not followed by a space.

@@ -25,7 +25,6 @@ constexpr auto farewell_patience = 5s;
 // Refused clients that are still being sent the error. Further ones are closed without it.
 constexpr std::size_t refusals_max = 64;
 constexpr auto tick = 1s;
-constexpr auto pause_max = 10s;
 constexpr net::StreamLimits stream_limits{.queue_bytes_max = core::limits::output_soft_bytes};
 
 struct Client {
@@ -377,14 +376,13 @@ struct RespServer::Inside {
     std::vector<std::uint64_t> left;
     for (auto& [id, client] : clients) {
       // Nothing is read while a command holds up later ones, so the end of the client is not
-      // reported. WAIT may hold them up for ever. A write pauses for seconds under load, and its
-      // client may have closed only its sending side.
+      // reported. WAIT may hold them up for ever.
       const auto blocked_by = client->connection.blocked_by();
       const bool is_same = std::exchange(client->blocked_by, blocked_by) == blocked_by;
       if (!is_same) client->blocked_at = now;
-      const bool is_stuck =
-          blocked_by != 0 && is_same &&
-          (client->connection.may_block_for_long() || now - client->blocked_at > pause_max);
+      const bool is_stuck = blocked_by != 0 && is_same &&
+                            (client->connection.may_block_for_long() ||
+                             now - client->blocked_at > core::limits::half_closed_patience);
       if (is_stuck && client->stream->stream().has_peer_closed()) {
         left.push_back(id);
         continue;

@@ -24,6 +24,7 @@ namespace {
 constexpr int instructions_counted = 100;
 // Steps are an estimate of some 8 nanoseconds each. This is the last resort if it is wrong.
 constexpr auto time_least = std::chrono::milliseconds{50};
+constexpr auto time_unmeasured = std::chrono::microseconds{200};
 constexpr std::uint64_t steps_per_microsecond = 25;
 
 // Garbage that may wait for the next run.
@@ -112,7 +113,7 @@ struct ScriptEngine::Inside final : ScriptWork {
   std::size_t bytes_floor = 0;  // When the last garbage was collected.
   std::uint64_t allocations = 0;
   std::chrono::steady_clock::time_point began_at;
-  std::clock_t cpu_time_at_start = 0;
+  std::optional<std::clock_t> cpu_time_at_start;  // Most scripts end before it is read.
   lua_State* lua = nullptr;
 
   Inside(std::uint64_t most_steps, std::size_t most_memory) {
@@ -159,8 +160,10 @@ struct ScriptEngine::Inside final : ScriptWork {
   }
   void look_at_clock() override {
     // This clock is the cheaper one, but it also runs while other processes do.
-    if (std::chrono::steady_clock::now() < began_at + time_least) return;
-    const auto taken = std::chrono::microseconds{cpu_time() - cpu_time_at_start};
+    const auto passed = std::chrono::steady_clock::now() - began_at;
+    if (passed > time_unmeasured && !cpu_time_at_start) cpu_time_at_start = cpu_time();
+    if (passed < time_least) return;
+    const auto taken = std::chrono::microseconds{cpu_time() - *cpu_time_at_start};
     const std::chrono::microseconds allowed{steps_max / steps_per_microsecond};
     if (taken > time_least && taken > allowed) stop(texts::script_steps(steps_max));
   }
@@ -169,7 +172,7 @@ struct ScriptEngine::Inside final : ScriptWork {
     steps = 0;
     stopped_by.reset();
     began_at = std::chrono::steady_clock::now();
-    cpu_time_at_start = cpu_time();
+    cpu_time_at_start.reset();
     is_running = true;
     lua_sethook(lua, look, LUA_MASKCOUNT, instructions_counted);
   }
@@ -189,6 +192,11 @@ struct ScriptEngine::Inside final : ScriptWork {
     return bytes_floor + memory_max - std::min(bytes_used, bytes_floor + memory_max);
   }
 
+  // Nearly all clients send names in lower case.
+  auto find(core::BytesView name) {
+    const auto found = scripts.find(name);
+    return found != scripts.end() ? found : scripts.find(in_lower_case(name));
+  }
   void forget(std::map<std::string, Script, std::less<>>::iterator script) {
     texts_bytes -= script->second.text.size();
     luaL_unref(lua, LUA_REGISTRYINDEX, script->second.function);
@@ -252,11 +260,11 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
 }
 
 bool ScriptEngine::has(core::BytesView name) const {
-  return inside_->scripts.contains(in_lower_case(name));
+  return inside_->find(name) != inside_->scripts.end();
 }
 
 bool ScriptEngine::only_reads(core::BytesView name) const {
-  return inside_->scripts.find(in_lower_case(name))->second.only_reads;
+  return inside_->find(name)->second.only_reads;
 }
 
 void ScriptEngine::forget_all() {
@@ -271,7 +279,7 @@ ScriptEngine::End ScriptEngine::run(core::BytesView called, std::span<const core
                                     std::span<const core::Bytes> arguments, std::uint64_t seed,
                                     ScriptCommands& commands, Reply& reply) {
   auto& self = *inside_;
-  const auto found = self.scripts.find(in_lower_case(called));
+  const auto found = self.find(called);
   STARLING_ASSERT(found != self.scripts.end());
   auto& [name, script] = *found;
   script.used = ++self.uses;

@@ -26,8 +26,8 @@
 #include "policy/book.h"
 #include "resp/cursors.h"
 #include "resp/key_events.h"
-#include "resp/places.h"
 #include "resp/rates.h"
+#include "resp/reservation.h"
 #include "resp/session.h"
 #include "resp/subscriptions.h"
 #include "resp/turn_shares.h"
@@ -105,7 +105,7 @@ struct World {
   // node::Said.
   std::function<void(node::OnReply, std::size_t minutes)> report;
   // node::Node::expect and run.
-  std::function<void(core::BytesView key)> expect;
+  std::function<void(core::BytesView key, types::Type type, core::BytesView name)> expect;
   std::function<std::optional<node::Ran>(node::LocalCall&)> run;
 };
 
@@ -170,7 +170,7 @@ class Service {
   std::vector<CommandStatistics> commands;      // Parallel to the command table.
   std::map<node::ClientId, Session*> sessions;  // Of the connected clients.
   std::size_t buffered_bytes = 0;               // Held by all clients together.
-  Place::Queue places;
+  Reservation::Queue reservations;
   // The node holds back calls that read large values, until there is so much room for the answer to
   // the first one; zero: it does not.
   std::size_t awaited_bytes = 0;

@@ -2,7 +2,7 @@
 """How fast an empty node takes all records of a peer, how long clients wait while nodes repair, and what scattered
 differences cost with and without the sketch.
 
-    repair.py [--records 3000000] [--differing 200000] [--among 100000] [--only-scattered]
+    repair.py [--records 3000000] [--differing 200000] [--among 100000] [--only-scattered] [--only-fill]
 """
 import argparse
 import pathlib
@@ -33,7 +33,7 @@ def fill(records):
         full.peak_bytes(reset=True)
         began = time.monotonic()
         empty.start().wait_ready()
-        wait_until(lambda: empty.redis("DBSIZE") >= records, 600, "all records are there", interval=0.5)
+        wait_until(lambda: empty.redis("DBSIZE") >= records, max(600, records / 5000), "all records are there", interval=0.5)
         return time.monotonic() - began, full.peak_bytes(), empty.peak_bytes()
 
 
@@ -107,16 +107,30 @@ def main():
     parser.add_argument("--differing", type=int, default=200_000)
     parser.add_argument("--among", type=int, default=100_000)
     parser.add_argument("--only-scattered", action="store_true")
+    parser.add_argument("--only-fill", action="store_true")
     options = parser.parse_args()
+    if not options.only_fill:
+        show_scattered(options)
+    if not options.only_fill and not options.only_scattered:
+        show_beside_clients(options)
+    if not options.only_scattered:
+        show_fill(options)
+
+
+def show_scattered(options):
     for name, settings in ("with the sketch", {}), ("without", {"peers.sketch_cells": 0}):
         for differing, to_find, on_link, took in scattered(options.among, settings):
             print(f"{name}: {differing:,} of {options.among:,} records differ: for each, {to_find / differing:,.0f} bytes to "
                   f"find it, {on_link / differing:,.0f} on the link with the record; {took:.1f} s after the thaw", flush=True)
-    if options.only_scattered:
-        return
+
+
+def show_beside_clients(options):
     before, meanwhile, took = beside_clients(options.differing)
     print(f"three nodes, {OPERATIONS_PER_SECOND:,} operations a second on each: p99 {before:.1f} ms before, {meanwhile:.1f} ms "
           f"while one takes {options.differing:,} records in {took:.0f} s (bar: the larger of 2 × before and 5 ms)", flush=True)
+
+
+def show_fill(options):
     seconds, giver, taker = fill(options.records)
     print(f"an empty node takes {options.records:,} records of {len(expiry.VALUE)} bytes in {seconds:.0f} s: "
           f"{options.records / seconds:,.0f} a second (bar: 3,000,000 in 60 s)", flush=True)

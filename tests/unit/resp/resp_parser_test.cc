@@ -226,17 +226,20 @@ TEST_CASE("a look at the next commands takes nothing and finds their keys") {
   const std::string set = "*3\r\n$3\r\nSET\r\n$2\r\nk1\r\n$4\r\n\r\n*2\r\n";
   const std::string both = set + "*2\r\n$3\r\nGET\r\n$0\r\n\r\n";
   core::BytesView input = both;
-  CHECK(pass_command(input) == "k1");
-  CHECK(pass_command(input) == "");
+  std::array<core::BytesView, 2> words;
+  CHECK(pass_command(input, words) == 2);
+  CHECK(words[1] == "k1");
+  CHECK(pass_command(input, words) == 2);
+  CHECK(words[1] == "");
   CHECK(input.empty());
   for (std::size_t size = 0; size < set.size(); ++size) {
     core::BytesView part = core::BytesView{set}.substr(0, size);
-    CHECK_FALSE(pass_command(part));
+    CHECK(pass_command(part, words) == 0);
     CHECK(part.size() == size);
   }
-  for (core::BytesView odd : {"PING\r\n", "*1\r\n$4\r\nPING\r\n", "*2\r\n$-1\r\n$1\r\na\r\n",
-                              "*99999999999\r\n", "*2\r\n$9999999999\r\nx"}) {
-    CHECK_FALSE(pass_command(odd));
+  for (core::BytesView odd :
+       {"PING\r\n", "*2\r\n$-1\r\n$1\r\na\r\n", "*99999999999\r\n", "*2\r\n$9999999999\r\nx"}) {
+    CHECK(pass_command(odd, words) == 0);
   }
 }
 

@@ -1,7 +1,7 @@
 #pragma once
 // Lets few long commands be read at one time, in order of arrival. The node runs them one after
 // another. If all were read at once, they would exceed the memory of clients together, and their
-// connections would be closed. A Place belongs to one connection.
+// connections would be closed. A Reservation belongs to one connection.
 //
 //   unused ──ask──▶ waits ──its turn──▶ taken ──the command has run──▶ unused
 //                     │                   └──the client sends for over a second──▶ exempt
@@ -13,28 +13,30 @@
 #include <deque>
 #include <utility>
 
+#include "core/limits.h"
+
 namespace starling::resp {
 
-class Place {
+class Reservation {
  public:
-  // What all places share.
+  // What all reservations share.
   struct Queue {
-    std::deque<const Place*> waiting;
-    std::size_t bytes = 0;       // Of the places that are taken.
-    std::uint64_t progress = 0;  // Grows while commands with a place run or end.
+    std::deque<const Reservation*> waiting;
+    std::size_t bytes = 0;       // Of the reservations that are taken.
+    std::uint64_t progress = 0;  // Grows while commands with a reservation run or end.
   };
 
   // `queue` outlives this.
-  explicit Place(Queue& queue) : queue_{queue} {}
-  ~Place() { become(State::unused); }
-  Place(const Place&) = delete;
+  explicit Reservation(Queue& queue) : queue_{queue} {}
+  ~Reservation() { become(State::unused); }
+  Reservation(const Reservation&) = delete;
 
   bool may_read() const { return state_ == State::taken || state_ == State::exempt; }
   // The memory that is reserved for the command.
   std::size_t bytes() const { return bytes_; }
 
-  // Takes the place if it is the next, and `bytes` are `free`. Places that are taken together have
-  // at most `together_max`. Otherwise it waits: ask again. Requires !may_read().
+  // Takes the reservation if it is the next, and `bytes` are `free`. Reservations that are taken
+  // together have at most `together_max`. Otherwise it waits: ask again. Requires !may_read().
   void ask(std::size_t bytes, std::size_t free, std::size_t together_max) {
     if (state_ == State::unused) {
       become(State::waits);
@@ -57,10 +59,10 @@ class Place {
     if (state_ == State::taken) {
       if (is_running) ++queue_.progress;
       ticks_ = is_running ? 0 : ticks_ + 1;
-      if (ticks_ == 2) become(State::exempt);
+      if (ticks_ == core::limits::reservation_sending_seconds) become(State::exempt);
     } else if (state_ == State::waits) {
       ticks_ = std::exchange(progress_, queue_.progress) != queue_.progress ? 0 : ticks_ + 1;
-      if (ticks_ == 3) become(State::exempt);
+      if (ticks_ == core::limits::reservation_waiting_seconds) become(State::exempt);
     }
   }
 

@@ -1,18 +1,18 @@
-#include "resp/places.h"
+#include "resp/reservation.h"
 
 #include <doctest/doctest.h>
 
-namespace starling::resp::places_test {
+namespace starling::resp::reservation_test {
 namespace {
 
 struct Fixture {
-  static bool ask(Place& place, std::size_t bytes) {
-    place.ask(bytes, 100, 10);
-    return place.may_read();
+  static bool ask(Reservation& reservation, std::size_t bytes) {
+    reservation.ask(bytes, 100, 10);
+    return reservation.may_read();
   }
 
-  Place::Queue queue;
-  Place first{queue}, second{queue}, third{queue};
+  Reservation::Queue queue;
+  Reservation first{queue}, second{queue}, third{queue};
 };
 
 TEST_CASE_FIXTURE(Fixture, "a small long command does not overtake a large one") {
@@ -32,7 +32,7 @@ TEST_CASE_FIXTURE(Fixture, "commands wait for a slow node, but not for slow clie
   CHECK_FALSE(ask(second, 10));
   CHECK_FALSE(ask(third, 10));
   const auto tick = [&](bool is_running) {
-    for (auto* place : {&first, &second, &third}) place->on_tick(is_running);
+    for (auto* reservation : {&first, &second, &third}) reservation->on_tick(is_running);
   };
   for (int i = 0; i < 10; ++i) tick(true);
   CHECK_FALSE(ask(second, 10));
