@@ -248,7 +248,7 @@ core::Result<void> Assembly::Inside::note_salvage(const store::Salvage& salvage)
       {{"set_aside", names},
        {"quarantine", settings.data_dir + "/quarantine"},
        {"records_kept", std::to_string(salvage.records)},
-       {"records_lost", std::to_string(salvage.lost_values)}},
+       {"values_unreadable", std::to_string(salvage.lost_values)}},
       loop.now().wall);
   is_mended = true;
   return note_loss(*store);

@@ -183,6 +183,7 @@ void Connection::consume(core::BytesView& bytes) {
 // Tells the node which records the command at the front of `ahead` will probably use, and moves
 // past it. A wrong guess does no harm. False: no whole command is there.
 bool Connection::expect_next(core::BytesView& ahead) {
+  if (!session_.is_authenticated) return false;
   std::array<core::BytesView, 4> words;
   const auto count = pass_command(ahead, words);
   if (count < 2) return count > 0;

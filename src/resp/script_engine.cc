@@ -21,10 +21,14 @@ namespace starling::resp {
 namespace {
 
 // Of Lua, between two looks at the steps.
-constexpr int instructions_counted = 100;
+constexpr std::size_t instructions_counted_max = 100;
+// One instruction may compare or convert a whole text, which takes up to 12 ms for a megabyte. So
+// there are fewer between two looks if they could use more than this.
+constexpr std::size_t bytes_between_looks = 2 * 1024 * 1024;
 // Steps are an estimate of some 8 nanoseconds each. This is the last resort if it is wrong.
 constexpr auto time_least = std::chrono::milliseconds{50};
-constexpr auto time_unmeasured = std::chrono::microseconds{200};
+// Reading the processor time is a system call, so scripts share one reading for so long.
+constexpr auto reading_shared_for = std::chrono::milliseconds{1};
 constexpr std::uint64_t steps_per_microsecond = 25;
 
 // Garbage that may wait for the next run.
@@ -113,7 +117,10 @@ struct ScriptEngine::Inside final : ScriptWork {
   std::size_t bytes_floor = 0;  // When the last garbage was collected.
   std::uint64_t allocations = 0;
   std::chrono::steady_clock::time_point began_at;
-  std::optional<std::clock_t> cpu_time_at_start;  // Most scripts end before it is read.
+  std::clock_t cpu_time_at_start = 0;
+  std::size_t longest_script = 0;
+  std::size_t largest_block = 0;  // No text that Lua holds is longer.
+  int instructions_counted = 0;
   lua_State* lua = nullptr;
 
   Inside(std::uint64_t most_steps, std::size_t most_memory) {
@@ -145,6 +152,10 @@ struct ScriptEngine::Inside final : ScriptWork {
       if (!fits) self.stop(texts::script_memory(self.memory_max));
       const bool may_go_on = self.has_spent(after / 64) && fits;
       if (!may_go_on && !self.must_get_memory) return nullptr;
+      if (block == nullptr && after > self.largest_block) {
+        self.largest_block = after;
+        self.look_often_enough();
+      }
     }
     auto* const moved = std::realloc(block, after);
     if (moved != nullptr) self.bytes_used += after - before;
@@ -156,14 +167,12 @@ struct ScriptEngine::Inside final : ScriptWork {
     lua_getallocf(state, &work);
     auto& self = of(work);
     self.look_at_clock();
-    self.spend(state, instructions_counted);
+    self.spend(state, static_cast<std::uint64_t>(self.instructions_counted));
   }
   void look_at_clock() override {
     // This clock is the cheaper one, but it also runs while other processes do.
-    const auto passed = std::chrono::steady_clock::now() - began_at;
-    if (passed > time_unmeasured && !cpu_time_at_start) cpu_time_at_start = cpu_time();
-    if (passed < time_least) return;
-    const auto taken = std::chrono::microseconds{cpu_time() - *cpu_time_at_start};
+    if (std::chrono::steady_clock::now() < began_at + time_least) return;
+    const auto taken = std::chrono::microseconds{cpu_time() - cpu_time_at_start};
     const std::chrono::microseconds allowed{steps_max / steps_per_microsecond};
     if (taken > time_least && taken > allowed) stop(texts::script_steps(steps_max));
   }
@@ -171,10 +180,19 @@ struct ScriptEngine::Inside final : ScriptWork {
   void begin() {
     steps = 0;
     stopped_by.reset();
-    began_at = std::chrono::steady_clock::now();
-    cpu_time_at_start.reset();
+    if (const auto now = std::chrono::steady_clock::now(); now > began_at + reading_shared_for) {
+      began_at = now;
+      cpu_time_at_start = cpu_time();
+    }
     is_running = true;
-    lua_sethook(lua, look, LUA_MASKCOUNT, instructions_counted);
+    instructions_counted = 0;
+    look_often_enough();
+  }
+  void look_often_enough() {
+    const auto wanted = static_cast<int>(std::clamp<std::size_t>(
+        bytes_between_looks / (largest_block + 1), 1, instructions_counted_max));
+    if (stopped_by || std::exchange(instructions_counted, wanted) == wanted) return;
+    lua_sethook(lua, look, LUA_MASKCOUNT, wanted);
   }
   void end() {
     is_running = false;
@@ -183,6 +201,7 @@ struct ScriptEngine::Inside final : ScriptWork {
     lua_settop(lua, 0);
     if (bytes_used <= bytes_floor + garbage_bytes_max) return;
     lua_gc(lua, LUA_GCCOLLECT, 0);
+    largest_block = longest_script;
     bytes_floor = bytes_used;
   }
 
@@ -221,6 +240,7 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
   if (has(name)) return name;
   if (text.size() > core::limits::script_text_bytes_max)
     return std::unexpected(std::string{texts::script_too_long});
+  self.longest_script = std::max(self.longest_script, text.size());
   Script script{core::Bytes{text}};
   auto source = text;
   if (text.starts_with(shebang)) {

@@ -283,6 +283,7 @@ int with_table(lua_State* lua) {
 int is_less(lua_State* lua) {
   const bool are_texts = lua_type(lua, 1) == LUA_TSTRING && lua_type(lua, 2) == LUA_TSTRING;
   const auto bytes = are_texts ? std::min(lua_objlen(lua, 1), lua_objlen(lua, 2)) : 0;
+  if (bytes > 1024) work_of(lua).look_at_clock();  // Zero bytes take much longer than others.
   work_of(lua).spend(lua, 2 * steps_of_element + bytes / bytes_per_step);
   if (lua_isnil(lua, lua_upvalueindex(1))) {
     lua_pushboolean(lua, lua_lessthan(lua, 1, 2));

@@ -123,9 +123,7 @@ Line data_directory(const Settings& settings) {
   constexpr std::uint64_t free_bytes_least = 16 * 1024 * 1024;
   if (statvfs(folder.c_str(), &disk) == 0 && disk.f_blocks > 0 &&
       disk.f_bavail * disk.f_frsize < free_bytes_least) {
-    return {"failure", "disk",
-            std::to_string(disk.f_bavail * 100 / disk.f_blocks) + " % of the disk of " + folder +
-                " are free",
+    return {"failure", "disk", "less than 16 MiB of the disk of " + folder + " are free",
             "free space: df -h " + shell_word(folder)};
   }
   return {"ok", "data", folder + " can be used"};

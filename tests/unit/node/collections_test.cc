@@ -287,8 +287,11 @@ TEST_CASE("a field with a life time of its own leaves the count when that ends")
   CHECK(hosts.a.store.records.size() == 2);  // The field, and the entry of the directory.
 }
 
-TEST_CASE("ranks and offsets in a sorted set that no cache holds") {
-  FakeHost host{1};
+TEST_CASE("ranks and offsets in a sorted set of many runs") {
+  auto options = FakeHost::options_of(1);
+  SUBCASE("without a cache") { options.recent_records_bytes = 0; }
+  SUBCASE("with one") { options.recent_records_bytes = 8 * 1024 * 1024; }
+  FakeHost host{options};
   host.start();
   constexpr int members = 6000;
   fill(host, Type::zset, members);
@@ -302,6 +305,28 @@ TEST_CASE("ranks and offsets in a sorted set that no cache holds") {
                             });
           return text;
         }) == "5489 999");
+}
+
+TEST_CASE("the cache gives way to calls that change many elements, and grows again afterwards") {
+  constexpr std::size_t cache = 4 * 1024 * 1024;
+  auto options = FakeHost::options_of(1);
+  options.recent_records_bytes = cache;
+  options.cut_sums_bytes_max = cache;
+  FakeHost host{options};
+  host.start();
+  const auto put = [&](int first, int count) {
+    change(host, [&](auto& records) {
+      for (int i = first; i < first + count; ++i) {
+        records.collection(k).put(Type::hash, {std::to_string(i), std::string(500, 'v')});
+      }
+    });
+    host.pass(10ms);
+    return host.node.status(host.now).cached_record_bytes;
+  };
+  CHECK(put(0, 6000) < cache / 4);
+  host.pass(core::limits::large_call_remembered + 1s);
+  for (int first = 0; first < 5000; first += 500) put(first, 500);
+  CHECK(put(5000, 500) > cache / 2);
 }
 
 TEST_CASE("the removal of a deleted key goes on after a restart") {

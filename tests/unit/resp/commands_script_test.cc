@@ -132,6 +132,13 @@ TEST_CASE("a script that exceeds a limit is stopped, whatever it tries, and has 
   CHECK(eval(server, "return 1") == ":1\r\n");
 }
 
+TEST_CASE("a few instructions that compare long texts count by their time") {
+  FakeServer server;
+  std::string script = "local s = string.rep('\\0', 4e6) ";
+  for (int i = 0; i < 30; ++i) script += "if s < s then end ";
+  CHECK(eval(server, script + "return 1").contains("the script was stopped "));
+}
+
 // Each of these took hours, gigabytes or the whole process within one call of a library.
 TEST_CASE("no function of a library escapes the limits") {
   RespSettings settings;
