@@ -208,17 +208,20 @@ void Index::on_change(BytesView key, const std::optional<RecordHead>& before,
   auto& in = *inside_;
   in.largest_hlc = std::max(in.largest_hlc, after.made().hlc);
   const auto* old = before && !has_passed(key, *before) ? &*before : nullptr;
-  in.sketch.on_change(key, old, has_passed(key, after) ? nullptr : &after);
-  if (has_passed(key, after)) {
+  const bool is_gone = has_passed(key, after);
+  in.sketch.expect(key);
+  if (is_gone) {
     if (old != nullptr) in.leave(key, *old);
-    return;
+  } else if (in.counting.is_left(key)) {
+    // No cut needs this change: once counting is done, every kept cut contains the record.
+    in.counting.on_change(key, after);
+  } else {
+    const auto delta = in.summary_of(key, &after) - in.summary_of(key, old);
+    in.settling.on_change(key, before, after, delta);
+    in.splits.on_change(key, delta);
+    if (old == nullptr && in.is_boundary(key)) in.splits.on_boundary(key);
   }
-  // No cut needs this change: once counting is done, every kept cut contains the record.
-  if (in.counting.is_left(key)) return in.counting.on_change(key, after);
-  const auto delta = in.summary_of(key, &after) - in.summary_of(key, old);
-  in.settling.on_change(key, before, after, delta);
-  in.splits.on_change(key, delta);
-  if (old == nullptr && in.is_boundary(key)) in.splits.on_boundary(key);
+  in.sketch.on_change(key, old, is_gone ? nullptr : &after);
 }
 
 void Index::on_loser(BytesView key, const RecordHead& stored, const RecordHead& loser) {

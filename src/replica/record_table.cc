@@ -435,8 +435,17 @@ bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
   written_ = batch;
   for (; !moves_.empty() && moves_.front().batch <= batch; --changes_max) {
     if (changes_max == 0) return false;
-    // Each record returns to the cache, which the processor has not seen since it was read.
-    if (moves_.size() > moves_ahead) recent_.expect(moves_[moves_ahead].at->first.hash);
+    // The processor has not seen these records, and their places in the cache, since the last turn.
+    if (moves_.size() > 2 * moves_ahead) {
+      const auto& [place, busy] = *moves_[2 * moves_ahead].at;
+      __builtin_prefetch(&place);
+      __builtin_prefetch(&busy.stored.record.value);
+      __builtin_prefetch(&busy.batch);
+      const auto& sooner = *moves_[moves_ahead].at;
+      __builtin_prefetch(sooner.first.key.data());
+      __builtin_prefetch(sooner.second.stored.record.value.data());
+      recent_.expect(sooner.first.hash);
+    }
     const auto move = std::move(moves_.front());
     moves_.pop_front();
     move_index(move);

@@ -53,7 +53,9 @@ def throughput(builds, pairs, requests):
 
 
 def instructions(build, requests=20_000):
-    """{command: instructions for each}. One long pipeline keeps the loop from polling."""
+    """({command: instructions for each}, the function calls of a GET beyond those of a PING).
+
+    One long pipeline keeps the loop from polling."""
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         out = pathlib.Path(folder, "out")
         wrapper = ("valgrind", "--tool=callgrind", f"--callgrind-out-file={out}")
@@ -61,16 +63,18 @@ def instructions(build, requests=20_000):
             def control(option):
                 subprocess.run(["callgrind_control", option, str(node.pid())], check=True, stdout=subprocess.DEVNULL)
 
-            counts = {}
-            for number, command in enumerate(("SET", "GET"), 1):
+            counts, calls = {}, {}
+            for number, command in enumerate(("SET", "GET", "PING_MBULK"), 1):
                 load = ("-c", "1", "-P", "200")
                 row_of_benchmark(node.redis_port, requests, "-t", command, *load)
                 control("--zero")
                 row_of_benchmark(node.redis_port, requests, "-t", command, *load)
                 control("--dump")
-                total = re.search(r"^totals: (\d+)", pathlib.Path(f"{out}.{number}").read_text(), re.MULTILINE)
-                counts[command] = int(total[1]) / requests
-            return counts
+                dump = pathlib.Path(f"{out}.{number}").read_text()
+                counts[command] = int(re.search(r"^totals: (\d+)", dump, re.MULTILINE)[1]) / requests
+                calls[command] = sum(map(int, re.findall(r"^calls=(\d+)", dump, re.MULTILINE))) / requests
+            del counts["PING_MBULK"]
+            return counts, calls["GET"] - calls["PING_MBULK"]
 
 
 def main():
@@ -88,12 +92,14 @@ def main():
               flush=True)
     if not shutil.which("valgrind"):
         sys.exit("instructions are not counted: valgrind is not installed")
-    ours, theirs = map(instructions, builds)
+    (ours, our_calls), (theirs, their_calls) = map(instructions, builds)
     for command, count in ours.items():
         ratio = count / theirs[command]
         missed += ratio > INSTRUCTIONS_MOST
         print(f"{command:<16} instructions  {ratio:.3f} ×   bar ≤ {INSTRUCTIONS_MOST}   ({count:,.0f}, before {theirs[command]:,.0f})",
               flush=True)
+    missed += our_calls > their_calls
+    print(f"GET              function calls beyond a PING: {our_calls:.0f}, before {their_calls:.0f}   bar: no more")
     sys.exit(f"{missed} of the ratios miss their bar" if missed else 0)
 
 
