@@ -118,7 +118,6 @@ struct ScriptEngine::Inside final : ScriptWork {
   std::uint64_t allocations = 0;
   std::chrono::steady_clock::time_point began_at;
   std::clock_t cpu_time_at_start = 0;
-  std::size_t longest_script = 0;
   std::size_t largest_block = 0;  // No text that Lua holds is longer.
   int instructions_counted = 0;
   lua_State* lua = nullptr;
@@ -201,7 +200,7 @@ struct ScriptEngine::Inside final : ScriptWork {
     lua_settop(lua, 0);
     if (bytes_used <= bytes_floor + garbage_bytes_max) return;
     lua_gc(lua, LUA_GCCOLLECT, 0);
-    largest_block = longest_script;
+    largest_block = std::min(largest_block, bytes_used);  // Constants and arguments survive.
     bytes_floor = bytes_used;
   }
 
@@ -240,7 +239,6 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
   if (has(name)) return name;
   if (text.size() > core::limits::script_text_bytes_max)
     return std::unexpected(std::string{texts::script_too_long});
-  self.longest_script = std::max(self.longest_script, text.size());
   Script script{core::Bytes{text}};
   auto source = text;
   if (text.starts_with(shebang)) {
