@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 
@@ -31,9 +32,10 @@ core::Result<core::Bytes> read_file(const std::string& path, std::size_t bytes_m
   if (privacy == Privacy::closed_to_others && (status.st_mode & S_IRWXO) != 0) {
     return fail(Errc::bad_setting, path + " is open to everybody: chmod o= " + path);
   }
-  core::Bytes bytes(bytes_max + 1, '\0');
+  core::Bytes bytes;
   std::size_t length = 0;
-  while (length < bytes.size()) {
+  while (length <= bytes_max) {
+    bytes.resize(std::min(bytes_max + 1, 2 * length + 4096));
     const auto got = read(file.number(), bytes.data() + length, bytes.size() - length);
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return fail(Errc::bad_setting, because("cannot read " + path));
