@@ -149,7 +149,11 @@ Bytes encode_share(BytesView element, NodeId origin, std::uint64_t series) {
 
 ElementKey split_element(BytesView encoded) {
   STARLING_ASSERT(is_element(encoded));
-  const auto root = root_at(encoded.substr(1));
+  return split_element(encoded, root_at(encoded.substr(1)).size());
+}
+
+ElementKey split_element(BytesView encoded, std::size_t root_bytes) {
+  const auto root = encoded.substr(1, root_bytes);
   const auto begin = root.size() + 2;
   const auto end = encoded.find(end_mark, begin);
   STARLING_ASSERT(end != BytesView::npos);

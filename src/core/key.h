@@ -77,6 +77,8 @@ struct ElementKey {
 };
 // Requires that is_encoded_key() holds for the key, and that it is in the space `elements`.
 ElementKey split_element(BytesView encoded);
+// The same, but faster, if the length of the root is known.
+ElementKey split_element(BytesView encoded, std::size_t root_bytes);
 Bytes unescape(BytesView escaped);
 
 // The user's key of an encoded key. Fails with `malformed` for bytes that encode_key cannot have

@@ -111,7 +111,7 @@ std::uint64_t Collection::version() {
 
 Reading Collection::read(core::BytesView element) {
   Reading reading;
-  const auto key = core::split_element(element);
+  const auto key = core::split_element(element, key_.size());
   if (entry_.has_element_shares && (key.kind == Kind::field || key.kind == Kind::scored)) {
     transaction_.each(
         types::range_of_element(element), Direction::forwards, 0, [&](const Row& row) {
@@ -141,8 +141,10 @@ void Collection::each_reading(const core::Range& range, std::uint64_t skip, Visi
   Reading reading;
   bool goes_on = true;
   transaction_.each(range, Direction::forwards, 0, [&](const Row& row) {
-    const auto next = core::split_element(row.key);
-    if (key && key->element != next.element) goes_on = visit(*key, std::exchange(reading, {}));
+    const auto next = core::split_element(row.key, key_.size());
+    // The shares of an element follow its own record.
+    if (key && (!next.is_share || key->element != next.element))
+      goes_on = visit(*key, std::exchange(reading, {}));
     key = next;
     if (goes_on) reading.add(next, row, entry_.counted_above, now_ms_);
     return goes_on;
@@ -172,7 +174,7 @@ std::optional<Element> Collection::find(Type type, core::BytesView name) {
   const auto reading = read(key);
   if (!reading.is_live) return std::nullopt;
   core::Bytes unused;
-  auto element = element_of(core::split_element(key), reading, unused, text_);
+  auto element = element_of(core::split_element(key, key_.size()), reading, unused, text_);
   element.name = name;
   return element;
 }

@@ -1,10 +1,12 @@
 #include "replica/range_cache.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 #include <utility>
 
 #include "core/limits.h"
+#include "merkle/hash.h"
 
 namespace starling::replica {
 namespace {
@@ -13,10 +15,12 @@ using core::limits::run_rows;
 
 constexpr std::size_t evictions_at_once_max = 4096;
 constexpr std::size_t idle_calls_max = 4096;
+constexpr std::size_t hints_per_run = 4;  // At least; fewer than twice as many.
+constexpr std::size_t rows_prefetched_max = 16;
 
-// Without its rows; with the node of the map and the blocks of the shared pointers.
+// Without its rows; with the node of the map, the hints, and the blocks of the shared pointers.
 std::size_t memory_of(const RangeCache::Run& run) {
-  return sizeof run + 160 + run.range.begin.capacity() + run.range.end.capacity();
+  return sizeof run + 208 + run.range.begin.capacity() + run.range.end.capacity();
 }
 
 // The rows of the listing, as they are after the changes.
@@ -45,6 +49,27 @@ CachedRow::CachedRow(core::BytesView key, const core::Record& record)
   bytes_.append(key).append(record.value);
 }
 
+std::span<const CachedRow> RangeCache::Run::rows_in(core::BytesView begin,
+                                                    core::BytesView end) const {
+  const auto place_of = [this](core::BytesView key) {
+    return std::ranges::lower_bound(*rows, key, {}, &CachedRow::key);
+  };
+  const std::span<const CachedRow> part{begin == range.begin ? rows->begin() : place_of(begin),
+                                        end == range.end ? rows->end() : place_of(end)};
+  for (const auto& row : part.first(std::min(part.size(), rows_prefetched_max))) {
+    __builtin_prefetch(row.key().data());
+  }
+  return part;
+}
+
+RangeCache::Run*& RangeCache::hint_for(core::BytesView begin) {
+  if (const auto wanted = std::bit_ceil(hints_per_run * (runs_.size() + 1));
+      wanted > hints_.size() || wanted < hints_.size() / 2) {
+    hints_ = std::vector<Run*>(wanted);
+  }
+  return hints_[merkle::value_hash(begin) & (hints_.size() - 1)];
+}
+
 RangeCache::ByBegin::iterator RangeCache::run_of(core::BytesView key) {
   if (last_ != runs_.end() && last_->second->range.contains(key)) return last_;
   auto at = runs_.upper_bound(key);
@@ -55,7 +80,13 @@ RangeCache::Run* RangeCache::find(core::BytesView place, core::Direction directi
   idle_calls_ = 0;
   auto at = runs_.end();
   if (direction == core::Direction::forwards) {
+    auto& hint = hint_for(place);
+    if (hint != nullptr && hint->range.begin == place) {
+      hint->is_used = true;
+      return hint;
+    }
     at = run_of(place);
+    if (at != runs_.end() && at->first == place) hint = at->second.get();
   } else if (auto above = runs_.lower_bound(place); above != runs_.begin()) {
     if (place <= (--above)->second->range.end) at = above;
   }
@@ -139,6 +170,7 @@ std::shared_ptr<RangeCache::Run> RangeCache::add(core::Range range, Rows rows) {
 RangeCache::ByBegin::iterator RangeCache::erase(ByBegin::iterator at) {
   bytes_ -= memory_of(*at->second) + at->second->bytes;
   last_ = runs_.end();
+  hint_for(at->first) = nullptr;
   return runs_.erase(at);
 }
 

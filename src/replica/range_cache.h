@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "core/range.h"
@@ -48,6 +49,9 @@ class RangeCache {
     std::shared_ptr<Rows> rows{};  // In key order. Null: only the count is kept.
     std::size_t bytes = 0;         // Memory of the rows.
     bool is_used = true;           // Since the eviction came by last.
+
+    // Requires that the rows are kept.
+    std::span<const CachedRow> rows_in(core::BytesView begin, core::BytesView end) const;
   };
   using Runs = std::vector<std::shared_ptr<Run>>;
   // What has changed since a listing was made. None: the record is gone, or a tombstone.
@@ -85,6 +89,7 @@ class RangeCache {
  private:
   using ByBegin = std::map<core::BytesView, std::shared_ptr<Run>>;  // The key lies in the run.
 
+  Run*& hint_for(core::BytesView begin);
   ByBegin::iterator run_of(core::BytesView key);
   std::shared_ptr<Run> add(core::Range range, Rows rows);
   void add_runs(core::Range range, Rows::iterator begin, Rows::iterator end, Runs& added);
@@ -92,6 +97,9 @@ class RangeCache {
 
   ByBegin runs_;
   ByBegin::iterator last_ = runs_.end();  // A command uses one run several times.
+  // By a hash of their begin: runs that were asked for from there. Most keys have only one run, and
+  // searching the map for it takes a tenth of the time of an HGETALL.
+  std::vector<Run*> hints_;
   std::size_t bytes_ = 0;
   std::size_t idle_calls_ = 0;  // Of limit().
   core::Bytes hand_;            // Where the eviction goes on (the CLOCK algorithm).

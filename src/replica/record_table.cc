@@ -388,7 +388,7 @@ RangeCache::Runs RecordTable::fill_range(std::list<RangeWatch>::iterator watch,
 
 // Runs that calls hold cannot be evicted. The other cache makes room for them.
 void RecordTable::limit_cache(std::size_t bytes_max) {
-  ranges_bytes_max_ = bytes_max / 2;
+  ranges_bytes_max_ = bytes_max / 4 * 3;
   limit_ranges();
   recent_.limit(bytes_max - std::min(bytes_max, ranges_.bytes()));
 }
@@ -435,17 +435,7 @@ bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
   written_ = batch;
   for (; !moves_.empty() && moves_.front().batch <= batch; --changes_max) {
     if (changes_max == 0) return false;
-    // The processor has not seen these records, and their places in the cache, since the last turn.
-    if (moves_.size() > 2 * moves_ahead) {
-      const auto& [place, busy] = *moves_[2 * moves_ahead].at;
-      __builtin_prefetch(&place);
-      __builtin_prefetch(&busy.stored.record.value);
-      __builtin_prefetch(&busy.batch);
-      const auto& sooner = *moves_[moves_ahead].at;
-      __builtin_prefetch(sooner.first.key.data());
-      __builtin_prefetch(sooner.second.stored.record.value.data());
-      recent_.expect(sooner.first.hash);
-    }
+    expect_next_moves();
     const auto move = std::move(moves_.front());
     moves_.pop_front();
     move_index(move);
@@ -453,6 +443,19 @@ bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
     release(move.at);
   }
   return true;
+}
+
+// The processor has not seen these records, and their places in the cache, since the last turn.
+void RecordTable::expect_next_moves() {
+  if (moves_.size() <= 2 * moves_ahead) return;
+  const auto& [place, busy] = *moves_[2 * moves_ahead].at;
+  __builtin_prefetch(&place);
+  __builtin_prefetch(&busy.stored.record.value);
+  __builtin_prefetch(&busy.batch);
+  const auto& sooner = *moves_[moves_ahead].at;
+  __builtin_prefetch(sooner.first.key.data());
+  __builtin_prefetch(sooner.second.stored.record.value.data());
+  recent_.expect(sooner.first.hash);
 }
 
 void RecordTable::move_index(const IndexMove& move) {

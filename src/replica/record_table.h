@@ -227,6 +227,7 @@ class RecordTable {
                 const std::optional<core::RecordHead>& after, bool is_loser);
   void note_in_ranges(BusyRecord at, bool was_there);
   RangeCache::Changes unwritten_in(const core::Range& range) const;
+  void expect_next_moves();
   void move_index(const IndexMove& move);
   void count(core::BytesView key, const core::RecordHead& head, bool added);
   void save_live_records();

@@ -110,22 +110,23 @@ Requests Replica::end_turn() {
   return outbox.end_turn(std::move(batch), now_.instant);
 }
 
-// The tree grows with the number of records. What exceeds its share of the memory, the cache gives,
-// and half as much again: the allocator cannot use all places that evicted records leave.
+// The record cache gives up memory for two reasons: a large tree, and large calls of clients.
 void Replica::limit_cache() {
   const auto bytes = options.recent_records_bytes;
+  // The tree counts one and a half times, because evicted records leave gaps that it cannot use.
   const auto tree_bytes = index.tree_bytes() / 2 * 3;
-  const auto excess = tree_bytes - std::min(tree_bytes, bytes / 3);
+  const auto for_tree = tree_bytes - std::min(tree_bytes, bytes / 3);
+
   if (now_.instant > large_call_at_ + core::limits::large_call_remembered) large_call_bytes_ = 0;
-  // The call that belongs to a large request or answer takes about twice as much again. The changes
-  // of a large call are in memory once more in the store.
+  // A request or reply is in memory about three times while its call runs. The changes of a call
+  // are there twice: here and in the store.
   const auto wanted = std::max(3 * clients_bytes_, 2 * large_call_bytes_);
+  // The log of cuts gives first: it drops old cuts, and has room that it does not use.
   const auto cuts_max = options.cut_sums_bytes_max;
   index.lend(std::min(wanted, cuts_max / 2));
-  // First they get what the cuts do not use.
-  const auto unused = cuts_max - std::min(cuts_max, index.settling_bytes());
-  const auto lent = std::min(wanted - std::min(wanted, unused), bytes / 5 * 4);
-  records.limit_cache(bytes - std::min(bytes, excess + lent));
+  const auto from_cuts = cuts_max - std::min(cuts_max, index.settling_bytes());
+  const auto for_calls = std::min(wanted - std::min(wanted, from_cuts), bytes / 5 * 4);
+  records.limit_cache(bytes - std::min(bytes, for_tree + for_calls));
 }
 
 void Replica::on_clients_hold(std::size_t bytes) {

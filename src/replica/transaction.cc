@@ -212,7 +212,7 @@ class Transaction::Walk {
                 std::min<core::BytesView>(rest.end, run->range.end)};
       if (is_skipped) {
         if (!skip_from(*run, rest, part)) break;
-      } else if (!visit(*run->rows, part)) {
+      } else if (!visit(*run, part)) {
         break;
       }
       if (part.begin == rest.begin && part.end == rest.end) break;
@@ -255,9 +255,8 @@ class Transaction::Walk {
   }
 
   // False: the walk ends.
-  bool visit(const RangeCache::Rows& all, const Span& part) {
-    const std::span cached{std::ranges::lower_bound(all, part.begin, {}, &CachedRow::key),
-                           std::ranges::lower_bound(all, part.end, {}, &CachedRow::key)};
+  bool visit(const RangeCache::Run& run, const Span& part) {
+    const auto cached = run.rows_in(part.begin, part.end);
     const auto slots = slots_in(part);
     if (slots.empty()) return visit(cached.size(), [&](auto at) { return cached[at].row(); });
     std::vector<types::Row> rows;
