@@ -47,7 +47,7 @@ std::optional<Ran> LocalCalls::run(LocalCall& call) {
 LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
   if (call.must_wait) return Outcome::must_wait;
   if (call.is_write && (!paused_.empty() || replica_.must_pause() ||
-                        (!call.asks_first && refusal_of(true, call.needs_room, call.keys)))) {
+                        (!call.asks_first && refusal_now(true, call.needs_room, call.keys)))) {
     return Outcome::must_wait;
   }
   auto& transaction = replica_.transaction;
@@ -111,7 +111,7 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, std::size_t value_byte
 }
 
 void LocalCalls::admit(LocalCall call) {
-  const auto why = refusal_of(call.is_write, call.needs_room, call.keys);
+  const auto why = refusal_now(call.is_write, call.needs_room, call.keys);
   if (why && !call.asks_first) return refuse(call, *why);
   // Only writes pause. The API layer keeps the order of the replies of one connection.
   if (call.is_write && !why && (replica_.must_pause() || !paused_.empty())) {
@@ -227,7 +227,7 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
                          std::size_t value_bytes) {
   // Checked again, because the state may have changed while the call waited: a node that gives up
   // its id, or whose disk is full, must not stamp another record.
-  const auto why = refusal_of(call.is_write, call.needs_room, call.keys);
+  const auto why = refusal_now(call.is_write, call.needs_room, call.keys);
   if (why && !call.asks_first) return refuse(call, *why);
   // Many writes may have waited for one record.
   if (call.is_write && !why && replica_.must_pause()) {
@@ -372,7 +372,7 @@ void LocalCalls::on_cancel(ClientId client) {
 void LocalCalls::resume() {
   while (!paused_.empty()) {
     const auto& first = paused_.front();
-    const auto why = refusal_of(first.is_write, first.needs_room, first.keys);
+    const auto why = refusal_now(first.is_write, first.needs_room, first.keys);
     if (!why && replica_.must_pause()) return;
     auto call = std::move(paused_.front());
     paused_.pop_front();
@@ -384,8 +384,8 @@ void LocalCalls::resume() {
   }
 }
 
-std::optional<Refusal> LocalCalls::refusal_of(bool is_write, bool needs_room,
-                                              std::span<const core::Bytes> keys) const {
+std::optional<Refusal> LocalCalls::refusal_now(bool is_write, bool needs_room,
+                                               std::span<const core::Bytes> keys) const {
   if (!is_write) return std::nullopt;
   // A call writes either rules or users' keys.
   const bool is_of_rules = !keys.empty() && core::is_in_a_space(keys.front()) &&

@@ -84,8 +84,8 @@ class LocalCalls {
   std::vector<core::Bytes> siblings_of(std::span<const core::Bytes> keys) const;
   void resume();
   // Why a call must be refused now; none: it may run or pause.
-  std::optional<Refusal> refusal_of(bool is_write, bool needs_room,
-                                    std::span<const core::Bytes> keys) const;
+  std::optional<Refusal> refusal_now(bool is_write, bool needs_room,
+                                     std::span<const core::Bytes> keys) const;
   void refuse(const LocalCall& call, Refusal why) { shared_.refuse(call.asker, why); }
 
   Shared& shared_;

@@ -88,7 +88,7 @@ std::span<const Command> subcommands_of(const Command& container) {
 }
 
 std::string complaint_about(const Arguments& arguments) {
-  if (auto refusal = refusal_of(arguments[0])) return *std::move(refusal);
+  if (auto refusal = why_unsupported(arguments[0])) return *std::move(refusal);
   constexpr std::size_t shown_bytes_max = 128;  // Of the name, and of all arguments together.
   std::string text = "ERR unknown command '" + arguments[0].substr(0, shown_bytes_max) +
                      "', with args beginning with: ";
@@ -101,7 +101,7 @@ std::string complaint_about(const Arguments& arguments) {
 
 std::string unknown_subcommand(const Command& container, core::BytesView subcommand) {
   const auto whole = std::string{container.name} + "|" + std::string{subcommand.substr(0, 32)};
-  if (auto refusal = refusal_of(whole)) return *std::move(refusal);
+  if (auto refusal = why_unsupported(whole)) return *std::move(refusal);
   constexpr std::size_t shown_bytes_max = 128;
   std::string name{container.name};
   std::ranges::transform(name, name.begin(), [](char byte) {

@@ -51,7 +51,7 @@ bool is_among(std::string_view names, const std::string& name) {
 
 }
 
-std::optional<std::string> refusal_of(core::BytesView name) {
+std::optional<std::string> why_unsupported(core::BytesView name) {
   std::string lower{name.substr(0, 32)};  // Longer than any name in the lists.
   std::ranges::transform(lower, lower.begin(), core::to_lower);
   if (lower.empty()) return std::nullopt;

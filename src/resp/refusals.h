@@ -10,6 +10,6 @@
 namespace starling::resp {
 
 // The error text for a command name, ignoring case; none when there is no specific reason.
-std::optional<std::string> refusal_of(core::BytesView name);
+std::optional<std::string> why_unsupported(core::BytesView name);
 
 }

@@ -233,6 +233,9 @@ TEST_CASE("a look at the next commands takes nothing and finds their keys") {
   CHECK(pass_command(input, words) == 2);
   CHECK(words[1] == "");
   CHECK(input.empty());
+  input = "*1\r\n$4\r\nPING\r\n";
+  CHECK(pass_command(input, words) == 1);
+  CHECK(input.empty());
   for (std::size_t size = 0; size < set.size(); ++size) {
     core::BytesView part = core::BytesView{set}.substr(0, size);
     CHECK(pass_command(part, words) == 0);
