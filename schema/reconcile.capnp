@@ -153,6 +153,8 @@ struct ProbeReply {
   sketch @11 :SketchOpening;
   # Instead of the opening division, if the probe has offered it. The answerer is current, and sets
   # neither givesOnly nor takesDeletesOnly.
+  differences @12 :UInt32;
+  # About so many keys differ, as the tallies show; 0: not estimated. Set in large clusters only.
 }
 
 struct MoreCells {

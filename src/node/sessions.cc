@@ -51,14 +51,16 @@ void Sessions::repair_now(core::NodeId peer) {
 
 void Sessions::update_local_state(bool is_ready) {
   const auto& stability = replica_.stability;
-  const reconcile::LocalState local_state{.is_ready = is_ready,
-                                          .is_frozen = shared_.is_frozen(),
-                                          .has_room = !replica_.disk.is_tight(),
-                                          .horizon = stability.horizon(),
-                                          .roster_hash = stability.roster_hash(),
-                                          .is_current = stability.is_current(),
-                                          .self = options_.id,
-                                          .membership_history = &stability.membership_history()};
+  const reconcile::LocalState local_state{
+      .is_ready = is_ready,
+      .is_frozen = shared_.is_frozen(),
+      .has_room = !replica_.disk.is_tight(),
+      .horizon = stability.horizon(),
+      .roster_hash = stability.roster_hash(),
+      .is_current = stability.is_current(),
+      .self = options_.id,
+      .membership_history = &stability.membership_history(),
+      .is_large = stability.member_count() > core::limits::small_cluster_members_max};
   if (local_state == reconcile_.local_state()) return;
   reconcile::Effects effects;
   reconcile_.set_local_state(local_state, replica_.present().instant, effects);

@@ -86,6 +86,13 @@ Verdict Answerer::on_probe(core::NodeId from, const Probe& probe, Objection obje
     known->terms = terms_of(from, probe);
     reply.gives_only = known->gives_only;
   }
+  const auto differences = reply.verdict == Verdict::differ
+                               ? differences_from(index_, local_state_, probe)
+                               : std::nullopt;
+  if (differences && local_state_.is_large) {
+    reply.differences =
+        static_cast<std::uint32_t>(std::min<std::uint64_t>(*differences, UINT32_MAX));
+  }
   if (reply.verdict == Verdict::differ && known == nullptr) {
     if (objection == Objection::crossed) {
       reply.verdict = Verdict::crossed;
@@ -93,12 +100,13 @@ Verdict Answerer::on_probe(core::NodeId from, const Probe& probe, Objection obje
       // This node can give during a bulk repair, but a peer that lacks little would find nothing.
       reply.gives_only = objection == Objection::busy;
       const bool is_useful = !reply.gives_only || lacks_many(probe);
-      const bool is_admitted = is_useful && admit(from, probe, reply.gives_only, now);
+      const bool is_admitted = is_useful && admit(from, probe, reply, now);
       if (!is_admitted) reply.verdict = Verdict::busy;
     }
   }
   if (reply.verdict == Verdict::differ) {
-    if (!reply.gives_only) reply.sketch = sketch_opening(index_, local_state_, probe);
+    if (differences && !reply.gives_only)
+      reply.sketch = sketch_opening(index_, probe, *differences);
     if (reply.sketch) {
       find_asker(from, probe.session)->has_sketch = true;
     } else if (auto division = opening_division(index_, probe.basis)) {
@@ -119,7 +127,8 @@ bool Answerer::lacks_many(const Probe& probe) const {
   return may_give_old && index_.root(probe.basis.cut).count > probe.root.count + bulk_records;
 }
 
-bool Answerer::admit(core::NodeId from, const Probe& probe, bool gives_only, core::Instant now) {
+bool Answerer::admit(core::NodeId from, const Probe& probe, const ProbeReply& reply,
+                     core::Instant now) {
   // A peer opens one repair with us at a time. A new one shows that the peer has ended the old one.
   if (probe.purpose == Purpose::repair) {
     const auto old = std::ranges::find_if(askers_, [&](const PeerSession& one) {
@@ -133,13 +142,16 @@ bool Answerer::admit(core::NodeId from, const Probe& probe, bool gives_only, cor
   if (static_cast<std::size_t>(same) >= limits::sessions_in_max) return false;
   const auto ours = index_.root(probe.basis.cut).count;
   const auto theirs = probe.root.count;
+  const bool gives_bulk = probe.purpose == Purpose::repair && local_state_.is_large &&
+                          records_to_get(theirs, ours, reply.differences) > bulk_records;
+  if (gives_bulk && !giving_.begin_copy(now)) return false;
   askers_.push_back({.peer = from,
                      .session = probe.session,
                      .purpose = probe.purpose,
                      .heard_at = now,
                      .terms = terms_of(from, probe),
-                     .gives_only = gives_only,
-                     .records = theirs - std::min(ours, theirs)});
+                     .gives_only = reply.gives_only,
+                     .records = records_to_get(ours, theirs, reply.differences)});
   return true;
 }
 

@@ -15,6 +15,7 @@
 #include "core/time.h"
 #include "merkle/index.h"
 #include "reconcile/effects.h"
+#include "reconcile/giving.h"
 #include "reconcile/list_job.h"
 #include "reconcile/listings.h"
 #include "reconcile/local_state.h"
@@ -27,8 +28,8 @@ namespace starling::reconcile {
 class Answerer {
  public:
   // All references must outlive the answerer.
-  Answerer(const merkle::Index& index, const LocalState& local_state)
-      : index_{index}, local_state_{local_state} {}
+  Answerer(const merkle::Index& index, const LocalState& local_state, Giving& giving)
+      : index_{index}, local_state_{local_state}, giving_{giving} {}
 
   // A reason not to admit a peer's session even if the roots differ.
   enum class Objection {
@@ -101,7 +102,7 @@ class Answerer {
   Verdict judge(const Probe& probe) const;
   stability::RepairTerms terms_of(core::NodeId from, const Probe& probe) const;
   bool lacks_many(const Probe& probe) const;
-  bool admit(core::NodeId from, const Probe& probe, bool gives_only, core::Instant now);
+  bool admit(core::NodeId from, const Probe& probe, const ProbeReply& reply, core::Instant now);
   PeerSession* find_asker(core::NodeId peer, SessionId session);
   void remove(core::NodeId peer, SessionId session);
   std::size_t jobs_of(core::NodeId peer, SessionId session) const;
@@ -119,6 +120,7 @@ class Answerer {
 
   const merkle::Index& index_;
   const LocalState& local_state_;
+  Giving& giving_;
   std::vector<PeerSession> askers_;
   std::list<Job> jobs_;
 };

@@ -118,6 +118,7 @@ struct ProbeReply {
   // Asks for no records but deletes: the answerer's disk has no room for others.
   bool takes_deletes_only = false;
   std::optional<SketchOpening> sketch{};  // Instead of the opening division.
+  std::uint32_t differences = 0;          // Estimated, in a large cluster only; else 0.
   friend bool operator==(const ProbeReply&, const ProbeReply&) = default;
 };
 

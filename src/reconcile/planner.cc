@@ -28,13 +28,6 @@ std::uint64_t differences_of_dense_piece(const SketchOpening& plan) {
   return plan.level == 0 ? 16 : 128;
 }
 
-std::uint64_t estimate_with(const Probe& probe, merkle::SketchTallies tallies,
-                            std::uint64_t records) {
-  for (std::size_t i = 0; i < tallies.size(); ++i) tallies[i] -= probe.tallies[i];
-  const auto [fewer, more] = std::minmax(records, probe.root.count);
-  return std::max({estimate_differences(tallies), more - fewer, std::uint64_t{1}});
-}
-
 }
 
 bool may_use_sketch(const merkle::Index& index, const LocalState& local_state, core::Cut cut) {
@@ -76,25 +69,33 @@ std::optional<SketchOpening> plan_for(const RepairSize& size) {
   return plan;
 }
 
-std::optional<SketchOpening> sketch_opening(const merkle::Index& index,
-                                            const LocalState& local_state, const Probe& probe) {
+std::optional<std::uint64_t> differences_from(const merkle::Index& index,
+                                              const LocalState& local_state, const Probe& probe) {
   const auto cut = probe.basis.cut;
   const bool is_offered = probe.purpose == Purpose::repair && probe.is_current &&
                           probe.tallies.size() == merkle::SketchTallies{}.size();
   if (!is_offered || !may_use_sketch(index, local_state, cut)) return std::nullopt;
-  auto first = index.sketch_part(0, first_key_cells_max, cut);
-  if (!first) return std::nullopt;
+  auto ours = index.sketch_part(0, 0, cut);
+  if (!ours) return std::nullopt;
+  for (std::size_t i = 0; i < ours->tallies.size(); ++i) ours->tallies[i] -= probe.tallies[i];
+  const auto records = index.root(cut).count;
+  const auto [fewer, more] = std::minmax(records, probe.root.count);
+  return std::max({estimate_differences(ours->tallies), more - fewer, std::uint64_t{1}});
+}
+
+std::optional<SketchOpening> sketch_opening(const merkle::Index& index, const Probe& probe,
+                                            std::uint64_t differences) {
+  const auto cut = probe.basis.cut;
   const auto records = index.root(cut).count;
   auto plan =
-      plan_for({.differences = estimate_with(probe, first->tallies, records),
+      plan_for({.differences = differences,
                 .records = std::max(records, probe.root.count),
                 .leaves = index.leaves(),
                 .sketch_cells = std::min<std::size_t>(index.sketch_cells(), probe.sketch_cells)});
   if (!plan) return std::nullopt;
   auto piece_cells = std::min(cells_to_tell_dense(*plan), first_piece_cells_max);
   if (const auto cells = cells_for(plan->expected); cells <= first_key_cells_max) {
-    first->cells.resize(cells);
-    plan->cells.of_keys = std::move(first->cells);
+    plan->cells.of_keys = index.sketch_part(0, static_cast<std::uint32_t>(cells), cut)->cells;
     piece_cells = plan->needs_pieces ? cells : 0;
   }
   if (piece_cells > 0) {

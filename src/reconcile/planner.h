@@ -8,6 +8,7 @@
 // for them. If that would read too many records for each difference, only the pieces of the tree
 // that differ are searched (pieces.h).
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -29,12 +30,25 @@ struct RepairSize {
   std::size_t sketch_cells = 0;  // Of the side that has fewer.
 };
 
+// About how many keys differ from those of the peer; none: there are no tallies to compare.
+std::optional<std::uint64_t> differences_from(const merkle::Index& index,
+                                              const LocalState& local_state, const Probe& probe);
+
+// How many records a side with `own` records will get from one with `others`: half of the
+// differences, shifted towards the side that has fewer.
+constexpr std::uint64_t records_to_get(std::uint64_t own, std::uint64_t others,
+                                       std::uint64_t differences) {
+  const auto fewest = own > others ? own - others : others - own;
+  return (std::max(differences, fewest) + others - own) / 2;
+}
+
 // An opening without cells. None: walk the tree.
 std::optional<SketchOpening> plan_for(const RepairSize& size);
 
 // The answer to a probe that differs, with its first cells. None: walk the tree.
-std::optional<SketchOpening> sketch_opening(const merkle::Index& index,
-                                            const LocalState& local_state, const Probe& probe);
+// `differences`: from differences_from().
+std::optional<SketchOpening> sketch_opening(const merkle::Index& index, const Probe& probe,
+                                            std::uint64_t differences);
 
 // The cells that usually decode so many differences.
 std::size_t cells_for(std::uint64_t differences);

@@ -27,6 +27,7 @@ bool ends_repairs(LocalState before, const LocalState& after) {
     before.horizon = after.horizon;
     before.roster_hash = after.roster_hash;
     before.is_current = after.is_current;
+    before.is_large = after.is_large;
   }
   return before != after;
 }
@@ -38,7 +39,7 @@ Reconcile::Reconcile(ReconcileOptions options, const merkle::Index& index, core:
       index_{index},
       prng_{prng.fork("sessions")},
       opening_{prng.fork("opening")},
-      answerer_{index, local_state_} {
+      answerer_{index, local_state_, giving_} {
   if (options.repair_bytes_per_second == 0) return;
   const auto burst = limits::session_credit * limits::batch_bytes_max;
   pace_.emplace(pacing::BucketOptions{options.repair_bytes_per_second, burst}, core::Instant{});
@@ -156,10 +157,14 @@ core::Result<void> Reconcile::on_reply(core::NodeId from, Message message, core:
   const auto id = std::visit([](const auto& one) { return one.session; }, message);
   auto& session = *sessions_.at(id);
   const bool was_bulk = session.is_bulk();
+  const bool gave_bulk = session.gives_bulk();
   auto good = session.on_message(std::move(message), now, effects);
   // Only the first answer shows how much a session has to move, so two bulk repairs may have been
   // opened together. One of them must end.
   if (!was_bulk && session.is_bulk() && has_bulk(id)) session.end_as_duplicate(now, effects);
+  if (!gave_bulk && session.gives_bulk() && !giving_.begin_copy(now)) {
+    session.end_as_duplicate(now, effects);
+  }
   if (good) opening_.on_heard(from);
   reap(now);
   return good;

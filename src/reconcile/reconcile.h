@@ -107,6 +107,7 @@ class Reconcile {
   LocalState local_state_;
   std::optional<pacing::TokenBucket> pace_;  // None: no limit.
   Opening opening_;
+  Giving giving_;
   Answerer answerer_;
   std::map<SessionId, std::unique_ptr<Session>> sessions_;
   // For each peer, since the last repair that came to its end: Session::were_cells_in_vain.

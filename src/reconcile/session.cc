@@ -5,6 +5,7 @@
 
 #include "core/guards.h"
 #include "core/limits.h"
+#include "reconcile/planner.h"
 #include "reconcile/size.h"
 
 namespace starling::reconcile {
@@ -232,7 +233,9 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
     gives_deletes_only_ = reply.takes_deletes_only;
     leaves_.set_terms(terms_);
     const auto ours = seams_.index.root(basis_.cut).count;
-    lacking_ = reply.count - std::min(ours, reply.count);
+    lacking_ = records_to_get(ours, reply.count, reply.differences);
+    gives_bulk_ = seams_.local_state.is_large && !reply.gives_only &&
+                  records_to_get(reply.count, ours, reply.differences) > bulk_records;
   }
   return {};
 }

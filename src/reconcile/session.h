@@ -82,6 +82,8 @@ class Session {
   // The session brings, or will bring, so many records that a second one would bring the same
   // again.
   bool is_bulk() const;
+  // In a large cluster: the same for the peer.
+  bool gives_bulk() const { return gives_bulk_ && state_ != State::finished; }
 
   State state() const { return state_; }
   const SessionOptions& options() const { return options_; }
@@ -188,7 +190,8 @@ class Session {
   stability::RepairTerms terms_;     // This and the next two: set by the first answer "differ".
   bool fetches_only_ = false;        // The peer asked for no records.
   bool gives_deletes_only_ = false;
-  std::uint64_t lacking_ = 0;    // The peer has so many records more than this node.
+  std::uint64_t lacking_ = 0;  // Records, as the first answer lets this node expect.
+  bool gives_bulk_ = false;
   std::uint64_t kept_back_ = 0;  // Records that differ and may not move.
   std::uint64_t coming_ = 0;     // While decoding: the records that the peer is expected to send.
   std::optional<Decoding> decoding_;

@@ -32,9 +32,8 @@ core::Result<void> Session::begin_sketch(const ProbeReply& reply) {
   // Every check has passed. From here on nothing can fail.
   has_used_sketch_ = true;
   decoding_.emplace(seams_.index, *reply.sketch, basis_.cut);
-  // Half of the differences, shifted towards the side that has fewer records.
   const auto ours = seams_.index.root(basis_.cut).count;
-  coming_ = (std::max(reply.count + reply.sketch->expected, ours) - ours) / 2;
+  coming_ = records_to_get(ours, reply.count, reply.sketch->expected);
   return {};
 }
 

@@ -130,6 +130,7 @@ void fields(auto& pass, Is<reconcile::ProbeReply> auto& reply) {
   pass(FIELD(GivesOnly), reply.gives_only);
   pass(FIELD(TakesDeletesOnly), reply.takes_deletes_only);
   pass.optional(FIELD(Sketch), reply.sketch);
+  pass(FIELD(Differences), reply.differences);
 }
 
 void fields(auto& pass, Is<reconcile::MoreCells> auto& more) {

@@ -40,7 +40,8 @@ struct Host {
 
   Filled filled{3000};
   LocalState local_state{.is_ready = true};
-  Answerer answerer{filled.index(), local_state};
+  Giving giving;
+  Answerer answerer{filled.index(), local_state, giving};
   Effects effects;
 };
 
@@ -102,6 +103,27 @@ TEST_CASE("a node that is busy with a bulk repair still gives to a peer that lac
   probe.session = {79};
   probe.horizon = host.local_state.horizon = {5};  // This node is behind: it may give little.
   CHECK(host.ask(probe, {7}, Answerer::Objection::busy).verdict == Verdict::busy);
+}
+
+TEST_CASE("in a large cluster a node pauses after it has given three copies, but only once") {
+  Host host;
+  auto probe = host.probe();
+  probe.root.count = 0;
+  const auto verdict_after = [&](core::Duration time) {
+    const auto verdict = host.answerer.on_probe(peer, probe, {}, noon + time, host.effects);
+    ++probe.session.value;
+    return verdict;
+  };
+  for (int copy = 0; copy < 5; ++copy) CHECK(verdict_after(0s) == Verdict::differ);
+  host.local_state.is_large = true;
+  for (int copy = 0; copy < 3; ++copy) CHECK(verdict_after(0s) == Verdict::differ);
+  CHECK(verdict_after(14s) == Verdict::busy);
+  probe.root.count = 3000 - bulk_records;
+  CHECK(verdict_after(14s) == Verdict::differ);  // That peer lacks few records.
+  probe.root.count = 0;
+  for (int copy = 0; copy < 9; ++copy) CHECK(verdict_after(15s) == Verdict::differ);
+  for (int copy = 0; copy < 3; ++copy) CHECK(verdict_after(1h) == Verdict::differ);
+  CHECK(verdict_after(1h) == Verdict::busy);
 }
 
 TEST_CASE("a comparison works with another roster and on a frozen node") {

@@ -1,0 +1,35 @@
+#pragma once
+// Spreads the load of bulk repairs in a large cluster. The first node that has the missing records
+// would send a copy to each of its neighbours, although these soon have other neighbours to ask. So
+// it pauses after three copies. It pauses only once: some hosts can reach no other node.
+
+#include <chrono>
+#include <cstddef>
+
+#include "core/time.h"
+
+namespace starling::reconcile {
+
+class Giving {
+ public:
+  bool is_pausing(core::Instant now) const {
+    return copies_ == copies_at_once && now < last_at_ + pause;
+  }
+  // A repair is about to give a peer many records. False: it must not do so now.
+  bool begin_copy(core::Instant now) {
+    if (is_pausing(now)) return false;
+    copies_ = now < last_at_ + counted_for ? copies_ + 1 : 1;
+    last_at_ = now;
+    return true;
+  }
+
+ private:
+  static constexpr std::size_t copies_at_once = 3;
+  static constexpr core::Duration pause = std::chrono::seconds{15};
+  static constexpr core::Duration counted_for = std::chrono::minutes{5};  // After the last copy.
+
+  std::size_t copies_ = 0;
+  core::Instant last_at_{};
+};
+
+}
