@@ -23,11 +23,8 @@ std::string text_of(const core::Bytes& key, const Rank& rank) {
 void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Batch& changes) {
   for (const auto& removal : changes.removals) remove(node, batch, removal, changes);
   for (const auto& one : changes.records) {
-    // A share counts again under a SET that had not seen it.
-    const bool is_back =
-        !core::is_share(one.key) &&
-        is_dead(nodes_[node].newest, nodes_[node].horizon, one.key, one.after.head);
-    if (is_back) add("nothing dead comes back", node, text_of(one.key, Rank{one.after.head}));
+    if (!is_back(nodes_[node], one)) continue;
+    add("nothing dead comes back", node, text_of(one.key, Rank{one.after.head}));
   }
   for (const auto& one : changes.records) change(node, batch, one);
   for (const auto& key : changes.rescues_dropped) nodes_[node].rescued.erase(key);
@@ -60,6 +57,16 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
       set_horizon(node, {node::decode_meta_number(bytes)});
     }
   }
+}
+
+bool Holdings::is_back(const Node& node, const ports::RecordChange& change) {
+  const auto& head = change.after.head;
+  // A share counts again under a SET that had not seen it.
+  if (!core::is_element(change.key) || core::is_share(change.key) || head.tombstone) return false;
+  const auto root = node.newest.find(core::Bytes{core::key_for_users(change.key)});
+  if (root == node.newest.end()) return false;
+  return higher(root->second.ended_for_good, types::final_floors(root->second.head, node.horizon))
+      .ends(false, head.stamp);
 }
 
 bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
@@ -138,7 +145,14 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const ports::RecordC
   const auto [newest, is_new] = node.newest.try_emplace(change.key, version);
   version.ended =
       higher(newest->second.ended, types::final_floors(newest->second.head, node.horizon));
-  if (!is_new && version.rank < newest->second.rank) {
+  const auto held = std::min(node.horizon, node.completeness);
+  version.ended_for_good =
+      higher(newest->second.ended_for_good, types::final_floors(newest->second.head, held));
+  // A node that is behind gives a life time an old stamp. It has no value that could come back.
+  const bool follows_purged = node.purged.contains(change.key) && head.tombstone &&
+                              head.stamp.origin == core::origin_without_floor &&
+                              head.made() > newest->second.head.made();
+  if (!is_new && version.rank < newest->second.rank && !follows_purged) {
     add("nothing older comes back", id,
         text_of(change.key, version.rank) + " after that " + text_of({}, newest->second.rank));
   }

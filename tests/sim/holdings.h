@@ -35,6 +35,9 @@ class Holdings {
     std::optional<core::Hlc> may_go;
     core::RecordHead head{};
     types::Floors ended{};  // Of a root: what earlier roots of its key have ended on this node.
+    // The same, without expiries that had passed the horizon while the node was behind. It may not
+    // have heard that they were prolonged, and then gets these elements again.
+    types::Floors ended_for_good{};
   };
   using Versions = std::map<core::Bytes, Version>;
   struct Image {
@@ -112,6 +115,7 @@ class Holdings {
   std::vector<const Node*> holders_of(core::NodeId id) const;
   bool was_dropped(core::NodeId id, const ports::Removal& removal) const;
   bool was_known_elsewhere(core::NodeId id, const ports::Removal& removal) const;
+  static bool is_back(const Node& node, const ports::RecordChange& change);
   // The root among `versions` has ended this element or share for good.
   static bool is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
                       const core::RecordHead& head);
