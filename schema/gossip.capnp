@@ -74,7 +74,7 @@ enum Route {
 }
 
 struct Wishes {
-  # Which messages the receiver is to forward to the sender; at first all. At most 2048 origins each.
+  # Which messages the receiver is to forward to the sender; at first all. At most 5120 origins each.
   wanted @0 :List(UInt64);
   # The sender has no parent in these trees. If it is the receiver's parent, the receiver has none either.
   unwanted @1 :List(UInt64);

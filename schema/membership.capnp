@@ -122,13 +122,13 @@ struct Introduction {
   historyId @3 :UInt64;
   # Names the membership history. Set once something was acknowledged in it; 0 before.
   roster @4 :List(RosterEntry);
-  # In order of ids, at most 2048. Includes the sender, unless it was forgotten.
+  # In order of ids, at most 5120. Includes the sender, unless it was forgotten.
   seen @5 :UInt64;
   # hlc of the newest record with the receiver's id that the sender ever held; 0: none. If the
   # receiver does not remember a stamp that new, it is running on an old copy of its store.
   wantsAnswer @6 :Bool;
   members @7 :List(MemberUpdate);
-  # In an answer within a small cluster: all other members that the sender knows, at most 2048.
+  # In an answer within a small cluster: all other members that the sender knows, at most 5120.
   uptime @8 :UInt64;
   # Milliseconds since the sender's process started. The receiver doubts its own clock if it differs
   # from that of a node that has run for longer.

@@ -111,15 +111,26 @@ struct Publication {
 }
 
 struct Survey {
-  # Asks all members of a large cluster whether they have this root. Each node passes it on once over
-  # all its links, and replies to the neighbour from which it came first.
+  # A question to all members. Each node passes it on once over all its links, and replies to the
+  # neighbour from which it came first. A node with another roster passes it on, but adds no answer.
   asker @0 :UInt64;
   number @1 :UInt64;
-  # Larger in each survey of the asker.
+  # Larger in each survey of the asker. It ends the one before it of the same topic.
   heartbeat @2 :Gossip.Heartbeat;
-  # Of the asker.
-  caller @3 :UInt64;
+  # Of the asker. For other topics than the root, only the hash of the roster is set.
+  dialler @3 :UInt64;
   # Not 0: nothing is asked, but this member is to dial the asker, which cannot reach it.
+  topic @4 :Topic;
+  key @5 :Data;
+  # Null unless the topic is a key.
+}
+
+enum Topic {
+  root @0;
+  # Which members have the root of the heartbeat?
+  key @1;
+  # What does each member hold of the key?
+  figures @2;
 }
 
 struct SurveyReply {
@@ -129,6 +140,30 @@ struct SurveyReply {
   equal @2 :Data;
   # A set of members of the asker's roster, as in Gossip.Level.
   different @3 :Data;
+  versions @4 :List(KeyVersion);
+  # At most 16. Members that hold a further one are left out.
+  figures @5 :List(MemberFigures);
+  # Only those that were in no earlier reply.
+}
+
+struct KeyVersion {
+  finding @0 :WhyReply;
+  # Without its number.
+  holders @1 :Data;
+  # A set of members.
+}
+
+struct MemberFigures {
+  # The largest number also stands for all larger ones.
+  place @0 :UInt32;
+  # Of the member in the asker's roster, from 0.
+  keys @1 :UInt32;
+  tombstones @2 :UInt32;
+  conflictsLastHour @3 :UInt32;
+  diskUsedPercent @4 :UInt32;
+  lagP99Ms @5 :UInt32;
+  # How long 99 % of the writes of others took to arrive; 0: none has arrived lately.
+  uptimeSeconds @6 :UInt32;
 }
 
 struct PublicationAck {
@@ -300,7 +335,7 @@ struct Hello {
 }
 
 struct Welcome {
-  # At most 1 MiB.
+  # At most 4 MiB.
   refusal @0 :Text;
   # Not empty: the invitation is not accepted, for this reason. Then the other fields are empty.
   secret @1 :Data;

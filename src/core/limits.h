@@ -172,7 +172,8 @@ inline constexpr std::size_t batch_bytes_max = 256 * 1024;
 inline constexpr std::size_t batch_bytes_least = 4 * 1024;
 inline constexpr std::size_t batch_records_max = 4096;
 inline constexpr std::size_t key_hash_bytes = 32;  // Of a node's key, in a roster.
-inline constexpr std::size_t roster_members_max = 2048;
+// Each takes a node some 700 bytes. With names of the usual length, all of them fit into a welcome.
+inline constexpr std::size_t roster_members_max = 5'120;
 // Ids that were forgotten. They are never dropped: each one keeps a lost or stolen host out. Enough
 // for five years if nine hosts lose their disks every day; 32 bytes each.
 inline constexpr std::size_t roster_forgotten_max = 16 * 1024;
@@ -433,8 +434,12 @@ inline constexpr std::size_t members_per_horizon_step = 300;
 inline constexpr std::uint64_t forwarded_age_ms_max = 30'000;
 // Of the records that repairs bring, a node forwards this many in a second.
 inline constexpr std::size_t repaired_forwarded_max = 64;
-// Surveys of all members in which a node takes part at a time. Each holds two sets of members.
+// Surveys of all members in which a node takes part at a time. Each holds some sets of members.
 inline constexpr std::size_t surveys_max = 32;
+// Versions of one key that a survey tells apart. Only a key that is being written has more.
+inline constexpr std::size_t survey_versions_max = 16;
+// A person waits. The replies of 1,250 members take half of this.
+inline constexpr auto survey_patience = 3s;
 
 // ---- disk -------------------------------------------------------------------------------------
 // When less is free on the disk of the store than it needs to flush, to compact and to delete,
@@ -489,8 +494,9 @@ inline constexpr int reservation_sending_seconds = 2;
 inline constexpr int reservation_waiting_seconds = 3;
 // A write pauses for seconds under load. A client that has closed its sending side gets this time.
 inline constexpr auto half_closed_patience = 10s;
-// A call whose elements take more memory makes caches and old cuts give way, for so long.
+// A call is large if its elements take more memory than this. The caches then shrink to make room.
 inline constexpr std::size_t large_call_bytes = 1024 * 1024;
+// They stay small for this time, because more such calls will probably follow.
 inline constexpr auto large_call_remembered = 3s;
 // Memory for each watched key, besides its bytes.
 inline constexpr std::size_t watched_key_bytes = 128;

@@ -327,6 +327,25 @@ std::string verified_json(const node::Verified& verified, std::uint64_t cursor) 
                {"counts_wrong", verified.counts_wrong}});
 }
 
+std::string survey_json(const node::FiguresReport& report, const MemberNames& names) {
+  auto members = Json::array();
+  for (const auto id : report.members) {
+    members.push_back(
+        {{"name", name_in(names, id)}, {"id", core::to_text(id)}, {"answered", false}});
+  }
+  for (const auto& one : report.answers) {
+    if (one.place >= members.size()) continue;
+    members[one.place].update({{"answered", true},
+                               {"keys", one.keys},
+                               {"tombstones", one.tombstones},
+                               {"conflicts_last_hour", one.conflicts_last_hour},
+                               {"disk_used_percent", one.disk_used_percent},
+                               {"record_lag_p99_ms", one.lag_p99_ms},
+                               {"uptime_ms", std::uint64_t{one.uptime_seconds} * 1000}});
+  }
+  return dump({{"type", "survey"}, {"members", std::move(members)}});
+}
+
 std::string adopted_json(const node::Adopted& adopted) {
   return dump({{"type", "adopt"}, {"adopted", adopted.was_behind}});
 }

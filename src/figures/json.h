@@ -43,6 +43,9 @@ std::string compare_entry_json(const node::CompareEntry& entry, const MemberName
                                core::Hlc now);
 std::string compare_summary_json(const node::CompareSummary& summary);
 
+// The figures of each member that has answered, and the names of the others.
+std::string survey_json(const node::FiguresReport& report, const MemberNames& names);
+
 // `cursor`: where to continue; 0: nothing is left.
 std::string verified_json(const node::Verified& verified, std::uint64_t cursor);
 std::string adopted_json(const node::Adopted& adopted);

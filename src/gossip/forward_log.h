@@ -9,11 +9,11 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "core/id_map.h"
 #include "core/ids.h"
 #include "core/stamp.h"
 #include "core/time.h"
@@ -64,7 +64,7 @@ class ForwardLog {
   std::size_t bytes_ = 0;
   std::uint64_t numbers_ = 0;
   std::uint64_t look_from_ = 1;  // Messages below this number wait for full windows.
-  std::map<core::NodeId, Window> windows_;
+  core::IdMap<Window> windows_;
 };
 
 }

@@ -4,11 +4,11 @@
 // the same as the one that a peer has confirmed, that peer receives it only at every 8th cut. After
 // a difference it receives the root once more, so that both sides know at once that they are equal.
 
-#include <map>
 #include <optional>
 #include <span>
 #include <vector>
 
+#include "core/id_map.h"
 #include "core/ids.h"
 #include "core/prng.h"
 #include "core/stamp.h"
@@ -69,7 +69,7 @@ class Heartbeats {
 
  private:
   core::Prng prng_;
-  std::map<core::NodeId, Peer> peers_;
+  core::IdMap<Peer> peers_;
   std::size_t turns_ = 0;
 };
 

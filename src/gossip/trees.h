@@ -16,6 +16,7 @@
 #include <map>
 #include <vector>
 
+#include "core/id_map.h"
 #include "core/ids.h"
 #include "gossip/messages.h"
 
@@ -69,8 +70,8 @@ class Trees {
 
   void lose_parent(core::NodeId origin, Tree& tree);
 
-  std::map<core::NodeId, Tree> trees_;
-  std::map<core::NodeId, Link> links_;
+  core::IdMap<Tree> trees_;
+  core::IdMap<Link> links_;
   std::map<core::NodeId, std::map<core::NodeId, bool>> wishes_;  // By peer and origin: is wanted.
 };
 

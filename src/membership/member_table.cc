@@ -73,18 +73,17 @@ void MemberTable::discount(const Member& member) {
 }
 
 bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
-  auto row = rows_.find(update.id);
-  if (row == rows_.end()) {
+  auto* row = row_of(update.id);
+  if (row == nullptr) {
     if (!make_room()) return false;
-    row = rows_.try_emplace(update.id).first;
-    row->second.id = update.id;
-    row->second.since = now;
-    row->second.heard_at = now;
+    row = (rows_[update.id] = std::make_unique<Member>()).get();
+    row->id = update.id;
+    row->since = row->heard_at = now;
   } else {
-    STARLING_ASSERT(overrules(update, row->second));
-    discount(row->second);
+    STARLING_ASSERT(overrules(update, *row));
+    discount(*row);
   }
-  auto& member = row->second;
+  auto& member = *row;
   if (member.state != update.state) member.since = now;
   if (member.incarnation != update.incarnation) member.told_incarnation.reset();
   member.name = update.name;
@@ -104,54 +103,43 @@ bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
 // member is alive would bring it back. The row that has been dead or left longest is dropped first.
 bool MemberTable::make_room() {
   if (rows_.size() < limits::roster_members_max) return true;
-  const auto gone_longest = std::ranges::min_element(rows_, {}, [](const auto& row) {
-    return std::pair{!row.second.is_gone(), row.second.since};
-  });
-  return gone_longest->second.is_gone() && erase(gone_longest->first);
+  const auto& gone_longest = *std::ranges::min_element(rows_, {}, [](const auto& row) {
+                                return std::pair{!row.second->is_gone(), row.second->since};
+                              })->second;
+  return gone_longest.is_gone() && erase(gone_longest.id);
 }
 
 bool MemberTable::erase(core::NodeId id) {
-  const auto row = rows_.find(id);
-  if (row == rows_.end()) return false;
-  discount(row->second);
-  rows_.erase(row);
-  return true;
+  if (const auto* row = find(id)) discount(*row);
+  return rows_.erase(id) > 0;
 }
 
 void MemberTable::heard(core::NodeId id, core::Instant at) {
-  if (const auto row = rows_.find(id); row != rows_.end()) {
-    row->second.heard_at = std::max(row->second.heard_at, at);
-  }
+  if (auto* row = row_of(id)) row->heard_at = std::max(row->heard_at, at);
 }
 
 void MemberTable::reached_through(core::NodeId id, core::NodeId helper) {
-  if (const auto row = rows_.find(id); row != rows_.end()) row->second.helper = helper;
+  if (auto* row = row_of(id)) row->helper = helper;
 }
 
 bool MemberTable::may_remind(core::NodeId id, core::Instant now, core::Duration pause) {
-  const auto row = rows_.find(id);
-  if (row == rows_.end()) return false;
-  auto& reminded_at = row->second.reminded_at;
-  if (reminded_at && now < *reminded_at + pause) return false;
-  reminded_at = now;
+  auto* row = row_of(id);
+  if (row == nullptr || (row->reminded_at && now < *row->reminded_at + pause)) return false;
+  row->reminded_at = now;
   return true;
 }
 
 void MemberTable::measured(core::NodeId id, core::Duration rtt) {
-  const auto row = rows_.find(id);
-  if (row == rows_.end()) return;
-  auto& smoothed = row->second.rtt;
-  smoothed = smoothed ? (*smoothed * 7 + rtt) / 8 : rtt;
+  if (auto* row = row_of(id)) row->rtt = row->rtt ? (*row->rtt * 7 + rtt) / 8 : rtt;
 }
 
 void MemberTable::told(core::NodeId id, std::uint64_t incarnation) {
-  if (const auto row = rows_.find(id); row != rows_.end())
-    row->second.told_incarnation = incarnation;
+  if (auto* row = row_of(id)) row->told_incarnation = incarnation;
 }
 
 core::Instant MemberTable::heard_longest_ago() const {
   auto earliest = core::Instant::max();
-  for (const auto& [id, member] : rows_) {
+  for (const auto& member : rows()) {
     if (!member.is_gone()) earliest = std::min(earliest, member.heard_at);
   }
   return earliest;
@@ -159,25 +147,25 @@ core::Instant MemberTable::heard_longest_ago() const {
 
 const Member* MemberTable::find(core::NodeId id) const {
   const auto row = rows_.find(id);
-  return row == rows_.end() ? nullptr : &row->second;
+  return row == rows_.end() ? nullptr : row->second.get();
 }
+
+Member* MemberTable::row_of(core::NodeId id) { return const_cast<Member*>(find(id)); }
 
 std::vector<core::NodeId> MemberTable::alive() const {
   std::vector<core::NodeId> ids;
   ids.reserve(alive_count_);
-  for (const auto& [id, member] : rows_) {
-    if (!member.is_gone()) ids.push_back(id);
+  for (const auto& member : rows()) {
+    if (!member.is_gone()) ids.push_back(member.id);
   }
   return ids;
 }
 
 std::optional<core::NodeId> MemberTable::next_gone(core::NodeId after) const {
   if (alive_count_ == rows_.size()) return std::nullopt;
-  auto row = rows_.upper_bound(after);
-  for (;;) {
+  for (auto row = rows_.lower_bound({after.value + 1});; ++row) {
     if (row == rows_.end()) row = rows_.begin();
-    if (row->second.is_gone()) return row->first;
-    ++row;
+    if (row->second->is_gone()) return row->first;
   }
 }
 

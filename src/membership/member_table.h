@@ -5,12 +5,14 @@
 //   alive ◀──▶ suspect ──▶ dead        a newer incarnation leads from any state back to alive;
 //     └───────────┴──────▶ left        within one incarnation a state moves only to the right
 
-#include <map>
+#include <memory>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "core/id_map.h"
 #include "core/result.h"
 #include "core/time.h"
 #include "membership/messages.h"
@@ -63,8 +65,6 @@ std::uint64_t hash_of(core::NodeId id, std::uint64_t incarnation, MemberState st
 
 class MemberTable {
  public:
-  using Rows = std::map<core::NodeId, Member>;
-
   // Stores the claim in the member's row, and creates the row if there is none. `update` must
   // overrule an existing row. Returns false when the table is full of members that are not gone.
   bool put(const MemberUpdate& update, core::Instant now);
@@ -83,7 +83,10 @@ class MemberTable {
   // Null when unknown; valid until the next put.
   const Member* find(core::NodeId id) const;
 
-  const Rows& rows() const { return rows_; }
+  // In order of ids.
+  auto rows() const {
+    return std::views::transform(rows_, [](auto& row) -> const Member& { return *row.second; });
+  }
   // All members that are neither dead nor left, in order of ids. Suspects are included.
   std::vector<core::NodeId> alive() const;
   std::size_t alive_count() const { return alive_count_; }
@@ -101,12 +104,13 @@ class MemberTable {
   std::optional<core::NodeId> next_gone(core::NodeId after) const;
 
  private:
+  Member* row_of(core::NodeId id);
   bool make_room();
   // Add a row to the sums below, and take it out again.
   void count(const Member& member);
   void discount(const Member& member);
 
-  Rows rows_;
+  core::IdMap<std::unique_ptr<Member>> rows_;
   std::size_t alive_count_ = 0;
   std::multiset<std::uint16_t> syncing_later_;  // Without zeros.
   PartHashes parts_ = PartHashes(part_count);

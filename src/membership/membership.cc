@@ -128,8 +128,8 @@ std::vector<MemberUpdate> Membership::claims_in(PartSet parts) const {
   std::vector<MemberUpdate> claims;
   if (parts == 0) return claims;
   if (is_in(parts, self_.id)) claims.push_back(self_);
-  for (const auto& [id, member] : table_.rows()) {
-    if (is_in(parts, id)) claims.push_back(member.claim());
+  for (const auto& member : table_.rows()) {
+    if (is_in(parts, member.id)) claims.push_back(member.claim());
   }
   return claims;
 }

@@ -33,8 +33,8 @@ std::optional<core::NodeId> ProbeOrder::next(const MemberTable& table) {
 std::vector<core::NodeId> ProbeOrder::pick(const MemberTable& table, std::size_t count,
                                            core::NodeId except) {
   std::vector<core::NodeId> ids;
-  for (const auto& [id, member] : table.rows()) {
-    if (member.state == MemberState::alive && id != except) ids.push_back(id);
+  for (const auto& member : table.rows()) {
+    if (member.state == MemberState::alive && member.id != except) ids.push_back(member.id);
   }
   shuffle(ids);
   if (ids.size() > count) ids.resize(count);

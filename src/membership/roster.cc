@@ -4,6 +4,7 @@
 #include <initializer_list>
 #include <ranges>
 #include <span>
+#include <tuple>
 #include <utility>
 
 #include "core/limits.h"
@@ -127,21 +128,24 @@ std::string called(const Contact& member) {
   return member.name + " (" + core::to_text(member.id) + ")";
 }
 
-Roster::Roster(const Contact& alone) : contacts_{{alone.id, alone}} {
-  membership_history_.add({.id = alone.id});
+Roster::Roster(const Contact& alone) : Roster{} {
+  shared_->history.add({.id = alone.id});
+  shared_->contacts.emplace(alone.id, alone);
 }
 
-core::Result<Roster> Roster::from(const RosterContents& contents) {
+Roster::Shared& Roster::to_change() {
+  if (shared_.use_count() > 1) shared_ = std::make_shared<Shared>(*shared_);
+  return *shared_;
+}
+
+core::Result<Roster> Roster::from(RosterContents contents) {
   std::vector<stability::MembershipInterval> members;
-  Roster roster;
   for (const auto& entry : contents.entries) {
     if (auto fine = check_entry(entry); !fine) return std::unexpected{fine.error()};
-    const auto& [interval, name, address, key, inviter, key_changes] = entry;
-    members.push_back(interval);
-    roster.contacts_.emplace(interval.id,
-                             Contact{interval.id, name, address, key, inviter, key_changes});
+    members.push_back(entry.interval);
   }
-  auto& membership_history = roster.membership_history_;
+  Roster roster;
+  auto& [membership_history, contacts] = *roster.shared_;
   const bool are_members = std::ranges::all_of(members, &stability::MembershipInterval::is_member);
   const bool is_any_member =
       std::ranges::any_of(contents.forgotten, &stability::MembershipInterval::is_member);
@@ -156,20 +160,25 @@ core::Result<Roster> Roster::from(const RosterContents& contents) {
   }
   if (auto fine = check_size(membership_history); !fine) return std::unexpected{fine.error()};
   membership_history.set_history_id(contents.history_id);
+  contacts.reserve(members.size());
+  for (auto& [interval, name, address, key, inviter, key_changes] : contents.entries) {
+    contacts.emplace(interval.id, {interval.id, std::move(name), std::move(address), std::move(key),
+                                   inviter, std::move(key_changes)});
+  }
   return roster;
 }
 
 Roster Roster::of_forgotten(const Roster& roster, const Roster& there) {
-  auto forgotten = roster.membership_history_.forgotten();
+  auto forgotten = roster.membership_history().forgotten();
   std::erase_if(forgotten, [&](const auto& interval) { return there.contains(interval.id); });
   Roster kept;
-  kept.membership_history_.add(forgotten);
+  kept.shared_->history.add(forgotten);
   return kept;
 }
 
 Roster Roster::with(const Roster& other) const {
-  auto membership_history = membership_history_;
-  membership_history.add(other.membership_history_.intervals());
+  auto membership_history = shared_->history;
+  membership_history.add(other.membership_history().intervals());
   auto both = *this;
   // If there are too many, those of this roster are the newer ones.
   static_cast<void>(both.follow(std::move(membership_history), other));
@@ -177,18 +186,18 @@ Roster Roster::with(const Roster& other) const {
 }
 
 std::vector<core::NodeId> Roster::ids() const {
-  return {std::views::keys(contacts_).begin(), std::views::keys(contacts_).end()};
+  return {std::views::keys(contacts()).begin(), std::views::keys(contacts()).end()};
 }
 
 const Contact* Roster::find(core::NodeId id) const {
-  const auto found = contacts_.find(id);
-  return found == contacts_.end() ? nullptr : &found->second;
+  const auto found = contacts().find(id);
+  return found == contacts().end() ? nullptr : &found->second;
 }
 
 std::vector<core::NodeId> Roster::called(std::string_view text) const {
   if (const auto id = core::from_hex(text); id && contains({*id})) return {{*id}};
   std::vector<core::NodeId> called;
-  for (const auto& [id, contact] : contacts_) {
+  for (const auto& [id, contact] : contacts()) {
     if (contact.name == text || contact.address == text) called.push_back(id);
   }
   return called;
@@ -196,7 +205,7 @@ std::vector<core::NodeId> Roster::called(std::string_view text) const {
 
 std::set<Address> Roster::addresses_without(core::NodeId id) const {
   std::set<Address> addresses;
-  for (const auto& [other, contact] : contacts_) {
+  for (const auto& [other, contact] : contacts()) {
     if (other != id && !contact.address.empty()) addresses.insert(contact.address);
   }
   return addresses;
@@ -204,10 +213,10 @@ std::set<Address> Roster::addresses_without(core::NodeId id) const {
 
 PartHashes Roster::parts() const {
   PartHashes parts(part_count);
-  for (const auto& interval : membership_history_.intervals()) {
+  for (const auto& interval : membership_history().intervals()) {
     parts[part_of(interval.id)] += stability::hash_of(interval);
   }
-  for (const auto& [id, contact] : contacts_) parts[part_of(id)] += with_keys(id.value, contact);
+  for (const auto& [id, contact] : contacts()) parts[part_of(id)] += with_keys(id.value, contact);
   return parts;
 }
 
@@ -216,12 +225,13 @@ core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sen
   auto whole = this->contents(~sent);
   whole.history_id = contents.history_id;
   const auto add = [](auto& ours, const auto& more, auto id_of) {
-    ours.insert(ours.end(), more.begin(), more.end());
-    std::ranges::sort(ours, {}, id_of);
+    const auto added = ours.insert(ours.end(), more.begin(), more.end());
+    std::ranges::sort(added, ours.end(), {}, id_of);
+    std::ranges::inplace_merge(ours, added, {}, id_of);
   };
   add(whole.entries, contents.entries, [](const RosterEntry& entry) { return entry.interval.id; });
   add(whole.forgotten, contents.forgotten, &stability::MembershipInterval::id);
-  auto roster = from(whole);
+  auto roster = from(std::move(whole));
   if (roster && roster->parts() != theirs) {
     return core::fail(core::Errc::malformed, "a roster that does not match its hashes");
   }
@@ -229,13 +239,13 @@ core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sen
 }
 
 RosterContents Roster::contents(PartSet parts) const {
-  RosterContents contents{.history_id = membership_history_.history_id(),
-                          .forgotten = membership_history_.forgotten()};
+  RosterContents contents{.history_id = membership_history().history_id(),
+                          .forgotten = membership_history().forgotten()};
   std::erase_if(contents.forgotten,
                 [&](const auto& interval) { return !is_in(parts, interval.id); });
-  for (const auto& [id, contact] : contacts_) {
+  for (const auto& [id, contact] : contacts()) {
     if (!is_in(parts, id)) continue;
-    contents.entries.push_back({*membership_history_.find(id), contact.name, contact.address,
+    contents.entries.push_back({*membership_history().find(id), contact.name, contact.address,
                                 contact.key, contact.inviter, contact.key_changes});
   }
   return contents;
@@ -244,42 +254,46 @@ RosterContents Roster::contents(PartSet parts) const {
 core::Result<void> Roster::follow(stability::MembershipHistory membership_history,
                                   const Roster& theirs) {
   if (auto fine = check_size(membership_history); !fine) return fine;
-  std::map<core::NodeId, Contact> contacts;
-  for (const auto id : membership_history.members()) {
+  const auto members = membership_history.members();
+  core::IdMap<Contact> followed;
+  followed.reserve(members.size());
+  for (const auto id : members) {
     const auto* there = theirs.find(id);
     const auto* here = find(id);
-    auto& contact = contacts[id];
+    auto& contact = followed[id];
     contact = here != nullptr ? *here : there != nullptr ? *there : Contact{id};
     if (there == nullptr) continue;
     if (contact.address.empty()) contact.address = there->address;
     combine_keys(contact, *there);
   }
-  membership_history_ = std::move(membership_history);
-  contacts_ = std::move(contacts);
+  // Equal rosters go on sharing their memory.
+  Shared next{std::move(membership_history), std::move(followed)};
+  if (next != *shared_) shared_ = std::make_shared<Shared>(std::move(next));
   return {};
 }
 
 bool Roster::set_contact(const Contact& present) {
-  const auto found = contacts_.find(present.id);
-  if (found == contacts_.end()) return false;
-  auto& known = found->second;
-  bool is_new = false;
-  const auto take = [&](auto& field, const auto& value) {
-    is_new = is_new || field != value;
-    field = value;
-  };
-  if (!present.name.empty()) take(known.name, present.name);
-  if (has_host(present.address)) take(known.address, present.address);
-  if (known.key.empty()) take(known.key, present.key);
-  if (present.inviter) take(known.inviter, present.inviter);
-  return is_new;
+  const auto* const known = find(present.id);
+  if (known == nullptr) return false;
+  const auto& name = present.name.empty() ? known->name : present.name;
+  const auto& address = has_host(present.address) ? present.address : known->address;
+  const auto& key = known->key.empty() ? present.key : known->key;
+  const auto inviter = present.inviter ? present.inviter : known->inviter;
+  if (std::tie(name, address, key, inviter) ==
+      std::tie(known->name, known->address, known->key, known->inviter)) {
+    return false;
+  }
+  Contact changed{present.id, name, address, key, inviter, known->key_changes};
+  to_change().contacts.at(present.id) = std::move(changed);
+  return true;
 }
 
 bool Roster::set_keys(const Contact& member) {
-  const auto found = contacts_.find(member.id);
-  if (found == contacts_.end()) return false;
-  auto& contact = found->second;
-  if (contact.key == member.key && contact.key_changes == member.key_changes) return false;
+  const auto* const known = find(member.id);
+  if (known == nullptr || (known->key == member.key && known->key_changes == member.key_changes)) {
+    return false;
+  }
+  auto& contact = to_change().contacts.at(member.id);
   contact.key = member.key;
   contact.key_changes = member.key_changes;
   return true;
@@ -287,7 +301,7 @@ bool Roster::set_keys(const Contact& member) {
 
 std::uint32_t Roster::hash_of_keys() const {
   std::uint64_t hash = 0;
-  for (const auto& [id, contact] : contacts_) hash = with_keys(hash, contact);
+  for (const auto& [id, contact] : contacts()) hash = with_keys(hash, contact);
   return static_cast<std::uint32_t>(hash);
 }
 
@@ -329,7 +343,7 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
   if (!reader.is_at_end() || reader.is_short()) {
     return core::fail(core::Errc::malformed, "cut short, or followed by extra bytes");
   }
-  return from(contents);
+  return from(std::move(contents));
 }
 
 }

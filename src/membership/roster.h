@@ -2,15 +2,18 @@
 // The members whose records count (stability/membership_history.h), with their names and addresses.
 // Every heartbeat and session carries the hash of the roster: roots of different rosters cannot be
 // compared.
+//
+// A node holds its roster several times. So copies share their memory until one of them changes.
 
 #include <cstdint>
-#include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "core/bytes.h"
+#include "core/id_map.h"
 #include "core/limits.h"
 #include "core/result.h"
 #include "membership/messages.h"
@@ -28,25 +31,28 @@ inline constexpr std::size_t forgotten_held_max = 2 * forgotten_max;
 
 class Roster {
  public:
-  Roster() = default;
+  Roster() : shared_{std::make_shared<Shared>()} {}
+  // Also used for moving, so that no roster is left without contents.
+  Roster(const Roster&) = default;
+  Roster& operator=(const Roster&) = default;
   // A roster with one member and an empty history.
   explicit Roster(const Contact& alone);
   // Fails on an id that is zero, repeated or out of order, on too many entries, and on a text that
   // is too long.
-  static core::Result<Roster> from(const RosterContents& contents);
+  static core::Result<Roster> from(RosterContents contents);
   // What a node that takes a new id keeps of its roster: the forgotten ids. Those that are members
   // in `there` are left out.
   static Roster of_forgotten(const Roster& roster, const Roster& there = {});
   // A list of the members and forgotten ids of both. To unite two clusters: stability/meeting.h.
   Roster with(const Roster& other) const;
 
-  const stability::MembershipHistory& membership_history() const { return membership_history_; }
-  bool contains(core::NodeId id) const { return membership_history_.contains(id); }
+  const stability::MembershipHistory& membership_history() const { return shared_->history; }
+  bool contains(core::NodeId id) const { return shared_->history.contains(id); }
   std::vector<core::NodeId> ids() const;
-  std::size_t size() const { return contacts_.size(); }
-  std::uint64_t hash() const { return membership_history_.hash(); }
+  std::size_t size() const { return shared_->contacts.size(); }
+  std::uint64_t hash() const { return shared_->history.hash(); }
   // In order of ids; exactly one contact for each member.
-  const std::map<core::NodeId, Contact>& contacts() const { return contacts_; }
+  const core::IdMap<Contact>& contacts() const { return shared_->contacts; }
   // Null when `id` is not a member; valid until the roster changes.
   const Contact* find(core::NodeId id) const;
   // The members with this name, id (in hexadecimal digits) or address. May be none or several; an
@@ -69,7 +75,7 @@ class Roster {
   core::Result<void> follow(stability::MembershipHistory membership_history,
                             const Roster& theirs = {});
   // Gives the history its id, without which no horizon moves (stability/membership_history.h).
-  void begin() { membership_history_.begin(); }
+  void begin() { to_change().history.begin(); }
   // Takes over the present name and address of a member; empty ones are ignored, and so is a key if
   // one is known. Returns true when something is new.
   bool set_contact(const Contact& present);
@@ -86,11 +92,19 @@ class Roster {
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);
 
-  friend bool operator==(const Roster&, const Roster&) = default;
+  friend bool operator==(const Roster& a, const Roster& b) {
+    return a.shared_ == b.shared_ || *a.shared_ == *b.shared_;
+  }
 
  private:
-  stability::MembershipHistory membership_history_;
-  std::map<core::NodeId, Contact> contacts_;
+  struct Shared {
+    stability::MembershipHistory history;
+    core::IdMap<Contact> contacts;
+    friend bool operator==(const Shared&, const Shared&) = default;
+  };
+  Shared& to_change();
+
+  std::shared_ptr<Shared> shared_;  // With copies of this roster. Never null.
 };
 
 }

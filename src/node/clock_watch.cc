@@ -68,7 +68,7 @@ void ClockWatch::on_introduced(core::NodeId peer, bool has_run_for_longer) {
 }
 
 void ClockWatch::keep_only(const std::function<bool(core::NodeId)>& counts) {
-  std::erase_if(heard_, [&](const auto& entry) { return !counts(entry.first); });
+  heard_.erase_if([&](const auto& entry) { return !counts(entry.first); });
   std::erase_if(elders_, [&](core::NodeId elder) { return !counts(elder); });
 }
 

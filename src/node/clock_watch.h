@@ -15,12 +15,12 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <set>
 #include <vector>
 
 #include "core/common_clock.h"
+#include "core/id_map.h"
 #include "core/ids.h"
 #include "core/stamp.h"
 #include "core/time.h"
@@ -98,7 +98,7 @@ class ClockWatch {
   bool has_met_peer_ = false;
   bool is_confirmed_ = false;
   std::set<core::NodeId> elders_;  // Peers that have run for longer; empty once one has confirmed.
-  std::map<core::NodeId, Heard> heard_;
+  core::IdMap<Heard> heard_;
 
   std::optional<core::Instant> started_at_;
   std::optional<core::Instant> ahead_since_;  // Our stamps are far ahead of our clock since then.

@@ -66,8 +66,8 @@ core::Result<Compares::Side> Compares::find(const std::string& called) const {
   };
   if (is_called(self())) return self();
   std::vector<Side> found;
-  for (const auto& [id, member] : members_.members().rows()) {
-    const Side side{id, member.name, member.address};
+  for (const auto& member : members_.members().rows()) {
+    const Side side{member.id, member.name, member.address};
     if (is_called(side)) found.push_back(side);
   }
   if (found.empty()) return core::fail(core::Errc::refused, "no member is called " + called);

@@ -167,9 +167,9 @@ using Event =
     std::variant<TimePassed, DatagramReceived, LinkUp, AddressChanged, BeaconReceived, DialAnswered,
                  PeerRefused, CopyFound, HostLetIn, LinkDown, LinkEnded, LinkMoved, FrameReceived,
                  LinkDrained, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
-                 LocalConflicts, LocalCompare, LocalWhy, LocalWait, LocalRescue, LocalVerify,
-                 LocalCancel, LocalAdmin, LocalForget, LocalReunite, Welcomed, KeyRotated,
-                 LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish,
-                 Listen>;
+                 LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalRescue,
+                 LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalReunite, Welcomed,
+                 KeyRotated, LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine,
+                 Publish, Listen>;
 
 }

@@ -8,10 +8,10 @@
 // A neighbour that has missed a message has not forwarded it either. So a few recent records that a
 // repair has brought go to all neighbours, and on from each one that had missed them, too.
 
-#include <map>
 #include <optional>
 #include <vector>
 
+#include "core/id_map.h"
 #include "gossip/forward_log.h"
 #include "gossip/trees.h"
 #include "node/neighbours.h"
@@ -69,7 +69,7 @@ class Forwarding {
   const Neighbours& neighbours_;
   gossip::Trees trees_;
   gossip::ForwardLog log_;
-  std::map<core::NodeId, Unacknowledged> unacknowledged_;
+  core::IdMap<Unacknowledged> unacknowledged_;
   core::Cut cut_;
   std::size_t repaired_ = 0;  // Records forwarded for that reason since the last cut.
 };

@@ -71,8 +71,7 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
     return;
   }
   if (decoded->contains(options_.id)) {
-    persisted_ = *persisted.roster;
-    next_roster_ = *decoded;
+    persisted_ = next_roster_ = *decoded;
     set_roster(*std::move(decoded));
   } else if (core::holds(core::Guard::forgotten_stay)) {
     // The store has a new id.
@@ -191,8 +190,8 @@ bool Joining::misses_member() const {
 
 core::Bytes Joining::places_met() const {
   std::set<std::string> lines;
-  for (const auto id : roster_.ids()) {
-    if (const auto place = links_.met_at(id); !place.empty()) {
+  for (const auto id : links_.placed()) {
+    if (const auto place = links_.met_at(id); !place.empty() && roster_.contains(id)) {
       lines.insert(core::to_text(id) + " " + place);
     }
   }
@@ -310,15 +309,18 @@ membership::Contact Joining::with_keys(core::NodeId peer, std::span<const core::
 }
 
 void Joining::drop_old_keys() {
-  for (const auto& [id, member] : next_roster_.contacts()) {
-    const auto keys = links_.keys_of(id);
-    const auto* const former = roster_.find(id);
-    // Without a link, datagrams may still come from a copy.
-    const bool is_old =
-        keys.empty() ? former != nullptr && former->key != member.key : keys.back() != member.key;
-    if (id != options_.id && is_old) {
-      out_.at_once(DropLink{id, "it uses an old key of that member", true});
-    }
+  const auto drop_if_old = [this](core::NodeId id, const core::Bytes& key) {
+    const auto* const member = next_roster_.find(id);
+    if (id == options_.id || member == nullptr || member->key == key) return;
+    out_.at_once(DropLink{id, "it uses an old key of that member", true});
+  };
+  for (const auto id : links_.up()) {
+    if (const auto keys = links_.keys_of(id); !keys.empty()) drop_if_old(id, keys.back());
+  }
+  if (next_roster_ == roster_) return;
+  // Without a link, datagrams may still come from a copy.
+  for (const auto& [id, former] : roster_.contacts()) {
+    if (links_.keys_of(id).empty()) drop_if_old(id, former.key);
   }
 }
 
@@ -392,9 +394,7 @@ void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
     ours.parts = parts_;
     ours.parts_sent = parts;
   } else if (!wants_answer) {
-    for (const auto& [id, member] : members_.members().rows()) {
-      ours.members.push_back(member.claim());
-    }
+    for (const auto& member : members_.members().rows()) ours.members.push_back(member.claim());
   }
   out_.at_once(SendFrame{peer, {replica_.hlc(), std::move(ours)}});
 }
@@ -641,18 +641,17 @@ void Joining::persist_roster() {
   patience_.reset();
   // An operator may name a member as `starling members` shows it.
   next_roster_.set_contact(self());
-  for (const auto& [id, member] : members_.members().rows()) {
-    next_roster_.set_contact({id, member.name, member.address});
+  for (const auto& member : members_.members().rows()) {
+    next_roster_.set_contact({member.id, member.name, member.address});
   }
   drop_old_keys();
-  auto encoded = next_roster_.encode();
-  if (encoded == persisted_) return;
-  persisted_ = encoded;
+  if (next_roster_ == persisted_) return;
+  persisted_ = next_roster_;
   put_in_force_at_ = replica_.present().instant;
   const bool is_void = stability::starts_from_nothing(options_.id, roster_.membership_history(),
                                                       next_roster_.membership_history());
   if (is_void) tracker_.start_from_nothing();
-  replica_.records.write_meta(ports::Meta::roster, std::move(encoded));
+  replica_.records.write_meta(ports::Meta::roster, next_roster_.encode());
   // Persist first: if power loss took back a roster that others know, the horizon could move
   // without its new members.
   out_.after_synced([this, next = next_roster_]() mutable {

@@ -208,7 +208,7 @@ class Joining {
   bool is_change_waiting_ = false;  // put_in_force_soon() has put it off.
   // Peers that get an introduction after that change, and whether it asks for an answer.
   std::map<core::NodeId, bool> answers_waiting_;
-  core::Bytes persisted_;  // The roster as last written to the store.
+  membership::Roster persisted_;  // As last written to the store.
   std::map<core::NodeId, core::Instant> asked_;
   // Peers that owe an answer to an introduction that we sent while we had no past. They may have
   // admitted us as a joiner already.

@@ -98,8 +98,7 @@ bool Joining::may_be_alive(core::NodeId id) const {
     return name == member->name && address == member->address;
   };
   return !is_successor(options_.name, options_.address) &&
-         std::ranges::none_of(members_.members().rows(), [&](const auto& row) {
-           const auto& other = row.second;
+         std::ranges::none_of(members_.members().rows(), [&](const auto& other) {
            return other.id != id && !other.is_gone() && is_successor(other.name, other.address);
          });
 }

@@ -42,7 +42,7 @@ struct WhyRow {
     asked,     // No answer yet; never in a finished report.
     answered,  // `finding` is the answer.
     unlinked,  // There is no link to the member, or the link broke.
-    silent,    // No answer in limits::key_report_patience.
+    silent,    // No answer in time.
   };
   core::NodeId id;
   std::string name;
@@ -56,7 +56,8 @@ struct WhyReport {
   core::Bytes key;  // Encoded.
   core::Hlc horizon;
   std::vector<WhyRow> rows;  // This node first, then the others by name.
-  std::size_t unasked = 0;   // Members without a row: in a large cluster only neighbours are asked.
+  // Members without a row. While a survey about another key is open, only neighbours are asked.
+  std::size_t unasked = 0;
   friend bool operator==(const WhyReport&, const WhyReport&) = default;
 };
 

@@ -33,11 +33,37 @@ void KeyReports::on_why(LocalWhy call) {
       serial, KeyReport{call.asker, {call.key, replica_.stability.horizon(), rows_of_members()}});
   auto& report = reports_.at(serial).report;
   if (joining_.is_large()) {
+    const auto done = [this, serial](const auto& roster, const SurveyReply& found) {
+      on_surveyed(serial, roster, found.versions);
+    };
+    if (surveys_.ask_for_key(call.key, done)) return;
     report.unasked = std::erase_if(report.rows, [this](const WhyRow& row) {
       return !row.is_self && !shared_.links.is_up(row.id);
     });
   }
   ask_members(serial, report);
+}
+
+void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeId>& roster,
+                             const std::vector<KeyVersion>& versions) {
+  auto waiting = reports_.extract(serial);
+  if (waiting.empty()) return;  // Its client has gone.
+  auto& [asker, report] = waiting.mapped();
+  for (auto& row : report.rows) {
+    const auto place =
+        static_cast<std::size_t>(std::ranges::lower_bound(roster, row.id) - roster.begin());
+    const auto version = std::ranges::find_if(
+        versions, [place](const KeyVersion& one) { return one.holders.contains(place); });
+    if (version != versions.end()) {
+      row.contact = Contact::answered;
+      row.finding = version->finding;
+    } else {
+      const auto* member = members_.members().find(row.id);
+      const bool is_there = row.is_self || (member != nullptr && !member->is_gone());
+      row.contact = is_there ? Contact::silent : Contact::unlinked;
+    }
+  }
+  out_.at_once(Reply{asker.answer, std::move(report)});
 }
 
 // The roster: this node first, the others by name.
@@ -168,8 +194,6 @@ void KeyReports::send(core::NodeId peer, StreamBody body) {
 
 // ---- looking up a key ---------------------------------------------------------------------------
 
-// `done` runs when the record found is durable. Otherwise a stamp could be shown that this node
-// issues again after power loss.
 void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done) {
   const auto tell = [this](KeyFinding finding, auto to) {
     out_.after_synced(

@@ -6,7 +6,8 @@
 //   application ─LocalWhy──▶ this node ─WhyRequest─▶ every linked member
 //               ◀─report───            ◀─WhyReply──
 //
-// A member without a link to this node is asked through another one, which passes both on.
+// A member without a link to this node is asked through another one, which passes both on. In a
+// large cluster a survey asks all members (surveys.h).
 
 #include <cstdint>
 #include <functional>
@@ -21,6 +22,7 @@
 #include "node/questions.h"
 #include "node/rescue.h"
 #include "node/shared.h"
+#include "node/surveys.h"
 
 namespace starling::node {
 
@@ -28,18 +30,22 @@ class KeyReports {
  public:
   // All arguments outlive this.
   KeyReports(Shared& shared, const membership::Membership& members, const Joining& joining,
-             Rescue& rescue)
+             Rescue& rescue, Surveys& surveys)
       : shared_{shared},
         replica_{shared.replica},
         out_{shared.out},
         options_{shared.options},
         members_{members},
         joining_{joining},
-        rescue_{rescue} {}
+        rescue_{rescue},
+        surveys_{surveys} {}
 
-  // Answered by one WhyReport, at the latest after limits::key_report_patience, or refused.
+  // Answered by one WhyReport within some seconds, or refused.
   void on_why(LocalWhy call);
   void on_client_gone(ClientId client);
+  // What this node holds. `done` runs when that is durable. Otherwise a stamp could be shown that
+  // this node issues again after power loss.
+  void look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done);
 
   // Messages of peers. On an error nothing has changed, and the caller drops the link.
   core::Result<void> on_request(core::NodeId peer, WhyRequest request);
@@ -66,6 +72,8 @@ class KeyReports {
   };
 
   std::vector<WhyRow> rows_of_members() const;
+  void on_surveyed(std::uint64_t serial, const std::vector<core::NodeId>& roster,
+                   const std::vector<KeyVersion>& versions);
   void ask_members(std::uint64_t serial, WhyReport& report);
   // A member that may reach this one, to which there is no link; zero: none.
   core::NodeId way_to(core::NodeId member) const;
@@ -76,7 +84,6 @@ class KeyReports {
   // Does nothing if the link of the peer has gone down since its request.
   void answer(std::uint64_t serial, const KeyFinding& finding);
   void send(core::NodeId peer, StreamBody body);
-  void look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done);
   // Adds the elements and shares in `range` to `finding`.
   void add_elements(core::Range range, KeyFinding finding,
                     std::move_only_function<void(KeyFinding)> done);
@@ -89,6 +96,7 @@ class KeyReports {
   const membership::Membership& members_;
   const Joining& joining_;
   Rescue& rescue_;
+  Surveys& surveys_;
   std::uint64_t serials_ = 0;
   std::map<std::uint64_t, KeyReport> reports_;
   std::map<std::uint64_t, Request> requests_;

@@ -99,7 +99,7 @@ bool Links::is_up_at(const Address& address) const {
 // ---- links --------------------------------------------------------------------------------------
 
 void Links::on_up(const LinkUp& link) {
-  up_.insert_or_assign(link.peer, Up{link.protection, link.keys, link.inviter, link.version});
+  up_[link.peer] = {link.protection, link.keys, link.inviter, link.version};
   const auto& there = link.met_at.empty() ? link.address : link.met_at;
   if (!membership::has_host(there)) return;
   recall(link.peer, there);

@@ -8,13 +8,13 @@
 // So two addresses of each node are dialled until there is a link: the one that the node has told,
 // and the one at which it was met last.
 
-#include <map>
 #include <optional>
 #include <ranges>
 #include <set>
 #include <span>
 #include <vector>
 
+#include "core/id_map.h"
 #include "node/event.h"
 #include "node/outgoing.h"
 
@@ -42,6 +42,8 @@ class Links {
   void stop_looking(const Address& address);
 
   std::set<core::NodeId> kept() const;
+  // The nodes of which an address is remembered.
+  auto placed() const { return std::views::keys(places_); }
   // Where the node was met last; empty if it never was, or that is not remembered.
   Address met_at(core::NodeId id) const;
   // Where datagrams reach the node: the newest of what it has told and where it was met. None if
@@ -89,9 +91,9 @@ class Links {
   void drop_if_needless(core::NodeId id);
 
   Outgoing& out_;
-  std::map<core::NodeId, Place> places_;
+  core::IdMap<Place> places_;
   std::multiset<Address> looked_at_;
-  std::map<core::NodeId, Up> up_;
+  core::IdMap<Up> up_;
 };
 
 }

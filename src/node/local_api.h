@@ -22,6 +22,7 @@
 #include "merkle/index.h"
 #include "node/comparison.h"
 #include "node/key_report.h"
+#include "node/member_figures.h"
 #include "ports/store.h"
 #include "replica/collection.h"
 #include "replica/range_loader.h"
@@ -110,7 +111,7 @@ struct RescueChunk {
 
 using LocalReply =
     std::variant<Answer, Refused, Scanned, CompareEntry, CompareSummary, WhyReport, Holders, Done,
-                 Said, Adopted, RescueChunk, ConflictListing, Verified, Ran>;
+                 Said, Adopted, RescueChunk, ConflictListing, Verified, Ran, FiguresReport>;
 
 // Takes an answer of the node. Some calls are answered several times.
 using OnReply = std::function<void(LocalReply)>;
@@ -264,10 +265,15 @@ struct LocalWait {
 };
 
 // Asks every member of the roster which version of a key it holds. Answered by one WhyReport within
-// limits::key_report_patience.
+// some seconds.
 struct LocalWhy {
   Asker asker;
   core::Bytes key;  // Encoded.
+};
+
+// Asks every member for its figures. Answered by one FiguresReport within limits::survey_patience.
+struct LocalSurvey {
+  Asker asker;
 };
 
 // Lists the conflict journal, the newest loser first. Answered by one ConflictListing, which names

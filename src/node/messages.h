@@ -15,6 +15,7 @@
 #include "membership/messages.h"
 #include "node/comparison.h"
 #include "node/key_report.h"
+#include "node/member_figures.h"
 #include "reconcile/messages.h"
 
 namespace starling::node {
@@ -99,20 +100,32 @@ struct LinkUse {
   friend bool operator==(const LinkUse&, const LinkUse&) = default;
 };
 
-// Asks all members of a large cluster whether they have the root of `heartbeat` (node/surveys.h).
+// A question to all members (node/surveys.h).
 struct Survey {
+  enum class Topic : std::uint8_t { root, key, figures };
+
   core::NodeId asker;
-  std::uint64_t number = 0;  // Larger in each survey of the asker.
-  gossip::Heartbeat heartbeat{};
-  core::NodeId caller{};  // Not zero: nothing is asked, but this member is to dial the asker.
+  std::uint64_t number = 0;       // Larger in each survey of the asker.
+  gossip::Heartbeat heartbeat{};  // For other topics than the root, only the hash of the roster.
+  core::NodeId dialler{};  // Not zero: nothing is asked, but this member is to dial the asker.
+  Topic topic = Topic::root;
+  core::Bytes key{};  // Encoded; only for that topic.
   friend bool operator==(const Survey&, const Survey&) = default;
 };
-// What the sender and the nodes behind it have found so far. The sets are of the asker's roster.
+struct KeyVersion {
+  KeyFinding finding;
+  gossip::MemberSet holders{};
+  friend bool operator==(const KeyVersion&, const KeyVersion&) = default;
+};
+// What the sender and the nodes behind it have found so far, of the topic of that survey. Members
+// are numbered in the order of the asker's roster.
 struct SurveyReply {
   core::NodeId asker;
   std::uint64_t number = 0;
   gossip::MemberSet equal{};
   gossip::MemberSet different{};
+  std::vector<KeyVersion> versions{};
+  std::vector<MemberFigures> figures{};  // Only those that were in no earlier reply.
   friend bool operator==(const SurveyReply&, const SurveyReply&) = default;
 };
 

@@ -12,6 +12,7 @@ namespace {
 constexpr std::uint64_t full_heartbeat_interval = 10;  // In cuts.
 // A node says that it differs from its neighbours after so many cuts. Repairs take fewer.
 constexpr std::uint64_t differs_for_long = 30;
+constexpr core::Duration watch_pause = std::chrono::milliseconds{500};
 
 }
 
@@ -24,7 +25,13 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                prng.fork("membership")},
       neighbours_{shared_, members_, prng.fork("neighbours")},
       forwarding_{shared_, neighbours_},
-      surveys_{shared_, neighbours_, [this](const auto& theirs) { return has_root_of(theirs); }},
+      surveys_{
+          shared_,
+          members_,
+          neighbours_,
+          {.has_root = [this](const auto& theirs) { return has_root_of(theirs); },
+           .look_up = [this](auto key, auto done) { key_reports_.look_up(key, std::move(done)); },
+           .measure = [this] { return own_figures(); }}},
       heartbeats_{prng.fork("heartbeats")},
       relay_{heartbeats_, shared_.links, prng.fork("relay")},
       tracker_{shared_},
@@ -33,7 +40,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       sessions_{shared_, heartbeats_, forwarding_, prng.fork("sessions")},
       compares_{shared_, members_, sessions_, neighbours_, surveys_},
       rescue_{shared_},
-      key_reports_{shared_, members_, joining_, rescue_},
+      key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_},
       local_calls_{shared_},
       clock_watch_{options.clock_ahead_ms_max},
@@ -147,21 +154,30 @@ std::optional<core::Instant> Node::next_deadline() const {
 
 void Node::on(TimePassed&&) {
   const auto now = replica_.present().instant;
+  // Under load each sync wakes the node. What has no deadline of its own needs no such pace.
+  const bool is_for_sync = replica_.outbox.next_deadline().value_or(core::Instant::max()) <= now;
   replica_.on_time();
-  judge_clock();
+  if (!is_for_sync || now >= watched_at_ + watch_pause || replica_.is_clock_unjudged()) watch();
   membership::Effects effects;
   members_.on_time(now, effects);
-  neighbours_.on_time(effects);
   perform(std::move(effects));
-  tell_condition();
-  try_datagrams();
-  tell_missing_links();
   joining_.on_time();
   sessions_.on_time();
   compares_.on_time();
   rumours_.on_time();
   key_reports_.on_time();
   local_calls_.on_time();
+}
+
+void Node::watch() {
+  watched_at_ = replica_.present().instant;
+  judge_clock();
+  membership::Effects effects;
+  neighbours_.on_time(effects);
+  perform(std::move(effects));
+  tell_condition();
+  try_datagrams();
+  tell_missing_links();
 }
 
 void Node::on(DatagramReceived&& event) {
@@ -270,7 +286,7 @@ void Node::on(LinkDrained&& event) {
 
 void Node::on(AwaitEquality&&) {
   if (!neighbours_.is_large()) return relay_.on_someone_waits(replica_.present().instant);
-  if (may_tell_roots()) surveys_.ask(heartbeat_at(cut_reached_by_all()));
+  if (may_tell_roots()) surveys_.ask_for_root(heartbeat_at(cut_reached_by_all()));
 }
 
 void Node::on(LinkMoved&& event) {

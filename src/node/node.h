@@ -116,6 +116,7 @@ class Node {
   void on(LocalCompare&& event) { compares_.on_compare(std::move(event)); }
   void on(LocalWait&& event) { rumours_.on_wait(event); }
   void on(LocalWhy&& event) { key_reports_.on_why(std::move(event)); }
+  void on(LocalSurvey&& event) { surveys_.on_local(std::move(event)); }
   void on(LocalRescue&& event) { rescue_.on_local(std::move(event)); }
   void on(LocalVerify&& event) { local_calls_.on_verify(std::move(event)); }
   void on(LocalCancel&& event);
@@ -184,6 +185,7 @@ class Node {
   void send(core::NodeId peer, const membership::Address& to, Datagram datagram,
             bool by_link = false);
   void send_datagram(core::NodeId peer, const membership::Address& to, Datagram datagram);
+  void watch();
   void try_datagrams();
   void ask(HeartbeatRelay::Requests requests);
   void judge_clock();
@@ -214,6 +216,7 @@ class Node {
   void watch_horizon();
   void watch_conflicts();
   void watch_paths();
+  MemberFigures own_figures();
   void add_stability(Status& status);
   void add_members(Status& status);
   MemberStatus status_of(const membership::Member& member) const;
@@ -253,6 +256,7 @@ class Node {
   // When a cut is applied after its end: later if the writes of a member arrive later.
   std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
   core::Instant started_at_;
+  core::Instant watched_at_;
   core::Hlc horizon_told_;  // To the neighbours in a large cluster.
   std::optional<core::Instant> condition_told_at_;
 };

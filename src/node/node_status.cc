@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <chrono>
+#include <numeric>
 #include <span>
 #include <string>
 
@@ -100,6 +101,22 @@ Status Node::status(core::Now now, Members members) {
   return status;
 }
 
+MemberFigures Node::own_figures() {
+  const auto own = status(replica_.present(), Members::none);
+  const auto cut = [](auto number) {
+    return static_cast<std::uint32_t>(std::min<std::uint64_t>(number, UINT32_MAX));
+  };
+  const auto ms_of = [](core::Duration time) {
+    return static_cast<std::uint64_t>(time / std::chrono::milliseconds{1});
+  };
+  return {.keys = cut(std::reduce(own.keys.begin(), own.keys.begin() + core::databases)),
+          .tombstones = cut(own.tombstones),
+          .conflicts_last_hour = cut(own.conflicts_last_hour),
+          .disk_used_percent = cut(replica_.disk.used_percent()),
+          .lag_p99_ms = cut(ms_of(own.record_lag_p99.value_or(core::Duration{}))),
+          .uptime_seconds = cut(ms_of(own.uptime) / 1000)};
+}
+
 std::size_t Node::place_of(core::BytesView key, std::size_t parts) const {
   const auto& index = replica_.index;
   const auto all = std::max<std::uint64_t>(index.newest().count, 1);
@@ -196,7 +213,7 @@ void Node::add_members(Status& status) {
   if (const auto* const contact = roster.find(status.id)) {
     status.members.front().key = contact->key;
   }
-  for (const auto& [id, member] : members_.members().rows()) {
+  for (const auto& member : members_.members().rows()) {
     auto row = status_of(member);
     const bool is_there = row.state == membership::MemberState::alive || row.is_linked;
     if (row.is_in_roster || is_there) status.members.push_back(std::move(row));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ranges>
 #include <utility>
 
 #include "core/limits.h"
@@ -17,73 +18,201 @@ constexpr core::Duration survey_lasts = 10s;
 // The replies of the nodes behind this one are collected for this time.
 constexpr core::Duration between_replies = 100ms;
 constexpr core::Duration difference_counts_for = 30s;
+// So many dashboards on one node cost as much as one.
+constexpr core::Duration figures_kept_for = 5s;
 
 }
 
-void Surveys::ask(const gossip::Heartbeat& ours) {
-  if (asked_at_ && instant() < *asked_at_ + between_surveys) return;
-  asked_at_ = instant();
-  const Survey survey{shared_.options.id, neighbours_.next_number(), ours};
-  open_.insert_or_assign(survey.asker,
-                         Open{{}, {survey.asker, survey.number}, ours, instant() + survey_lasts});
-  pass_on(survey, {});
+// ---- asking -------------------------------------------------------------------------------------
+
+void Surveys::ask_for_root(const gossip::Heartbeat& ours) {
+  if (root_asked_at_ && instant() < *root_asked_at_ + between_surveys) return;
+  root_asked_at_ = instant();
+  open({}, {shared_.options.id, neighbours_.next_number(), ours});
+}
+
+bool Surveys::ask_for_key(core::Bytes key, OnAnswers done) {
+  return ask({.asker = shared_.options.id, .topic = Topic::key, .key = std::move(key)},
+             std::move(done));
+}
+
+void Surveys::on_local(LocalSurvey call) {
+  if (!shared_.replica.has_begun()) return shared_.refuse(call.asker, Refusal::loading);
+  if (instant() < figures_kept_until_)
+    return shared_.out.at_once(Reply{call.asker.answer, figures_});
+  if (figures_wanted_.size() >= core::limits::key_reports_max) {
+    return shared_.refuse(call.asker, Refusal::overloaded);
+  }
+  figures_wanted_.push_back(std::move(call.asker.answer));
+  ask({.asker = shared_.options.id, .topic = Topic::figures}, [this](auto roster, auto found) {
+    figures_ = {std::move(roster), std::move(found.figures)};
+    figures_kept_until_ = instant() + figures_kept_for;
+    for (auto& to : std::exchange(figures_wanted_, {})) shared_.out.at_once(Reply{to, figures_});
+  });
+}
+
+bool Surveys::ask(Survey survey, OnAnswers done) {
+  if (awaited_.contains(survey.topic)) return false;
+  const auto& stability = shared_.replica.stability;
+  awaited_[survey.topic] = {stability.membership_history().members(),
+                            instant() + core::limits::survey_patience, std::move(done)};
+  survey.number = neighbours_.next_number();
+  survey.heartbeat.roster_hash = stability.roster_hash();
+  open({}, survey);
+  answer(survey);
+  return true;
 }
 
 void Surveys::call(core::NodeId member) {
-  pass_on({.asker = shared_.options.id, .number = neighbours_.next_number(), .caller = member}, {});
+  pass_on({.asker = shared_.options.id, .number = neighbours_.next_number(), .dialler = member},
+          {});
 }
 
-void Surveys::pass_on(const Survey& survey, core::NodeId except) {
-  for (const auto peer : neighbours_.linked()) {
-    if (peer != except) shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), survey}});
-  }
-}
+// ---- passing on and answering -------------------------------------------------------------------
 
 void Surveys::on_survey(core::NodeId from, const Survey& survey) {
   const auto& roster = shared_.replica.stability.membership_history();
   if (survey.asker == shared_.options.id || !roster.contains(survey.asker)) return;
-  auto& newest = newest_[survey.asker];
+  if (!roster.contains(from)) return;
+  const Series series{survey.asker, survey.topic};
+  auto& newest = newest_[series];
   if (survey.number <= newest) return;
   newest = survey.number;
-  if (survey.caller == shared_.options.id) return neighbours_.visit(survey.asker);
-  if (survey.caller) return pass_on(survey, from);
-  std::erase_if(open_, [this](const auto& one) { return instant() >= one.second.until; });
-  if (open_.size() >= core::limits::surveys_max && !open_.contains(survey.asker)) return;
-  pass_on(survey, from);
-  SurveyReply ours{survey.asker, survey.number};
-  open_.insert_or_assign(survey.asker,
-                         Open{from, ours, survey.heartbeat, instant() + survey_lasts});
-  const auto is_equal = compare_(survey.heartbeat);
-  if (!is_equal) return;
-  const auto members = roster.members();
-  const auto place = std::ranges::lower_bound(members, shared_.options.id) - members.begin();
-  (*is_equal ? ours.equal : ours.different).insert(static_cast<std::size_t>(place));
-  on_reply(ours);
+  if (survey.dialler == shared_.options.id) return neighbours_.visit(survey.asker);
+  if (survey.dialler) return pass_on(survey, from);
+  std::erase_if(open_, [this](const auto& one) {
+    return one.second.parent && instant() >= one.second.until;
+  });
+  if (open_.size() >= core::limits::surveys_max && !open_.contains(series)) return;
+  open(from, survey);
+  answer(survey);
 }
 
+void Surveys::open(core::NodeId parent, const Survey& survey) {
+  open_[{survey.asker, survey.topic}] = {
+      parent, survey.heartbeat, instant() + survey_lasts, {survey.asker, survey.number}};
+  pass_on(survey, parent);
+}
+
+void Surveys::pass_on(const Survey& survey, core::NodeId except) {
+  for (const auto peer : shared_.links.up()) {
+    if (peer == except || !shared_.replica.stability.membership_history().contains(peer)) continue;
+    shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), survey}});
+  }
+}
+
+void Surveys::answer(const Survey& survey) {
+  const auto& stability = shared_.replica.stability;
+  // In another roster, this node does not know its place.
+  if (survey.heartbeat.roster_hash != stability.roster_hash()) return;
+  const auto roster = stability.membership_history().members();
+  const auto place = static_cast<std::uint32_t>(
+      std::ranges::lower_bound(roster, shared_.options.id) - roster.begin());
+  gossip::MemberSet self;
+  self.insert(place);
+  SurveyReply ours{survey.asker, survey.number};
+  switch (survey.topic) {
+    case Topic::root:
+      if (const auto is_equal = seams_.has_root(survey.heartbeat)) {
+        (*is_equal ? ours.equal : ours.different) = self;
+      }
+      return on_reply(ours);
+    case Topic::figures:
+      ours.figures.emplace_back(seams_.measure()).place = place;
+      return on_reply(ours);
+    case Topic::key:
+      if (looking_up_ >= core::limits::surveys_max) return;
+      ++looking_up_;
+      return seams_.look_up(survey.key, [this, ours, self](KeyFinding finding) mutable {
+        --looking_up_;
+        ours.versions = {{finding, self}};
+        on_reply(ours);
+      });
+  }
+}
+
+// ---- collecting ---------------------------------------------------------------------------------
+
 void Surveys::on_reply(const SurveyReply& reply) {
-  const auto found = open_.find(reply.asker);
-  if (found == open_.end() || found->second.found.number != reply.number) return;
+  const auto found = std::ranges::find_if(open_, [&](const auto& one) {
+    return one.first.first == reply.asker && one.second.found.number == reply.number;
+  });
+  if (found == open_.end()) return;
   auto& open = found->second;
-  if (open.found.equal.unite(reply.equal)) open.has_news = true;
-  if (open.found.different.unite(reply.different)) open.has_news = true;
-  if (open.has_news && !reply_at_) reply_at_ = instant() + between_replies;
+  add(open, reply);
+  if (!open.has_news || reply_at_) return;
+  // In a small cluster nearly all members answer the asker directly.
+  reply_at_ = instant() + (neighbours_.is_large() ? between_replies : core::Duration{});
+}
+
+void Surveys::add(Open& open, const SurveyReply& reply) const {
+  auto& found = open.found;
+  open.has_news |= found.equal.unite(reply.equal);
+  open.has_news |= found.different.unite(reply.different);
+  for (const auto& [finding, holders] : reply.versions) {
+    auto known = std::ranges::find(found.versions, finding, &KeyVersion::finding);
+    if (known == found.versions.end()) {
+      if (found.versions.size() == core::limits::survey_versions_max) continue;
+      known = found.versions.insert(known, {finding});
+    }
+    open.has_news |= known->holders.unite(holders);
+    open.answered.unite(holders);
+  }
+  for (const auto& figures : reply.figures) {
+    if (open.answered.contains(figures.place)) continue;
+    open.answered.insert(figures.place);
+    found.figures.push_back(figures);
+    open.has_news = true;
+  }
 }
 
 void Surveys::end_turn() {
-  if (!reply_at_ || instant() < *reply_at_) return;
+  if (const auto due = next_deadline(); !due || instant() < *due) return;
   reply_at_.reset();
-  for (auto& [asker, open] : open_) {
+  send_replies();
+  end_awaited();
+}
+
+std::optional<core::Instant> Surveys::next_deadline() const {
+  auto next = reply_at_;
+  for (const auto& [topic, awaited] : awaited_)
+    core::take_earlier(next, std::optional{awaited.until});
+  return next;
+}
+
+void Surveys::send_replies() {
+  for (auto& [series, open] : open_) {
     if (!std::exchange(open.has_news, false)) continue;
     if (open.parent) {
       shared_.out.at_once(SendFrame{open.parent, {shared_.replica.hlc(), open.found}});
-    } else {
-      note(open);
+      open.found.figures = {};
+    } else if (series.second == Topic::root) {
+      note_roots(open);
     }
   }
 }
 
-void Surveys::note(const Open& own) {
+void Surveys::end_awaited() {
+  for (const auto topic : {Topic::key, Topic::figures}) {
+    const auto awaited = awaited_.find(topic);
+    if (awaited == awaited_.end()) continue;
+    const auto own = open_.find({shared_.options.id, topic});
+    const auto is_missing = [&](const auto& numbered) {
+      const auto& [place, id] = numbered;
+      if (own->second.answered.contains(static_cast<std::size_t>(place))) return false;
+      const auto* const member = members_.members().find(id);
+      return id == shared_.options.id || (member != nullptr && !member->is_gone());
+    };
+    if (instant() < awaited->second.until &&
+        std::ranges::any_of(std::views::enumerate(awaited->second.roster), is_missing)) {
+      continue;
+    }
+    auto [roster, until, done] = std::move(awaited_.extract(awaited).mapped());
+    done(std::move(roster), std::move(open_.extract(own).mapped().found));
+  }
+}
+
+void Surveys::note_roots(const Open& own) {
   const auto& stability = shared_.replica.stability;
   if (own.heartbeat.roster_hash != stability.roster_hash()) return;
   const auto members = stability.membership_history().members();

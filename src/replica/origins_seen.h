@@ -3,8 +3,7 @@
 // including its store. An origin that does not know of a stamp it issued runs on an old copy of its
 // store.
 
-#include <map>
-
+#include "core/id_map.h"
 #include "core/ids.h"
 #include "core/record.h"
 #include "core/stamp.h"
@@ -17,12 +16,12 @@ class OriginsSeen {
   void note(const core::RecordHead& head);
   // Zero: this node has seen no record of that origin.
   core::Hlc newest(core::NodeId origin) const;
-  const std::map<core::NodeId, core::Hlc>& all() const { return newest_; }
+  const core::IdMap<core::Hlc>& all() const { return newest_; }
 
  private:
   // Bounded, because peers can send records with any number of origins. The origin with the oldest
   // stamp is dropped first.
-  std::map<core::NodeId, core::Hlc> newest_;
+  core::IdMap<core::Hlc> newest_;
 };
 
 }

@@ -1,5 +1,5 @@
-// STARLING WHY key [type element]: shows what every member holds for one key, or for one of its
-// fields or members.
+// Questions to all members. STARLING WHY key [type element] shows what each holds for one key, or
+// for one of its fields or members. STARLING SURVEY shows some figures of each.
 
 #include <algorithm>
 #include <utility>
@@ -32,6 +32,26 @@ class WhyOperation final : public AskingOperation {
   const core::Bytes key_;  // Encoded.
 };
 
+class SurveyOperation final : public AskingOperation {
+ public:
+  explicit SurveyOperation(Caller caller) : AskingOperation{caller} {}
+
+  void ask() override { service_.world.submit(node::LocalSurvey{asker_}); }
+
+  std::size_t held_bytes() const override { return sizeof *this; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    const auto* report = std::get_if<node::FiguresReport>(&answer);
+    if (report == nullptr) return fail(reply, trouble_of(answer));
+    reply.bulk(figures::survey_json(*report, figures::names_of(service_.world.status())));
+    return Step::done;
+  }
+};
+
+std::unique_ptr<Operation> starling_survey(Caller caller, Request&, Reply&) {
+  return std::make_unique<SurveyOperation>(caller);
+}
+
 }
 
 std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& reply) {
@@ -52,6 +72,9 @@ Rows why_rows() {
       {"starling|why", -3, flag_readonly | flags_steps, after_subcommand, "starling", "0.1.0",
        "Returns what every member holds, which record wins and why, as JSON: key [type element].",
        starling_why},
+      {"starling|survey", 2, flag_readonly | flags_steps, no_keys, "starling", "0.1.0",
+       "Asks every member for its keys, tombstones, conflicts, disk, lag and uptime, as JSON.",
+       starling_survey},
   };
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/guards.h"
+#include "core/id_map.h"
 #include "core/prng.h"
 #include "core/record.h"
 
@@ -20,7 +21,7 @@ std::uint64_t hash_of(const MembershipInterval& interval) {
 }
 
 const MembershipInterval* MembershipHistory::find(core::NodeId id) const {
-  const auto found = std::ranges::lower_bound(intervals_, id, {}, &MembershipInterval::id);
+  const auto found = core::lower_bound_of(intervals_, id, &MembershipInterval::id);
   return found == intervals_.end() || found->id != id ? nullptr : &*found;
 }
 

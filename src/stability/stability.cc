@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/guards.h"
+#include "core/id_map.h"
 
 namespace starling::stability {
 
@@ -42,7 +43,7 @@ void Stability::set_membership_history(MembershipHistory membership_history) {
 }
 
 const Stability::Member* Stability::find(core::NodeId id) const {
-  const auto found = std::ranges::lower_bound(members_, id, {}, &Member::id);
+  const auto found = core::lower_bound_of(members_, id, &Member::id);
   return found == members_.end() || found->id != id ? nullptr : &*found;
 }
 

@@ -109,8 +109,6 @@ class Stability {
   std::uint64_t collection() const { return collection_; }
   // Changes whenever roots that were equal before must not be reported to on_equal() any more.
   std::uint64_t revision() const { return revision_; }
-  // The newest cut at which this node is known to have held all that some other member held.
-  core::Cut highest_frontier() const { return highest_frontier_; }
   // In roster order, our own entry included.
   std::vector<core::Cut> frontier() const;
   // None for a node that is no member.

@@ -98,9 +98,12 @@ void fields(auto& pass, Is<node::WhyRequest> auto& request) {
 }
 
 void fields(auto& pass, Is<node::WhyReply> auto& reply) {
-  using enum node::Holding;
-  auto& finding = reply.finding;
   pass(FIELD(Number), reply.number);
+  fields(pass, reply.finding);
+}
+
+void fields(auto& pass, Is<node::KeyFinding> auto& finding) {
+  using enum node::Holding;
   pass(FIELD(Holding), finding.holding, UpTo{busy});
   pass.optional(FIELD(Head), finding.head);
   pass.require(finding.head ? finding.holding == found || finding.holding == corrupt
@@ -136,7 +139,11 @@ void fields(auto& pass, Is<node::Survey> auto& survey) {
   pass(FIELD(Asker), survey.asker);
   pass(FIELD(Number), survey.number);
   pass(FIELD(Heartbeat), survey.heartbeat);
-  pass(FIELD(Caller), survey.caller, or_none);
+  pass(FIELD(Dialler), survey.dialler, or_none);
+  pass(FIELD(Topic), survey.topic, UpTo{node::Survey::Topic::figures});
+  pass.optional(FIELD(Key), survey.key, encoded_key);
+  pass.require(survey.key.empty() != (survey.topic == node::Survey::Topic::key),
+               "the key does not match the topic");
 }
 
 void fields(auto& pass, Is<node::SurveyReply> auto& reply) {
@@ -144,6 +151,25 @@ void fields(auto& pass, Is<node::SurveyReply> auto& reply) {
   pass(FIELD(Number), reply.number);
   pass(FIELD(Equal), reply.equal.bits, member_set);
   pass(FIELD(Different), reply.different.bits, member_set);
+  pass.optional(FIELD(Versions), reply.versions,
+                AtMost{core::limits::survey_versions_max, "versions"});
+  pass.optional(FIELD(Figures), reply.figures, AtMost{core::limits::roster_members_max, "members"});
+}
+
+void fields(auto& pass, Is<node::KeyVersion> auto& version) {
+  pass(FIELD(Finding), version.finding);
+  pass(FIELD(Holders), version.holders.bits, member_set);
+}
+
+void fields(auto& pass, Is<node::MemberFigures> auto& figures) {
+  pass(FIELD(Place), figures.place);
+  pass.require(figures.place < core::limits::roster_members_max, "a place beyond every roster");
+  pass(FIELD(Keys), figures.keys);
+  pass(FIELD(Tombstones), figures.tombstones);
+  pass(FIELD(ConflictsLastHour), figures.conflicts_last_hour);
+  pass(FIELD(DiskUsedPercent), figures.disk_used_percent);
+  pass(FIELD(LagP99Ms), figures.lag_p99_ms);
+  pass(FIELD(UptimeSeconds), figures.uptime_seconds);
 }
 
 // ---- the first messages on a stream -------------------------------------------------------------

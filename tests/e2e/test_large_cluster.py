@@ -141,7 +141,6 @@ def use_it(hosts):
         took = time.monotonic() - began
         assert 2 <= min(before, links(here)) <= holders < len(hosts) - 1 and took < 7, \
             f"WAIT counts the {before} neighbours: {holders} after {took:.1f} s"
-    assert "Only the neighbours" in here.cli("why", "story").stdout
     listed = here.cli("members", "--name", name).stdout
     assert name in listed and len(listed.splitlines()) <= 2, listed
     assert here.cli("members", "--state", "dead").returncode == 1
@@ -152,6 +151,13 @@ def use_it(hosts):
     checked = here.cli("check", "--all", "--within", "10s")
     assert checked.returncode == 1 and re.search(name + r"\s+differs.*frozen", checked.stdout), checked.stdout
     assert f"frozen: {name}" in here.cli("doctor").stdout
+    told = here.cli("why", "missed")
+    assert told.returncode == 1 and re.search(name + r"\s.*has none, frozen", told.stdout), told.stdout
+    assert f"and {len(hosts) - 4} more" in told.stdout, told.stdout
+    surveyed = here.cli("survey")
+    assert surveyed.returncode == 0 and f"{len(hosts)} of {len(hosts)} members" in surveyed.stdout, surveyed.stdout
+    assert re.search(r"^keys .*  " + name, surveyed.stdout, re.MULTILINE), surveyed.stdout
+    print(told.stdout + surveyed.stdout)
     compared = here.cli("diff", name, "--prefix", "missed")
     assert compared.returncode == 1 and "missed" in compared.stdout, compared.stdout + compared.stderr
     return there

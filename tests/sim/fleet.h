@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "core/id_map.h"
 #include "sim/host.h"
 #include "sim/network.h"
 
@@ -136,7 +137,7 @@ class Fleet final : private Receiver, private Surroundings {
   Network network_;
   std::vector<std::unique_ptr<Host>> hosts_;
   std::map<membership::Address, std::size_t> host_of_address_;
-  std::map<core::NodeId, std::size_t> host_of_id_;
+  core::IdMap<std::size_t> host_of_id_;
   std::vector<std::multiset<std::size_t>> dials_;  // By host.
   std::set<std::size_t> were_down_;
   std::set<std::size_t> writers_;

@@ -27,20 +27,10 @@ TEST_CASE("scenes meet their bars with 100 nodes") {
        {"idle", "writes", "deaths", "region", "deletes", "away", "join", "restart", "nat"}) {
     play(name, {{.hosts = 100}, {}, 500});
   }
+  play("halves", {{.hosts = 100}});
   play("writes", {{.hosts = 100, .loss_per_1000 = 100}});
   play("writes", {{.hosts = 100, .hosts_per_site = 5}});
   play("deaths", {{.hosts = 100, .loss_per_1000 = 50}});
-}
-
-// The scene misses its own bars: some nodes begin two repairs at the same moment, and the first
-// node of a side that has the records gives them to all its neighbours. If old records were
-// forwarded, each would move five times.
-TEST_CASE("halves that unite move few records twice") {
-  const auto report = scene_called("halves")->play({{.hosts = 60}});
-  INFO(report.text());
-  CHECK(report.broken.empty());
-  CHECK(std::ranges::all_of(report.figures, [](const auto& one) { return one.value.has_value(); }));
-  CHECK(std::ranges::find(report.figures, "%", &SceneReport::Figure::unit)->value < 120);
 }
 
 TEST_CASE("writes reach 1,250 nodes once each") { play("writes", {{.hosts = 1'250}, 4s}); }
@@ -86,6 +76,58 @@ TEST_CASE_FIXTURE(Founded,
   }
   fleet.run_for(70s);
   CHECK(member(odd).condition == (membership::condition::frozen | membership::condition::differs));
+}
+
+TEST_CASE_FIXTURE(Founded,
+                  "why asks every member, and only its neighbours while another why is open") {
+  const auto odd = some_distant();
+  const auto dead = odd + 1;
+  fleet.write(0, 1);
+  fleet.run_for(2s);
+  freeze(odd);
+  fleet.lose_power(dead);
+  fleet.run_for(30s);
+  fleet.write(0, 1);
+  fleet.run_for(20s);
+  fleet.replies.clear();
+  for (int times = 0; times < 2; ++times) {
+    fleet.deliver(0, node::LocalWhy{fleet.asker(0), core::encode_key("key:00000001")});
+  }
+  // Nobody waits for a member that is known to be dead.
+  REQUIRE(fleet.run_until([&] { return fleet.replies.size() == 2; }, 2s));
+  CHECK(std::get<node::WhyReport>(fleet.replies.front()).unasked > 20);
+  const auto& rows = std::get<node::WhyReport>(fleet.replies.back()).rows;
+  REQUIRE(rows.size() == fleet.size());
+  for (const auto& row : rows) {
+    CAPTURE(row.name);
+    const bool is_dead = row.id == fleet.host(dead).id();
+    CHECK((row.contact == node::WhyRow::Contact::answered) == !is_dead);
+    if (is_dead) continue;
+    const bool is_odd = row.id == fleet.host(odd).id();
+    CHECK(row.finding.is_frozen == is_odd);
+    CHECK((row.finding.head.value() < rows.front().finding.head.value()) == is_odd);
+  }
+}
+
+TEST_CASE("a survey brings the figures of each member that answers in time, once") {
+  for (const std::size_t hosts : {3U, 40U}) {
+    Founded cluster{{.hosts = hosts}};
+    auto& fleet = cluster.fleet;
+    cluster.freeze(1);
+    fleet.write(0, 1);
+    fleet.run_for(20s);
+    fleet.lose_power(2);
+    fleet.replies.clear();
+    for (int times = 0; times < 2; ++times) fleet.deliver(0, node::LocalSurvey{fleet.asker(0)});
+    REQUIRE(fleet.run_until([&] { return fleet.replies.size() == 2; }, 4s));
+    const auto& [members, answers] = std::get<node::FiguresReport>(fleet.replies.back());
+    CHECK(members.size() == hosts);
+    CHECK(answers.size() == hosts - 1);
+    for (const auto& one : answers) {
+      CHECK(members.at(one.place) != fleet.host(2).id());
+      CHECK(one.keys == (members.at(one.place) == fleet.host(1).id() ? 0 : 1));
+    }
+  }
 }
 
 TEST_CASE_FIXTURE(Founded, "writes find a way around frozen members") {

@@ -23,7 +23,7 @@ constexpr std::size_t part_bytes = narrow_bytes_per_second / 8;
 
 Network::Network(Timeline& timeline, Receiver& receiver, const Knobs& knobs, std::size_t hosts,
                  core::Prng prng)
-    : timeline_{timeline}, receiver_{receiver}, knobs_{knobs}, prng_{prng} {
+    : timeline_{timeline}, receiver_{receiver}, knobs_{knobs}, prng_{prng}, links_of_(hosts) {
   for (std::size_t host = 0; host < hosts; ++host) down_.insert(host);
 }
 
@@ -44,10 +44,13 @@ bool Network::path_works(const Pair& pair) const {
   return !is_blocked(pair.first, pair.second) && !is_blocked(pair.second, pair.first);
 }
 
-bool Network::carries(const Pair& pair) const {
-  const auto link = links_.find(pair);
-  return path_works(pair) && (link == links_.end() || !link->second.is_cut_off);
+Network::Link& Network::link_of(const Pair& pair) {
+  auto& known = links_of_[pair.first];
+  const auto found = std::ranges::find(known, pair.second, &LinkTo::other);
+  return *(found != known.end() ? *found : known.emplace_back(pair.second, &links_[pair])).link;
 }
+
+bool Network::carries(const Pair& pair) { return path_works(pair) && !link_of(pair).is_cut_off; }
 
 bool Network::is_wanted(const Pair& pair) const {
   const Pair turned{pair.second, pair.first};
@@ -115,11 +118,11 @@ void Network::dial(std::size_t from, std::size_t to) {
 void Network::undial(std::size_t from, std::size_t to) { dialled_.erase({from, to}); }
 
 void Network::try_later(const Pair& pair) {
-  auto& link = links_[pair];
+  auto& link = link_of(pair);
   if ((link.is_up && !link.is_cut_off) || link.is_trying) return;
   link.is_trying = true;
   timeline_.after(between(1ms, 1s), [this, pair] {
-    auto& trying = links_[pair];
+    auto& trying = link_of(pair);
     trying.is_trying = false;
     if ((trying.is_up && !trying.is_cut_off) || !is_wanted(pair)) return;
     const auto [one, other] = pair;
@@ -133,7 +136,7 @@ void Network::try_later(const Pair& pair) {
 }
 
 void Network::connect(const Pair& pair) {
-  auto& link = links_[pair];
+  auto& link = link_of(pair);
   const std::size_t ends[] = {pair.first, pair.second};
   // A new connection replaces one whose end a host has not noticed yet.
   for (const auto host : ends) {
@@ -154,10 +157,10 @@ void Network::connect(const Pair& pair) {
 }
 
 void Network::go_on(const Pair& pair) {
-  const auto tells = [&](std::size_t host) { return links_[pair].believed.contains(host); };
+  const auto tells = [&](std::size_t host) { return link_of(pair).believed.contains(host); };
   if (!tells(pair.first) || !tells(pair.second)) return close(pair, "ended", 50ms);
   for (const auto host : {pair.first, pair.second}) tell_paused(host, pair);
-  auto& link = links_[pair];
+  auto& link = link_of(pair);
   link.is_cut_off = false;
   ++link.epoch;
   link.paused.clear();
@@ -178,11 +181,11 @@ void Network::cut_off(std::size_t host, bool is_noticed) {
     for (const auto end : {pair.first, pair.second}) {
       const auto notices = end == host && is_noticed ? core::Duration{1s} : core::Duration{15s};
       timeline_.after(between(0ms, notices), [this, end, pair, epoch = link.epoch] {
-        if (links_[pair].is_cut_off && links_[pair].epoch == epoch) tell_paused(end, pair);
+        if (link_of(pair).is_cut_off && link_of(pair).epoch == epoch) tell_paused(end, pair);
       });
     }
     timeline_.after(between(20s, 5min), [this, pair, epoch = link.epoch] {
-      if (links_[pair].is_cut_off && links_[pair].epoch == epoch) {
+      if (link_of(pair).is_cut_off && link_of(pair).epoch == epoch) {
         close(pair, "silence for too long", 5s);
       }
     });
@@ -191,7 +194,7 @@ void Network::cut_off(std::size_t host, bool is_noticed) {
 }
 
 void Network::close(const Pair& pair, const std::string& reason, core::Duration noticed_within) {
-  auto& link = links_[pair];
+  auto& link = link_of(pair);
   if (!link.is_up) return;
   link.is_up = false;
   link.is_cut_off = false;
@@ -208,18 +211,18 @@ void Network::close(const Pair& pair, const std::string& reason, core::Duration 
 
 void Network::tell_down(std::size_t host, std::size_t peer, std::uint64_t epoch,
                         const std::string& reason) {
-  auto& believed = links_[pair_of(host, peer)].believed;
+  auto& believed = link_of(pair_of(host, peer)).believed;
   const auto found = believed.find(host);
   if (found == believed.end() || found->second != epoch) return;
   believed.erase(found);
-  links_[pair_of(host, peer)].paused.erase(host);
+  link_of(pair_of(host, peer)).paused.erase(host);
   receiver_.on_link_down(host, peer, reason);
 }
 
 void Network::pause(const Pair& pair) {
   for (const auto host : {pair.first, pair.second}) {
-    timeline_.after(between(0ms, 5s), [this, pair, host, epoch = links_[pair].epoch] {
-      auto& link = links_[pair];
+    timeline_.after(between(0ms, 5s), [this, pair, host, epoch = link_of(pair).epoch] {
+      auto& link = link_of(pair);
       const auto believed = link.believed.find(host);
       const bool is_same = believed != link.believed.end() && believed->second == epoch;
       if (link.is_up && is_same && !carries(pair)) tell_paused(host, pair);
@@ -228,12 +231,12 @@ void Network::pause(const Pair& pair) {
 }
 
 void Network::tell_paused(std::size_t host, const Pair& pair) {
-  if (!links_[pair].believed.contains(host) || !links_[pair].paused.insert(host).second) return;
+  if (!link_of(pair).believed.contains(host) || !link_of(pair).paused.insert(host).second) return;
   receiver_.on_link_paused(host, host == pair.first ? pair.second : pair.first);
 }
 
 void Network::resume(std::size_t host, const Pair& pair) {
-  if (links_[pair].paused.erase(host) == 0) return;
+  if (link_of(pair).paused.erase(host) == 0) return;
   receiver_.on_link_resumed(host, host == pair.first ? pair.second : pair.first);
 }
 
@@ -243,7 +246,7 @@ void Network::drop_link(std::size_t from, std::size_t to, const std::string& rea
 
 void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, bool is_urgent) {
   ++frames_;
-  auto& link = links_[pair_of(from, to)];
+  auto& link = link_of(pair_of(from, to));
   if (!link.is_up) {
     ++frames_dropped_;
     return;
@@ -272,7 +275,7 @@ void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, bo
 }
 
 void Network::move(std::size_t from, std::size_t to) {
-  auto& link = links_[pair_of(from, to)];
+  auto& link = link_of(pair_of(from, to));
   auto& lane = link.lanes[from];
   if (lane.is_moving || lane.queue.empty()) return;
   lane.is_moving = true;
@@ -296,12 +299,12 @@ core::Instant Network::pass(std::size_t from, std::size_t to, std::size_t bytes)
 }
 
 void Network::send_part(std::size_t from, std::size_t to) {
-  const auto& link = links_[pair_of(from, to)];
+  const auto& link = link_of(pair_of(from, to));
   const auto& front = link.lanes.at(from).queue.front();
   const auto bytes = std::min(part_bytes, front.bytes.size() - front.sent);
   timeline_.at(std::max(front.ready, pass(from, to, bytes)),
                [this, from, to, bytes, epoch = link.epoch] {
-                 const auto& now = links_[pair_of(from, to)];
+                 const auto& now = link_of(pair_of(from, to));
                  if (now.is_up && now.epoch == epoch) end_part(from, to, bytes);
                });
 }
@@ -309,7 +312,7 @@ void Network::send_part(std::size_t from, std::size_t to) {
 // An urgent frame may be the first one by now. It gets the part: bytes are bytes.
 void Network::end_part(std::size_t from, std::size_t to, std::size_t bytes) {
   const auto pair = pair_of(from, to);
-  auto& link = links_[pair];
+  auto& link = link_of(pair);
   auto& lane = link.lanes[from];
   if (carries(pair) && !held_.contains(pair)) {
     lane.queue.front().sent += bytes;
@@ -324,7 +327,7 @@ void Network::end_part(std::size_t from, std::size_t to, std::size_t bytes) {
 }
 
 void Network::deliver_front(std::size_t from, std::size_t to, std::uint64_t epoch) {
-  auto& link = links_[pair_of(from, to)];
+  auto& link = link_of(pair_of(from, to));
   if (!link.is_up || link.epoch != epoch) return;
   auto& lane = link.lanes[from];
   lane.is_moving = false;
@@ -358,17 +361,17 @@ void Network::split(std::size_t first_of_other_side) {
 }
 
 void Network::stall(const Pair& pair) {
-  auto& link = links_[pair];
+  auto& link = link_of(pair);
   const auto stall = ++link.stalls;
   // Keep-alives are blocked too, so the two sides notice. Some networks also forget the connection.
   const bool is_kept = prng_.chance(2, 3);
   timeline_.after(between(3s, 15s), [this, pair, stall, is_kept, epoch = link.epoch] {
-    const auto& stalled = links_[pair];
+    const auto& stalled = link_of(pair);
     if (stalled.stalls != stall || stalled.epoch != epoch || carries(pair)) return;
     is_kept ? pause(pair) : close(pair, "silence", 5s);
   });
   timeline_.after(between(20s, 5min), [this, pair, stall, epoch = link.epoch] {
-    const auto& stalled = links_[pair];
+    const auto& stalled = link_of(pair);
     if (stalled.stalls != stall || stalled.epoch != epoch || carries(pair)) return;
     close(pair, "silence for too long", 5s);
   });
@@ -383,7 +386,7 @@ void Network::unblock(std::size_t from, std::size_t to) {
 
 void Network::end_stall(const Pair& pair) {
   if (!path_works(pair)) return;
-  ++links_[pair].stalls;
+  ++link_of(pair).stalls;
   set_in_motion(pair);
 }
 
@@ -393,13 +396,14 @@ void Network::release(std::size_t a, std::size_t b) {
 }
 
 void Network::set_in_motion(const Pair& pair) {
-  if (!links_[pair].is_up) return;
+  if (!link_of(pair).is_up) return;
   for (const auto host : {pair.first, pair.second}) {
-    timeline_.after(delay(pair.first, pair.second), [this, host, pair, epoch = links_[pair].epoch] {
-      if (links_[pair].epoch == epoch && carries(pair)) resume(host, pair);
-    });
+    timeline_.after(delay(pair.first, pair.second),
+                    [this, host, pair, epoch = link_of(pair).epoch] {
+                      if (link_of(pair).epoch == epoch && carries(pair)) resume(host, pair);
+                    });
   }
-  for (auto& [sender, lane] : links_[pair].lanes) {
+  for (auto& [sender, lane] : link_of(pair).lanes) {
     for (auto& waiting : lane.queue) waiting.ready = std::max(waiting.ready, timeline_.time());
   }
   move(pair.first, pair.second);
@@ -427,13 +431,13 @@ void Network::host_down(std::size_t host, bool is_noticed_at_once) {
 
 // Frames that a host sent before it died still arrive, unless the peer notices the death first.
 void Network::leave_on_the_way(std::size_t from, const Pair& pair) {
-  auto& link = links_[pair];
+  auto& link = link_of(pair);
   const auto to = from == pair.first ? pair.second : pair.first;
   if (!carries(pair)) return;
   for (auto& waiting : link.lanes[from].queue) {
     timeline_.at(waiting.ready,
                  [this, from, to, epoch = link.epoch, bytes = std::move(waiting.bytes)] {
-                   const auto& believed = links_[pair_of(from, to)].believed;
+                   const auto& believed = link_of(pair_of(from, to)).believed;
                    const auto found = believed.find(to);
                    if (found != believed.end() && found->second == epoch)
                      receiver_.on_frame(to, from, bytes);

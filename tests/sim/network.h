@@ -126,6 +126,10 @@ class Network {
     bool is_cut_off = false;       // The connection is dead, but the link may go on.
     core::Instant moved_at{};      // The last on_link_moved().
   };
+  struct LinkTo {
+    std::size_t other;
+    Link* link;
+  };
   using Pair = std::pair<std::size_t, std::size_t>;
 
   static Pair pair_of(std::size_t a, std::size_t b) { return std::minmax(a, b); }
@@ -134,7 +138,8 @@ class Network {
   }
   bool path_works(const Pair& pair) const;
   // Whether the connection of the link carries data.
-  bool carries(const Pair& pair) const;
+  bool carries(const Pair& pair);
+  Link& link_of(const Pair& pair);
   bool is_wanted(const Pair& pair) const;
   bool is_redialled(const Pair& pair) const;
   core::Duration delay(std::size_t from, std::size_t to);
@@ -167,8 +172,9 @@ class Network {
   Knobs knobs_;
   core::Prng prng_;
   std::map<Pair, Link> links_;
-  std::set<Pair> dialled_;      // (from, to)
-  std::map<Pair, int> blocks_;  // (from, to)
+  std::vector<std::vector<LinkTo>> links_of_;  // The same by their first host, to find them fast.
+  std::set<Pair> dialled_;                     // (from, to)
+  std::map<Pair, int> blocks_;                 // (from, to)
   std::multiset<Pair> held_;
   std::multiset<std::size_t> mute_;
   std::set<Pair> shut_;  // (from, to)

@@ -153,6 +153,14 @@ class CommandLine {
     members->add_option("--site", members_.site, "Only members of this site")->type_name("SITE");
     members->add_option("--name", members_.name, "Only members whose name matches")
         ->type_name("PATTERN");
+    command(
+        "survey", survey_, "Ask all members for their keys, disks, lag and uptime",
+        "  starling survey                            least, median, most, and the worst members\n"
+        "  starling survey --plain                    a line for each member: name, id, keys,\n"
+        "                                             tombstones, conflicts, disk %, lag ms, "
+        "uptime ms\n"
+        "The node waits up to 3 s for answers, and keeps them for 5 s. Exit 1: a member has not\n"
+        "answered.\n");
     auto* const health = command(
         "health", health_,
         "Exit 0 if the node is ready, 1 if it is not, 2 if it does not answer; for supervisors",
@@ -412,7 +420,7 @@ class CommandLine {
         "  starling why $'caf\\xc3\\xa9'             a key with escapes, as printed\n"
         "  starling why cart:8123 --json | jq '.members[] | select(.verdict == \"loses\")'\n"
         "Prints one row for each member: the record that it holds durably, or why it did not\n"
-        "answer (no link, no answer within 2 s). Exit 0: all agree. Exit 1: members differ,\n"
+        "answer (no link, no answer in time). Exit 0: all agree. Exit 1: members differ,\n"
         "or one did not answer. Of a key with elements or increments, the row also has their\n"
         "number and hash.\n");
     why->add_option("KEY", why_.key)->required();
@@ -854,6 +862,7 @@ class CommandLine {
   Init init_;
   Figures figures_;
   Members members_;
+  Survey survey_;
   Health health_;
   std::string health_specification_;
   Spec spec_;

@@ -28,6 +28,7 @@ struct Members {
   std::string site{};
   std::string name{};  // A pattern, as in a shell.
 };
+struct Survey {};
 struct Health {
   std::optional<std::string> specification;  // Judge by this one; empty: by the first.
 };
@@ -188,10 +189,11 @@ struct Restore {
   std::string config;
 };
 
-using Command = std::variant<Init, Status, Figures, Members, Health, Spec, Report, Top, Doctor,
-                             Version, Get, Set, Del, Scan, Export, Import, Watch, Check, Diff, Why,
-                             Conflicts, Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite,
-                             Join, RotateKey, Reunite, Backup, Restore, Expose, Upgrade, LifeMax>;
+using Command =
+    std::variant<Init, Status, Figures, Members, Survey, Health, Spec, Report, Top, Doctor, Version,
+                 Get, Set, Del, Scan, Export, Import, Watch, Check, Diff, Why, Conflicts,
+                 Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite, Join, RotateKey,
+                 Reunite, Backup, Restore, Expose, Upgrade, LifeMax>;
 
 struct Invocation {
   Access access;
@@ -208,6 +210,7 @@ Outcome<Exit> run(const Init& command, Context context);
 Outcome<Exit> run(const Status& command, Context context);
 Outcome<Exit> run(const Figures& command, Context context);
 Outcome<Exit> run(const Members& command, Context context);
+Outcome<Exit> run(const Survey& command, Context context);
 Outcome<Exit> run(const Health& command, Context context);
 Outcome<Exit> run(const Spec& command, Context context);
 Outcome<Exit> run(const Report& command, Context context);

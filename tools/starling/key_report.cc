@@ -34,7 +34,7 @@ Holder holder_of(const Json& row) {
 
 std::string why_unknown(const Holder& holder) {
   if (holder.answer == "unlinked") return "no link to it";
-  if (holder.answer == "silent") return "no answer within 2 s";
+  if (holder.answer == "silent") return "no answer in time";
   if (holder.answer == "loading") return "opening its store";
   return holder.answer == "busy" ? "it is overloaded" : holder.answer;
 }
@@ -234,7 +234,7 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
   if (key_report.unasked > 0) {
     lines.push_back("Only the neighbours of this node were asked, not " +
                     plural(key_report.unasked, "other member", "other members") +
-                    "; starling check asks all.");
+                    ": it was asking all about another key. Try again.");
   }
   if (!rescued.empty()) {
     lines.push_back("Another version is on the rescue list of " + names_of(rescued) + ".");

@@ -1,8 +1,13 @@
 // why: shows what every member holds for one key, which record wins, and by which rule.
 
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
 #include "tools/starling/elements.h"
 #include "tools/starling/invocation.h"
 #include "tools/starling/key_report.h"
+#include "tools/starling/text.h"
 
 namespace starling::cli {
 namespace {
@@ -22,6 +27,28 @@ Outcome<Reply> ask_why(const Why& command, const Access& access) {
   return ask(access, {"STARLING", "WHY", command.key, type, *command.element});
 }
 
+// In a large cluster most rows differ only in their names. Leaves the first few of each kind, and a
+// row with the number of the others.
+void fold(std::vector<std::vector<std::string>>& rows) {
+  constexpr std::size_t rows_max = 9;
+  constexpr std::size_t alike_max = 3;
+  if (rows.size() <= rows_max) return;
+  std::vector<std::vector<std::vector<std::string>>> kinds;
+  for (auto& row : std::exchange(rows, {})) {
+    auto kind = std::ranges::find_if(kinds, [&](const auto& alike) {
+      return std::ranges::equal(std::views::drop(alike.front(), 1), std::views::drop(row, 1));
+    });
+    (kind == kinds.end() ? kinds.emplace_back() : *kind).push_back(std::move(row));
+  }
+  for (auto& alike : kinds) {
+    if (alike.size() > alike_max + 1) {
+      alike[alike_max].front() = "and " + grouped(alike.size() - alike_max) + " more";
+      alike.resize(alike_max + 1);
+    }
+    rows.insert(rows.end(), alike.begin(), alike.end());
+  }
+}
+
 void show_holders(const KeyReport& key_report, Output& output) {
   std::vector<std::string> header{"NODE", "STAMP", "ORIGIN", "BYTES", "HASH", ""};
   if (key_report.has_elements) header.insert(header.begin() + 1, "ELEMENTS");
@@ -36,6 +63,7 @@ void show_holders(const KeyReport& key_report, Output& output) {
     if (holder.verdict == "agrees") row.back().clear();  // Such a key needs no record of its own.
     row.insert(row.begin() + 1, elements_cell(holder));
   }
+  if (!output.is_plain()) fold(rows);
   output.table(header, rows);
 }
 

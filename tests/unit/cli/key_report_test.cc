@@ -69,7 +69,7 @@ TEST_CASE("rows of a member without a record, of a deleted key, and of a silent 
   CHECK(shown[3] == "deleted");
   CHECK(shown[4] == "–");
   CHECK(shown[5] == "wins, frozen, behind, another version rescued");
-  CHECK(row_of(key_report.holders[2])[5] == "?  no answer within 2 s");
+  CHECK(row_of(key_report.holders[2])[5] == "?  no answer in time");
 }
 
 TEST_CASE(
@@ -102,7 +102,7 @@ TEST_CASE("members that are frozen, silent, or have rescued another version are 
   CHECK(all_of(verdict_lines(key_report)) ==
         "rule: the larger (hlc, origin, value hash) wins.\n"
         "edge-b is frozen and gets no records until `starling thaw`.\n"
-        "edge-c could not be asked: no answer within 2 s.\n");
+        "edge-c could not be asked: no answer in time.\n");
   key_report.holders[0].is_rescued = true;
   CHECK(all_of(verdict_lines(key_report))
             .ends_with("Another version is on the rescue list of edge-a.\n"));

@@ -374,7 +374,7 @@ TEST_CASE(
   for (int second = 0; second < 20; ++second) {
     group.run(1s);
     std::size_t suspects = 0;
-    for (const auto& [id, member] : group.node(0).members().rows()) {
+    for (const auto& member : group.node(0).members().rows()) {
       suspects += member.state == MemberState::suspect ? 1 : 0;
     }
     most = std::max(most, suspects);

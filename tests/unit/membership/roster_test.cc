@@ -32,6 +32,20 @@ TEST_CASE("a roster keeps contacts of members, and only the ids of forgotten one
   CHECK(Roster::from(contents).value() == roster);
 }
 
+TEST_CASE("a change of a roster leaves its copies as they were") {
+  const auto first = make_roster({{{1}, "a", ""}, {{2}, "b", "host:2"}});
+  const auto stored = first.encode();
+  auto copy = first;
+  CHECK_FALSE(copy.set_contact({{2}, "b", ":2"}));
+  CHECK(copy == first);
+  SUBCASE("address") { CHECK(copy.set_contact({.id = {1}, .address = "host:1"})); }
+  SUBCASE("key") { CHECK(copy.set_keys({.id = {1}, .key = core::Bytes(32, 'n')})); }
+  SUBCASE("history") { copy.begin(); }
+  SUBCASE("member") { copy = copy.with(make_roster({{{3}, "c", ""}})); }
+  CHECK(copy != first);
+  CHECK(first.encode() == stored);
+}
+
 TEST_CASE("members are found by name, id or address; a shared name finds both") {
   const auto roster =
       make_roster({{{2}, "edge", "host-b:1"}, {{3}, "other", ""}, {{0xAB}, "edge", "host-a:1"}});
@@ -114,7 +128,7 @@ TEST_CASE("forgotten ids have room of their own; at each limit the error says wh
     CHECK(roster == before);
     return refused ? "" : refused.error().detail;
   };
-  CHECK(refusal_with({.id = {999'999}}).contains("room for 2048 members: to make room, type"));
+  CHECK(refusal_with({.id = {999'999}}).contains("room for 5120 members: to make room, type"));
   CHECK(refusal_with({.id = {2}, .until = {1}}) == "too many forgotten nodes");
 
   const auto kept = Roster::of_forgotten(roster, Roster::from({{}, {{{.id = {5}}}}}).value());
