@@ -338,6 +338,8 @@ void Membership::on_ping_request(const Address& from, core::NodeId sender,
   const auto& address = known != nullptr ? known->address : request.target_address;
   // The asker's datagram has not arrived there, so the link is the better way.
   send(request.target, address, Ping{sequence, request.target}, effects, true);
+  // The target may hold an old claim about the asker, and have no other way to hear the new one.
+  if (const auto* asker = table_.find(sender)) add_claim(asker->claim(), effects);
 }
 
 // ---- probing ------------------------------------------------------------------------------------

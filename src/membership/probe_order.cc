@@ -1,5 +1,6 @@
 #include "membership/probe_order.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/limits.h"
@@ -37,6 +38,7 @@ std::vector<core::NodeId> ProbeOrder::pick(const MemberTable& table, std::size_t
     if (member.state == MemberState::alive && member.id != except) ids.push_back(member.id);
   }
   shuffle(ids);
+  std::ranges::stable_partition(ids, [&](core::NodeId id) { return !table.find(id)->helper; });
   if (ids.size() > count) ids.resize(count);
   return ids;
 }

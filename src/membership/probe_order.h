@@ -20,7 +20,8 @@ class ProbeOrder {
   void insert(core::NodeId id);
   // The next member that is not dead or left; none when there is no such member.
   std::optional<core::NodeId> next(const MemberTable& table);
-  // Up to `count` different random members in state alive, without `except`.
+  // Up to `count` different random members in state alive, without `except`. Those that this node
+  // reaches only through others come last.
   std::vector<core::NodeId> pick(const MemberTable& table, std::size_t count, core::NodeId except);
 
  private:
