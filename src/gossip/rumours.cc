@@ -272,6 +272,11 @@ bool RumourLog::is_behind(core::NodeId id, core::Hlc bound) const {
   return chunk != chunks_.end() && chunk->oldest <= bound;
 }
 
+std::uint64_t RumourLog::backlog_of(core::NodeId id) const {
+  const auto found = peers_.find(id);
+  return found == peers_.end() ? 0 : end_ - std::max(begin(), found->second.answered);
+}
+
 bool RumourLog::has_gap(core::NodeId id) const {
   const auto found = peers_.find(id);
   return found != peers_.end() && found->second.gap_end != core::Hlc{};

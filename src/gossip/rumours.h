@@ -80,6 +80,8 @@ class RumourLog {
   std::size_t held_by(core::Hlc stamp) const;
   // The peer has not acknowledged some record stamped at or below `bound`.
   bool is_behind(core::NodeId peer, core::Hlc bound) const;
+  // The records that the peer has not acknowledged, and will get from the log.
+  std::uint64_t backlog_of(core::NodeId peer) const;
   // The peer may lack records that the log will not send again.
   bool has_gap(core::NodeId peer) const;
   // The oldest write that some peer is not known to hold; none when there is no such write.

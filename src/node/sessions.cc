@@ -102,6 +102,11 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
   return result;
 }
 
+void Sessions::on_link_up(core::NodeId peer) {
+  reconcile_.on_link_up(peer, replica_.present().instant);
+  reconcile_.on_giving(shared_.rumours.backlog_of(peer), replica_.present().instant);
+}
+
 void Sessions::on_link_paused(core::NodeId peer) {
   reconcile::Effects effects;
   reconcile_.on_link_paused(peer, replica_.present().instant, effects);

@@ -28,7 +28,7 @@ class Sessions {
   void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root);
   core::Result<void> on_message(core::NodeId from, reconcile::Message message);
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
-  void on_link_up(core::NodeId peer) { reconcile_.on_link_up(peer, replica_.present().instant); }
+  void on_link_up(core::NodeId peer);
   void on_link_moved(core::NodeId peer) {
     reconcile_.on_link_moved(peer, replica_.present().instant);
   }

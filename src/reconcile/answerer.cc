@@ -151,7 +151,10 @@ bool Answerer::admit(core::NodeId from, const Probe& probe, const ProbeReply& re
                      .heard_at = now,
                      .terms = terms_of(from, probe),
                      .gives_only = reply.gives_only,
-                     .records = records_to_get(ours, theirs, reply.differences)});
+                     .records = theirs - std::min(ours, theirs)});
+  if (records_to_get(ours, theirs, reply.differences) > bulk_records) {
+    askers_.back().bulk_until = now + estimate_counts_for;
+  }
   return true;
 }
 
@@ -236,7 +239,8 @@ bool Answerer::has_repair_from(core::NodeId peer) const {
 
 bool Answerer::has_bulk() const {
   return std::ranges::any_of(askers_, [](const PeerSession& one) {
-    return one.purpose == Purpose::repair && one.records > bulk_records && !one.is_paused;
+    const bool is_bulk = one.records > bulk_records || one.heard_at < one.bulk_until;
+    return one.purpose == Purpose::repair && is_bulk && !one.is_paused;
   });
 }
 

@@ -15,7 +15,8 @@ class Giving {
   bool is_pausing(core::Instant now) const {
     return copies_ == copies_at_once && now < last_at_ + pause;
   }
-  // A repair is about to give a peer many records. False: it must not do so now.
+  // A repair is about to give a peer many records. False: it must not do so now. It counts even if
+  // the peer then ends it.
   bool begin_copy(core::Instant now) {
     if (is_pausing(now)) return false;
     copies_ = now < last_at_ + counted_for ? copies_ + 1 : 1;

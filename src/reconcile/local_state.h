@@ -21,8 +21,7 @@ struct LocalState {
   core::NodeId self{};
   // Of the roster; outlives this object.
   const stability::MembershipHistory* membership_history = nullptr;
-  bool is_large =
-      false;  // The cluster. Each of its nodes has several peers that may bring the same.
+  bool is_large = false;  // The cluster has ten members or more.
 
   // The terms for a repair with that peer.
   stability::RepairTerms terms_with(core::NodeId peer, bool is_peer_current) const;

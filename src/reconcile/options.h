@@ -1,10 +1,12 @@
 #pragma once
 // Settings of this node for its sessions. Limits that protect it from peers are in core/limits.h.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 
 #include "core/ids.h"
+#include "core/time.h"
 
 namespace starling::reconcile {
 
@@ -12,6 +14,9 @@ namespace starling::reconcile {
 // takes records from no other peer, because it would get the same again. It still gives records to
 // peers that lack many.
 inline constexpr std::size_t bulk_records = 1024;
+// An estimate of the differences does not tell which side is ahead. So it makes a repair count as
+// bulk only for this time. By then the records that have come tell.
+inline constexpr core::Duration estimate_counts_for = std::chrono::seconds{10};
 
 struct ReconcileOptions {
   core::NodeId self;

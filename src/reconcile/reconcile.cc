@@ -161,9 +161,9 @@ core::Result<void> Reconcile::on_reply(core::NodeId from, Message message, core:
   auto good = session.on_message(std::move(message), now, effects);
   // Only the first answer shows how much a session has to move, so two bulk repairs may have been
   // opened together. One of them must end.
-  if (!was_bulk && session.is_bulk() && has_bulk(id)) session.end_as_duplicate(now, effects);
+  if (!was_bulk && session.is_bulk() && has_bulk(id)) session.leave_to_others(now, effects);
   if (!gave_bulk && session.gives_bulk() && !giving_.begin_copy(now)) {
-    session.end_as_duplicate(now, effects);
+    session.leave_to_others(now, effects);
   }
   if (good) opening_.on_heard(from);
   reap(now);

@@ -50,6 +50,10 @@ class Reconcile {
                      core::Instant now);
   // Opens a repair without waiting for a root, unless one is running or none may run now.
   void repair_now(core::NodeId peer, core::Instant now, Effects& effects);
+  // This node is about to send a peer so many records in another way, as rumours.
+  void on_giving(std::uint64_t records, core::Instant now) {
+    if (local_state_.is_large && records > bulk_records) giving_.begin_copy(now);
+  }
   // Any packet from `peer` arrived, so it can be reached again.
   void on_heard(core::NodeId peer) { opening_.on_heard(peer); }
 

@@ -72,8 +72,9 @@ void Session::start(core::Instant now, Effects& effects) {
 bool Session::is_bulk() const {
   const auto found =
       figures_.records_received + pulls_.keys_waiting() + (seeking_ ? seeking_->keys_waiting() : 0);
+  const auto estimated = heard_at_ < started_at_ + estimate_counts_for ? estimated_ : 0;
   return options_.purpose == Purpose::repair &&
-         std::max({found, lacking_, decoding_ ? coming_ : 0}) > bulk_records;
+         std::max({found, lacking_, estimated, decoding_ ? coming_ : 0}) > bulk_records;
 }
 
 // ---- the probes -------------------------------------------------------------------------------
@@ -233,7 +234,8 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
     gives_deletes_only_ = reply.takes_deletes_only;
     leaves_.set_terms(terms_);
     const auto ours = seams_.index.root(basis_.cut).count;
-    lacking_ = records_to_get(ours, reply.count, reply.differences);
+    lacking_ = reply.count - std::min(ours, reply.count);
+    estimated_ = records_to_get(ours, reply.count, reply.differences);
     gives_bulk_ = seams_.local_state.is_large && !reply.gives_only &&
                   records_to_get(reply.count, ours, reply.differences) > bulk_records;
   }
@@ -349,7 +351,7 @@ void Session::give_up(std::string why, core::Instant now, Effects& effects) {
   end(Outcome::failed, std::move(why), TellPeer::yes, now, effects);
 }
 
-void Session::end_as_duplicate(core::Instant now, Effects& effects) {
+void Session::leave_to_others(core::Instant now, Effects& effects) {
   if (state_ == State::finished) return;
   end(Outcome::refused, {}, TellPeer::yes, now, effects);
 }

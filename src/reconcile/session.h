@@ -76,8 +76,8 @@ class Session {
   std::optional<core::Instant> next_deadline() const;
   // Ends the session as failed.
   void give_up(std::string why, core::Instant now, Effects& effects);
-  // Ends the session as refused, because another session already moves the same records.
-  void end_as_duplicate(core::Instant now, Effects& effects);
+  // Ends the session as refused, without a complaint: other sessions will move its records.
+  void leave_to_others(core::Instant now, Effects& effects);
 
   // The session brings, or will bring, so many records that a second one would bring the same
   // again.
@@ -190,7 +190,8 @@ class Session {
   stability::RepairTerms terms_;     // This and the next two: set by the first answer "differ".
   bool fetches_only_ = false;        // The peer asked for no records.
   bool gives_deletes_only_ = false;
-  std::uint64_t lacking_ = 0;  // Records, as the first answer lets this node expect.
+  std::uint64_t lacking_ = 0;    // The peer has so many records more than this node.
+  std::uint64_t estimated_ = 0;  // Records that will come, in a large cluster.
   bool gives_bulk_ = false;
   std::uint64_t kept_back_ = 0;  // Records that differ and may not move.
   std::uint64_t coming_ = 0;     // While decoding: the records that the peer is expected to send.

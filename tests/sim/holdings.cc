@@ -149,8 +149,8 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const ports::RecordC
   version.ended_for_good =
       higher(newest->second.ended_for_good, types::final_floors(newest->second.head, held));
   // A node that is behind gives a life time an old stamp. It has no value that could come back.
-  const bool follows_purged = node.purged.contains(change.key) && head.tombstone &&
-                              head.stamp.origin == core::origin_without_floor &&
+  const bool follows_purged = has_passed(node.horizon, newest->second.head) && head.tombstone &&
+                              core::is_reserved(head.stamp.origin) &&
                               head.made() > newest->second.head.made();
   if (!is_new && version.rank < newest->second.rank && !follows_purged) {
     add("nothing older comes back", id,

@@ -38,7 +38,7 @@ struct Host {
     return answerer.on_message(from, std::move(message), noon, effects);
   }
 
-  Filled filled{3000};
+  Filled filled{testing::numbered_records(3000), core::limits::sketch_cells_least};
   LocalState local_state{.is_ready = true};
   Giving giving;
   Answerer answerer{filled.index(), local_state, giving};
@@ -124,6 +124,20 @@ TEST_CASE("in a large cluster a node pauses after it has given three copies, but
   for (int copy = 0; copy < 9; ++copy) CHECK(verdict_after(15s) == Verdict::differ);
   for (int copy = 0; copy < 3; ++copy) CHECK(verdict_after(1h) == Verdict::differ);
   CHECK(verdict_after(1h) == Verdict::busy);
+}
+
+TEST_CASE("an estimate makes a repair count as bulk only until its records can tell") {
+  Host host;
+  host.local_state.is_large = host.local_state.is_current = true;
+  auto probe = host.probe();
+  probe.is_current = true;
+  for (std::size_t at = 0; at < merkle::SketchTallies{}.size(); ++at) {
+    probe.tallies.push_back(static_cast<std::uint8_t>(core::mix(at)));
+  }
+  REQUIRE(host.ask(probe).differences > 2 * bulk_records);
+  CHECK(host.answerer.has_bulk());
+  host.answerer.on_link_moved(peer, noon + estimate_counts_for);
+  CHECK_FALSE(host.answerer.has_bulk());
 }
 
 TEST_CASE("a comparison works with another roster and on a frozen node") {
