@@ -141,7 +141,7 @@ struct SurveyReply {
   # A set of members of the asker's roster, as in Gossip.Level.
   different @3 :Data;
   versions @4 :List(KeyVersion);
-  # At most 16. Members that hold a further one are left out.
+  # The newest 16 at most. Members that hold a further one are in `different`.
   figures @5 :List(MemberFigures);
   # Only those that were in no earlier reply.
 }
@@ -335,7 +335,7 @@ struct Hello {
 }
 
 struct Welcome {
-  # At most 4 MiB.
+  # At most 8 MiB.
   refusal @0 :Text;
   # Not empty: the invitation is not accepted, for this reason. Then the other fields are empty.
   secret @1 :Data;

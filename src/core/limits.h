@@ -172,7 +172,7 @@ inline constexpr std::size_t batch_bytes_max = 256 * 1024;
 inline constexpr std::size_t batch_bytes_least = 4 * 1024;
 inline constexpr std::size_t batch_records_max = 4096;
 inline constexpr std::size_t key_hash_bytes = 32;  // Of a node's key, in a roster.
-// Each takes a node some 700 bytes. With names of the usual length, all of them fit into a welcome.
+// Each takes a node some 700 bytes.
 inline constexpr std::size_t roster_members_max = 5'120;
 // Ids that were forgotten. They are never dropped: each one keeps a lost or stolen host out. Enough
 // for five years if nine hosts lose their disks every day; 32 bytes each.
@@ -247,7 +247,7 @@ inline constexpr std::uint64_t repair_rate_most = 1024 * 1024 * 1024;
 // Read before the peer is admitted. Contains up to four vouchers of 5 kB.
 inline constexpr std::size_t hello_bytes_max = 24 * 1024;
 inline constexpr std::size_t vouchers_max = 4;
-inline constexpr std::size_t welcome_bytes_max = 4 * 1024 * 1024;  // Contains a whole roster.
+inline constexpr std::size_t welcome_bytes_max = 8 * 1024 * 1024;  // Contains a whole roster.
 // What a peer may send during a TLS handshake, which takes 7 kB.
 inline constexpr std::size_t handshake_bytes_max = 32 * 1024;
 // Handshakes that a node accepts in a second, and at once: from each host with an unknown address,
@@ -434,9 +434,10 @@ inline constexpr std::size_t members_per_horizon_step = 300;
 inline constexpr std::uint64_t forwarded_age_ms_max = 30'000;
 // Of the records that repairs bring, a node forwards this many in a second.
 inline constexpr std::size_t repaired_forwarded_max = 64;
-// Surveys of all members in which a node takes part at a time. Each holds some sets of members.
-inline constexpr std::size_t surveys_max = 32;
-// Versions of one key that a survey tells apart. Only a key that is being written has more.
+// Surveys of one topic in which a node takes part at a time. Each holds some sets of members.
+inline constexpr std::size_t surveys_max = 64;
+// Versions of one key that a survey shows, the newest ones. Only a key that is being written has
+// more.
 inline constexpr std::size_t survey_versions_max = 16;
 // A person waits. The replies of 1,250 members take half of this.
 inline constexpr auto survey_patience = 3s;

@@ -335,13 +335,14 @@ std::string survey_json(const node::FiguresReport& report, const MemberNames& na
   }
   for (const auto& one : report.answers) {
     if (one.place >= members.size()) continue;
-    members[one.place].update({{"answered", true},
-                               {"keys", one.keys},
-                               {"tombstones", one.tombstones},
-                               {"conflicts_last_hour", one.conflicts_last_hour},
-                               {"disk_used_percent", one.disk_used_percent},
-                               {"record_lag_p99_ms", one.lag_p99_ms},
-                               {"uptime_ms", std::uint64_t{one.uptime_seconds} * 1000}});
+    members[one.place].update(
+        {{"answered", true},
+         {"keys", one.keys},
+         {"tombstones", one.tombstones},
+         {"conflicts_last_hour", one.conflicts_last_hour},
+         {"disk_used_percent", one.disk_used_percent},
+         {"record_lag_p99_ms", one.lag_p99_ms == 0 ? Json() : Json(one.lag_p99_ms)},
+         {"uptime_ms", std::uint64_t{one.uptime_seconds} * 1000}});
   }
   return dump({{"type", "survey"}, {"members", std::move(members)}});
 }

@@ -24,6 +24,8 @@ std::string_view answer_of(const node::WhyRow& row) {
   switch (row.contact) {
     case Contact::unlinked:
       return "unlinked";
+    case Contact::omitted:
+      return "omitted";
     case Contact::asked:
     case Contact::silent:
       return "silent";
@@ -159,7 +161,6 @@ std::string why_json(const node::WhyReport& report, const MemberNames& names, co
   json["rule"] = judgement.rule();
   json["below_horizon"] = judgement.is_below_horizon();
   json["horizon"] = text_of(report.horizon);
-  json["unasked"] = report.unasked;
   json["members"] = Json::array();
   for (const auto& row : report.rows) {
     json["members"].push_back(row_object(report.key, row, judgement, names, now));

@@ -24,6 +24,12 @@ static_assert(limits::address_bytes_max <= 0xFFFF);
 static_assert(limits::roster_members_max <= 0xFFFF);
 static_assert(forgotten_held_max <= 0xFFFF);
 static_assert(limits::key_changes_max <= 0xFF);
+constexpr std::size_t entry_bytes_max = 4 * number_bytes + 5 + limits::node_name_bytes_max +
+                                        limits::address_bytes_max + limits::key_hash_bytes +
+                                        limits::key_changes_max * 2 * number_bytes;
+static_assert(limits::roster_members_max * entry_bytes_max + forgotten_held_max * 4 * number_bytes +
+                  limits::hello_bytes_max <
+              limits::welcome_bytes_max);
 
 // Reads fields from the front. After the first field that is cut short, all others are empty.
 class Reader {

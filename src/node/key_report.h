@@ -43,6 +43,7 @@ struct WhyRow {
     answered,  // `finding` is the answer.
     unlinked,  // There is no link to the member, or the link broke.
     silent,    // No answer in time.
+    omitted,   // It has answered a survey, but that has room only for newer versions.
   };
   core::NodeId id;
   std::string name;
@@ -56,8 +57,6 @@ struct WhyReport {
   core::Bytes key;  // Encoded.
   core::Hlc horizon;
   std::vector<WhyRow> rows;  // This node first, then the others by name.
-  // Members without a row. While a survey about another key is open, only neighbours are asked.
-  std::size_t unasked = 0;
   friend bool operator==(const WhyReport&, const WhyReport&) = default;
 };
 

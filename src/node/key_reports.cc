@@ -26,30 +26,39 @@ bool is_complete(const WhyReport& report) {
 void KeyReports::on_why(LocalWhy call) {
   const auto refuse = [&](Refusal why) { shared_.refuse(call.asker, why); };
   if (!replica_.is_loaded() || !replica_.has_begun()) return refuse(Refusal::loading);
-  if (reports_.size() >= limits::key_reports_max) return refuse(Refusal::overloaded);
+  if (std::max(reports_.size(), to_survey_.size()) >= limits::key_reports_max)
+    return refuse(Refusal::overloaded);
 
   const auto serial = ++serials_;
   reports_.emplace(
       serial, KeyReport{call.asker, {call.key, replica_.stability.horizon(), rows_of_members()}});
-  auto& report = reports_.at(serial).report;
-  if (joining_.is_large()) {
-    const auto done = [this, serial](const auto& roster, const SurveyReply& found) {
-      on_surveyed(serial, roster, found.versions);
-    };
-    if (surveys_.ask_for_key(call.key, done)) return;
-    report.unasked = std::erase_if(report.rows, [this](const WhyRow& row) {
-      return !row.is_self && !shared_.links.is_up(row.id);
-    });
-  }
-  ask_members(serial, report);
+  if (!joining_.is_large()) return ask_members(serial, reports_.at(serial).report);
+  to_survey_.push_back(serial);
+  if (to_survey_.size() == 1) survey_next();
+}
+
+void KeyReports::survey_next() {
+  while (!to_survey_.empty() && !reports_.contains(to_survey_.front())) to_survey_.pop_front();
+  if (to_survey_.empty()) return;
+  surveys_.ask_for_key(reports_.at(to_survey_.front()).report.key,
+                       [this](const auto& roster, const SurveyReply& found) {
+                         on_surveyed(to_survey_.front(), roster, found);
+                         to_survey_.pop_front();
+                         survey_next();
+                       });
 }
 
 void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeId>& roster,
-                             const std::vector<KeyVersion>& versions) {
+                             const SurveyReply& found) {
   auto waiting = reports_.extract(serial);
   if (waiting.empty()) return;  // Its client has gone.
   auto& [asker, report] = waiting.mapped();
+  const auto& versions = found.versions;
   for (auto& row : report.rows) {
+    if (!std::ranges::binary_search(roster, row.id)) {  // It was forgotten meanwhile.
+      row.contact = Contact::unlinked;
+      continue;
+    }
     const auto place =
         static_cast<std::size_t>(std::ranges::lower_bound(roster, row.id) - roster.begin());
     const auto version = std::ranges::find_if(
@@ -57,6 +66,8 @@ void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeI
     if (version != versions.end()) {
       row.contact = Contact::answered;
       row.finding = version->finding;
+    } else if (found.different.contains(place)) {
+      row.contact = Contact::omitted;
     } else {
       const auto* member = members_.members().find(row.id);
       const bool is_there = row.is_self || (member != nullptr && !member->is_gone());

@@ -10,6 +10,7 @@
 // large cluster a survey asks all members (surveys.h).
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -72,8 +73,9 @@ class KeyReports {
   };
 
   std::vector<WhyRow> rows_of_members() const;
+  void survey_next();
   void on_surveyed(std::uint64_t serial, const std::vector<core::NodeId>& roster,
-                   const std::vector<KeyVersion>& versions);
+                   const SurveyReply& found);
   void ask_members(std::uint64_t serial, WhyReport& report);
   // A member that may reach this one, to which there is no link; zero: none.
   core::NodeId way_to(core::NodeId member) const;
@@ -99,6 +101,7 @@ class KeyReports {
   Surveys& surveys_;
   std::uint64_t serials_ = 0;
   std::map<std::uint64_t, KeyReport> reports_;
+  std::deque<std::uint64_t> to_survey_;  // Of these. The survey of the first is open.
   std::map<std::uint64_t, Request> requests_;
   Questions<Purpose> questions_{core::limits::key_report_patience};
 };

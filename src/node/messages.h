@@ -123,7 +123,7 @@ struct SurveyReply {
   core::NodeId asker;
   std::uint64_t number = 0;
   gossip::MemberSet equal{};
-  gossip::MemberSet different{};
+  gossip::MemberSet different{};  // From the root; for a key: from all of `versions`.
   std::vector<KeyVersion> versions{};
   std::vector<MemberFigures> figures{};  // Only those that were in no earlier reply.
   friend bool operator==(const SurveyReply&, const SurveyReply&) = default;

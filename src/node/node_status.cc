@@ -113,7 +113,7 @@ MemberFigures Node::own_figures() {
           .tombstones = cut(own.tombstones),
           .conflicts_last_hour = cut(own.conflicts_last_hour),
           .disk_used_percent = cut(replica_.disk.used_percent()),
-          .lag_p99_ms = cut(ms_of(own.record_lag_p99.value_or(core::Duration{}))),
+          .lag_p99_ms = own.record_lag_p99 ? std::max(cut(ms_of(*own.record_lag_p99)), 1U) : 0,
           .uptime_seconds = cut(ms_of(own.uptime) / 1000)};
 }
 

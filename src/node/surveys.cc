@@ -5,6 +5,7 @@
 #include <ranges>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/limits.h"
 
 namespace starling::node {
@@ -12,9 +13,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A survey costs each node some 1.5 kB, and ends the one before it.
+// A survey of roots costs each node some 1.5 kB, and ends the one before it.
 constexpr core::Duration between_surveys = 3s;
-constexpr core::Duration survey_lasts = 10s;
+constexpr core::Duration root_survey_lasts = 10s;
 // The replies of the nodes behind this one are collected for this time.
 constexpr core::Duration between_replies = 100ms;
 constexpr core::Duration difference_counts_for = 30s;
@@ -31,9 +32,8 @@ void Surveys::ask_for_root(const gossip::Heartbeat& ours) {
   open({}, {shared_.options.id, neighbours_.next_number(), ours});
 }
 
-bool Surveys::ask_for_key(core::Bytes key, OnAnswers done) {
-  return ask({.asker = shared_.options.id, .topic = Topic::key, .key = std::move(key)},
-             std::move(done));
+void Surveys::ask_for_key(core::Bytes key, OnAnswers done) {
+  ask({.asker = shared_.options.id, .topic = Topic::key, .key = std::move(key)}, std::move(done));
 }
 
 void Surveys::on_local(LocalSurvey call) {
@@ -44,15 +44,19 @@ void Surveys::on_local(LocalSurvey call) {
     return shared_.refuse(call.asker, Refusal::overloaded);
   }
   figures_wanted_.push_back(std::move(call.asker.answer));
+  if (figures_wanted_.size() > 1) return;
   ask({.asker = shared_.options.id, .topic = Topic::figures}, [this](auto roster, auto found) {
     figures_ = {std::move(roster), std::move(found.figures)};
-    figures_kept_until_ = instant() + figures_kept_for;
+    // Just after a start the links may be missing.
+    if (figures_.answers.size() > core::limits::small_cluster_members_max) {
+      figures_kept_until_ = instant() + figures_kept_for;
+    }
     for (auto& to : std::exchange(figures_wanted_, {})) shared_.out.at_once(Reply{to, figures_});
   });
 }
 
-bool Surveys::ask(Survey survey, OnAnswers done) {
-  if (awaited_.contains(survey.topic)) return false;
+void Surveys::ask(Survey survey, OnAnswers done) {
+  STARLING_ASSERT(!awaited_.contains(survey.topic));
   const auto& stability = shared_.replica.stability;
   awaited_[survey.topic] = {stability.membership_history().members(),
                             instant() + core::limits::survey_patience, std::move(done)};
@@ -60,7 +64,6 @@ bool Surveys::ask(Survey survey, OnAnswers done) {
   survey.heartbeat.roster_hash = stability.roster_hash();
   open({}, survey);
   answer(survey);
-  return true;
 }
 
 void Surveys::call(core::NodeId member) {
@@ -83,14 +86,17 @@ void Surveys::on_survey(core::NodeId from, const Survey& survey) {
   std::erase_if(open_, [this](const auto& one) {
     return one.second.parent && instant() >= one.second.until;
   });
-  if (open_.size() >= core::limits::surveys_max && !open_.contains(series)) return;
+  const auto alike = std::ranges::count(std::views::keys(open_), survey.topic, &Series::second);
+  if (std::cmp_greater_equal(alike, core::limits::surveys_max) && !open_.contains(series)) return;
   open(from, survey);
   answer(survey);
 }
 
 void Surveys::open(core::NodeId parent, const Survey& survey) {
+  const auto lasts =
+      survey.topic == Topic::root ? root_survey_lasts : core::limits::survey_patience;
   open_[{survey.asker, survey.topic}] = {
-      parent, survey.heartbeat, instant() + survey_lasts, {survey.asker, survey.number}};
+      parent, survey.heartbeat, instant() + lasts, {survey.asker, survey.number}};
   pass_on(survey, parent);
 }
 
@@ -151,13 +157,16 @@ void Surveys::add(Open& open, const SurveyReply& reply) const {
   open.has_news |= found.different.unite(reply.different);
   for (const auto& [finding, holders] : reply.versions) {
     auto known = std::ranges::find(found.versions, finding, &KeyVersion::finding);
-    if (known == found.versions.end()) {
-      if (found.versions.size() == core::limits::survey_versions_max) continue;
-      known = found.versions.insert(known, {finding});
-    }
-    open.has_news |= known->holders.unite(holders);
-    open.answered.unite(holders);
+    if (known == found.versions.end()) known = found.versions.insert(known, {finding});
+    known->holders.unite(holders);
+    open.has_news |= open.answered.unite(holders);
+    if (found.versions.size() <= core::limits::survey_versions_max) continue;
+    const auto oldest = std::ranges::min_element(
+        found.versions, {}, [](const KeyVersion& one) { return one.finding.head; });
+    found.different.unite(oldest->holders);
+    found.versions.erase(oldest);
   }
+  open.answered.unite(reply.different);
   for (const auto& figures : reply.figures) {
     if (open.answered.contains(figures.place)) continue;
     open.answered.insert(figures.place);

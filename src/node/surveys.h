@@ -38,8 +38,8 @@ class Surveys {
 
   // The answers appear in result_for(). Does nothing if this node has asked just now.
   void ask_for_root(const gossip::Heartbeat& ours);
-  // False, and nothing happens, while the question about another key is open.
-  bool ask_for_key(core::Bytes key, OnAnswers done);
+  // Requires that the last such question has been answered.
+  void ask_for_key(core::Bytes key, OnAnswers done);
   void on_local(LocalSurvey call);
   // Asks a member that this node cannot reach to dial it.
   void call(core::NodeId member);
@@ -63,7 +63,7 @@ class Surveys {
     gossip::Heartbeat heartbeat;
     core::Instant until;
     SurveyReply found;
-    gossip::MemberSet answered{};  // With a version or with figures.
+    gossip::MemberSet answered{};  // Of a key or of figures.
     bool has_news = false;
   };
   // A survey of this node for which somebody waits.
@@ -78,7 +78,7 @@ class Surveys {
   };
 
   core::Instant instant() const { return shared_.replica.present().instant; }
-  bool ask(Survey survey, OnAnswers done);
+  void ask(Survey survey, OnAnswers done);
   void open(core::NodeId parent, const Survey& survey);
   void pass_on(const Survey& survey, core::NodeId except);
   void answer(const Survey& survey);

@@ -279,7 +279,7 @@ def absence(cluster):
         contains(str(verdict["unequal"]), "edge-c", "dead")
         contains(cli(a, "check", "--within", "30s").decode(), "equal: 2 of 2 members")
         cli(a, "diff", "edge-c", code=TROUBLE)
-        contains(cli(a, "why", "fresh", code=NO).decode(), "edge-c could not be asked: no link to it.",
+        contains(cli(a, "why", "fresh", code=NO).decode(), "edge-c is not known to agree: no link to it.",
                  "next: starling members")
         done = lines(cli(a, "diff", "edge-c", "--json", code=TROUBLE))
         equal((done[-1]["type"], done[-1]["equal"]), ("summary", False))

@@ -156,7 +156,7 @@ class CommandLine {
     command(
         "survey", survey_, "Ask all members for their keys, disks, lag and uptime",
         "  starling survey                            least, median, most, and the worst members\n"
-        "  starling survey --plain                    a line for each member: name, id, keys,\n"
+        "  starling survey --plain                    for each that answers: name, id, keys,\n"
         "                                             tombstones, conflicts, disk %, lag ms, "
         "uptime ms\n"
         "The node waits up to 3 s for answers, and keeps them for 5 s. Exit 1: a member has not\n"
@@ -419,6 +419,7 @@ class CommandLine {
         "  starling why user:7 email               one field or member of a key\n"
         "  starling why $'caf\\xc3\\xa9'             a key with escapes, as printed\n"
         "  starling why cart:8123 --json | jq '.members[] | select(.verdict == \"loses\")'\n"
+        "Of ten members or more, only the first three of each version are named; --plain has all.\n"
         "Prints one row for each member: the record that it holds durably, or why it did not\n"
         "answer (no link, no answer in time). Exit 0: all agree. Exit 1: members differ,\n"
         "or one did not answer. Of a key with elements or increments, the row also has their\n"

@@ -35,6 +35,7 @@ Holder holder_of(const Json& row) {
 std::string why_unknown(const Holder& holder) {
   if (holder.answer == "unlinked") return "no link to it";
   if (holder.answer == "silent") return "no answer in time";
+  if (holder.answer == "omitted") return "its version is not among the 16 newest";
   if (holder.answer == "loading") return "opening its store";
   return holder.answer == "busy" ? "it is overloaded" : holder.answer;
 }
@@ -156,8 +157,7 @@ Outcome<KeyReport> parse_key_report(const std::string& json) {
       .has_elements = object.contains("elements_equal"),
       .are_elements_equal = !object.contains("elements_equal") || is_true(object, "elements_equal"),
       .are_elements_partial = is_true(object, "elements_partial"),
-      .is_element = object.contains("key_type"),
-      .unasked = number_field(object, "unasked")};
+      .is_element = object.contains("key_type")};
   for (const auto& row : object["members"]) {
     if (row.is_object()) key_report.holders.push_back(holder_of(row));
   }
@@ -228,13 +228,9 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
             : "All members that answered hold the same elements and increments.");
   }
   if (!unknown.empty()) {
-    lines.push_back(s_of(unknown, " could not be asked: ", " could not be asked; the first: ") +
-                    why_unknown(*unknown.front()) + ".");
-  }
-  if (key_report.unasked > 0) {
-    lines.push_back("Only the neighbours of this node were asked, not " +
-                    plural(key_report.unasked, "other member", "other members") +
-                    ": it was asking all about another key. Try again.");
+    lines.push_back(
+        s_of(unknown, " is not known to agree: ", " are not known to agree; the first: ") +
+        why_unknown(*unknown.front()) + ".");
   }
   if (!rescued.empty()) {
     lines.push_back("Another version is on the rescue list of " + names_of(rescued) + ".");

@@ -13,7 +13,7 @@ namespace starling::cli {
 struct Holder {
   std::string name;
   bool is_self = false;
-  std::string answer;   // found absent corrupt loading busy unlinked silent
+  std::string answer;   // found absent corrupt loading busy unlinked silent omitted
   std::string verdict;  // wins loses lacks agrees corrupt unknown
   std::string because;  // Why its record loses: as KeyReport::rule.
   std::string hlc;      // "<milliseconds>+<logical>"; empty: no record.
@@ -47,7 +47,6 @@ struct KeyReport {
   bool are_elements_equal = true;
   bool are_elements_partial = false;  // There are too many, and only the first were compared.
   bool is_element = false;            // The report is about one of them.
-  std::uint64_t unasked = 0;          // Members of a large cluster that are no neighbours.
 };
 
 Outcome<KeyReport> parse_key_report(const std::string& json);

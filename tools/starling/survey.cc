@@ -1,7 +1,6 @@
 // survey: asks all members for some figures, and shows their range and the members at its bad end.
 
 #include <algorithm>
-#include <functional>
 
 #include "tools/starling/ask.h"
 #include "tools/starling/invocation.h"
@@ -40,18 +39,19 @@ std::string some_names(const std::vector<const Json*>& members) {
   return text;
 }
 
-// `members` is not empty.
+// Names the members that are worse than the median.
 std::vector<std::string> range_of(const Surveyed& figure, std::vector<const Json*> members) {
+  std::erase_if(members, [&](const Json* member) { return part(*member, figure.field).is_null(); });
+  if (members.empty()) return {figure.title, "–", "–", "–", "–"};
   const auto value_of = [&](const Json* member) { return number_field(*member, figure.field); };
-  std::ranges::stable_sort(members, {}, value_of);
+  std::ranges::stable_sort(
+      members, [&](auto a, auto b) { return figure.is_less_worse ? a < b : a > b; }, value_of);
+  const auto [least, most] = std::ranges::minmax(members, {}, value_of);
   const auto median = value_of(members[members.size() / 2]);
-  std::vector<std::string> row{figure.title, figure.text_of(value_of(members.front())),
-                               figure.text_of(median), figure.text_of(value_of(members.back()))};
-  if (!figure.is_less_worse) std::ranges::stable_sort(members, std::greater{}, value_of);
   members.erase(std::ranges::find(members, median, value_of), members.end());
   members.resize(std::min(members.size(), named_max));
-  row.push_back(members.empty() ? "–" : some_names(members));
-  return row;
+  return {figure.title, figure.text_of(value_of(least)), figure.text_of(median),
+          figure.text_of(value_of(most)), members.empty() ? "–" : some_names(members)};
 }
 
 void print_for_scripts(const std::vector<const Json*>& members, Output& output) {
@@ -60,7 +60,8 @@ void print_for_scripts(const std::vector<const Json*>& members, Output& output) 
     auto& row = rows.emplace_back(
         std::vector{escaped(text_field(*member, "name")), escaped(text_field(*member, "id"))});
     for (const auto& figure : surveyed) {
-      row.push_back(std::to_string(number_field(*member, figure.field)));
+      const auto& value = part(*member, figure.field);
+      row.push_back(value.is_number() ? value.dump() : "");
     }
   }
   output.table({}, rows);

@@ -102,7 +102,7 @@ TEST_CASE("members that are frozen, silent, or have rescued another version are 
   CHECK(all_of(verdict_lines(key_report)) ==
         "rule: the larger (hlc, origin, value hash) wins.\n"
         "edge-b is frozen and gets no records until `starling thaw`.\n"
-        "edge-c could not be asked: no answer in time.\n");
+        "edge-c is not known to agree: no answer in time.\n");
   key_report.holders[0].is_rescued = true;
   CHECK(all_of(verdict_lines(key_report))
             .ends_with("Another version is on the rescue list of edge-a.\n"));
