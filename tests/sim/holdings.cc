@@ -65,7 +65,8 @@ bool Holdings::is_back(const Node& node, const ports::RecordChange& change) {
   if (!core::is_element(change.key) || core::is_share(change.key) || head.tombstone) return false;
   const auto root = node.newest.find(core::Bytes{core::key_for_users(change.key)});
   if (root == node.newest.end()) return false;
-  return higher(root->second.ended_for_good, types::final_floors(root->second.head, node.horizon))
+  const auto held = std::min(node.horizon, node.completeness);
+  return higher(root->second.ended_for_good, types::final_floors(root->second.head, held))
       .ends(false, head.stamp);
 }
 
