@@ -63,11 +63,11 @@ TEST_CASE("a full table drops the member that has been gone longest, never a liv
     REQUIRE(table.put(claim_of(i, is_gone ? MemberState::dead : MemberState::alive),
                       noon + (i == 9 ? 0s : 1s)));
   }
-  CHECK(table.put(claim_of(5000), noon));
+  CHECK(table.put(claim_of(core::limits::roster_members_max), noon));
   CHECK(table.find(id_of(9)) == nullptr);
-  CHECK(table.put(claim_of(5001), noon));
+  CHECK(table.put(claim_of(core::limits::roster_members_max + 1), noon));
   CHECK(table.find(id_of(7)) == nullptr);
-  CHECK_FALSE(table.put(claim_of(5002), noon));
+  CHECK_FALSE(table.put(claim_of(core::limits::roster_members_max + 2), noon));
   CHECK(table.rows().size() == core::limits::roster_members_max);
 }
 

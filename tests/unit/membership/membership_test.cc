@@ -224,7 +224,7 @@ TEST_CASE("a part always stays within its size limit and has at most one answer"
   Alone alone;
   const std::string name(core::limits::node_name_bytes_max, 'n');
   const std::string address(core::limits::address_bytes_max - 8, 'a');
-  for (std::uint64_t i = 1000; i < 4000; ++i) {
+  for (std::uint64_t i = 1000; i < 2000 + core::limits::roster_members_max; ++i) {
     const MemberUpdate claim{{i}, MemberState::suspect, 1, address + std::to_string(i), name, {}};
     alone.effects.clear();
     CHECK(alone.node.on_part(claim.address, {i}, {Ping{1, id_of(0)}, {claim}}, noon, alone.effects)
