@@ -4,6 +4,8 @@
 
 #include <cstddef>
 
+#include "core/limits.h"
+
 namespace starling::app::process_test {
 
 TEST_CASE("store and peers get their descriptors first, and clients what is left") {
@@ -15,7 +17,8 @@ TEST_CASE("store and peers get their descriptors first, and clients what is left
     if (limit >= 128) CHECK(split.store + split.peers + split.clients < limit);
   }
   CHECK(split_descriptors(128).clients >= 50);
-  CHECK(split_descriptors(65'536).clients > 60'000);
+  CHECK(split_descriptors(65'536).clients > 55'000);
+  CHECK(split_descriptors(65'536).peers > core::limits::roster_members_max);
 }
 
 }
