@@ -55,12 +55,12 @@ void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeI
   auto& [asker, report] = waiting.mapped();
   const auto& versions = found.versions;
   for (auto& row : report.rows) {
-    if (!std::ranges::binary_search(roster, row.id)) {  // It was forgotten meanwhile.
+    const auto in_roster = std::ranges::lower_bound(roster, row.id);
+    if (in_roster == roster.end() || *in_roster != row.id) {  // It was forgotten meanwhile.
       row.contact = Contact::unlinked;
       continue;
     }
-    const auto place =
-        static_cast<std::size_t>(std::ranges::lower_bound(roster, row.id) - roster.begin());
+    const auto place = static_cast<std::size_t>(in_roster - roster.begin());
     const auto version = std::ranges::find_if(
         versions, [place](const KeyVersion& one) { return one.holders.contains(place); });
     if (version != versions.end()) {

@@ -154,7 +154,7 @@ std::optional<core::Instant> Node::next_deadline() const {
 
 void Node::on(TimePassed&&) {
   const auto now = replica_.present().instant;
-  // Under load each sync wakes the node. What has no deadline of its own needs no such pace.
+  // Under load each sync wakes the node. The checks in watch() need not run that often.
   const bool is_for_sync = replica_.outbox.next_deadline().value_or(core::Instant::max()) <= now;
   replica_.on_time();
   if (!is_for_sync || now >= watched_at_ + watch_pause || replica_.is_clock_unjudged()) watch();

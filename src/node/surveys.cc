@@ -19,7 +19,7 @@ constexpr core::Duration root_survey_lasts = 10s;
 // The replies of the nodes behind this one are collected for this time.
 constexpr core::Duration between_replies = 100ms;
 constexpr core::Duration difference_counts_for = 30s;
-// So many dashboards on one node cost as much as one.
+// The node reuses the figures for this time, so that several dashboards share one survey.
 constexpr core::Duration figures_kept_for = 5s;
 
 }
@@ -47,7 +47,7 @@ void Surveys::on_local(LocalSurvey call) {
   if (figures_wanted_.size() > 1) return;
   ask({.asker = shared_.options.id, .topic = Topic::figures}, [this](auto roster, auto found) {
     figures_ = {std::move(roster), std::move(found.figures)};
-    // Just after a start the links may be missing.
+    // A result with few answers is not reused: just after a start the links may be missing.
     if (figures_.answers.size() > core::limits::small_cluster_members_max) {
       figures_kept_until_ = instant() + figures_kept_for;
     }
