@@ -168,6 +168,12 @@ class Draw {
   static void mend(node::CompareEntry& entry) {
     if (!entry.ours && !entry.theirs) entry.ours = any_record().head;
   }
+  static void mend(node::Survey& survey) {
+    survey.key = survey.topic == node::Survey::Topic::key ? any_key() : core::Bytes{};
+  }
+  static void mend(node::MemberFigures& figures) {
+    figures.place %= core::limits::roster_members_max;
+  }
   static void mend(node::WhyReply& reply) {
     auto& head = reply.finding.head;
     const auto holding = reply.finding.holding;
