@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <iterator>
+#include <map>
 #include <ranges>
 #include <span>
 #include <tuple>
@@ -350,6 +352,33 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
     return core::fail(core::Errc::malformed, "cut short, or followed by extra bytes");
   }
   return from(std::move(contents));
+}
+
+std::vector<core::NodeId> invitees_of_forgotten(const Roster& aware, const Roster& unaware,
+                                                core::NodeId holder) {
+  // A node with a new id keeps the forgotten ids, and no member. That it lacks one proves nothing.
+  const auto* const contact = unaware.find(holder);
+  if (contact == nullptr || (!aware.contains(holder) && !aware.contains(contact->inviter)))
+    return {};
+  std::vector<core::NodeId> inviters;
+  for (const auto& interval : aware.membership_history().forgotten()) {
+    // A roster that has forgotten the inviter already has only invitees that may stay.
+    if (!unaware.membership_history().is_forgotten(interval.id)) inviters.push_back(interval.id);
+  }
+  if (inviters.empty()) return {};
+  std::multimap<core::NodeId, core::NodeId> unknown;  // By inviter.
+  for (const auto& [id, member] : unaware.contacts()) {
+    if (aware.membership_history().find(id) == nullptr) unknown.emplace(member.inviter, id);
+  }
+  const auto forgotten = std::ssize(inviters);
+  for (std::size_t i = 0; i < inviters.size(); ++i) {
+    const auto [first, last] = unknown.equal_range(inviters[i]);
+    std::ranges::copy(std::ranges::subrange(first, last) | std::views::values,
+                      std::back_inserter(inviters));
+  }
+  std::vector<core::NodeId> invitees{inviters.begin() + forgotten, inviters.end()};
+  std::ranges::sort(invitees);
+  return invitees;
 }
 
 }

@@ -107,4 +107,11 @@ class Roster {
   std::shared_ptr<Shared> shared_;  // With copies of this roster. Never null.
 };
 
+// A forgotten node is a member for all that have not heard of it yet. Meanwhile it can invite
+// hosts, or take a new id. These are the members of `unaware`, the roster of the node `holder`,
+// that came in this way: `aware` does not know them, and has forgotten the node that let them in.
+// Those that they have let in are among them. In order of ids.
+std::vector<core::NodeId> invitees_of_forgotten(const Roster& aware, const Roster& unaware,
+                                                core::NodeId holder);
+
 }

@@ -450,6 +450,9 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   if (theirs.self.id != peer) {
     return core::fail(core::Errc::unexpected, "an introduction in the name of another node");
   }
+  if (!next_roster_.contains(peer) && is_forgotten(links_.inviter_of(peer))) {
+    return core::fail(core::Errc::refused, "the member that has let it in was forgotten");
+  }
   if (!has_all_parts(peer, theirs)) return {};
   const auto other = roster_of(peer, theirs);
   if (!other) return std::unexpected(other.error());
@@ -466,6 +469,9 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
     renew_shared("its store is an older copy: peers hold records of it that it does not remember",
                  std::move(rejoin_addresses));
     return {};
+  }
+  if (other->has_value()) {
+    if (auto fine = forget_invitees(peer, roster); !fine) return fine;
   }
   const auto met = stability::meet(
       position(), {peer, roster.membership_history(), theirs.horizon, theirs.reach});
@@ -561,6 +567,33 @@ void Joining::tell_vouched_for(const membership::Roster& next) {
 }
 
 // ---- the roster ---------------------------------------------------------------------------------
+
+// Both sides do this before they unite their rosters, because the union no longer shows who knew
+// what. The side that was unaware would otherwise feed the invitees until it hears of the other.
+core::Result<void> Joining::forget_invitees(core::NodeId peer, const membership::Roster& theirs) {
+  if (!core::holds(core::Guard::forgotten_invitees)) return {};
+  const auto known = introducers_.size() > 0 ? next_roster_.with(introducers_) : next_roster_;
+  auto invitees = membership::invitees_of_forgotten(known, theirs, peer);
+  const auto ours = membership::invitees_of_forgotten(theirs, next_roster_, options_.id);
+  if (!std::ranges::contains(ours, options_.id)) {
+    invitees.insert(invitees.end(), ours.begin(), ours.end());
+  }
+  if (invitees.empty()) return {};
+  const auto* const there = theirs.find(invitees.front());
+  auto whom = membership::called(there != nullptr ? *there : *next_roster_.find(invitees.front()));
+  if (invitees.size() > 1) whom += " and " + std::to_string(invitees.size() - 1) + " more";
+  auto membership_history = next_roster_.membership_history();
+  // One side has never heard of them, so no horizon has passed a record of theirs.
+  for (const auto id : invitees) membership_history.forget(id, {});
+  if (auto fine = next_roster_.follow(std::move(membership_history)); !fine) return fine;
+  for (const auto id : invitees) drop_member(id);
+  if (replica_.has_begun()) put_in_force();
+  out_.notice(core::Severity::warning, "roster",
+              "this node forgets " + whom +
+                  ": the key of a forgotten node was used to join. If such a host is yours, type "
+                  "starling invite here, and starling join --keep-data INVITATION there");
+  return {};
+}
 
 void Joining::unite(const stability::Met& met, std::optional<membership::Roster> next) {
   const auto id = options_.id;

@@ -144,10 +144,17 @@ void Joining::on_forget(const LocalForget& order) {
     return refuse(fine.error().detail);
   drop_member(id);
   put_in_force();
-  const auto text = whom +
-                    " is forgotten: every member that learns of this stops waiting for it; its "
-                    "links end. To let it return, type starling invite here, and starling join "
-                    "--keep-data INVITATION there";
+  auto text = whom +
+              " is forgotten: every member that learns of this stops waiting for it; its links "
+              "end. To let it return, type starling invite here, and starling join --keep-data "
+              "INVITATION there";
+  const auto invitees = std::ranges::count_if(next_roster_.contacts(), [&](const auto& member) {
+    return member.second.inviter == id && member.first != options_.id;
+  });
+  if (order.is_expulsion && invitees > 0) {
+    text += ". Other members that have joined with its key stay (" + std::to_string(invitees) +
+            "): starling members shows who has invited each, so expel those that are not yours";
+  }
   out_.notice(core::Severity::info, "roster", text);
   say(order.asker, true, text);
 }

@@ -120,6 +120,65 @@ TEST_CASE("members are forgotten by the names that the list of members shows") {
   }
 }
 
+// ---- those that a forgotten node has let in -----------------------------------------------------
+
+membership::RosterEntry invitee(std::uint64_t id, std::uint64_t inviter) {
+  auto member = entry(id);
+  member.inviter = {inviter};
+  return member;
+}
+
+Persisted with_members(std::vector<membership::RosterEntry> members) {
+  auto persisted = settled_past();
+  persisted.roster = membership::Roster::from({{1}, std::move(members)})->encode();
+  return persisted;
+}
+
+std::vector<core::NodeId> stored_members(const FakeHost& host) {
+  return membership::Roster::decode(host.store.meta.at(ports::Meta::roster))->ids();
+}
+
+using Ids = std::vector<core::NodeId>;
+
+TEST_CASE("hosts that an expelled node has let in are forgotten, unless they were known before") {
+  FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3), invitee(4, 3)})};
+  host.start();
+  CHECK(said(host, "n3").contains("joined with its key stay (1)"));
+  const std::vector theirs{entry(1),      entry(2),      entry(3),     invitee(4, 3),
+                           invitee(5, 6), invitee(6, 3), invitee(7, 4)};
+  hear(host, introduction(2, {{1}, theirs}, moved));
+  CHECK(stored_members(host) == Ids{{1}, {2}, {4}, {7}});
+  CHECK(std::ranges::any_of(host.notices, [](const core::Notice& notice) {
+    return notice.text.contains("forgets n5 (0000000000000005) and 1 more");
+  }));
+}
+
+TEST_CASE("a node that hears of an expulsion forgets the invitees that the other side lacks") {
+  FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3), invitee(4, 3), invitee(5, 3)})};
+  host.start();
+  hear(host, introduction(2, {{1}, {entry(1), entry(2), invitee(4, 3)}, {{{3}, {}, {}}}}, moved));
+  CHECK(stored_members(host) == Ids{{1}, {2}, {4}});
+}
+
+TEST_CASE("a node with a new id, which knows only who was forgotten, costs no member its place") {
+  FakeHost host{1, {}, with_members({invitee(1, 3), invitee(2, 3), entry(3)})};
+  host.start();
+  hear(host, introduction(9, {{}, {entry(9)}, {{{3}, {}, {}}}}));
+  CHECK(stored_members(host) == Ids{{1}, {2}, {9}});
+}
+
+TEST_CASE("a host whose inviter is forgotten between its hello and its introduction stays out") {
+  FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3)})};
+  host.start();
+  host.deliver(LinkUp{.peer = {9}, .address = "host-9:1", .name = "n9", .inviter = {3}});
+  said(host, "n3");
+  host.deliver(FrameReceived{{9}, {{}, introduction(9, {{}, {entry(9)}})}});
+  CHECK(stored_members(host) == Ids{{1}, {2}});
+  CHECK(host.dropped.back().peer == core::NodeId{9});
+}
+
+// ---- new ids ------------------------------------------------------------------------------------
+
 TEST_CASE("a node with a new id joins through a member that it knew, and no other node") {
   FakeHost host{9, {"host-1:1"}};
   host.start();
