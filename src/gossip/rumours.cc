@@ -73,6 +73,13 @@ void RumourLog::add(ports::KeyedRecord record) {
   }
 }
 
+void RumourLog::drop_before(core::Hlc bound) {
+  while (!chunks_.empty() && chunks_.front().newest < bound) {
+    counts_.dropped += chunks_.front().records->size();
+    drop_front();
+  }
+}
+
 // Puts the record in the place of an older version that waits to be sent. Both must belong to the
 // same cut: the root of a cut before the new version covers the old one, so the peers need that.
 bool RumourLog::supersede(ports::KeyedRecord& record) {

@@ -55,6 +55,8 @@ class RumourLog {
   // A sync has begun that covers all records added so far. Later ones go into another message, so
   // that linked peers get these when the sync is done.
   void on_sync_begun();
+  // Leaves the messages whose records are all stamped below `bound` to repair sessions.
+  void drop_before(core::Hlc bound);
 
   void on_link_up(core::NodeId peer);
   void on_link_down(core::NodeId peer);

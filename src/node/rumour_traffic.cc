@@ -10,6 +10,13 @@ namespace starling::node {
 
 void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   may_push_ = true;
+  // Nobody forwards old records, so the log would send them over every link that returns. Repairs
+  // give one copy at a time, and those who have it give it to others.
+  if (neighbours_.is_large()) {
+    const auto now_ms = replica_.hlc().ms();
+    log_.drop_before(
+        core::Hlc::from_ms(now_ms - std::min(now_ms, core::limits::forwarded_age_ms_max)));
+  }
   if (continues) {
     log_.on_link_resumed(peer, replica_.present().instant);
   } else {

@@ -32,16 +32,9 @@ TEST_CASE("scenes meet their bars with 100 nodes") {
   play("deaths", {{.hosts = 100, .loss_per_1000 = 50}});
 }
 
-// A writer with five or six links across the cut misses the bar: its log goes over all of them.
 TEST_CASE("halves that unite move each record once, and share the work") {
-  for (std::uint64_t seed = 1; seed <= 2; ++seed) {
-    const auto report = scene_called("halves")->play({{.hosts = 100, .seed = seed}});
-    INFO(report.text());
-    CHECK(report.broken.empty());
-    for (const auto& figure : report.figures) {
-      CHECK((figure.is_met() || (figure.name == "the busiest node sends" && figure.value <= 6)));
-    }
-  }
+  // With this seed, a writer has five links across the cut.
+  play("halves", {{.hosts = 100, .seed = 2}});
 }
 
 TEST_CASE("writes reach 1,250 nodes once each") { play("writes", {{.hosts = 1'250}, 4s}); }

@@ -221,11 +221,6 @@ SceneReport halves(const SceneOptions& options) {
   stage.add("records moved, of those that were missing",
             100 * as_double(moved) / as_double(options.hosts * options.records), "%", 103);
   stage.add("the busiest node sends", as_double(most) / as_double(options.records), "copies", 4);
-  // A writer sends its own records to each neighbour that has not had them.
-  fleet.traffic[0] = fleet.traffic[half] = {};
-  const auto next = std::ranges::max(fleet.traffic, {}, &Fleet::Traffic::records_sent).records_sent;
-  stage.add("the busiest node beside the two writers", as_double(next) / as_double(options.records),
-            "copies", 4);
   stage.time("all know each other again after that",
              fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 10min));
   return stage.end();
