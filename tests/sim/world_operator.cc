@@ -82,8 +82,10 @@ void World::follow_advice() {
   }
   for (const auto host : refused) {
     if (host == *through || is_thief(host) || expelled_.contains(host) || !is_ready(host)) continue;
-    // Not by its id, which the host may share with a member.
-    const bool is_linked = linked_as(*through, host) || is_distant_member(host, *through);
+    // Not by its id alone, which the host may share with a member. Nor by the link alone, which can
+    // be silent for minutes before it ends.
+    const bool is_linked =
+        (linked_as(*through, host) && sees(*through, host)) || is_distant_member(host, *through);
     if (is_linked || !network_.is_path_open(host, *through)) continue;
     tell(std::format("host {} is told to join through {}", host, *through));
     join_again(host, *through);
