@@ -35,7 +35,7 @@ Holder holder_of(const Json& row) {
 std::string why_unknown(const Holder& holder) {
   if (holder.answer == "unlinked") return "no link to it";
   if (holder.answer == "silent") return "no answer in time";
-  if (holder.answer == "omitted") return "its version is not among the 16 newest";
+  if (holder.answer == "omitted") return "its version is not among the newest ones";
   if (holder.answer == "loading") return "opening its store";
   return holder.answer == "busy" ? "it is overloaded" : holder.answer;
 }
