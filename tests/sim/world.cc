@@ -127,8 +127,9 @@ Outcome World::run() {
     auto busy = statuses();
     for (std::size_t i = 0; i < busy.size(); ++i) {
       // A new key interrupts the links for a moment. A repair may begin then, and end without
-      // moving a record.
+      // moving a record. If its probe was lost, it is open until its patience ends.
       busy[i].counters.sessions_failed = settled[i].counters.sessions_failed;
+      if (plan_.changes_keys) busy[i].sessions_open = 0;
       add(check_no_repair(settled[i], busy[i]));
     }
     if (outcome_.figures.ids_changed > 0) {
@@ -443,7 +444,10 @@ void World::heal() {
   typed_.stop();
   network_.heal();
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    if (!hosts_[i]->has_lived()) continue;  // A spare host that no act needed.
+    if (!hosts_[i]->has_lived()) {  // A spare host, or one that still waits for its invitation.
+      hosts_[i]->calm_down();
+      continue;
+    }
     if (stopping_.contains(i)) take_down(i, FaultKind::kill);
     start(i);
     hosts_[i]->calm_down();
