@@ -438,7 +438,13 @@ void Collection::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
 void Collection::add_to_share(core::BytesView element, core::BytesView name,
                               core::FunctionRef<void(types::Share&)> add) {
   before_creating();
-  const auto key = core::encode_share(element, replica_.options.id, replica_.series());
+  // A new sum in the place of a corrupt share would replace the good copies of peers.
+  core::Bytes key;
+  for (auto series = replica_.series();; ++series) {
+    key = core::encode_share(element, replica_.options.id, series);
+    const auto* const stored = transaction_.hold(key, ports::Want::values);
+    if (stored == nullptr || stored->presence != ports::Presence::corrupt) break;
+  }
   const auto split = core::split_element(key);
   change_element(split.element, [&](const Reading& before) {
     const auto* const stored = transaction_.hold(key, ports::Want::values);

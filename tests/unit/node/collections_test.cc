@@ -355,6 +355,33 @@ TEST_CASE("a directory entry that is unreadable is made anew") {
   CHECK(read(host).starts_with("set 300 0= 1= 10="));
 }
 
+TEST_CASE("an increment does not replace a corrupt share of which a peer has a good copy") {
+  Hosts hosts;
+  std::function<void(std::int64_t)> add = [&](auto amount) { incr(hosts.a, amount); };
+  std::string expected = "string 111";
+  SUBCASE("of a string") {}
+  SUBCASE("of a field") {
+    add = [&](auto amount) {
+      change(hosts.a, [&](auto& records) {
+        records.collection(k).add_to_field("f", Decimal::from_integer(amount));
+      });
+    };
+    expected = "hash 1 f=111";
+  }
+  add(1);
+  hosts.pass(1s);
+  hosts.cut();
+  for (const auto& [key, record] : hosts.a.store.records) {
+    if (core::is_share(key)) hosts.a.store.corrupt.insert(key);
+  }
+  REQUIRE(hosts.a.store.corrupt.size() == 1);
+  add(10);
+  hosts.rejoin();
+  add(100);
+  hosts.pass(1s);
+  CHECK(hosts.read_both() == expected);
+}
+
 TEST_CASE("a call that changes too many elements is refused as a whole") {
   FakeHost host{1};
   host.start();
