@@ -107,6 +107,8 @@ struct MembershipInterval {
   until @2 :UInt64;
   # hlc: all members are known to hold its records up to this point.
   lost @3 :UInt64;
+  isExpelled @4 :Bool;
+  # By "forget --expel". The sender then knows all members that were known where that was typed.
 }
 
 struct Introduction {

@@ -42,8 +42,8 @@ enum class Guard : std::uint8_t {
   newest_key,      // Whoever knows a newer key of a member refuses the older ones.
   other_key_refused,     // A node that greets with another key than that of its id gets no link.
   forgotten_refused,     // Nor does a forgotten node.
-  forgotten_invitees,    // Whom it has let in behind the operator's back is forgotten with it.
   forgotten_unheard,     // Its datagrams and its clock do not count either.
+  expelled_invitees,     // Hosts that an expelled node lets in are forgotten with it.
   overlap_is_copy,       // Two processes of one member that live at the same time use copies.
   only_overlap_is_copy,  // A process that follows another one is a restart.
   own_key_is_copy,       // Another process with the key of this node uses a copy.

@@ -19,7 +19,8 @@ namespace {
 
 namespace limits = core::limits;
 
-constexpr char format = 5;
+constexpr char format = 6;
+constexpr char format_without_expulsions = 5;
 constexpr std::size_t number_bytes = 8;
 static_assert(limits::node_name_bytes_max <= 0xFF);
 static_assert(limits::address_bytes_max <= 0xFFFF);
@@ -29,8 +30,8 @@ static_assert(limits::key_changes_max <= 0xFF);
 constexpr std::size_t entry_bytes_max = 4 * number_bytes + 5 + limits::node_name_bytes_max +
                                         limits::address_bytes_max + limits::key_hash_bytes +
                                         limits::key_changes_max * 2 * number_bytes;
-static_assert(limits::roster_members_max * entry_bytes_max + forgotten_held_max * 4 * number_bytes +
-                  limits::hello_bytes_max <
+static_assert(limits::roster_members_max * entry_bytes_max +
+                  forgotten_held_max * (4 * number_bytes + 1) + limits::hello_bytes_max <
               limits::welcome_bytes_max);
 
 // Reads fields from the front. After the first field that is cut short, all others are empty.
@@ -76,12 +77,13 @@ RosterEntry read_entry(Reader& reader) {
   return entry;
 }
 
-stability::MembershipInterval read_forgotten(Reader& reader) {
+stability::MembershipInterval read_forgotten(Reader& reader, char its_format) {
   stability::MembershipInterval interval;
   interval.id = {reader.number(number_bytes)};
   for (auto* time : {&interval.since, &interval.until, &interval.lost}) {
     *time = {reader.number(number_bytes)};
   }
+  interval.is_expelled = its_format != format_without_expulsions && reader.number(1) != 0;
   return interval;
 }
 
@@ -179,6 +181,7 @@ core::Result<Roster> Roster::from(RosterContents contents) {
 Roster Roster::of_forgotten(const Roster& roster, const Roster& there) {
   auto forgotten = roster.membership_history().forgotten();
   std::erase_if(forgotten, [&](const auto& interval) { return there.contains(interval.id); });
+  for (auto& interval : forgotten) interval.is_expelled = false;
   Roster kept;
   kept.shared_->history.add(forgotten);
   return kept;
@@ -331,22 +334,25 @@ core::Bytes Roster::encode() const {
     for (const auto& change : key_changes) append(bytes, {change.key, change.seen.value});
   }
   core::append_little_endian(bytes, forgotten.size(), 2);
-  for (const auto& [id, since, until, lost] : forgotten) {
+  for (const auto& [id, since, until, lost, is_expelled] : forgotten) {
     append(bytes, {id.value, since.value, until.value, lost.value});
+    core::append_little_endian(bytes, is_expelled ? 1 : 0, 1);
   }
   return bytes;
 }
 
 core::Result<Roster> Roster::decode(core::BytesView bytes) {
   if (bytes.empty()) return core::fail(core::Errc::malformed, "it is empty");
-  if (bytes[0] != format) return core::fail(core::Errc::format_unknown, "unknown roster format");
+  if (bytes[0] != format && bytes[0] != format_without_expulsions) {
+    return core::fail(core::Errc::format_unknown, "unknown roster format");
+  }
   Reader reader{bytes.substr(1)};
   RosterContents contents{.history_id = {reader.number(number_bytes)}};
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
     contents.entries.push_back(read_entry(reader));
   }
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
-    contents.forgotten.push_back(read_forgotten(reader));
+    contents.forgotten.push_back(read_forgotten(reader, bytes[0]));
   }
   if (!reader.is_at_end() || reader.is_short()) {
     return core::fail(core::Errc::malformed, "cut short, or followed by extra bytes");
@@ -354,29 +360,26 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
   return from(std::move(contents));
 }
 
-std::vector<core::NodeId> invitees_of_forgotten(const Roster& aware, const Roster& unaware,
-                                                core::NodeId holder) {
-  // A node with a new id keeps the forgotten ids, and no member. That it lacks one proves nothing.
-  const auto* const contact = unaware.find(holder);
-  if (contact == nullptr || (!aware.contains(holder) && !aware.contains(contact->inviter)))
-    return {};
+std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware) {
   std::vector<core::NodeId> inviters;
-  for (const auto& interval : aware.membership_history().forgotten()) {
-    // A roster that has forgotten the inviter already has only invitees that may stay.
-    if (!unaware.membership_history().is_forgotten(interval.id)) inviters.push_back(interval.id);
+  for (const auto& interval : aware.membership_history().intervals()) {
+    if (!interval.is_expelled) continue;
+    // A roster that knows of the expulsion has only invitees that may stay.
+    const auto* const there = unaware.membership_history().find(interval.id);
+    if (there == nullptr || !there->is_expelled) inviters.push_back(interval.id);
   }
   if (inviters.empty()) return {};
   std::multimap<core::NodeId, core::NodeId> unknown;  // By inviter.
   for (const auto& [id, member] : unaware.contacts()) {
     if (aware.membership_history().find(id) == nullptr) unknown.emplace(member.inviter, id);
   }
-  const auto forgotten = std::ssize(inviters);
+  const auto expelled = std::ssize(inviters);
   for (std::size_t i = 0; i < inviters.size(); ++i) {
     const auto [first, last] = unknown.equal_range(inviters[i]);
     std::ranges::copy(std::ranges::subrange(first, last) | std::views::values,
                       std::back_inserter(inviters));
   }
-  std::vector<core::NodeId> invitees{inviters.begin() + forgotten, inviters.end()};
+  std::vector<core::NodeId> invitees{inviters.begin() + expelled, inviters.end()};
   std::ranges::sort(invitees);
   return invitees;
 }

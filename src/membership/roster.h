@@ -41,7 +41,7 @@ class Roster {
   // is too long.
   static core::Result<Roster> from(RosterContents contents);
   // What a node that takes a new id keeps of its roster: the forgotten ids. Those that are members
-  // in `there` are left out.
+  // in `there` are left out. None counts as expelled: that needs the members, too.
   static Roster of_forgotten(const Roster& roster, const Roster& there = {});
   // A list of the members and forgotten ids of both. To unite two clusters: stability/meeting.h.
   Roster with(const Roster& other) const;
@@ -84,11 +84,12 @@ class Roster {
   // Covers the keys of all members, which hash() does not.
   std::uint32_t hash_of_keys() const;
 
-  // The stored form, little-endian: a format byte (5), the history id (8 bytes), the number of
+  // The stored form, little-endian: a format byte (6), the history id (8 bytes), the number of
   // members (2). Each member, in order of ids: id, since, lost (8 each), then the lengths (1, 2, 1)
   // and bytes of name, address and key, the id of its inviter (8), the number of changes of its key
   // (1), and for each one its key and when it was seen (8 each). Then the number of forgotten ids
-  // (2), and for each one id, since, until, lost (8 each).
+  // (2), and for each one id, since, until, lost (8 each), and whether it was expelled (1;
+  // not in format 5).
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);
 
@@ -107,11 +108,10 @@ class Roster {
   std::shared_ptr<Shared> shared_;  // With copies of this roster. Never null.
 };
 
-// A forgotten node is a member for all that have not heard of it yet. Meanwhile it can invite
-// hosts, or take a new id. These are the members of `unaware`, the roster of the node `holder`,
-// that came in this way: `aware` does not know them, and has forgotten the node that let them in.
-// Those that they have let in are among them. In order of ids.
-std::vector<core::NodeId> invitees_of_forgotten(const Roster& aware, const Roster& unaware,
-                                                core::NodeId holder);
+// An expelled node is a member for all that have not heard of it yet. Meanwhile it can invite
+// hosts, or take a new id. These are the members of `unaware` that came in this way: `aware` does
+// not know them, and has expelled the node that let them in. Those that they have let in are among
+// them. In order of ids.
+std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware);
 
 }

@@ -471,7 +471,7 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
     return {};
   }
   if (other->has_value()) {
-    if (auto fine = forget_invitees(peer, roster); !fine) return fine;
+    if (auto fine = forget_invitees(roster); !fine) return fine;
   }
   const auto met = stability::meet(
       position(), {peer, roster.membership_history(), theirs.horizon, theirs.reach});
@@ -570,11 +570,10 @@ void Joining::tell_vouched_for(const membership::Roster& next) {
 
 // Both sides do this before they unite their rosters, because the union no longer shows who knew
 // what. The side that was unaware would otherwise feed the invitees until it hears of the other.
-core::Result<void> Joining::forget_invitees(core::NodeId peer, const membership::Roster& theirs) {
-  if (!core::holds(core::Guard::forgotten_invitees)) return {};
-  const auto known = introducers_.size() > 0 ? next_roster_.with(introducers_) : next_roster_;
-  auto invitees = membership::invitees_of_forgotten(known, theirs, peer);
-  const auto ours = membership::invitees_of_forgotten(theirs, next_roster_, options_.id);
+core::Result<void> Joining::forget_invitees(const membership::Roster& theirs) {
+  if (!core::holds(core::Guard::expelled_invitees)) return {};
+  auto invitees = membership::invitees_of_expelled(next_roster_, theirs);
+  const auto ours = membership::invitees_of_expelled(theirs, next_roster_);
   if (!std::ranges::contains(ours, options_.id)) {
     invitees.insert(invitees.end(), ours.begin(), ours.end());
   }
@@ -584,13 +583,13 @@ core::Result<void> Joining::forget_invitees(core::NodeId peer, const membership:
   if (invitees.size() > 1) whom += " and " + std::to_string(invitees.size() - 1) + " more";
   auto membership_history = next_roster_.membership_history();
   // One side has never heard of them, so no horizon has passed a record of theirs.
-  for (const auto id : invitees) membership_history.forget(id, {});
+  for (const auto id : invitees) membership_history.forget(id, {}, true);
   if (auto fine = next_roster_.follow(std::move(membership_history)); !fine) return fine;
   for (const auto id : invitees) drop_member(id);
-  if (replica_.has_begun()) put_in_force();
+  put_in_force();
   out_.notice(core::Severity::warning, "roster",
               "this node forgets " + whom +
-                  ": the key of a forgotten node was used to join. If such a host is yours, type "
+                  ": the key of an expelled node was used to join. If such a host is yours, type "
                   "starling invite here, and starling join --keep-data INVITATION there");
   return {};
 }

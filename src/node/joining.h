@@ -139,8 +139,8 @@ class Joining {
     return introducers_.contains(former_origin_) ? former_origin_ : options_.id;
   }
 
-  // Forgets those that a forgotten node has let in, if only one of the two rosters knew of it.
-  core::Result<void> forget_invitees(core::NodeId peer, const membership::Roster& theirs);
+  // Forgets those that an expelled node has let in, if only one of the two rosters knew of it.
+  core::Result<void> forget_invitees(const membership::Roster& theirs);
   // Takes over the common membership history, which `next` has; none: this node has it already.
   void unite(const stability::Met& met, std::optional<membership::Roster> next);
   void take_members(membership::Roster next);

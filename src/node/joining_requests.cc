@@ -139,7 +139,7 @@ void Joining::on_forget(const LocalForget& order) {
                   core::to_text(id) + " --expel");
   }
   auto membership_history = next_roster_.membership_history();
-  membership_history.forget(id, replica_.stability.known_to_all());
+  membership_history.forget(id, replica_.stability.known_to_all(), order.is_expulsion);
   if (auto fine = next_roster_.follow(std::move(membership_history)); !fine)
     return refuse(fine.error().detail);
   drop_member(id);

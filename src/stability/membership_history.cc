@@ -17,7 +17,7 @@ std::uint64_t hash_of(const MembershipInterval& interval) {
        {interval.id.value, interval.since.value, interval.until.value, interval.lost.value}) {
     hash = core::mix(hash ^ number);
   }
-  return hash;
+  return interval.is_expelled ? core::mix(hash) : hash;
 }
 
 const MembershipInterval* MembershipHistory::find(core::NodeId id) const {
@@ -91,8 +91,8 @@ void MembershipHistory::add(std::span<const MembershipInterval> intervals) {
   while (ours != known.end()) take(*ours++);
 }
 
-void MembershipHistory::forget(core::NodeId id, core::Hlc known_to_all) {
-  add({id, {}, known_to_all, {}});
+void MembershipHistory::forget(core::NodeId id, core::Hlc known_to_all, bool is_expulsion) {
+  add({.id = id, .until = known_to_all, .is_expelled = is_expulsion});
 }
 
 std::uint64_t MembershipHistory::hash() const {

@@ -49,7 +49,7 @@ class MembershipHistory {
   void add(std::span<const MembershipInterval> intervals);
   // Forgets a member permanently. Records that it wrote after `known_to_all` may exist nowhere
   // else.
-  void forget(core::NodeId id, core::Hlc known_to_all);
+  void forget(core::NodeId id, core::Hlc known_to_all, bool is_expulsion = false);
 
   // Covers all fields; 0 for the empty history. Kept up to date, because it is asked for all the
   // time.

@@ -21,6 +21,9 @@ struct MembershipInterval {
   core::Hlc since{};
   core::Hlc until = still;
   core::Hlc lost{};  // It has lost data stamped up to this reading; 0: none.
+  // It was forgotten as an enemy, and the history has all members that were known where that was
+  // done. No rule for records looks at this.
+  bool is_expelled = false;
 
   constexpr bool is_member() const { return until == still; }
   constexpr bool covers(core::Hlc stamped) const { return since < stamped && stamped <= until; }
@@ -34,7 +37,8 @@ constexpr MembershipInterval common_to(const MembershipInterval& a, const Member
   return {.id = a.id,
           .since = std::max(a.since, b.since),
           .until = std::min(a.until, b.until),
-          .lost = std::max(a.lost, b.lost)};
+          .lost = std::max(a.lost, b.lost),
+          .is_expelled = a.is_expelled || b.is_expelled};
 }
 
 }

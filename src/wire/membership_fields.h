@@ -76,6 +76,7 @@ void fields(auto& pass, Is<stability::MembershipInterval> auto& interval) {
   pass(FIELD(Since), interval.since);
   pass(FIELD(Until), interval.until);
   pass(FIELD(Lost), interval.lost);
+  pass(FIELD(IsExpelled), interval.is_expelled);
 }
 
 void fields(auto& pass, Is<membership::Introduction> auto& ours) {

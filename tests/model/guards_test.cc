@@ -25,12 +25,12 @@ using core::Guard;
 // keys with elements. For the others, no search has found a
 // history that needs them.
 const std::set<Guard> not_told{
-    Guard::value_hash,        Guard::session_members,      Guard::joiner_fence,
-    Guard::same_horizon,      Guard::loss_is_behind,       Guard::forgotten_stay,
-    Guard::newest_key,        Guard::other_key_refused,    Guard::forgotten_refused,
-    Guard::overlap_is_copy,   Guard::horizon_roster,       Guard::forgotten_unheard,
-    Guard::own_key_is_copy,   Guard::only_overlap_is_copy, Guard::horizon_settles,
-    Guard::forgotten_invitees};
+    Guard::value_hash,       Guard::session_members,      Guard::joiner_fence,
+    Guard::same_horizon,     Guard::loss_is_behind,       Guard::forgotten_stay,
+    Guard::newest_key,       Guard::other_key_refused,    Guard::forgotten_refused,
+    Guard::overlap_is_copy,  Guard::horizon_roster,       Guard::forgotten_unheard,
+    Guard::own_key_is_copy,  Guard::only_overlap_is_copy, Guard::horizon_settles,
+    Guard::expelled_invitees};
 
 std::string broken_without(Guard guard, const Bounds& bounds, const std::vector<Action>& way) {
   core::left_out = guard;

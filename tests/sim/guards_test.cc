@@ -169,7 +169,7 @@ Plan with_expelled_under_new_id(std::uint64_t seed) {
                           {FaultKind::clone, 7s, 10s, {2, 3}}});
 }
 TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
-  CHECK(found_without(core::Guard::forgotten_invitees, with_expelled_under_new_id, 1) != "");
+  CHECK(found_without(core::Guard::expelled_invitees, with_expelled_under_new_id, 1) != "");
 }
 
 // The two copies never meet, so only other members can notice them.

@@ -582,7 +582,8 @@ class CommandLine {
     forget->add_option("NODE", forget_.member, "Name, id, or peer address of the member")
         ->required();
     forget->add_flag("--yes", forget_.is_sure, "Do not ask for confirmation");
-    forget->add_flag("--expel", forget_.is_expulsion, "Also if the member is alive");
+    forget->add_flag("--expel", forget_.is_expulsion,
+                     "Also if it is alive, and with the hosts that it still lets in");
     auto* const invite = command(
         "invite", invite_, "Print an invitation, with which another host joins this cluster",
         "  starling invite                            for one host, valid for an hour\n"

@@ -32,6 +32,14 @@ TEST_CASE("a roster keeps contacts of members, and only the ids of forgotten one
   CHECK(Roster::from(contents).value() == roster);
 }
 
+TEST_CASE("a roster that was stored before expulsions were noted is read") {
+  const auto roster = Roster::from({{1}, {{{.id = {1}}}}, {{.id = {2}, .until = {50}}}}).value();
+  auto stored = roster.encode();
+  stored.front() = 5;
+  stored.pop_back();
+  CHECK(Roster::decode(stored).value() == roster);
+}
+
 TEST_CASE("a change of a roster leaves its copies as they were") {
   const auto first = make_roster({{{1}, "a", ""}, {{2}, "b", "host:2"}});
   const auto stored = first.encode();
@@ -79,7 +87,7 @@ TEST_CASE("the stored form decodes to the same roster") {
   const auto roster = Roster::from(contents).value();
   CHECK(Roster::decode(roster.encode()).value() == roster);
   CHECK(Roster::decode(Roster{}.encode()).value() == Roster{});
-  CHECK(Roster{}.encode() == std::string("\x05\0\0\0\0\0\0\0\0\0\0\0\0", 13));
+  CHECK(Roster{}.encode() == std::string("\x06\0\0\0\0\0\0\0\0\0\0\0\0", 13));
 }
 
 TEST_CASE("a malformed stored form is refused") {

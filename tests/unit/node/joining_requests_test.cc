@@ -120,7 +120,7 @@ TEST_CASE("members are forgotten by the names that the list of members shows") {
   }
 }
 
-// ---- those that a forgotten node has let in -----------------------------------------------------
+// ---- those that an expelled node has let in -----------------------------------------------------
 
 membership::RosterEntry invitee(std::uint64_t id, std::uint64_t inviter) {
   auto member = entry(id);
@@ -156,15 +156,28 @@ TEST_CASE("hosts that an expelled node has let in are forgotten, unless they wer
 TEST_CASE("a node that hears of an expulsion forgets the invitees that the other side lacks") {
   FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3), invitee(4, 3), invitee(5, 3)})};
   host.start();
-  hear(host, introduction(2, {{1}, {entry(1), entry(2), invitee(4, 3)}, {{{3}, {}, {}}}}, moved));
+  membership::RosterContents theirs{{1}, {entry(1), entry(2), invitee(4, 3)}, {{{3}, {}, {}}}};
+  SUBCASE("at once") {}
+  SUBCASE("also if it has forgotten that node itself") {
+    for (int second = 0; second < 60; ++second) host.pass(1s);
+    REQUIRE(said(host, "n3", false).contains("is forgotten"));
+  }
+  SUBCASE("but not if that node was only forgotten") {
+    hear(host, introduction(2, theirs, moved));
+    CHECK(stored_members(host) == Ids{{1}, {2}, {4}, {5}});
+  }
+  theirs.forgotten.front().is_expelled = true;
+  hear(host, introduction(2, theirs, moved));
   CHECK(stored_members(host) == Ids{{1}, {2}, {4}});
 }
 
-TEST_CASE("a node with a new id, which knows only who was forgotten, costs no member its place") {
-  FakeHost host{1, {}, with_members({invitee(1, 3), invitee(2, 3), entry(3)})};
+TEST_CASE("a node with a new id, which keeps no member, does not tell that any was expelled") {
+  FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3)})};
   host.start();
-  hear(host, introduction(9, {{}, {entry(9)}, {{{3}, {}, {}}}}));
-  CHECK(stored_members(host) == Ids{{1}, {2}, {9}});
+  said(host, "n3");
+  const auto stored = membership::Roster::decode(host.store.meta.at(ports::Meta::roster)).value();
+  CHECK(stored.membership_history().find({3})->is_expelled);
+  CHECK_FALSE(membership::Roster::of_forgotten(stored).membership_history().find({3})->is_expelled);
 }
 
 TEST_CASE("a host whose inviter is forgotten between its hello and its introduction stays out") {
