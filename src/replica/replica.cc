@@ -203,18 +203,22 @@ std::optional<core::Instant> Replica::next_deadline() const {
 }
 
 void Replica::list(const core::Range& range, ports::ListOptions list_options, OnListed done) {
-  outbox.before_batch(ListRange{range, list_options,
-                                [this, done = std::move(done)](ports::Listing listing) mutable {
-                                  for (const auto& key : listing.corrupt) look_again(key);
-                                  // A key that counts as missing must not be listed as present, or
-                                  // no peer would send its copy.
-                                  std::erase_if(listing.records, [&](const ports::Listed& listed) {
-                                    if (!records.is_missing(listed.key)) return false;
-                                    listing.corrupt.push_back(listed.key);
-                                    return true;
-                                  });
-                                  done(std::move(listing));
-                                }});
+  auto on_listed = [this, done = std::move(done)](ports::Listing listing) mutable {
+    for (const auto& key : listing.corrupt) {
+      // Not only after the second look: the caller must not read the directory and the orders
+      // together with rows that lack this element.
+      if (core::is_element(key) && !records.is_missing(key)) doubt(core::key_for_users(key));
+      look_again(key);
+    }
+    // A key that counts as missing must not be listed as present, or no peer would send its copy.
+    std::erase_if(listing.records, [&](const ports::Listed& listed) {
+      if (!records.is_missing(listed.key)) return false;
+      listing.corrupt.push_back(listed.key);
+      return true;
+    });
+    done(std::move(listing));
+  };
+  outbox.before_batch(ListRange{range, list_options, std::move(on_listed)});
 }
 
 void Replica::list_heads(const core::Range& range, std::size_t records_max, OnHeads done) {
