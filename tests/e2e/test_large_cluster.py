@@ -125,8 +125,11 @@ def measure(hosts):
 
 def use_it(hosts):
     """What applications and operators do reaches members that are no neighbours."""
-    wait_until(lambda: any(member["distant"] for host in hosts for member in host.others()), 90, "a member that is no neighbour")
-    here, name = next((host, member["name"]) for host in hosts for member in host.others() if member["distant"])
+    # Links from the time of joining stay for a minute. A host that has many could soon have all.
+    wait_until(lambda: min(map(links, hosts)) <= 8, 120, "a host with few links")
+    here = min(hosts, key=links)
+    wait_until(lambda: any(member["distant"] for member in here.others()), 90, "a member that is no neighbour")
+    name = next(member["name"] for member in here.others() if member["distant"])
     there = next(host for host in hosts if host.name == name)
     with Connection(there.folder / "s") as subscriber:
         subscriber.command("SUBSCRIBE", "news")
