@@ -11,7 +11,7 @@ tools/dev VERB [ARGUMENTS]
   package                   build a Debian package for this machine's architecture, and print its path
   release [--packages LIST] make all files of a release, for amd64 and arm64, in build/dist; with the list
                             build-packages.txt of an earlier one: the same bytes again
-  test                      build and run all tests: about 20 minutes on two cores
+  test                      build and run all tests: 35 to 55 minutes on two cores
   test unit [FOLDER...]     run the unit tests of all or some folders of src/, with sanitizers
   test clients              run libraries that applications use with Redis, which it gets from PyPI
   test valkey [UNIT...]     run tests of Valkey, such as pubsub, against a node and against redis-server
