@@ -172,7 +172,7 @@ class Draw {
     survey.key = survey.topic == node::Survey::Topic::key ? any_key() : core::Bytes{};
   }
   static void mend(node::MemberFigures& figures) {
-    figures.place %= core::limits::roster_members_max;
+    figures.place %= std::uint32_t{core::limits::roster_members_max};
   }
   static void mend(node::WhyReply& reply) {
     auto& head = reply.finding.head;
