@@ -162,14 +162,10 @@ TEST_CASE("if a node with a new id does not know who was forgotten, a promise is
   CHECK(found_without(core::Guard::forgotten_stay, with_expelled, 1) != "");
 }
 
-// Host 1 has not heard that host 2 is expelled, and lets it in under a new id.
-Plan with_expelled_under_new_id(std::uint64_t seed) {
-  return quiet_but(seed, {{FaultKind::isolation, 5s, 9s, {0}},
-                          {FaultKind::expel, 6s, 22s, {2}},
-                          {FaultKind::clone, 7s, 10s, {2, 3}}});
-}
+// With the first seed, a host that has not heard of an expulsion lets that host in under a new id.
+Plan of_eight(std::uint64_t seed) { return make_plan({.seed = seed, .hosts = 8}); }
 TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
-  CHECK(found_without(core::Guard::expelled_invitees, with_expelled_under_new_id, 1) != "");
+  CHECK(found_without(core::Guard::expelled_invitees, of_eight, 1670, 1) != "");
 }
 
 // The two copies never meet, so only other members can notice them.
