@@ -33,8 +33,7 @@ TEST_CASE("scenes meet their bars with 100 nodes") {
 }
 
 TEST_CASE("halves that unite move each record once, and share the work") {
-  // With this seed, a writer has five links across the cut.
-  play("halves", {{.hosts = 100, .seed = 2}});
+  for (std::uint64_t seed = 1; seed <= 2; ++seed) play("halves", {{.hosts = 100, .seed = seed}});
 }
 
 TEST_CASE("writes reach 1,250 nodes once each") { play("writes", {{.hosts = 1'250}, 4s}); }
