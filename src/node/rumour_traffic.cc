@@ -10,8 +10,8 @@ namespace starling::node {
 
 void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   may_push_ = true;
-  // Nobody forwards old records, so the log would send them over every link that returns. Repairs
-  // give one copy at a time, and those who have it give it to others.
+  // Nobody forwards old records, so the log would send them over every link that returns. A node
+  // gives only a few copies by repair (reconcile/giving.h), and their receivers pass them on.
   if (neighbours_.is_large()) {
     const auto now_ms = replica_.hlc().ms();
     log_.drop_before(

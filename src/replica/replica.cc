@@ -205,8 +205,8 @@ std::optional<core::Instant> Replica::next_deadline() const {
 void Replica::list(const core::Range& range, ports::ListOptions list_options, OnListed done) {
   auto on_listed = [this, done = std::move(done)](ports::Listing listing) mutable {
     for (const auto& key : listing.corrupt) {
-      // Not only after the second look: the caller must not read the directory and the orders
-      // together with rows that lack this element.
+      // look_again() may answer after the caller has run. The caller must not combine the old
+      // directory and orders with rows that lack this element.
       if (core::is_element(key) && !records.is_missing(key)) doubt(core::key_for_users(key));
       look_again(key);
     }

@@ -162,7 +162,7 @@ TEST_CASE("if a node with a new id does not know who was forgotten, a promise is
   CHECK(found_without(core::Guard::forgotten_stay, with_expelled, 1) != "");
 }
 
-// With the first seed, a host that has not heard of an expulsion lets that host in under a new id.
+// With seed 1670, an expelled host takes a new id at a member that has not heard of the expulsion.
 Plan of_eight(std::uint64_t seed) { return make_plan({.seed = seed, .hosts = 8}); }
 TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
   CHECK(found_without(core::Guard::expelled_invitees, of_eight, 1670, 1) != "");
