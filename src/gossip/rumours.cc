@@ -68,16 +68,18 @@ void RumourLog::add(ports::KeyedRecord record) {
   // The newest chunk always stays, whatever its size.
   while (chunks_.size() > 1 &&
          (bytes_ > limits::rumour_log_bytes_max || records_ > limits::rumour_log_records_max)) {
-    counts_.dropped += chunks_.front().records->size();
-    drop_front();
+    give_up_front();
   }
 }
 
 void RumourLog::drop_before(core::Hlc bound) {
-  while (!chunks_.empty() && chunks_.front().newest < bound) {
-    counts_.dropped += chunks_.front().records->size();
-    drop_front();
-  }
+  while (!chunks_.empty() && chunks_.front().newest < bound) give_up_front();
+}
+
+// The peers that lack the oldest chunk will need a repair.
+void RumourLog::give_up_front() {
+  counts_.dropped += chunks_.front().records->size();
+  drop_front();
 }
 
 // Puts the record in the place of an older version that waits to be sent. Both must belong to the

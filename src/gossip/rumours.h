@@ -139,6 +139,7 @@ class RumourLog {
   std::deque<Chunk>::iterator chunk_at(std::uint64_t sequence);
   std::deque<Chunk>::const_iterator chunk_at(std::uint64_t sequence) const;
   std::uint64_t begin() const { return chunks_.empty() ? end_ : chunks_.front().first; }
+  void give_up_front();
   void drop_front();
   void trim();
   static void rewind(Peer& peer, std::uint64_t begin, core::Hlc gone);

@@ -10,14 +10,9 @@ namespace starling::node {
 
 using gossip::Route;
 
-namespace {
-
-// Older records come from the other side of a partition that has ended. Forwarding them would flood
-// all links before a tree has formed. Repairs move each of them once.
-bool is_recent(core::Hlc stamp, core::Hlc now) {
-  return stamp.ms() + core::limits::forwarded_age_ms_max >= now.ms();
-}
-
+core::Hlc Forwarding::oldest_forwarded() const {
+  const auto now_ms = shared_.replica.hlc().ms();
+  return core::Hlc::from_ms(now_ms - std::min(now_ms, core::limits::forwarded_age_ms_max));
 }
 
 void Forwarding::on_link_ended(core::NodeId peer) {
@@ -43,7 +38,7 @@ std::optional<gossip::SharedRecords> Forwarding::on_rumours(core::NodeId from,
                                                             const gossip::Rumours& message) {
   if (message.route == Route::repair) return message.records;
   const auto newest = gossip::newest_of(message);
-  if (!is_recent(newest, shared_.replica.hlc())) return std::nullopt;
+  if (newest < oldest_forwarded()) return std::nullopt;
   auto verdict =
       judge({.origin = message.origin, .from = from, .route = message.route, .mark = newest.value});
   if (!verdict.is_new) {
@@ -62,7 +57,7 @@ gossip::SharedRecords Forwarding::recent_of(const std::vector<ports::KeyedRecord
   if (!neighbours_.is_large()) return recent;
   for (const auto& one : repaired) {
     const auto& made = one.record.head.made();
-    if (!is_recent(made.hlc, shared_.replica.hlc())) continue;
+    if (made.hlc < oldest_forwarded()) continue;
     trees_.on_missed(made.origin);
     if (repaired_ == core::limits::repaired_forwarded_max) continue;
     if (one.record.value.size() > core::limits::rumour_message_bytes) continue;

@@ -32,6 +32,9 @@ class Forwarding {
   void on_link_ended(core::NodeId peer);
   void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, instant()); }
   gossip::Trees& trees() { return trees_; }
+  // Older records come from the other side of a partition that has ended. Forwarding them would
+  // flood all links before a tree has formed. Repairs move each of them once.
+  core::Hlc oldest_forwarded() const;
 
   // In a large cluster: forwards the message if it is new. Otherwise returns its records, for
   // on_repaired() in case that their merge takes any.

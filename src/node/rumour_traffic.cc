@@ -12,11 +12,7 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   may_push_ = true;
   // Nobody forwards old records, so the log would send them over every link that returns. A node
   // gives only a few copies by repair (reconcile/giving.h), and their receivers pass them on.
-  if (neighbours_.is_large()) {
-    const auto now_ms = replica_.hlc().ms();
-    log_.drop_before(
-        core::Hlc::from_ms(now_ms - std::min(now_ms, core::limits::forwarded_age_ms_max)));
-  }
+  if (neighbours_.is_large()) log_.drop_before(forwarding_.oldest_forwarded());
   if (continues) {
     log_.on_link_resumed(peer, replica_.present().instant);
   } else {

@@ -21,8 +21,8 @@ struct MembershipInterval {
   core::Hlc since{};
   core::Hlc until = still;
   core::Hlc lost{};  // It has lost data stamped up to this reading; 0: none.
-  // It was forgotten as an enemy, and the history has all members that were known where that was
-  // done. No rule for records looks at this.
+  // It was forgotten by `forget --expel`, and the history has all members that were known where
+  // that was done. No rule for records looks at this.
   bool is_expelled = false;
 
   constexpr bool is_member() const { return until == still; }
