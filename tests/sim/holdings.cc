@@ -10,6 +10,7 @@
 #include "node/options.h"
 #include "sim/checkers.h"
 #include "sim/sibling_book.h"
+#include "types/share.h"
 
 namespace starling::sim {
 namespace {
@@ -149,9 +150,12 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const ports::RecordC
   const auto held = std::min(node.horizon, node.completeness);
   version.ended_for_good =
       higher(newest->second.ended_for_good, types::final_floors(newest->second.head, held));
-  // A node that is behind gives a life time an old stamp. It has no value that could come back.
-  const bool follows_purged = has_passed(node.horizon, newest->second.head) && head.tombstone &&
-                              core::is_reserved(head.stamp.origin) &&
+  // A node that is behind gives a life time an old stamp, or takes the whole sum of an old share.
+  // Neither record has a value that could come back.
+  const bool has_no_value = core::is_share(change.key)
+                                ? head.expiry_ms == types::Share::taken_expiry_ms
+                                : head.tombstone && core::is_reserved(head.stamp.origin);
+  const bool follows_purged = has_passed(node.horizon, newest->second.head) && has_no_value &&
                               head.made() > newest->second.head.made();
   if (!is_new && version.rank < newest->second.rank && !follows_purged) {
     add("nothing older comes back", id,

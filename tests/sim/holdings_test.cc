@@ -8,6 +8,7 @@
 #include "core/little_endian.h"
 #include "node/options.h"
 #include "support/rosters.h"
+#include "types/share.h"
 
 namespace starling::sim::holdings_test {
 namespace {
@@ -276,6 +277,32 @@ TEST_CASE("an older record must not replace a newer one, not even after a purge"
     pair.hold(node_a, value_at(at(1)));
     CHECK(pair.broken() == "nothing older comes back");
   }
+}
+
+TEST_CASE("an older share may follow a purged one only if its whole sum is taken") {
+  const auto share =
+      core::encode_share(core::encode_element(key, core::Kind::number, {}), node_b, 0);
+  constexpr auto taken = types::Share::taken_expiry_ms;
+  Pair pair;
+  const auto hold = [&](core::NodeId node, const core::RecordHead& head) {
+    ports::Batch batch;
+    batch.records.push_back({share, std::nullopt, {head}});
+    pair.write(node, batch);
+  };
+  for (const auto node : {node_a, node_b}) {
+    hold(node, {.stamp = at(2), .expiry_ms = taken, .amended = at(3)});
+  }
+  pair.set(node_a, Meta::completeness, 5);
+  pair.set(node_a, Meta::horizon, 5);
+  core::RecordHead older{.stamp = at(1), .expiry_ms = taken, .amended = at(6)};
+  std::string expected;
+  SUBCASE("taken") {}
+  SUBCASE("with a gain") {
+    older.expiry_ms = 0;
+    expected = "nothing older comes back";
+  }
+  hold(node_a, older);
+  CHECK(pair.broken() == expected);
 }
 
 TEST_CASE("a horizon passes what a joiner had purged in another cluster, and nothing else") {
