@@ -147,10 +147,21 @@ void ChangeLog::clear(Place place) {
   removed[entry.removed_bytes] = 0;
 }
 
-ChangeLog::Place ChangeLog::append(Chain& chain, Place place) {
-  auto moved = entry(place);
-  const auto before = std::exchange(moved.before, nowhere);
-  set(place, moved);
+void ChangeLog::shorten(Place chain) {
+  if (!is_kept(chain)) return;
+  Chain left{chain, chain};
+  for (auto place = entry(chain).before; is_kept(place);) {
+    const auto before = entry(place).before;
+    if (const auto change = at(place); change.removed || change.added) {
+      left.oldest = place;
+    } else {
+      link(left, before);
+    }
+    place = before;
+  }
+}
+
+void ChangeLog::link(Chain& chain, Place place) {
   if (chain.oldest == nowhere) {
     chain.latest = place;
   } else {
@@ -158,6 +169,13 @@ ChangeLog::Place ChangeLog::append(Chain& chain, Place place) {
     last.before = place;
     set(chain.oldest, last);
   }
+}
+
+ChangeLog::Place ChangeLog::append(Chain& chain, Place place) {
+  auto moved = entry(place);
+  const auto before = std::exchange(moved.before, nowhere);
+  set(place, moved);
+  link(chain, place);
   chain.oldest = place;
   return before;
 }
@@ -174,10 +192,11 @@ ChangeLog::Place ChangeLog::divide(Place& chain, core::BytesView boundary) {
 
 ChangeLog::Place ChangeLog::join(Place a, Place b) {
   Chain joined;
-  while (is_kept(a) || is_kept(b)) {
+  while (is_kept(a) && is_kept(b)) {
     auto& later = a > b ? a : b;
     later = append(joined, later);
   }
+  link(joined, std::max(a, b));  // The rest of the longer chain stays as it is.
   return joined.latest;
 }
 

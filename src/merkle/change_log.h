@@ -52,6 +52,8 @@ class ChangeLog {
   bool replace_added(Place place, const core::RecordHead& added);
   // Leaves only the key and the cut.
   void clear(Place place);
+  // Takes cleared changes out of the chain, except the latest one, which identifies it.
+  void shorten(Place chain);
 
   // Visits the changes at `since` or later: of one chain, the latest first, or of all. Calls
   // `visitor(change, place)`.
@@ -95,6 +97,8 @@ class ChangeLog {
   Entry entry(Place place) const;
   void set(Place place, const Entry& entry);
   Change at(Place place) const;
+  // Lets `chain` go on at `place` behind its old end.
+  void link(Chain& chain, Place place);
   // Moves the change to the old end of `chain`. Returns the one that was before it.
   Place append(Chain& chain, Place place);
   Place behind(Place place) const { return begin_of_next(place + entry(place).bytes()); }

@@ -153,11 +153,15 @@ void CutSums::forget(const Change& change, ChangeLog::Place place) {
   tree_.changes().clear(place);
 }
 
-void CutSums::on_removed(core::BytesView key) {
+void CutSums::on_removed(core::BytesView key, const RecordHead& newest) {
+  // No change of a key is in a later cut than its newest version. The chain may be very long: it
+  // has the changes of all leaves that removals have joined.
+  if (cut_of(newest) <= oldest_) return;
   const auto chain = tree_.latest_beside(key);
   tree_.changes().visit_chain(chain, ChangeLog::nowhere, [&](const Change& change, auto place) {
     if (change.key == key) forget(change, place);
   });
+  tree_.changes().shorten(chain);
 }
 
 void CutSums::pass(const core::PurgePoint& point) {

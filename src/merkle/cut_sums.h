@@ -41,8 +41,8 @@ class CutSums {
   void on_ended(core::BytesView key, const core::RecordHead& before, core::Cut cut,
                 const Summary& delta);
   bool can_end_at(core::Cut cut) const { return cut > newest_ && bytes() < bytes_max_ / 2; }
-  // Removes the key from every cut.
-  void on_removed(core::BytesView key);
+  // Removes the key from every cut. `newest` was its newest version.
+  void on_removed(core::BytesView key, const core::RecordHead& newest);
   // Removes versions at or before `point` from every cut: the key is absent there. They still hide
   // older versions. Walks all changes.
   void pass(const core::PurgePoint& point);

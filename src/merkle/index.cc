@@ -46,7 +46,7 @@ void Index::Inside::leave(BytesView record_key, const RecordHead& head) {
     change(record_key, Summary{} - summary_of(record_key, &head));
     if (is_boundary(record_key)) splits.on_boundary_removed(record_key);
   }
-  settling.on_removed(record_key);
+  settling.on_removed(record_key, head);
 }
 
 Index::Index(const DigestKey& key, std::size_t cut_sums_bytes_max, const SketchOptions& sketch)

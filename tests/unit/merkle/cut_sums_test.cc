@@ -136,12 +136,29 @@ TEST_CASE("a change from before the oldest cut takes no memory") {
   CHECK(set.at(3) == summary_of(head_at(3'000)));
 }
 
+TEST_CASE("the changes of removed keys leave their chain, so that no removal walks them again") {
+  AtCut10 set;
+  const auto name = [](int number) { return key + std::to_string(number); };
+  for (int i = 0; i < 100; ++i) set.change(std::nullopt, head_at(9'000), name(i));
+  for (int i = 1; i < 100; ++i) {
+    set.tree.add(name(i), Summary{} - summary_of(head_at(9'000), name(i)));
+    set.settling.on_removed(name(i), head_at(9'000));
+  }
+  std::vector<core::Bytes> walked;
+  set.tree.changes().visit_chain(
+      set.tree.latest_beside(key), ChangeLog::nowhere,
+      [&](const Change& change, auto) { walked.emplace_back(change.key); });
+  CHECK(walked == std::vector{name(99), name(0)});
+  CHECK(set.at(8) == Summary{});
+  CHECK(set.at(9) == summary_of(head_at(9'000), name(0)));
+}
+
 TEST_CASE("a removed key is in no cut") {
   AtCut10 set;
   set.change(std::nullopt, head_at(8'000));
   set.change(head_at(8'000), head_at(9'500));
   set.tree.add(key, Summary{} - summary_of(head_at(9'500)));
-  set.settling.on_removed(key);
+  set.settling.on_removed(key, head_at(9'500));
   for (std::uint64_t cut = 3; cut <= 10; ++cut) CHECK(set.at(cut) == Summary{});
   CHECK(set.settling.changes_above({3}) == 0);
   // The key may be written again.
