@@ -14,6 +14,8 @@ void Stability::set_membership_history(MembershipHistory membership_history) {
   if (hash == roster_hash_) return;
   roster_hash_ = hash;
   ++revision_;
+  const auto* const own = membership_history_.find(self_);
+  own_interval_ = own == nullptr ? MembershipInterval{} : *own;
   const auto since = joined_since(former, membership_history_);
   if (!since) ++collection_;
   core::Cut kept{since.value_or(core::Hlc{}).ms() / 1000};
@@ -165,16 +167,11 @@ void Stability::review() {
   held_ = std::max(held_, core::end_of(least_acknowledgement()));
 }
 
-core::Hlc Stability::since() const {
-  const auto* us = membership_history_.find(self_);
-  return us == nullptr ? core::Hlc{} : us->since;
-}
+core::Hlc Stability::since() const { return own_interval_.since; }
 
 core::Hlc Stability::must_be_complete_to() const {
-  const auto* us = membership_history_.find(self_);
-  if (us == nullptr) return horizon_;
-  const auto lost = core::holds(core::Guard::loss_is_behind) ? us->lost : core::Hlc{};
-  return std::max({horizon_, us->since, lost});
+  const auto lost = core::holds(core::Guard::loss_is_behind) ? own_interval_.lost : core::Hlc{};
+  return std::max({horizon_, own_interval_.since, lost});
 }
 
 core::Hlc Stability::known_to_all() const {

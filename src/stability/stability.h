@@ -159,6 +159,7 @@ class Stability {
   core::Cut own_cut_;
   bool is_waiting_for_others_ = false;
   MembershipHistory membership_history_;
+  MembershipInterval own_interval_{};  // Every turn asks for it. Zero if this node has none.
   std::uint64_t roster_hash_ = 0;
   std::vector<Member> members_;  // In order of ids.
   Least least_frontier_;

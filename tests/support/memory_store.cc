@@ -183,15 +183,8 @@ VersionedMap Disk::contents() const {
 
 std::uint64_t Disk::bytes() const {
   const std::scoped_lock lock{mutex_};
-  std::uint64_t sum = 0;
-  const auto& newest = versions_.back();
-  for (const auto* entries : {&newest.records, &newest.rescued, &newest.meta, &newest.leaves}) {
-    entries->walk({}, [&](const auto& key, const auto& value) {
-      sum += key.size() + value.size();
-      return true;
-    });
-  }
-  return sum;
+  const auto& [records, rescued, conflicts, meta, leaves] = versions_.back();
+  return records.bytes() + rescued.bytes() + meta.bytes() + leaves.bytes();
 }
 
 bool Disk::happens(std::uint64_t per_1000) {

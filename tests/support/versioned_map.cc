@@ -30,14 +30,19 @@ const core::Bytes* VersionedMap::find(core::BytesView key) const {
 }
 
 void VersionedMap::put(core::BytesView key, core::Bytes value) {
-  if (find(key) == nullptr) size_ += 1;
+  const auto* const before = find(key);
+  if (before == nullptr) size_ += 1;
+  bytes_ += value.size() + (before == nullptr ? key.size() : 0);
+  bytes_ -= before == nullptr ? 0 : before->size();
   const auto priority = merkle::value_hash(key);
   root_ = with(root_, std::make_shared<Entry>(core::Bytes{key}, std::move(value), priority));
 }
 
 void VersionedMap::erase(core::BytesView key) {
-  if (find(key) == nullptr) return;
+  const auto* const before = find(key);
+  if (before == nullptr) return;
   size_ -= 1;
+  bytes_ -= key.size() + before->size();
   root_ = without(root_, key);
 }
 

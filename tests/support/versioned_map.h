@@ -22,6 +22,7 @@ class VersionedMap {
   void put(core::BytesView key, core::Bytes value);
   void erase(core::BytesView key);
   std::size_t size() const { return size_; }
+  std::size_t bytes() const { return bytes_; }  // Of all keys and values.
 
   // In key order from `begin`, until `visit` returns false.
   using Visit = std::function<bool(const core::Bytes& key, const core::Bytes& value)>;
@@ -42,6 +43,7 @@ class VersionedMap {
 
   Tree root_;
   std::size_t size_ = 0;
+  std::size_t bytes_ = 0;
 };
 
 }
