@@ -29,7 +29,7 @@ gossip::Trees::Verdict Forwarding::judge(gossip::Trees::Arrival arrival) {
   // A frozen node forwards no records, and a publication must not overtake them.
   if (!neighbours_.is_large() || shared_.is_frozen()) verdict.receivers.clear();
   std::erase_if(verdict.receivers, [&](core::NodeId peer) {
-    return !shared_.links.is_up(peer) || !members.contains(peer);
+    return !neighbours_.may_forward_to(peer) || !members.contains(peer);
   });
   return verdict;
 }
@@ -71,7 +71,9 @@ void Forwarding::on_repaired(core::NodeId from, gossip::SharedRecords records) {
   if (records->empty()) return;
   for (const auto& one : *records) trees_.on_missed(one.record.head.made().origin);
   auto receivers = neighbours_.linked();
-  std::erase(receivers, from);
+  std::erase_if(receivers, [&](core::NodeId peer) {
+    return peer == from || !neighbours_.may_forward_to(peer);
+  });
   add({.records = std::move(records), .route = Route::repair}, std::move(receivers));
 }
 

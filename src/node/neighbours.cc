@@ -36,7 +36,10 @@ void Neighbours::on_roster(const membership::Roster& roster) {
       dialled_ = links_.kept();
       linked_at_ = instant();
       // The other members may not know yet that they must forward.
-      for (auto& [id, peer] : peers_) peer.wanted_at = instant();
+      for (auto& [id, peer] : peers_) {
+        peer.was_wanted = true;
+        peer.wanted_at = instant();
+      }
       // All nodes may be about to stop probing a member that has just died.
       for (const auto id : dialled_) {
         const bool is_missed = members_.members().find(id) != nullptr && !links_.is_up(id);
@@ -121,6 +124,7 @@ void Neighbours::on_link_drained(core::NodeId id) {
 void Neighbours::on_link_use(core::NodeId id, LinkUse use) {
   if (const auto peer = peers_.find(id); peer != peers_.end()) {
     peer->second.is_wanted_there = use.is_wanted;
+    peer->second.was_wanted |= use.is_wanted;
   }
 }
 
@@ -228,6 +232,7 @@ void Neighbours::update() {
   for (auto& [id, peer] : peers_) {
     if (!links_.is_up(id)) continue;
     const bool is_wanted = dialled.contains(id);
+    peer.was_wanted |= is_wanted || chosen_.empty();
     if (std::exchange(peer.is_wanted_here, is_wanted) != is_wanted) send(id, LinkUse{is_wanted});
     if (!std::exchange(peer.knows_our_parts, true)) {
       send(id, membership::Claims{.parts = members_.parts()});
@@ -255,6 +260,11 @@ void Neighbours::dial(core::NodeId id) {
   const auto* member = members_.members().find(id);
   const bool has_told = member != nullptr && membership::has_host(member->address);
   links_.keep(id, has_told ? member->address : roster_->find(id)->address);
+}
+
+bool Neighbours::may_forward_to(core::NodeId id) const {
+  const auto peer = peers_.find(id);
+  return links_.is_up(id) && peer != peers_.end() && peer->second.was_wanted;
 }
 
 std::vector<core::NodeId> Neighbours::receivers() const {

@@ -56,6 +56,9 @@ class Neighbours {
   bool is_large() const { return is_large_; }
   // The members to which there is a link, in order of ids. Only in a large cluster.
   const std::vector<core::NodeId>& linked() const { return linked_; }
+  // False if neither side has ever wanted this link. Such links arise in numbers when addresses
+  // have changed, and the first message of each origin would travel over all of them.
+  bool may_forward_to(core::NodeId peer) const;
   // The members for which this node keeps its writes, and a number that changes with them.
   std::vector<core::NodeId> receivers() const;
   std::uint64_t version() const { return version_; }
@@ -70,6 +73,7 @@ class Neighbours {
   struct Peer {
     bool is_wanted_there = false;
     bool is_wanted_here = false;  // As the peer was told.
+    bool was_wanted = false;      // By either side, at any time.
     core::Instant wanted_at;
     membership::PartHashes parts{};  // Of its claims when the link came up.
     bool knows_our_parts = false;

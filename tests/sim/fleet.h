@@ -40,6 +40,8 @@ class Fleet final : private Receiver, private Surroundings {
   // `is_noticed`: its links are closed at once, as if only the process had ended.
   void lose_power(std::size_t host, bool is_noticed = false);
   void split(std::size_t first_of_other_side) { network_.split(first_of_other_side); }
+  // A link that no node has asked for, as when an address has passed to another host.
+  void link_by_accident(std::size_t one, std::size_t other) { network_.dial(one, other); }
   // A client of the host writes 100 bytes, or deletes. Keys are numbered.
   void write(std::size_t host, std::size_t key);
   void erase(std::size_t host, std::size_t key);

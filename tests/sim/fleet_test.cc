@@ -81,6 +81,18 @@ TEST_CASE_FIXTURE(Founded,
   CHECK(member(odd).condition == (membership::condition::frozen | membership::condition::differs));
 }
 
+TEST_CASE_FIXTURE(Founded, "nothing is forwarded over links that neither side has wanted") {
+  for (std::size_t host = 1; host < fleet.size(); ++host) {
+    for (std::size_t other = 1; other < host; ++other) fleet.link_by_accident(host, other);
+  }
+  fleet.run_for(3s);
+  REQUIRE(fleet.host(1).node().neighbours().size() >= fleet.size() - 2);
+  fleet.write(0, 1);
+  fleet.run_for(1s);
+  CHECK(fleet.writes.front().holders == fleet.size());
+  CHECK(fleet.writes.front().received <= 6 * fleet.size());
+}
+
 TEST_CASE_FIXTURE(Founded, "why asks every member, also while another why is open") {
   const auto odd = some_distant();
   const auto dead = odd + 1;
