@@ -301,6 +301,11 @@ void Host::arrange_turn() {
 }
 
 void Host::take_turn() {
+  // In a large scene the node has left the processor's cache since its last turn.
+  constexpr std::size_t cache_line_bytes = 64;
+  for (std::size_t at = 0; at < sizeof(Process); at += cache_line_bytes) {
+    __builtin_prefetch(reinterpret_cast<const char*>(process_.get()) + at);
+  }
   process_->has_turn_arranged = false;
   if (timeline_.time() < process_->asleep_until) return arrange_turn();
   for (auto& event : std::exchange(process_->inbox, {})) {

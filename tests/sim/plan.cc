@@ -12,6 +12,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
+// Each write reaches each host, so the work of a run grows with the square of the hosts. The
+// clients of a large cluster together make as many calls as those of so many hosts: some 50 a
+// second.
+constexpr std::int64_t busy_hosts = 6;
+
 core::Duration between(core::Prng& prng, core::Duration low, core::Duration high) {
   return low + core::Duration{static_cast<std::int64_t>(
                    prng.below(static_cast<std::uint64_t>((high - low).count()) + 1))};
@@ -299,6 +304,8 @@ Plan make_plan(const PlanOptions& options) {
   plan.is_calm = prng.chance(1, 8);
   plan.knobs = plan.is_calm ? calm_knobs(prng) : wild_knobs(prng);
   if (plan.trouble > 45s) plan.knobs.think_time *= 3;
+  plan.knobs.think_time *=
+      std::max<std::int64_t>(1, static_cast<std::int64_t>(plan.hosts) / busy_hosts);
   // Not in all plans: it makes a run half as long again.
   if (core::Prng{options.seed}.fork("types").chance(2, 5)) {
     plan.knobs.typed_think_time =

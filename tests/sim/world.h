@@ -189,6 +189,7 @@ class World final : private Receiver, private Surroundings {
   bool wait_until_equal();
   std::optional<std::string> what_differs();
   bool is_equal() { return !what_differs(); }
+  bool is_large() const;
   bool is_equal_soon();
   core::Hlc purgeable_until();
   void look_at_roots();

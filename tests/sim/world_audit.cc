@@ -22,6 +22,9 @@ constexpr core::Duration equal_again_within = 8s;
 // Unchanged roots are sent at every 8th cut only. Acknowledgements need two more rounds, and the
 // purge runs once a second. Before the first step of the horizon all of this happens twice.
 constexpr core::Duration acknowledged_within = 35s;
+// In a large cluster frontiers and acknowledgements travel from neighbour to neighbour. A purge
+// needs up to four such rounds, and each may begin a step of the horizon later.
+constexpr core::Duration round_if_large = 30s;
 constexpr core::Duration directories_seen_every = 1100ms;  // One host each time.
 
 bool changes_members(FaultKind kind) {
@@ -48,8 +51,10 @@ std::optional<std::string> World::what_differs() {
   return sim::what_differs(standings, members_, apart_);
 }
 
+bool World::is_large() const { return members_ > core::limits::small_cluster_members_max; }
+
 bool World::is_equal_soon() {
-  const auto patience = timeline_.time() + equal_again_within;
+  const auto patience = timeline_.time() + (is_large() ? round_if_large : equal_again_within);
   while (!is_equal() && timeline_.time() < patience) timeline_.run_until(timeline_.time() + 300ms);
   return is_equal();
 }
@@ -145,8 +150,14 @@ void World::check_quiet() {
   }
   // Wait long enough for the purge of all records that every host held.
   const auto horizon = purgeable_until();
-  timeline_.run_until(timeline_.time() + acknowledged_within +
-                      std::chrono::seconds{plan_.knobs.horizon_step_seconds} - quiet_for);
+  const std::chrono::seconds step{plan_.knobs.horizon_step_seconds};
+  timeline_.run_until(timeline_.time() + acknowledged_within + step - quiet_for);
+  const auto patience = timeline_.time() + (is_large() ? 2 * (round_if_large + step) : 0s);
+  for (std::size_t i = 0; i < hosts_.size(); ++i) {
+    while (timeline_.time() < patience && !check_purged(i, contents_of(i), horizon).empty()) {
+      timeline_.run_until(timeline_.time() + 1s);
+    }
+  }
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     add(check_purged(i, contents_of(i), horizon));
     if (const auto status = hosts_[i]->status()) add(check_counts(*status, contents_of(i)));
