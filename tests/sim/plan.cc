@@ -1,6 +1,7 @@
 #include "sim/plan.h"
 
 #include <algorithm>
+#include <bit>
 #include <chrono>
 #include <format>
 
@@ -33,6 +34,9 @@ double ms_of(core::Duration duration) {
 std::uint64_t often_zero(core::Prng& prng, std::uint64_t max) {
   return prng.chance(1, 3) ? 0 : prng.below(max + 1);
 }
+
+// A large cluster puts changes of its roster in force together, in rounds of five seconds.
+core::Duration longer_joining(std::size_t hosts) { return 5s * std::bit_width(hosts / 16); }
 
 Knobs calm_knobs(core::Prng& prng) {
   Knobs knobs;
@@ -311,6 +315,7 @@ Plan make_plan(const PlanOptions& options) {
     plan.knobs.typed_think_time =
         plan.knobs.think_time * 3 / static_cast<std::int64_t>(plan.knobs.clients_per_host);
   }
+  if (plan.is_calm) plan.trouble += longer_joining(plan.hosts);
   plan.changes_keys = !prng.chance(1, 8);
   // A new key ends the links of its host, and what it was forwarding then needs a repair.
   if (plan.is_calm && plan.hosts > core::limits::small_cluster_members_max)
@@ -341,6 +346,8 @@ Plan make_plan(const PlanOptions& options) {
   if (!rots && prng.chance(2, 3)) plan.knobs.recent_records_bytes = 4 * 1024 << prng.below(6);
   return plan;
 }
+
+core::Duration Plan::settled_after() const { return 12s + longer_joining(hosts); }
 
 std::string Plan::text() const {
   auto text = std::format(

@@ -94,6 +94,9 @@ struct PlanOptions {
   core::Duration trouble{};  // Duration of the phase with faults; zero: drawn.
 };
 
+// Larger clusters run only as scenes.
+inline constexpr std::size_t plan_hosts_max = 200;
+
 struct Plan {
   std::uint64_t seed = 1;
   std::size_t hosts = 3;
@@ -108,6 +111,8 @@ struct Plan {
   std::set<std::size_t> behind_nat;                    // All know the same address of themselves.
   std::set<std::pair<std::size_t, std::size_t>> shut;  // The first host cannot dial the second one.
 
+  // In a calm cluster all hosts have joined by then.
+  core::Duration settled_after() const;
   std::string text() const;
 };
 

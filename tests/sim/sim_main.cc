@@ -34,11 +34,12 @@ std::optional<std::uint64_t> number_of(std::string_view text) {
 
 int usage() {
   std::fputs(
-      "usage: starling_sim --seed N [--runs N] [--nodes 2..5120] [--seconds 7..3600] [--verbose]\n"
+      "usage: starling_sim --seed N [--runs N] [--nodes 2..200] [--seconds 7..3600] [--verbose]\n"
       "                    [--only TEXT]: only the runs whose plan contains this text\n"
-      "       starling_sim --scene NAME [--nodes N] [--seed N] [--seconds S] [--loss PERCENT]\n"
+      "       starling_sim --scene NAME [--nodes 10..5120] [--seed N] [--seconds S] [--loss "
+      "PERCENT]\n"
       "                    [--records N] [--hosts-per-site N]\n"
-      "scenes, for 10 nodes and more:\n",
+      "scenes:\n",
       stderr);
   for (const auto& scene : starling::sim::scenes()) {
     std::fputs(std::format("  {:<8} {}\n", scene.name, scene.what).c_str(), stderr);
@@ -129,6 +130,7 @@ int main(int count, char** arguments) {
     }
   }
   if (scene != nullptr) return of_scene.hosts < 10 ? usage() : play(*scene, of_scene) ? 0 : 1;
+  if (options.hosts > starling::sim::plan_hosts_max) return usage();
   if (runs == 1) return run(options, story, true) ? 0 : 1;
   std::uint64_t failed = 0;
   for (std::uint64_t left = runs; left > 0; ++options.seed) {

@@ -6,6 +6,7 @@
 // order of their stamps, with each increment behind the replacements that had not seen it. A
 // command that may have been lost with a disk may count or not.
 
+#include <bitset>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -17,6 +18,7 @@
 
 #include "sim/checkers.h"
 #include "sim/history.h"
+#include "sim/plan.h"
 #include "types/element.h"
 
 namespace starling::sim {
@@ -94,8 +96,8 @@ class TypeBook {
   std::uint64_t false_ones() const { return false_ones_.size(); }
 
  private:
-  using Hosts = std::uint32_t;
-  static constexpr Hosts host_bit(std::size_t host) { return Hosts{1} << host; }
+  using Hosts = std::bitset<plan_hosts_max + 8>;  // With spares.
+  static Hosts host_bit(std::size_t host) { return Hosts{}.set(host); }
 
   struct Entry : Command {
     std::size_t host = 0;
@@ -108,8 +110,8 @@ class TypeBook {
     Writes read = 0;                     // What it has replaced.
     Writes held = 0;                     // Writes that its host had stored by then.
     Writes heard_of = 0;                 // Or received.
-    Hosts stored_by = 0;
-    Hosts kept_by = 0;  // Durably.
+    Hosts stored_by{};
+    Hosts kept_by{};  // Durably.
   };
   struct Key {
     std::deque<Entry> entries;
@@ -117,7 +119,7 @@ class TypeBook {
     std::map<std::size_t, Writes> received;
     std::map<std::size_t, core::RecordHead> roots;
     std::optional<core::RecordHead> newest_root;
-    Hosts newest_root_on = 0;
+    Hosts newest_root_on{};
     core::Hlc seen_expired;  // Some host has held a life time that ends everything up to here.
     std::set<core::Bytes> expiring_fields;
   };
@@ -134,7 +136,7 @@ class TypeBook {
   std::map<std::size_t, std::vector<Entry*>> calls_;  // By host.
   std::map<std::size_t, std::deque<std::pair<std::uint64_t, Entry*>>> unsynced_;
   std::map<std::size_t, core::Hlc> clocks_;
-  Hosts distrusted_ = 0;
+  Hosts distrusted_{};
   using Loser = std::pair<core::Bytes, core::Stamp>;
   std::set<Loser> journaled_;
   std::set<Loser> by_deletes_;

@@ -16,8 +16,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// In a calm cluster all hosts have joined by then.
-constexpr core::Duration settled_after = 12s;
 constexpr core::Duration an_operator_looks_after = 8s;  // After the end of the faults.
 constexpr core::Duration keys_last = 7s;                // Then the next host changes its key.
 constexpr core::Duration invite_again_after = 500ms;
@@ -114,7 +112,7 @@ Outcome World::run() {
   std::vector<node::Status> settled;
   std::uint64_t refused = 0;
   if (plan_.is_calm) {
-    timeline_.run_until(began_ + settled_after);
+    timeline_.run_until(began_ + plan_.settled_after());
     settled = statuses();
     refused = clients_.refused() + typed_.refused();
   }
