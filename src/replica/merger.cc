@@ -233,9 +233,12 @@ void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
 void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection) {
   auto& transaction = replica_.transaction;
   if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record);
-  // Nodes that got the element before its end have lost the tombstone that it replaces.
+  // Nodes that got the element before its end have lost the tombstone that it replaces. If the
+  // element is late, repair may have brought it back to them, and would have to bring it here, too.
   const auto& ours = replica_.records.pinned(incoming.key);
-  if (ours.presence == ports::Presence::found && ours.record.head.tombstone &&
+  const bool has_cut_passed =
+      core::cut_of(incoming.record.head.made().hlc) <= replica_.index.newest_cut();
+  if (!has_cut_passed && ours.presence == ports::Presence::found && ours.record.head.tombstone &&
       ours.record.head < incoming.record.head) {
     collection.remove_dead(incoming.key);
   }

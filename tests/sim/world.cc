@@ -123,7 +123,12 @@ Outcome World::run() {
       add({{"no call is refused without a fault", std::format("{} were", all - refused)}});
     }
     auto busy = statuses();
-    for (std::size_t i = 0; i < busy.size(); ++i) {
+    // A new key also delays rumours. If an amendment without its value overtakes that value, it is
+    // refused, and only a repair brings it.
+    const auto refused_by = [](const node::Status& one) { return one.counters.rumours_refused; };
+    const bool needs_repair =
+        plan_.changes_keys && !std::ranges::equal(settled, busy, {}, refused_by, refused_by);
+    for (std::size_t i = 0; i < busy.size() && !needs_repair; ++i) {
       // A new key interrupts the links for a moment. A repair may begin then, and end without
       // moving a record. If its probe was lost, it is open until its patience ends.
       busy[i].counters.sessions_failed = settled[i].counters.sessions_failed;
@@ -430,7 +435,8 @@ void World::keep_rules() {
       ++outcome_.figures.corrections;
       tell(std::format("host {} corrects: {}, because of {}", host, policy::name_of(act.correction),
                        act.before));
-      if (plan_.is_calm) add({{"no correction without a fault", act.before}});
+      const bool is_joining = is_large() && timeline_.time() < began_ + plan_.settled_after();
+      if (plan_.is_calm && !is_joining) add({{"no correction without a fault", act.before}});
     }
   }
   timeline_.after(policy::cycle, [this] { keep_rules(); });

@@ -157,6 +157,27 @@ TEST_CASE("cuts before a DEL keep the fields, so that a host which has not got i
   CHECK(root_of(hosts.a).value() == root_of(hosts.b).value());
 }
 
+TEST_CASE("a dead field displaces an older tombstone only until its cut has passed") {
+  for (const bool is_late : {false, true}) {
+    CAPTURE(is_late);
+    Hosts hosts;
+    hset(hosts.a, "f", "1");
+    hset(hosts.a, "g", "1");
+    hdel(hosts.a, "f");
+    hosts.pass(2s);
+    hosts.cut();
+    hset(hosts.a, "f", "2");
+    del(hosts.then(hosts.b));
+    if (is_late) hosts.pass(3s);
+    hosts.link();
+    hosts.pass(100ms, 10ms);
+    CHECK(hosts.b.store.records.contains(types::element_key(k, core::Kind::field, "f")) == is_late);
+    hosts.pass(20s);
+    CHECK(hosts.read_both() == "none");
+    hosts.expect_empty_stores();
+  }
+}
+
 TEST_CASE("a life time ends fields that its host had not seen, but beats no DEL") {
   Hosts hosts;
   hset(hosts.a, "f", "1");
