@@ -48,6 +48,8 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       };
       // The last record may have been purged.
       if (held_.contains({key, host})) add(held_.at({key, host}));
+      // Power loss may have taken the last record.
+      if (before) add(before->stamp);
       auto& newest = newest_[{key, head.stamp.origin}];
       if (newest != core::Stamp{}) add(newest);
       newest = head.stamp;
