@@ -110,13 +110,25 @@ void Joining::start() {
   }
 }
 
+std::vector<membership::Address> Joining::some_undialled(std::vector<membership::Address> homes) {
+  std::erase_if(homes, [this](const auto& home) {
+    return !rejoin_addresses_.contains(home) || std::ranges::contains(looked_at_, home);
+  });
+  return prng_.sample(std::move(homes), homes_at_once);
+}
+
 void Joining::look_for_home() {
   look_further_at_.reset();
   std::vector<membership::Address> homes{rejoin_addresses_.begin(), rejoin_addresses_.end()};
   if (introducers_.size() > core::limits::small_cluster_members_max) {
-    std::erase_if(homes,
-                  [this](const auto& home) { return std::ranges::contains(looked_at_, home); });
-    homes = prng_.sample(std::move(homes), homes_at_once);
+    homes = some_undialled(std::move(homes));
+    // Most members may be behind routers. Then only a place where this node has met one answers. It
+    // is not tried first, or a thousand new hosts would all link to their inviter.
+    if (!looked_at_.empty() && links_.up().empty()) {
+      std::vector<membership::Address> met;
+      for (const auto& line : decode_meta_lines(places_met_)) met.push_back(place_of(line).second);
+      std::ranges::move(some_undialled(std::move(met)), std::back_inserter(homes));
+    }
     look_further_at_ = replica_.present().instant + homes_pause;
     for (; looked_at_.size() + homes.size() > homes_dialled_max; looked_at_.pop_front()) {
       links_.stop_looking(looked_at_.front());

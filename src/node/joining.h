@@ -160,6 +160,8 @@ class Joining {
   void drop_member(core::NodeId id);
 
   bool misses_member() const;
+  // A few of these rejoin addresses that are not being dialled.
+  std::vector<membership::Address> some_undialled(std::vector<membership::Address> homes);
   void look_for_home();
   // The roster for another member, which may not reach all members where they say that they are.
   membership::RosterContents roster_as_met(membership::PartSet parts) const;

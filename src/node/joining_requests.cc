@@ -186,6 +186,7 @@ void Joining::on_welcomed(Welcomed&& event) {
     facts.emplace_back(ports::Meta::shared_origin, core::little_endian(shared.value));
     facts.emplace_back(ports::Meta::shared_since, core::little_endian(0));  // No copy is proven.
   }
+  facts.push_back(place_of_inviter(event.address));
   facts.emplace_back(ports::Meta::key, std::move(event.key));
   facts.emplace_back(ports::Meta::introducers, std::move(event.introducers));
   facts.emplace_back(ports::Meta::voucher, std::move(event.voucher));

@@ -31,6 +31,11 @@ std::set<std::string> rejoin_addresses_of(core::BytesView roster, const std::str
   return addresses;
 }
 
+std::pair<ports::Meta, core::Bytes> place_of_inviter(const std::string& address) {
+  return {ports::Meta::places_met,
+          encode_meta_lines({core::to_text(core::NodeId{}) + " " + address})};
+}
+
 std::vector<std::pair<ports::Meta, core::Bytes>> facts_of_new_id(
     core::NodeId old, core::NodeId fresh, core::Hlc lease,
     const std::set<std::string>& rejoin_addresses, const membership::Roster& forgotten) {

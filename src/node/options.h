@@ -60,6 +60,9 @@ std::set<std::string> decode_meta_lines(core::BytesView bytes);
 // Where a new member looks for the others: at the addresses in a stored roster, and at this one.
 std::set<std::string> rejoin_addresses_of(core::BytesView roster, const std::string& address);
 
+// The entry which says that a new member has met another one at this address.
+std::pair<ports::Meta, core::Bytes> place_of_inviter(const std::string& address);
+
 // The entries that give a store a new id. They must be written in one batch. The data stays, and so
 // do the ids that were forgotten (Roster::of_forgotten); horizon and completeness are reset.
 // `fresh` is zero if the next start chooses the id. `lease`: no stamp was ever issued above it.
