@@ -1,5 +1,5 @@
 #pragma once
-// Decides which neighbour gets a full heartbeat in a large cluster. Ordinary heartbeats show only
+// Decides which neighbours get a full heartbeat in a large cluster. Ordinary heartbeats show only
 // what neighbours hold. What all other members hold travels from neighbour to neighbour, as sets.
 //
 // A node sends them only while some member needs them: for a purge, or to become current. That
@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <map>
 #include <span>
+#include <vector>
 
 #include "core/ids.h"
 #include "gossip/messages.h"
@@ -27,19 +28,24 @@ class FrontierGossip {
   }
   core::Cut needed_until() const { return needed_until_; }
 
-  // Once for each cut: the next neighbour for which `full` has news; zero: none. A frontier counts
-  // only if the roots are equal, so now and then one is told again.
-  core::NodeId receiver_of(gossip::FullHeartbeat full, std::span<const core::NodeId> neighbours) {
+  // Once for each cut: the next neighbours for which `full` has news. Usually that is one, but a
+  // head office with a link to every host must not take longer for a round than others. A frontier
+  // counts only if the roots are equal, so now and then one is told again.
+  std::vector<core::NodeId> receivers_of(gossip::FullHeartbeat full,
+                                         std::span<const core::NodeId> neighbours) {
+    constexpr std::size_t round_cuts = 8;
     constexpr std::uint64_t told_again_after = 8;  // Cuts.
     const bool tells_again = full.heartbeat.cut.second % told_again_after == 0;
     full.heartbeat = {.horizon = full.heartbeat.horizon, .roster_hash = full.heartbeat.roster_hash};
-    for (std::size_t tries = neighbours.size(); tries > 0; --tries) {
+    std::vector<core::NodeId> receivers;
+    for (auto tries = neighbours.size();
+         tries > 0 && receivers.size() * round_cuts < neighbours.size(); --tries) {
       const auto peer = neighbours[turns_++ % neighbours.size()];
       if (told_[peer] == full && !tells_again) continue;
-      told_[peer] = std::move(full);
-      return peer;
+      told_[peer] = full;
+      receivers.push_back(peer);
     }
-    return {};
+    return receivers;
   }
   void on_link_ended(core::NodeId peer) { told_.erase(peer); }
 

@@ -720,8 +720,9 @@ void Node::tell_frontiers(core::Cut newest) {
   if (tracker_.has_use()) frontier_gossip_.on_need(newest, replica_.stability.step_seconds());
   if (newest >= frontier_gossip_.needed_until()) return;
   with_full_heartbeat([this](gossip::FullHeartbeat full) {
-    const auto peer = frontier_gossip_.receiver_of(full, neighbours_.linked());
-    if (peer) send_full(peer, std::move(full));
+    for (const auto peer : frontier_gossip_.receivers_of(full, neighbours_.linked())) {
+      send_full(peer, full);
+    }
   });
 }
 

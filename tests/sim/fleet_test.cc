@@ -248,6 +248,29 @@ TEST_CASE("hosts that reach only their head office stay connected") {
   CHECK(fleet.false_deaths.empty());
 }
 
+TEST_CASE("a new host finds its inviter at once, also if no other member can be dialled") {
+  Fleet fleet{{.hosts = 65, .behind_nat_per_100 = 100}};
+  fleet.found(60);
+  fleet.run_for(10s);
+  for (std::size_t host = 60; host < fleet.size(); ++host) fleet.invite(host);
+  fleet.run_for(9s);  // Then a node would start a roster of its own.
+  for (std::size_t host = 60; host < fleet.size(); ++host) {
+    CHECK(fleet.host(host).status()->roster_members > 60);
+  }
+}
+
+TEST_CASE("deletes are purged as soon as usual, also if only a head office can be dialled") {
+  Founded cluster{{.hosts = 100, .behind_nat_per_100 = 100}};
+  auto& fleet = cluster.fleet;
+  fleet.write(1, 0);
+  fleet.run_for(1s);
+  fleet.erase(1, 0);
+  const auto has_purged = [](Host& host) {
+    return host.status(node::Node::Members::none)->counters.purged > 0;
+  };
+  CHECK(fleet.run_until([&] { return fleet.count(has_purged) == fleet.size(); }, 4min));
+}
+
 TEST_CASE("a head office that tells a wrong address is found again after each restart") {
   Founded cluster{{.hosts = 14, .behind_nat_per_100 = 100, .first_tells_wrong_address = true}};
   auto& fleet = cluster.fleet;

@@ -315,7 +315,10 @@ Plan make_plan(const PlanOptions& options) {
     plan.knobs.typed_think_time =
         plan.knobs.think_time * 3 / static_cast<std::int64_t>(plan.knobs.clients_per_host);
   }
-  if (plan.is_calm) plan.trouble += longer_joining(plan.hosts);
+  // After a minute, the links of the joining close. What they were forwarding needs a repair.
+  if (plan.is_calm && longer_joining(plan.hosts) > 0s) {
+    plan.trouble = std::min<core::Duration>(plan.trouble + longer_joining(plan.hosts), 55s);
+  }
   plan.changes_keys = !prng.chance(1, 8);
   // A new key ends the links of its host, and what it was forwarding then needs a repair.
   if (plan.is_calm && plan.hosts > core::limits::small_cluster_members_max)
