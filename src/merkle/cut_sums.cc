@@ -104,7 +104,8 @@ void CutSums::insert(core::BytesView key, const RecordHead& newest, const Record
   const auto visit = [&](const auto& visitor) {
     tree_.changes().visit_chain(tree_.latest_beside(key), first_above(cut),
                                 [&](const Change& change, ChangeLog::Place place) {
-                                  if (change.key == key) visitor(change, place);
+                                  if (change.key == key && !is_stale(change))
+                                    visitor(change, place);
                                 });
   };
   std::optional<RecordHead> ended;
@@ -154,8 +155,8 @@ void CutSums::forget(const Change& change, ChangeLog::Place place) {
 }
 
 void CutSums::on_removed(core::BytesView key, const RecordHead& newest) {
-  // No change of a key is in a later cut than its newest version. The chain may be very long: it
-  // has the changes of all leaves that removals have joined.
+  // No change of a key is in a later cut than its newest version, so all are stale. The chain may
+  // be very long: it has the changes of all leaves that removals have joined.
   if (cut_of(newest) <= oldest_) return;
   const auto chain = tree_.latest_beside(key);
   tree_.changes().visit_chain(chain, ChangeLog::nowhere, [&](const Change& change, auto place) {

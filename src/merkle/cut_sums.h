@@ -61,6 +61,8 @@ class CutSums {
   // All changes above `cut` are at this place or later.
   ChangeLog::Place first_above(core::Cut cut) const;
   Summary summary_of(const Change& change) const;
+  // The change only waits to be dropped. Its versions may have been removed since.
+  bool is_stale(const Change& change) const { return change.cut <= oldest_; }
 
   // The memory limit is exceeded, and nothing can be freed before the next cut.
   bool is_full() const { return exceeds(bytes_max_); }

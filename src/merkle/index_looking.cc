@@ -126,12 +126,13 @@ namespace {
 // Finds the largest version of one key that a cut contains.
 class Shown {
  public:
-  explicit Shown(Cut cut) : cut_{cut} {}
+  Shown(Cut cut, const CutSums& sums) : cut_{cut}, sums_{sums} {}
 
   void on_version(const std::optional<RecordHead>& head) {
     if (head && core::cut_of(head->made().hlc) <= cut_) head_ = std::max(head_, head);
   }
   void on_change(const Change& change) {
+    if (sums_.is_stale(change)) return;
     on_version(change.removed);
     on_version(change.added);
     if (!change.added && change.cut <= cut_) ended_ = std::max(ended_, change.removed);
@@ -140,6 +141,7 @@ class Shown {
 
  private:
   Cut cut_;
+  const CutSums& sums_;
   std::optional<RecordHead> head_;
   std::optional<RecordHead> ended_;  // This version has left the cut, without a tombstone.
 };
@@ -149,7 +151,7 @@ class Shown {
 std::vector<KeyHead> Index::as_of(const Range& range, std::vector<KeyHead> newest, Cut cut) const {
   std::map<BytesView, Shown> changed;
   inside_->tree.visit_changes(range, ChangeLog::nowhere, [&](const Change& change) {
-    changed.try_emplace(change.key, cut).first->second.on_change(change);
+    changed.try_emplace(change.key, cut, inside_->settling).first->second.on_change(change);
   });
 
   std::vector<KeyHead> result;
@@ -170,7 +172,7 @@ std::vector<KeyHead> Index::as_of(const Range& range, std::vector<KeyHead> newes
 std::optional<RecordHead> Index::version_at(BytesView key, const std::optional<RecordHead>& newest,
                                             Cut cut) const {
   const auto& tree = inside_->tree;
-  Shown shown{cut};
+  Shown shown{cut, inside_->settling};
   shown.on_version(newest);
   tree.changes().visit_chain(tree.latest_beside(key), ChangeLog::nowhere,
                              [&](const auto& change, auto) {

@@ -89,6 +89,23 @@ TEST_CASE("removing a boundary joins its leaf to the one before, in every cut") 
   CHECK(count_of(*index.cut_range(core::all_keys(), 0, newest, 100)) == 6);
 }
 
+TEST_CASE("a removed record is in no cut, also while its old change waits behind a newer one") {
+  Loaded index;
+  const auto key = testing::keys_of_level(no_boundary, 4).back();
+  index.on_change(plain[0], head_at(1'000), head_at(99'500));
+  const auto late = head_at(93'000);
+  index.on_change(key, std::nullopt, late);
+  index.advance(core::Hlc::from_ms(now_ms + 3'000));
+  REQUIRE(index.oldest_cut() == core::Cut{94});
+  index.on_removed(key, late);
+  const auto before = index.root({94});
+  CHECK_FALSE(index.version_at(key, std::nullopt, {94}));
+  CHECK(index.as_of({key, key + '\0'}, {}, {94}).empty());
+  index.on_change(key, std::nullopt, head_at(100'000));
+  index.on_loser(key, head_at(100'000), head_at(97'000));
+  CHECK(index.root({94}) == before);
+}
+
 TEST_CASE("summaries stay exact while a split is pending, and the tree gets its shape later") {
   Index index{digests, roomy};
   index.finish_loading();
