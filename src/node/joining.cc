@@ -124,7 +124,8 @@ void Joining::look_for_home() {
     homes = some_undialled(std::move(homes));
     // Most members may be behind routers. Then only a place where this node has met one answers. It
     // is not tried first, or a thousand new hosts would all link to their inviter.
-    if (!looked_at_.empty() && links_.up().empty()) {
+    const auto is_linked = [this](const auto& found) { return links_.is_up(found.second); };
+    if (!looked_at_.empty() && std::ranges::none_of(found_, is_linked)) {
       std::vector<membership::Address> met;
       for (const auto& line : decode_meta_lines(places_met_)) met.push_back(place_of(line).second);
       std::ranges::move(some_undialled(std::move(met)), std::back_inserter(homes));
@@ -212,6 +213,8 @@ core::Bytes Joining::places_met() const {
 
 void Joining::save_places_met() {
   save_places_at_.reset();
+  // Until it is home, this node needs the former ones: see look_for_home().
+  if (introducers_.size() > core::limits::small_cluster_members_max) return;
   auto places = places_met();
   if (replica_.is_renewing() || places == places_met_) return;
   places_met_ = places;

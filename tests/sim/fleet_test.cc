@@ -252,7 +252,15 @@ TEST_CASE("a new host finds its inviter at once, also if no other member can be 
   Fleet fleet{{.hosts = 65, .behind_nat_per_100 = 100}};
   fleet.found(60);
   fleet.run_for(10s);
+  bool is_cut_off = false;
+  SUBCASE("on a working network") {}
+  SUBCASE("after half a minute without network") { is_cut_off = true; }
+  if (is_cut_off) fleet.split(60);
   for (std::size_t host = 60; host < fleet.size(); ++host) fleet.invite(host);
+  if (is_cut_off) {
+    fleet.run_for(30s);
+    fleet.split(0);
+  }
   fleet.run_for(9s);  // Then a node would start a roster of its own.
   for (std::size_t host = 60; host < fleet.size(); ++host) {
     CHECK(fleet.host(host).status()->roster_members > 60);
