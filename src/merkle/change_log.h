@@ -97,7 +97,7 @@ class ChangeLog {
   Entry entry(Place place) const;
   void set(Place place, const Entry& entry);
   Change at(Place place) const;
-  // Lets `chain` go on at `place` behind its old end.
+  // Puts the change at `place`, with all changes before it, at the old end of `chain`.
   void link(Chain& chain, Place place);
   // Moves the change to the old end of `chain`. Returns the one that was before it.
   Place append(Chain& chain, Place place);

@@ -155,8 +155,8 @@ void CutSums::forget(const Change& change, ChangeLog::Place place) {
 }
 
 void CutSums::on_removed(core::BytesView key, const RecordHead& newest) {
-  // No change of a key is in a later cut than its newest version, so all are stale. The chain may
-  // be very long: it has the changes of all leaves that removals have joined.
+  // If the newest version is in every kept cut, all changes of the key are stale. Do not walk the
+  // chain then: after removals have joined many leaves, it is very long.
   if (cut_of(newest) <= oldest_) return;
   const auto chain = tree_.latest_beside(key);
   tree_.changes().visit_chain(chain, ChangeLog::nowhere, [&](const Change& change, auto place) {

@@ -122,8 +122,8 @@ void Joining::look_for_home() {
   std::vector<membership::Address> homes{rejoin_addresses_.begin(), rejoin_addresses_.end()};
   if (introducers_.size() > core::limits::small_cluster_members_max) {
     homes = some_undialled(std::move(homes));
-    // Most members may be behind routers. Then only a place where this node has met one answers. It
-    // is not tried first, or a thousand new hosts would all link to their inviter.
+    // Most members may be behind routers. So this node also dials where it has met members, but
+    // not in the first round: a thousand new hosts would all link to their inviter.
     const auto is_linked = [this](const auto& found) { return links_.is_up(found.second); };
     if (!looked_at_.empty() && std::ranges::none_of(found_, is_linked)) {
       std::vector<membership::Address> met;
@@ -213,7 +213,7 @@ core::Bytes Joining::places_met() const {
 
 void Joining::save_places_met() {
   save_places_at_.reset();
-  // Until it is home, this node needs the former ones: see look_for_home().
+  // look_for_home() needs the stored places until this node has joined.
   if (introducers_.size() > core::limits::small_cluster_members_max) return;
   auto places = places_met();
   if (replica_.is_renewing() || places == places_met_) return;

@@ -234,7 +234,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
   auto& transaction = replica_.transaction;
   if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record);
   // Nodes that got the element before its end have lost the tombstone that it replaces. If the
-  // element is late, repair may have brought it back to them, and would have to bring it here, too.
+  // element is late, a repair may have restored their tombstones, so this node keeps its own.
   const auto& ours = replica_.records.pinned(incoming.key);
   const bool has_cut_passed =
       core::cut_of(incoming.record.head.made().hlc) <= replica_.index.newest_cut();

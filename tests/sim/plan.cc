@@ -315,7 +315,7 @@ Plan make_plan(const PlanOptions& options) {
     plan.knobs.typed_think_time =
         plan.knobs.think_time * 3 / static_cast<std::int64_t>(plan.knobs.clients_per_host);
   }
-  // After a minute, the links of the joining close. What they were forwarding needs a repair.
+  // Links that hosts opened to join close after a minute. Records on these links need a repair.
   if (plan.is_calm && longer_joining(plan.hosts) > 0s) {
     plan.trouble = std::min<core::Duration>(plan.trouble + longer_joining(plan.hosts), 55s);
   }
