@@ -35,8 +35,8 @@ def files():
         promtool("check", "config", "prometheus.yaml")
         promtool("check", "rules", "alerts.yaml")
         promtool("test", "rules", "alerts_test.yaml")
-    with checks.case("the README explains each alert"):
-        explained = re.findall(r"^\| (\w+) \|", (MONITORING / "README.md").read_text(), re.M)
+    with checks.case("the manual explains each alert"):
+        explained = re.findall(r"^\| (\w+) \|", (TOP / "deploy/manual/operations/monitoring.md").read_text(), re.M)
         for alert in re.findall(r"- alert: (\w+)", (MONITORING / "alerts.yaml").read_text()):
             assert alert in explained, alert
 

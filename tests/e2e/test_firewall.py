@@ -1,4 +1,4 @@
-"""What deploy/network.md says about ports, directions and sizes, on hosts behind real firewalls and routers. What it says
+"""What deploy/manual/operations/network.md says about ports, directions and sizes, on hosts behind real firewalls and routers. What it says
 about addresses is in test_addresses.py.
 
 Needs nftables, and the right to make network namespaces; otherwise the test is skipped.
@@ -44,7 +44,7 @@ def listening(host):
 def close_all_but_the_documented(host):
     host.run("nft", "add table inet filter; add chain inet filter input { type filter hook input priority 0; policy drop; }; "
                     "add rule inet filter input iif lo accept; add rule inet filter input ct state established accept")
-    rules = re.findall(r"^nft .*", (TOP / "deploy/network.md").read_text(), re.MULTILINE)
+    rules = re.findall(r"^nft .*", (TOP / "deploy/manual/operations/network.md").read_text(), re.MULTILINE)
     equal(len(rules), 2, "rules on the page")
     for rule in rules:
         host.run(*rule.split())

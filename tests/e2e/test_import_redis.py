@@ -64,11 +64,11 @@ def following(node, url):
 
 
 def from_rdb_file(node, server, folder):
-    """As deploy/from-redis.md says."""
+    """As deploy/manual/applications/from-redis.md says."""
     server.pipeline([("FLUSHALL",), ("SELECT", 11), ("HSET", "saved", "f", "v"), ("ZADD", "board", 1.5, "m"), ("SAVE",)])
     (folder / "copy").mkdir()
     shutil.copy(folder / "redis/dump.rdb", folder / "copy")
-    page = (TOP / "deploy/from-redis.md").read_text()
+    page = (TOP / "deploy/manual/applications/from-redis.md").read_text()
     start, read, stop = page.partition("## From an RDB file")[2].split("```")[1].splitlines()[1:]
     environment = os.environ | {"STARLING_ADDR": str(node.socket_path),
                                 "PATH": f"{pathlib.Path(node.cluster.binary('starling')).parent}:{os.environ['PATH']}"}

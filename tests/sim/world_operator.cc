@@ -125,7 +125,7 @@ void World::invite_missing() {
     const bool is_listed = holdings_.has_in_roster(book_of(*through), hosts_[i]->id());
     if (is_listed && !is_held_by_another(i)) {
       if (sees(*through, i) && sees(i, *through)) continue;
-      // The host runs, but is shown as dead: deploy/network.md names the command for new addresses.
+      // The host runs, but is shown as dead: the manual names the command for new addresses.
       is_done = false;
       const auto goes_out = network_.can_dial(i, *through);
       const auto& from = *hosts_[goes_out ? i : *through];

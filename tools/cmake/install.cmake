@@ -16,5 +16,8 @@ install(FILES deploy/systemd/starlingd.service DESTINATION lib/systemd/system)
 install(FILES deploy/systemd/starling.sysusers DESTINATION lib/sysusers.d RENAME starling.conf)
 install(FILES deploy/systemd/starling.tmpfiles DESTINATION lib/tmpfiles.d RENAME starling.conf)
 install(FILES LICENSE CHANGELOG.md SECURITY.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(FILES deploy/starling.toml deploy/network.md deploy/from-redis.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(DIRECTORY deploy/specs deploy/monitoring DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN *.png EXCLUDE)
+# The manual and the files to which it links, laid out as in deploy/, so that its links work.
+install(DIRECTORY deploy/manual deploy/ansible deploy/compose deploy/kubernetes deploy/monitoring deploy/specs
+  DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES deploy/starling.toml deploy/cloud-init.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES deploy/systemd/apply-settings.service DESTINATION ${CMAKE_INSTALL_DOCDIR}/systemd)
