@@ -240,6 +240,7 @@ void Fleet::on_send(std::size_t host, node::SendDatagram&& effect) {
 }
 
 void Fleet::on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) {
+  trace.add(bytes);
   if (auto datagram = hosts_[to]->unpack(bytes).value()) {
     hosts_[to]->deliver(node::DatagramReceived{hosts_[from]->place(), *std::move(datagram)});
   }
@@ -268,6 +269,7 @@ void Fleet::on_send(std::size_t host, node::SendFrame&& effect) {
 }
 
 void Fleet::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
+  trace.add(bytes);
   auto frame = wire::decode_link_frame(bytes, hosts_[to]->cluster());
   hosts_[to]->deliver(node::FrameReceived{hosts_[from]->id(), std::move(frame).value()});
 }

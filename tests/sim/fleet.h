@@ -15,6 +15,7 @@
 #include "core/id_map.h"
 #include "sim/host.h"
 #include "sim/network.h"
+#include "sim/trace.h"
 
 namespace starling::sim {
 
@@ -85,6 +86,7 @@ class Fleet final : private Receiver, private Surroundings {
     std::uint64_t bytes = 0;
     std::uint64_t records_sent = 0;
   };
+  Trace trace;
   std::vector<Write> writes;
   std::vector<Traffic> traffic;  // By host.
   std::uint64_t records_repaired = 0;
@@ -124,7 +126,9 @@ class Fleet final : private Receiver, private Surroundings {
   void on_notice(std::size_t, const core::Notice&) override {}
   void on_batch(std::size_t host, const ports::Batch& changes) override;
   void on_synced(std::size_t) override {}
-  void on_event(std::size_t, const node::Event&) override {}
+  void on_event(std::size_t host, const node::Event& event) override {
+    trace.add(host, event, now());
+  }
 
   void tell_up(std::size_t host, std::size_t peer, bool continues);
   void call(std::size_t host, const core::Bytes& key,

@@ -119,6 +119,7 @@ class Stage {
 
   SceneReport end() {
     report_.broken = fleet.audit();
+    report_.trace = fleet.trace.hash();
     return std::move(report_);
   }
 
@@ -391,7 +392,7 @@ std::string SceneReport::text() const {
   for (const auto& promise : std::span{broken}.first(std::min(broken.size(), points_max))) {
     text += "  VIOLATED: " + promise + '\n';
   }
-  return text;
+  return text + std::format("  trace {:016x}\n", trace);
 }
 
 }

@@ -28,6 +28,7 @@ struct SceneReport {
   // How convergence went: seconds, and the most hosts that were equal then.
   std::vector<std::pair<double, std::size_t>> course;
   std::vector<std::string> broken;  // Promises.
+  std::uint64_t trace = 0;          // See trace.h.
 
   bool has_passed() const;
   std::string text() const;

@@ -897,9 +897,7 @@ void World::on_synced(std::size_t host) {
 }
 
 void World::on_event(std::size_t host, const node::Event& event) {
-  trace_.add(host);
-  trace_.add(event.index());
-  trace_.add(static_cast<std::uint64_t>(timeline_.time().time_since_epoch().count()));
+  trace_.add(host, event, timeline_.time());
 }
 
 }
