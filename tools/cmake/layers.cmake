@@ -4,7 +4,7 @@
 function(layer)
   foreach(folder IN LISTS ARGN)
     set(library starling_${folder})
-    file(GLOB sources CONFIGURE_DEPENDS src/${folder}/*.cc)
+    file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${folder}/*.cc)
     file(GLOB tests CONFIGURE_DEPENDS tests/unit/${folder}/*.cc)
     list(FILTER sources EXCLUDE REGEX "_main\\.cc$")
     if(sources)
@@ -27,6 +27,17 @@ function(layer)
   endforeach()
   list(TRANSFORM ARGN PREPEND starling_)
   set(LOWER_LAYERS ${LOWER_LAYERS} ${ARGN} PARENT_SCOPE)
+endfunction()
+
+# sub_layers(FOLDER ROW...): states the layers within a large folder, lowest first. A row names one or more sub-folders.
+# They have no library of their own, so tools/tidy/layers.py checks their includes.
+function(sub_layers folder)
+  string(REPLACE " " ";" sub_folders "${ARGN}")
+  foreach(sub_folder IN LISTS sub_folders)
+    if(NOT IS_DIRECTORY ${CMAKE_SOURCE_DIR}/${folder}/${sub_folder})
+      message(FATAL_ERROR "sub_layers names ${folder}/${sub_folder}, which does not exist")
+    endif()
+  endforeach()
 endfunction()
 
 # owns(FOLDER LIBRARY...): links foreign libraries to the only folder whose sources may include them.

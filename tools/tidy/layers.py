@@ -14,7 +14,7 @@ PURE = set("""algorithm array bit charconv chrono compare concepts cstddef cstdi
 OF_THE_WORLD = re.compile(  # Forbidden names that need none of the other headers.
     r"\b(now|s?rand|getenv)\(|\b(thread_local|throw|catch|double|float|co_(await|yield|return))\b")
 # Scores of sorted sets are doubles. These files only add and compare them, which IEEE 754 defines to the last bit.
-WITH_SCORES = re.compile(r"src/(types/(element|share)|replica/(collection|rewrite))\.(cc|h)$")
+WITH_SCORES = re.compile(r"src/(types/(element|share)|replica/(write/)?(collection|rewrite))\.(cc|h)$")
 EVERYWHERE = re.compile(r"\busing namespace\b(?!.*literals)|\bnew[ (]|\bdelete \w")
 
 
@@ -30,7 +30,7 @@ def headers_of_sources(root):
     for path in [*root.glob("src/**/*.h"), *root.glob("src/**/*.cc")]:
         for target in pattern.findall(path.read_text()):
             included.add(target)
-            if path.suffix == ".h" or target.split("/")[0] != path.parent.name:
+            if path.suffix == ".h" or target.split("/")[0] != path.relative_to(root).parts[1]:
                 spread.add(target)
     return included - spread
 
@@ -39,7 +39,7 @@ def violations(root):
     level_of, inner = level_of_folders(root), headers_of_sources(root)
     for path in sorted([*root.glob("src/**/*.h"), *root.glob("src/**/*.cc")]):
         folder = path.relative_to(root / "src").parts[0]
-        if folder not in level_of or len(path.relative_to(root).parts) != 3:
+        if folder not in level_of:
             yield path, 1, "belongs to no layer: src/<folder>/<file>"
             continue
         is_pure = level_of[folder] <= level_of["policy"] and path.name != "assert.cc"

@@ -6,7 +6,7 @@
 import pathlib, re, shutil, subprocess, sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-import includes, layers
+import includes, layers, layout
 
 CODE = ("src", "tests", "tools")
 
@@ -79,7 +79,7 @@ def structs_without_counterpart(root):
     def named(name, text):
         return re.search(rf"\b{name}\b", text)
 
-    declared = text_of("src/*/*.h")
+    declared = text_of("src/**/*.h")
     descriptions = text_of("src/wire/*_fields.h")
     golden = text_of("tests/golden/**/*.cc", "tests/golden/**/*.h")
     structs = structs_of_schema(root)
@@ -95,7 +95,8 @@ def structs_without_counterpart(root):
             yield schema, line, f"{name} has no golden bytes in tests/golden"
 
 
-RULES = [layers.violations, includes.violations, headers_nobody_includes, not_formatted, structs_without_counterpart]
+RULES = [layers.violations, *layout.RULES, includes.violations, headers_nobody_includes, not_formatted,
+         structs_without_counterpart]
 
 
 def functions(path):
