@@ -16,6 +16,9 @@ layer(identity)
 layer(transport resp admin config observe)
 layer(app)
 
+# The layers within the large folders, lowest first. A sub-folder includes lower rows only, and limits.h of its folder.
+sub_layers(src/reconcile common "initiator responder")
+
 # Each foreign library is linked to one folder, and only that folder's sources include it.
 owns(merkle PkgConfig::xxhash)
 owns(wire starling_schema)

@@ -1,7 +1,8 @@
 #pragma once
 // A sketch of a set of records: cells that hold sums over some of its keys. Subtracting two
 // sketches gives the sketch of the difference. From it the differing keys can be decoded
-// (reconcile/sketch_decoder) if it has about 1.25 times as many cells as there are such keys.
+// (reconcile/initiator/sketch_decoder) if it has about 1.25 times as many cells as there are such
+// keys.
 //
 //   k   the key, as a keyed hash         of a cell:   S0 = sum of x      S0 S2 = S1²  when it is
 //   x   the reading of its record's made()            S1 = sum of k x    of one key, which then

@@ -16,7 +16,7 @@
 #include "node/comparison.h"
 #include "node/key_report.h"
 #include "node/member_figures.h"
-#include "reconcile/messages.h"
+#include "reconcile/common/messages.h"
 
 namespace starling::node {
 

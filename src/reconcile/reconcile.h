@@ -22,12 +22,12 @@
 #include "core/time.h"
 #include "merkle/index.h"
 #include "pacing/token_bucket.h"
-#include "reconcile/answerer.h"
-#include "reconcile/effects.h"
-#include "reconcile/local_state.h"
-#include "reconcile/opening.h"
-#include "reconcile/options.h"
-#include "reconcile/session.h"
+#include "reconcile/common/effects.h"
+#include "reconcile/common/local_state.h"
+#include "reconcile/common/options.h"
+#include "reconcile/initiator/opening.h"
+#include "reconcile/initiator/session.h"
+#include "reconcile/responder/answerer.h"
 
 namespace starling::reconcile {
 

@@ -23,7 +23,7 @@
 #include "gossip/messages.h"
 #include "node/greeting.h"
 #include "node/messages.h"
-#include "reconcile/messages.h"
+#include "reconcile/common/messages.h"
 #include "wire/description.h"
 #include "wire/intake.h"
 

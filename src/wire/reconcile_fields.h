@@ -10,7 +10,7 @@
 #include "merkle/sketch.h"
 #include "merkle/summary.h"
 #include "ports/store.h"
-#include "reconcile/messages.h"
+#include "reconcile/common/messages.h"
 #include "wire/common_fields.h"
 #include "wire/description.h"
 

@@ -11,8 +11,8 @@
 
 #include "core/limits.h"
 #include "core/prng.h"
-#include "reconcile/estimate.h"
-#include "reconcile/sketch_decoder.h"
+#include "reconcile/common/estimate.h"
+#include "reconcile/initiator/sketch_decoder.h"
 
 namespace starling::reconcile::sketch_test {
 namespace {

@@ -17,8 +17,8 @@
 #include "core/limits.h"
 #include "core/prng.h"
 #include "merkle/index.h"
+#include "reconcile/common/size.h"
 #include "reconcile/reconcile.h"
-#include "reconcile/size.h"
 #include "stability/rules.h"
 
 namespace starling::testing {

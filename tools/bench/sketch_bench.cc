@@ -13,8 +13,8 @@
 #include "measures.h"
 #include "merkle/index.h"
 #include "merkle/sketch.h"
-#include "reconcile/estimate.h"
-#include "reconcile/sketch_decoder.h"
+#include "reconcile/common/estimate.h"
+#include "reconcile/initiator/sketch_decoder.h"
 
 namespace {
 

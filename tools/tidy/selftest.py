@@ -14,7 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PLANTS = [
     # Layers.
     ("src/core/planted.h", '#include "merkle/planted.h"', "core may not include merkle/planted.h"),
-    ("src/gossip/planted.cc", '#include "reconcile/messages.h"', "gossip may not include reconcile/"),
+    ("src/gossip/planted.cc", '#include "reconcile/common/messages.h"', "gossip may not include reconcile/"),
     ("src/merkle/planted.h", '#include "ports/store.h"', "merkle may not include ports/store.h"),
     ("src/node/planted.h", '#include "app/assembly.h"', "node may not include app/assembly.h"),
     ("src/core/planted.h", '#include "stamp.h"', "write the full path from src/"),
@@ -72,7 +72,7 @@ INNOCENT = [
     ("src/core/planted.cc", "/* using namespace std;\n   double */"),
     ("src/merkle/planted.cc", "#include <xxhash.h>"),
     ("src/wire/planted.cc", '#include "schema/gossip.capnp.h"'),
-    ("src/node/planted.cc", '#include "reconcile/messages.h"'),
+    ("src/node/planted.cc", '#include "reconcile/common/messages.h"'),
     ("src/app/planted.cc", "#include <thread>"),
     ("src/resp/planted.cc", "using namespace std::literals;"),
     ("src/core/planted.cc", "#include <expected>"),

@@ -1,4 +1,4 @@
-#include "reconcile/answerer.h"
+#include "reconcile/responder/answerer.h"
 
 #include <doctest/doctest.h>
 

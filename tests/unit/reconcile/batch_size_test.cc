@@ -1,4 +1,4 @@
-#include "reconcile/batch_size.h"
+#include "reconcile/initiator/batch_size.h"
 
 #include <doctest/doctest.h>
 

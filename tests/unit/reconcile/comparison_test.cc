@@ -1,4 +1,4 @@
-#include "reconcile/comparison.h"
+#include "reconcile/initiator/comparison.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "reconcile/descent.h"
+#include "reconcile/initiator/descent.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "reconcile/division.h"
+#include "reconcile/common/division.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "reconcile/estimate.h"
+#include "reconcile/common/estimate.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "reconcile/exchange.h"
+#include "reconcile/common/exchange.h"
 
 #include <doctest/doctest.h>
 

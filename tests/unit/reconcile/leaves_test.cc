@@ -1,4 +1,4 @@
-#include "reconcile/leaves.h"
+#include "reconcile/initiator/leaves.h"
 
 #include <doctest/doctest.h>
 

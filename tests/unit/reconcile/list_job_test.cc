@@ -1,4 +1,4 @@
-#include "reconcile/list_job.h"
+#include "reconcile/responder/list_job.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "reconcile/listings.h"
+#include "reconcile/common/listings.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "reconcile/local_state.h"
+#include "reconcile/common/local_state.h"
 
 #include <doctest/doctest.h>
 

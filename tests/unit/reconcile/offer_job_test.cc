@@ -1,4 +1,4 @@
-#include "reconcile/offer_job.h"
+#include "reconcile/responder/offer_job.h"
 
 #include <doctest/doctest.h>
 

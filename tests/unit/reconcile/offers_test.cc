@@ -1,4 +1,4 @@
-#include "reconcile/offers.h"
+#include "reconcile/initiator/offers.h"
 
 #include <doctest/doctest.h>
 

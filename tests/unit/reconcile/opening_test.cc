@@ -1,4 +1,4 @@
-#include "reconcile/opening.h"
+#include "reconcile/initiator/opening.h"
 
 #include <doctest/doctest.h>
 

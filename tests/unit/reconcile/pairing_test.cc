@@ -1,4 +1,4 @@
-#include "reconcile/pairing.h"
+#include "reconcile/common/pairing.h"
 
 #include <doctest/doctest.h>
 

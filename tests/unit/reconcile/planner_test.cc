@@ -1,4 +1,4 @@
-#include "reconcile/planner.h"
+#include "reconcile/common/planner.h"
 
 #include <doctest/doctest.h>
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "reconcile/session.h"
+#include "reconcile/initiator/session.h"
 #include "unit/reconcile/fixture.h"
 
 namespace starling::testing {

@@ -1,4 +1,4 @@
-#include "reconcile/pull_job.h"
+#include "reconcile/responder/pull_job.h"
 
 #include <doctest/doctest.h>
 

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "reconcile/planner.h"
+#include "reconcile/common/planner.h"
 #include "unit/reconcile/fixture.h"
 
 namespace starling::reconcile::session_sketch_test {

@@ -1,8 +1,8 @@
-#include "reconcile/session.h"
+#include "reconcile/initiator/session.h"
 
 #include <doctest/doctest.h>
 
-#include "reconcile/division.h"
+#include "reconcile/common/division.h"
 #include "unit/reconcile/played.h"
 
 namespace starling::reconcile::session_test {

@@ -1,8 +1,8 @@
-// The walk and the exchange of a session (reconcile/session_walk.cc).
+// The walk and the exchange of a session (reconcile/initiator/session_walk.cc).
 
 #include <doctest/doctest.h>
 
-#include "reconcile/division.h"
+#include "reconcile/common/division.h"
 #include "unit/reconcile/played.h"
 
 namespace starling::reconcile::session_walk_test {

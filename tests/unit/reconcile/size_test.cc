@@ -1,4 +1,4 @@
-#include "reconcile/size.h"
+#include "reconcile/common/size.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "reconcile/sketch_decoder.h"
+#include "reconcile/initiator/sketch_decoder.h"
 
 #include <doctest/doctest.h>
 

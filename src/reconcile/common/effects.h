@@ -1,0 +1,137 @@
+#pragma once
+// What sessions ask the node to do, and what they report. A request has the function that takes its
+// answer, which the node hands to Reconcile::on_done. Answers for sessions that have ended are
+// ignored.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "core/ids.h"
+#include "core/notice.h"
+#include "core/range.h"
+#include "core/time.h"
+#include "ports/store.h"
+#include "reconcile/common/messages.h"
+#include "stability/repair_terms.h"
+
+namespace starling::reconcile {
+
+using Effect = std::variant<struct Send, struct List, struct Fetch, struct Merge, struct Leave,
+                            struct Found, struct Ended, core::Notice>;
+using Effects = std::vector<Effect>;
+
+// Takes the answer to a request, once.
+template <typename... Result>
+using Done = std::function<void(core::Instant now, Effects& effects, Result...)>;
+
+// A member of each object that may end before its requests are answered.
+class Lifetime {
+ public:
+  Lifetime() = default;
+  Lifetime(const Lifetime&) = delete;
+
+  // A function that calls `take` as long as this object exists, and does nothing afterwards.
+  template <typename Take>
+  auto guard(Take take) const {
+    return [alive = std::weak_ptr{alive_}, take = std::move(take)](auto&&... arguments) mutable {
+      if (!alive.expired()) take(std::forward<decltype(arguments)>(arguments)...);
+    };
+  }
+
+ private:
+  std::shared_ptr<char> alive_ = std::make_shared<char>();  // Guarded functions only watch it.
+};
+
+struct Send {
+  core::NodeId peer;
+  Message message;
+};
+
+// Answered from a snapshot taken after the request.
+struct List {
+  core::Range range;
+  ports::ListOptions options;
+  Done<ports::Listing> done;
+};
+
+// Asks for the newest stored records. Answered in the order of `keys`, with none for
+// a key that is absent or may not be sent (corrupt, or stamped above the persisted lease).
+struct Fetch {
+  using Records = std::vector<std::optional<core::Record>>;
+
+  std::vector<core::Bytes> keys;
+  Done<Records> done;
+};
+
+// Asks to merge records from a peer. Their keys are well-formed and `terms` allow the records;
+// nothing else was checked. If the horizon has changed since, records at or below the new one are
+// skipped. Answered with the number of winning records when these are in the store.
+struct Merge {
+  core::NodeId peer;
+  std::vector<ports::KeyedRecord> records;
+  stability::RepairTerms terms;
+  Done<std::uint64_t> done;
+};
+
+// Asks to remove records from the tree: this node is behind, and a current peer lacks them or holds
+// an older version. Only records that are unchanged in the store are removed, and only under the
+// horizon of `terms` (stability::fate_of). Answered when they are out of the store.
+struct Leave {
+  core::NodeId peer;
+  std::vector<merkle::KeyHead> heads;
+  stability::RepairTerms terms;
+  Done<> done;
+};
+
+// One key that differs, reported as soon as it is found. Keys come in no particular order.
+struct Found {
+  std::uint64_t compare;
+  core::Bytes key{};
+  std::optional<core::RecordHead> ours{};  // As of the cut; none: absent.
+  std::optional<core::RecordHead> theirs{};
+  std::uint64_t our_bytes = 0;  // Lengths of the newest values.
+  std::uint64_t their_bytes = 0;
+};
+
+enum class Outcome : std::uint8_t {
+  equal,       // No difference was found, or none was left when we looked again.
+  repaired,    // Records moved, and the roots are equal now.
+  incomplete,  // Every difference found was repaired, yet the roots differ: writes continued.
+  compared,    // A comparison that found differences; `Found` reported the keys.
+  refused,     // Not possible at the moment: see `trouble`. Empty: normal, not worth a warning.
+  failed,      // See `trouble`.
+};
+
+struct Figures {
+  core::Cut cut{};                 // Of the last comparison.
+  std::uint64_t round_trips = 0;   // On the longest chain of dependent questions.
+  std::uint64_t descent_sent = 0;  // Estimated bytes (size.h): probes, divisions, lists, heads.
+  std::uint64_t descent_received = 0;
+  std::uint64_t exchange_sent = 0;  // Estimated bytes: requests for values, and values.
+  std::uint64_t exchange_received = 0;
+  std::uint64_t records_sent = 0;
+  std::uint64_t records_received = 0;
+  std::uint64_t records_left = 0;  // That left our tree, as a current peer decided.
+  std::uint64_t ranges_compared = 0;
+  std::uint64_t leaves_differ = 0;  // Listed ranges that contained a difference.
+  std::uint64_t keys_differ = 0;
+  core::Duration took{};
+};
+
+// Reported exactly once for every session, except for cancelled comparisons.
+struct Ended {
+  core::NodeId peer{};
+  Purpose purpose = Purpose::repair;
+  std::uint64_t compare = 0;  // The number of the comparison.
+  Outcome outcome = Outcome::failed;
+  std::string trouble{};  // The reason, for logs and clients; may be empty.
+  Figures figures{};
+};
+
+}

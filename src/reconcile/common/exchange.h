@@ -1,0 +1,109 @@
+#pragma once
+// The records that a session still has to move, and the requests that are open: records (or heads)
+// to fetch from the peer, and records to push to it. This is the initiator's half of the exchange.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "core/limits.h"
+#include "core/result.h"
+#include "merkle/hash.h"
+#include "reconcile/common/messages.h"
+#include "reconcile/common/pairing.h"
+
+namespace starling::reconcile {
+
+class Pulls {
+ public:
+  // Keys to fetch from one listed range. A comparison adds our records of the keys that differ.
+  struct Wish {
+    Wanted wanted;
+    std::vector<OurRecord> ours{};  // In key order.
+    std::uint64_t round = 0;
+  };
+
+  explicit Pulls(const merkle::DigestKey& key) : key_{key} {}
+
+  void want(Wish wish);
+  std::optional<Pull> take_question(const Basis& basis, std::uint32_t request, ports::Want want);
+  bool has_asked(std::uint32_t request) const { return questions_.contains(request); }
+
+  // Returns our records of the keys that the reply covers, in key order like the reply's records.
+  // The rest of an incomplete answer is asked for again. An error changes nothing.
+  core::Result<std::vector<OurRecord>> on_reply(const PullReply& reply);
+  void put_back(std::uint32_t request);
+
+  bool has_full_batch() const { return keys_waiting_ >= keys_per_question(); }
+  // The estimated size of the next answer, based on the last one.
+  std::uint64_t expected_bytes() const;
+  std::size_t in_flight() const { return questions_.size(); }
+  std::size_t keys_waiting() const { return keys_waiting_; }
+  bool is_done() const { return wishes_.empty() && questions_.empty(); }
+  // Of one answer.
+  void set_batch_bytes(std::size_t bytes) { batch_bytes_ = bytes; }
+  std::uint64_t rounds() const { return rounds_; }
+
+ private:
+  struct Question {
+    ports::Want want;
+    std::vector<Wish> wishes{};  // In key order.
+    std::uint64_t round = 0;
+  };
+  // How far an answer got: all wishes before `wish`, and the keys before `key` of that one.
+  struct Position {
+    std::size_t wish = 0;
+    std::size_t key = 0;
+  };
+
+  core::Result<Position> check(const Question& question, const PullReply& reply) const;
+  void wait_first(Wish wish);
+  std::size_t keys_per_question() const;
+
+  const merkle::DigestKey& key_;
+  std::deque<Wish> wishes_;
+  std::size_t keys_waiting_ = 0;
+  std::map<std::uint32_t, Question> questions_;
+  std::uint64_t rounds_ = 0;
+  std::size_t record_bytes_ = 1024;  // The average record size in the last answer.
+  std::size_t batch_bytes_ = core::limits::batch_bytes_max;
+};
+
+class Pushes {
+ public:
+  struct Offer {
+    core::Bytes key;
+    std::uint64_t bytes = 0;  // Length of the value, as listed.
+    std::uint64_t round = 0;
+    // The peer cannot read its copy. If that was this very version, the peer takes ours.
+    bool is_unreadable_there = false;
+    std::optional<core::RecordHead> theirs{};  // If it is known: ours is pushed only if it wins.
+  };
+
+  void offer(Offer offer) { offers_.push_back(std::move(offer)); }
+  // Returns at least one offer, if there is any.
+  std::vector<Offer> take_batch();
+  bool has_full_batch() const { return next_batch().records < offers_.size(); }
+  std::uint64_t batch_bytes() const { return next_batch().bytes; }
+  // Returns as many of the fetched records as fit into a message. The others are queued again with
+  // their real size.
+  std::vector<ports::KeyedRecord> fit(std::vector<ports::KeyedRecord> records, std::uint64_t round);
+
+  std::size_t waiting() const { return offers_.size(); }
+  void set_batch_bytes(std::size_t bytes) { batch_bytes_ = bytes; }
+
+ private:
+  struct Extent {
+    std::size_t records = 0;
+    std::uint64_t bytes = 0;
+  };
+  Extent next_batch() const;
+
+  std::deque<Offer> offers_;
+  std::size_t batch_bytes_ = core::limits::batch_bytes_max;
+};
+
+}

@@ -1,0 +1,60 @@
+#pragma once
+// Decides how a repair finds the differences, from their estimated number:
+//
+//   up to 48,000, and up to 5 % of the records    decode sketches: about 40 bytes for each
+//   else                                          walk the tree: up to 16 bytes for each record
+//
+// A sketch gives hashes, and there is no index from hashes to keys. So each side searches its store
+// for them. If that would read too many records for each difference, only the pieces of the tree
+// that differ are searched (pieces.h).
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "merkle/index.h"
+#include "reconcile/common/local_state.h"
+#include "reconcile/common/messages.h"
+
+namespace starling::reconcile {
+
+// Whether this node may use its sketch at that cut. A sketch does not tell how old a record is, nor
+// whether it is a delete. So a node that may not give or take every record walks the tree.
+bool may_use_sketch(const merkle::Index& index, const LocalState& local_state, core::Cut cut);
+
+struct RepairSize {
+  std::uint64_t differences = 0;  // Estimated.
+  std::uint64_t records = 0;      // Of the side that has more.
+  std::uint64_t leaves = 0;
+  std::size_t sketch_cells = 0;  // Of the side that has fewer.
+};
+
+// About how many keys differ from those of the peer; none: there are no tallies to compare.
+std::optional<std::uint64_t> differences_from(const merkle::Index& index,
+                                              const LocalState& local_state, const Probe& probe);
+
+// How many records a side with `own` records will get from one with `others`: half of the
+// differences, shifted towards the side that has fewer.
+constexpr std::uint64_t records_to_get(std::uint64_t own, std::uint64_t others,
+                                       std::uint64_t differences) {
+  const auto fewest = own > others ? own - others : others - own;
+  return (std::max(differences, fewest) + others - own) / 2;
+}
+
+// An opening without cells. None: walk the tree.
+std::optional<SketchOpening> plan_for(const RepairSize& size);
+
+// The answer to a probe that differs, with its first cells. None: walk the tree.
+// `differences`: from differences_from().
+std::optional<SketchOpening> sketch_opening(const merkle::Index& index, const Probe& probe,
+                                            std::uint64_t differences);
+
+// The cells that usually decode so many differences.
+std::size_t cells_for(std::uint64_t differences);
+// The cells of pieces that decode if the differences are dense.
+std::size_t cells_to_tell_dense(const SketchOpening& plan);
+// Whether the differences lie so close together that walking these pieces costs less than cells.
+bool is_dense(const SketchOpening& plan, std::size_t pieces_that_differ);
+
+}

@@ -1,0 +1,98 @@
+#pragma once
+// Finds the ranges in which a peer differs from us, and the peer's items in them. This is the
+// initiator's half: it remembers what it has asked, the peer remembers nothing.
+//
+//   opening division ──▶ pieces ──Descend──▶ reply: divisions ──▶ smaller pieces ──▶ …
+//               ▲                        lists ─────▶ Leaf
+//               └──────put_back()── the cut of the question was dropped
+//
+// Every piece continues at a lower level than the piece that it came from, so the walk ends
+// whatever the peer answers. The deepest pieces are asked about first, which keeps the list of
+// pieces short.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "core/range.h"
+#include "core/result.h"
+#include "merkle/index.h"
+#include "reconcile/common/division.h"
+#include "reconcile/common/messages.h"
+
+namespace starling::reconcile {
+
+// A range listed by the peer, to be compared with our own records as of the same cut.
+struct Leaf {
+  ItemList theirs;
+  core::Cut cut;
+  std::uint64_t round = 0;  // The number of round trips that led here.
+};
+
+class Descent {
+ public:
+  // Walks only what overlaps `within`. `index` must outlive the descent.
+  Descent(const merkle::Index& index, core::Range within) : index_{index}, within_{within} {}
+
+  // Takes the peer's opening division; an empty one means: list everything. The index must keep the
+  // cut of `basis`, here and below.
+  core::Result<void> on_opening_division(const std::vector<Division>& opening_division,
+                                         const Basis& basis, std::uint64_t round = 1);
+  // Instead: walks these ranges, which consist of pieces of `level` and are known to differ.
+  void begin_at(std::vector<core::Range> ranges, int level, std::uint64_t round);
+
+  // Returns the next question, or none. It asks for lists only if `may_list`.
+  std::optional<Descend> take_question(const Basis& basis, std::uint32_t request, bool may_list);
+
+  // The cut of an open question; none when there is no such question.
+  std::optional<core::Cut> cut_of(std::uint32_t request) const;
+  // An error changes nothing.
+  core::Result<std::vector<Leaf>> on_reply(const DescendReply& reply);
+  // The question was not answered: its pieces are asked about again.
+  void put_back(std::uint32_t request);
+  // Asks again for the rest of a leaf that could not be compared at its cut.
+  void list_again(core::Range range, std::uint64_t round);
+
+  std::size_t in_flight() const { return questions_.size(); }
+  bool has_pieces() const { return !to_cut_.empty() || !to_list_.empty(); }
+  bool is_done() const { return !has_pieces() && questions_.empty(); }
+  std::uint64_t rounds() const { return rounds_; }
+  std::uint64_t ranges_compared() const { return ranges_compared_; }
+
+ private:
+  struct Waiting {
+    Piece piece;
+    std::uint64_t round;
+  };
+  struct Question {
+    Basis basis;
+    std::uint64_t round = 0;
+    std::vector<Piece> cut;  // In key order, like the divisions that were sent.
+    std::vector<core::Range> listed;
+  };
+  // The checked contents of a reply.
+  struct Harvest {
+    std::vector<Piece> pieces;
+    std::vector<core::Range> unlisted;
+    std::uint64_t compared = 0;
+  };
+
+  void wait_for(std::vector<Piece> pieces, std::uint64_t round);
+  core::Result<Harvest> check_reply(const Question& question, const DescendReply& reply) const;
+  core::Result<std::vector<Piece>> pieces_of(const Question& question,
+                                             const Division& theirs) const;
+  core::Result<std::vector<core::Range>> unlisted_of(const Question& question,
+                                                     const std::vector<ItemList>& lists) const;
+
+  const merkle::Index& index_;
+  core::Range within_;
+  std::vector<Waiting> to_cut_;
+  std::vector<Waiting> to_list_;
+  std::map<std::uint32_t, Question> questions_;
+  std::uint64_t rounds_ = 1;  // The opening division is the first.
+  std::uint64_t ranges_compared_ = 0;
+};
+
+}

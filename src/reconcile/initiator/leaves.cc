@@ -1,0 +1,93 @@
+#include "reconcile/initiator/leaves.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "reconcile/common/division.h"
+
+namespace starling::reconcile {
+
+void Leaves::add(Leaf leaf) {
+  listings_.add(leaf.theirs.range);
+  open_.push_back({.range = std::move(leaf.theirs.range),
+                   .cut = leaf.cut,
+                   .round = leaf.round,
+                   .pairing = Pairing{std::move(leaf.theirs.items)}});
+}
+
+// Our records as of the cut, with the value lengths that only the listing contains.
+std::vector<OurRecord> Leaves::ours_of(ports::Listing listing, core::Cut cut) const {
+  std::vector<merkle::KeyHead> newest;
+  newest.reserve(listing.records.size());
+  for (const auto& listed : listing.records) newest.push_back({listed.key, listed.record.head});
+  auto at_cut = index_.as_of(listing.covered, std::move(newest), cut);
+  std::vector<OurRecord> ours;
+  ours.reserve(at_cut.size());
+  auto listed = listing.records.begin();
+  for (auto& [key, head] : at_cut) {
+    while (listed != listing.records.end() && listed->key < key) ++listed;
+    const bool is_listed = listed != listing.records.end() && listed->key == key;
+    const auto hash = short_hash(index_.digest_key().key_hash(key));
+    ours.push_back({std::move(key), head, is_listed ? listed->value_bytes : 0, hash});
+  }
+  if (purpose_ == Purpose::repair) add_passed(listing, ours);
+  return ours;
+}
+
+// Adds the records that are stored but in no tree. They keep an older version in the peer's
+// tree from coming back.
+void Leaves::add_passed(const ports::Listing& listing, std::vector<OurRecord>& ours) const {
+  const auto in_tree = ours.size();
+  for (const auto& [key, record, value_bytes] : listing.records) {
+    if (!index_.has_passed(key, record.head)) continue;
+    // If the key was in the tree at the cut, the record of the tree counts.
+    const auto end = ours.begin() + static_cast<std::ptrdiff_t>(in_tree);
+    const auto at = std::ranges::lower_bound(ours.begin(), end, key, {}, &OurRecord::key);
+    if (at != end && at->key == key) continue;
+    const auto hash = short_hash(index_.digest_key().key_hash(key));
+    ours.push_back({key, record.head, value_bytes, hash, true});
+  }
+}
+
+std::optional<Leaves::ComparedChunk> Leaves::take_step() {
+  auto chunk = listings_.take();
+  if (!chunk) return std::nullopt;
+  auto& leaf = open_.front();
+  ComparedChunk step{
+      .range = leaf.range, .round = leaf.round, .is_first = !std::exchange(leaf.is_begun, true)};
+  if (!index_.is_kept(leaf.cut)) {
+    step.is_lost = true;
+    // Our records before this chunk have been compared, which may have been millions if the peer is
+    // nearly empty. Of the peer's items there, we want those that we lack. Some of the keys may lie
+    // behind this part: the peer sends no record from there.
+    const auto& done_to = chunk->listing.covered.begin;
+    if (leaf.range.begin < done_to && purpose_ == Purpose::repair) {
+      step.wish = {{{leaf.range.begin, done_to}, leaf.pairing.theirs_differing(false, terms_)},
+                   {},
+                   leaf.round};
+      step.range.begin = done_to;
+    }
+    if (!chunk->is_whole) listings_.drop_front();
+    open_.pop_front();
+    return step;
+  }
+  step.differing = leaf.pairing.take(ours_of(std::move(chunk->listing), leaf.cut));
+  leaf.has_difference |= !step.differing.empty();
+  if (purpose_ == Purpose::compare) {
+    for (const auto& [ours, ahead] : step.differing) {
+      if (ahead != Ahead::only_ours) leaf.ours.push_back(ours);
+    }
+  }
+  if (!chunk->is_whole) return step;
+  step.only_theirs = leaf.pairing.only_theirs();
+  step.kept_back = leaf.pairing.theirs_kept_back(terms_);
+  step.has_difference = leaf.has_difference || step.only_theirs > 0;
+  step.wish = {
+      {std::move(leaf.range), leaf.pairing.theirs_differing(purpose_ == Purpose::compare, terms_)},
+      std::move(leaf.ours),
+      leaf.round};
+  open_.pop_front();
+  return step;
+}
+
+}

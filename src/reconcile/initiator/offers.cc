@@ -1,0 +1,64 @@
+#include "reconcile/initiator/offers.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "core/limits.h"
+
+namespace starling::reconcile {
+
+namespace limits = core::limits;
+using core::Errc;
+using core::fail;
+
+void Offers::offer(merkle::KeyHead head, std::uint64_t round, bool is_there) {
+  waiting_.push_back({std::move(head), round, is_there});
+}
+
+bool Offers::has_full_batch() const { return waiting_.size() >= limits::offer_heads_max; }
+
+// In key order, so that the answerer can read neighbouring keys together.
+std::optional<Offer> Offers::take_question(std::uint32_t request) {
+  if (waiting_.empty()) return std::nullopt;
+  Question question;
+  while (!waiting_.empty() && question.offered.size() < limits::offer_heads_max) {
+    question.round = std::max(question.round, waiting_.front().round + 1);
+    question.offered.push_back(std::move(waiting_.front()));
+    waiting_.pop_front();
+  }
+  std::ranges::sort(question.offered, {},
+                    [](const Offered& one) -> const core::Bytes& { return one.head.key; });
+  Offer offer{.request = request};
+  for (const auto& one : question.offered) offer.heads.push_back(one.head);
+  questions_.emplace(request, std::move(question));
+  return offer;
+}
+
+core::Result<Offers::Decided> Offers::on_reply(const OfferReply& reply) {
+  const auto found = questions_.find(reply.request);
+  if (found == questions_.end()) return fail(Errc::unexpected, "an answer to an unknown offer");
+  auto& offered = found->second.offered;
+  for (const auto* places : {&reply.leave, &reply.unreadable}) {
+    if (!places->empty() && places->back() >= offered.size()) {
+      return fail(Errc::malformed, "an index beyond the end of the offer");
+    }
+    if (std::ranges::adjacent_find(*places, std::greater_equal{}) != places->end()) {
+      return fail(Errc::malformed, "the indexes are out of order");
+    }
+  }
+
+  // Every check has passed. From here on nothing can fail.
+  Decided answer;
+  for (const auto place : reply.unreadable) answer.unreadable.push_back(offered[place].head.key);
+  for (const auto place : reply.leave) {
+    auto& [head, round, is_there] = offered[place];
+    if (is_there) answer.wanted.push_back(head.key);
+    answer.leave.push_back(std::move(head));
+  }
+  rounds_ = std::max(rounds_, found->second.round);
+  questions_.erase(found);
+  return answer;
+}
+
+}

@@ -1,0 +1,376 @@
+#include "reconcile/initiator/session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/guards.h"
+#include "core/limits.h"
+#include "reconcile/common/planner.h"
+#include "reconcile/common/size.h"
+
+namespace starling::reconcile {
+namespace {
+
+namespace limits = core::limits;
+using namespace std::chrono_literals;
+using core::Errc;
+using core::fail;
+
+constexpr auto cut_poll = 50ms;    // How often to check for our own next cut.
+constexpr auto cut_retry = 300ms;  // Between two probes for a cut that the peer lacks.
+// A cut is applied at most 2.5 s after any moment before it, and limits::sync_delay_max later if a
+// member syncs late.
+constexpr auto cut_patience = 4s;
+// While the horizon moves, roots cannot be compared. A client that waits for a comparison prefers a
+// delay to a refusal.
+constexpr auto horizon_patience = 15s;
+constexpr std::size_t probes_max = 128;  // A long session loses its cut every few seconds.
+
+const char* text_of(Verdict verdict) {
+  switch (verdict) {
+    case Verdict::busy:
+      return "the peer has too many sessions";
+    case Verdict::crossed:
+      return "the peer has its own session with this node open";
+    case Verdict::frozen:
+      return "the peer is frozen";
+    case Verdict::starting:
+      return "the peer is starting";
+    case Verdict::foreign:
+      return "the digest version, horizon or roster of the peer differs: try again in a moment";
+    default:
+      return "the peer does not have the cut";
+  }
+}
+
+bool is_exchange(const Message& message) {
+  const auto* pull = std::get_if<Pull>(&message);
+  return std::holds_alternative<Push>(message) || std::holds_alternative<PushReply>(message) ||
+         std::holds_alternative<Seek>(message) ||
+         (pull != nullptr && pull->want == ports::Want::values);
+}
+
+}
+
+Session::Session(SessionOptions options, SessionSeams seams, core::Prng prng)
+    : options_{std::move(options)},
+      seams_{seams},
+      prng_{prng},
+      descent_{seams.index, options_.range},
+      leaves_{seams.index, options_.purpose},
+      pulls_{seams.index.digest_key()} {}
+
+void Session::start(core::Instant now, Effects& effects) {
+  started_at_ = moved_at_ = now;
+  pulls_.set_batch_bytes(pull_size_.bytes());
+  pushes_.set_batch_bytes(push_size_.bytes());
+  wait_ends_at_ = now + cut_patience;
+  after_wait_ = State::probing;
+  on_wait_over(now, effects);
+}
+
+bool Session::is_bulk() const {
+  const auto found =
+      figures_.records_received + pulls_.keys_waiting() + (seeking_ ? seeking_->keys_waiting() : 0);
+  const auto estimated = heard_at_ < started_at_ + estimate_counts_for ? estimated_ : 0;
+  return options_.purpose == Purpose::repair &&
+         std::max({found, lacking_, estimated, decoding_ ? coming_ : 0}) > bulk_records;
+}
+
+// ---- the probes -------------------------------------------------------------------------------
+
+core::Cut Session::cut_to_probe(State next) const {
+  const auto newest = seams_.index.newest_cut();
+  if (next == State::verifying && seams_.index.is_kept(basis_.cut)) return basis_.cut;
+  if (!peers_newest_) return newest;
+  const auto both = std::max(options_.cut, std::min(newest, *peers_newest_));
+  return seams_.index.is_kept(both) ? both : newest;
+}
+
+void Session::probe(State next, core::Instant now, Effects& effects) {
+  if (++probes_ > probes_max) {
+    end(Outcome::failed, "cuts were dropped faster than they could be compared", TellPeer::yes, now,
+        effects);
+    return;
+  }
+  basis_ = {.cut = cut_to_probe(next), .salt = prng_.next()};
+  probed_horizon_ = seams_.local_state.horizon;
+  state_ = next;
+  Probe probe{.session = options_.id,
+              .purpose = options_.purpose,
+              .basis = basis_,
+              .root = seams_.index.root(basis_.cut),
+              .horizon = probed_horizon_,
+              .roster_hash = seams_.local_state.roster_hash,
+              .digest_version = merkle::digest_version,
+              .is_current = seams_.local_state.is_current};
+  offer_sketch(probe);
+  say(std::move(probe), now, effects);
+}
+
+void Session::look_again(State next, core::Instant now, Effects& effects) {
+  wait_ends_at_ = now + cut_patience;
+  probe(next, now, effects);
+}
+
+void Session::wait(State next, core::Instant now) {
+  state_ = State::waiting;
+  after_wait_ = next;
+  wake_at_ = now + cut_retry;
+}
+
+void Session::on_wait_over(core::Instant now, Effects& effects) {
+  if (seams_.local_state.is_ready && seams_.index.newest_cut() >= options_.cut) {
+    if (probes_ == 0) wait_ends_at_ = now + cut_patience;  // The peer gets the full time as well.
+    probe(after_wait_, now, effects);
+  } else if (seams_.local_state.is_ready ? now >= wait_ends_at_ : !awaits_horizon(now)) {
+    const auto* why = seams_.local_state.is_ready ? "this node did not reach the cut in time"
+                                                  : "this node has no root to compare yet";
+    end(Outcome::refused, why, TellPeer::no, now, effects);
+  } else {
+    wake_at_ = now + cut_poll;
+  }
+}
+
+core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& effects) {
+  if (state_ != State::probing && state_ != State::verifying) {
+    return fail(Errc::unexpected, "an unrequested root");
+  }
+  switch (reply.verdict) {
+    case Verdict::equal: {
+      on_answer(now);
+      const auto outcome = was_equal() ? Outcome::equal : Outcome::repaired;
+      // A comparison that took a newer cut keeps the differences found before.
+      const bool has_found = options_.purpose == Purpose::compare && figures_.keys_differ > 0;
+      end(has_found ? Outcome::compared : outcome, {}, TellPeer::no, now, effects);
+      return {};
+    }
+    case Verdict::differ:
+      return on_differ(reply, now, effects);
+    case Verdict::behind:
+      on_answer(now);
+      end(Outcome::refused, {}, TellPeer::no, now, effects);
+      return {};
+    case Verdict::not_yet:
+    case Verdict::gone:
+      on_answer(now);
+      on_no_such_cut(reply, now, effects);
+      return {};
+    case Verdict::starting:
+    case Verdict::foreign:
+      on_answer(now);
+      on_not_comparable(reply, now, effects);
+      return {};
+    default: {
+      on_answer(now);
+      // Both are normal for a repair: this node asks again later.
+      const bool must_wait = reply.verdict == Verdict::busy || reply.verdict == Verdict::crossed;
+      const bool is_normal = options_.purpose == Purpose::repair && must_wait;
+      end(Outcome::refused, is_normal ? "" : text_of(reply.verdict), TellPeer::no, now, effects);
+      return {};
+    }
+  }
+}
+
+std::optional<std::string> Session::trouble_with(const ProbeReply& reply) const {
+  const auto& local_state = seams_.local_state;
+  if (options_.purpose == Purpose::compare) return std::nullopt;
+  const bool is_same =
+      reply.horizon == local_state.horizon && reply.roster_hash == local_state.roster_hash;
+  if (!core::meets(core::Guard::session_horizon, is_same)) return "horizon or roster differs";
+  if (local_state.is_current && !reply.is_current) return "";
+  if (method_ != Method::none && terms_.is_peer_current != reply.is_current)
+    return "the peer has become current or has fallen behind";
+  return std::nullopt;
+}
+
+core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now,
+                                      Effects& effects) {
+  if (auto trouble = trouble_with(reply)) {
+    on_answer(now);
+    end(Outcome::refused, *std::move(trouble), TellPeer::yes, now, effects);
+    return {};
+  }
+  // A sketch does not see two versions with the same clock reading: the walk finds what is left.
+  const bool begins =
+      method_ == Method::none || (method_ == Method::sketch && state_ == State::verifying);
+  // The answer came so late that this node has dropped its cut.
+  if (begins && !seams_.index.is_kept(basis_.cut)) {
+    on_answer(now);
+    method_ = Method::none;
+    look_again(State::probing, now, effects);
+    return {};
+  }
+  if (begins) {
+    if (auto good = begin(reply); !good) return good;
+  }
+  on_answer(now);
+  if (!begins && state_ == State::verifying) {
+    if (kept_back_ > 0 || fetches_only_) {
+      end(Outcome::refused, {}, TellPeer::yes, now, effects);
+    } else {
+      end(Outcome::incomplete, "the roots still differ", TellPeer::yes, now, effects);
+    }
+    return {};
+  }
+  state_ = State::walking;
+  if (decoding_ && is_bulk()) {
+    // Reconcile may end this session as a duplicate. Many cells must not be requested before that.
+    paced_until_ = now + 1ms;
+  } else {
+    pump(now, effects);
+  }
+  return {};
+}
+
+core::Result<void> Session::begin(const ProbeReply& reply) {
+  auto good = reply.sketch ? begin_sketch(reply)
+                           : descent_.on_opening_division(reply.opening_division, basis_, rounds());
+  if (!good) return good;
+  method_ = reply.sketch ? Method::sketch : Method::walk;
+  if (options_.purpose == Purpose::repair) {
+    terms_ = seams_.local_state.terms_with(options_.peer, reply.is_current);
+    fetches_only_ = reply.gives_only;
+    gives_deletes_only_ = reply.takes_deletes_only;
+    leaves_.set_terms(terms_);
+    const auto ours = seams_.index.root(basis_.cut).count;
+    lacking_ = reply.count - std::min(ours, reply.count);
+    estimated_ = records_to_get(ours, reply.count, reply.differences);
+    gives_bulk_ = seams_.local_state.is_large && !reply.gives_only &&
+                  records_to_get(reply.count, ours, reply.differences) > bulk_records;
+  }
+  return {};
+}
+
+void Session::on_no_such_cut(const ProbeReply& reply, core::Instant now, Effects& effects) {
+  const auto next = state_;
+  peers_newest_ = reply.newest_cut;
+  if (now >= wait_ends_at_) {
+    end(Outcome::refused, text_of(reply.verdict), TellPeer::yes, now, effects);
+  } else if (cut_to_probe(next) != basis_.cut && probes_ < 4) {
+    probe(next, now, effects);
+  } else {
+    wait(next, now);
+  }
+}
+
+// A horizon moves in steps, and every member learns of a step within a second or two. A repair
+// simply ends and is opened again later. For a comparison a client is waiting, so it continues.
+bool Session::awaits_horizon(core::Instant now) const {
+  if (options_.purpose == Purpose::compare) return now < started_at_ + horizon_patience;
+  return now < wait_ends_at_;
+}
+
+void Session::on_not_comparable(const ProbeReply& reply, core::Instant now, Effects& effects) {
+  // Our horizon may have reached the peer's while the answer was on its way.
+  const bool may_pass = reply.verdict == Verdict::starting || reply.horizon != probed_horizon_;
+  if (options_.purpose == Purpose::compare && may_pass && awaits_horizon(now)) {
+    wait(state_, now);
+  } else {
+    end(Outcome::refused, text_of(reply.verdict), TellPeer::no, now, effects);
+  }
+}
+
+// ---- figures, timeouts, the end ---------------------------------------------------------------
+
+core::Result<void> Session::on_message(Message message, core::Instant now, Effects& effects) {
+  const auto before = figures_;
+  count_received(message);
+  auto good = std::visit([&](auto& one) { return on(std::move(one), now, effects); }, message);
+  if (!good) figures_ = before;
+  return good;
+}
+
+void Session::say(Message message, core::Instant now, Effects& effects) {
+  (is_exchange(message) ? figures_.exchange_sent : figures_.descent_sent) += size_of(message);
+  if (!std::holds_alternative<Abort>(message) && awaited_++ == 0) heard_at_ = now;
+  effects.push_back(Send{options_.peer, std::move(message)});
+}
+
+// The longest chain of dependent questions, with the first probe and without the others.
+std::uint64_t Session::rounds() const {
+  return std::max({descent_.rounds(), pulls_.rounds(), push_rounds_, offers_.rounds(),
+                   decoding_rounds_, seeking_ ? seeking_->rounds() : 0});
+}
+
+void Session::count_received(const Message& message) {
+  const bool are_values =
+      std::holds_alternative<PushReply>(message) || std::holds_alternative<SeekReply>(message) ||
+      (std::holds_alternative<PullReply>(message) && options_.purpose == Purpose::repair);
+  (are_values ? figures_.exchange_received : figures_.descent_received) += size_of(message);
+}
+
+void Session::on_answer(core::Instant now) {
+  --awaited_;
+  heard_at_ = now;
+}
+
+void Session::on_link_down(core::Instant now, Effects& effects) {
+  was_unreachable_ = true;
+  end(Outcome::failed, "the link went down", TellPeer::no, now, effects);
+}
+
+void Session::go_on(core::Instant now) {
+  // Both nodes have dropped the cut meanwhile.
+  if (is_paused_) wait_ends_at_ = std::max(wait_ends_at_, now + cut_patience);
+  is_paused_ = false;
+  heard_at_ = moved_at_ = now;
+}
+
+void Session::on_link_moved(core::Instant now) {
+  heard_at_ = now;
+  const auto sought = seeking_ ? seeking_->in_flight() : 0;
+  if (pulls_.in_flight() + pushing_.size() + sought > 0) moved_at_ = now;
+}
+
+void Session::on_time(core::Instant now, Effects& effects) {
+  if (state_ == State::finished) return;
+  if (now >= moved_at_ + limits::session_deadline) {
+    end(Outcome::failed, "the session exceeded its time limit", TellPeer::yes, now, effects);
+  } else if (awaits_answer() && now >= heard_at_ + limits::session_patience) {
+    was_unreachable_ = true;
+    end(Outcome::failed, "the peer does not answer", TellPeer::yes, now, effects);
+  } else if (state_ == State::waiting && now >= wake_at_) {
+    on_wait_over(now, effects);
+  } else if (paced_until_ && now >= *paced_until_) {
+    pump(now, effects);
+  }
+}
+
+std::optional<core::Instant> Session::next_deadline() const {
+  if (state_ == State::finished) return std::nullopt;
+  auto next = moved_at_ + limits::session_deadline;
+  if (awaits_answer()) next = std::min(next, heard_at_ + limits::session_patience);
+  if (state_ == State::waiting) next = std::min(next, wake_at_);
+  if (paced_until_) next = std::min(next, *paced_until_);
+  return next;
+}
+
+void Session::give_up(std::string why, core::Instant now, Effects& effects) {
+  if (state_ == State::finished) return;
+  end(Outcome::failed, std::move(why), TellPeer::yes, now, effects);
+}
+
+void Session::leave_to_others(core::Instant now, Effects& effects) {
+  if (state_ == State::finished) return;
+  end(Outcome::refused, {}, TellPeer::yes, now, effects);
+}
+
+void Session::end(Outcome outcome, std::string trouble, TellPeer tell_peer, core::Instant now,
+                  Effects& effects) {
+  if (tell_peer == TellPeer::yes && probes_ > 0) say(Abort{options_.id}, now, effects);
+  state_ = State::finished;
+  outcome_ = outcome;
+  figures_.cut = basis_.cut;
+  figures_.ranges_compared = descent_.ranges_compared();
+  figures_.round_trips = rounds() + std::max(probes_, std::size_t{1}) - 1;
+  figures_.took = now - started_at_;
+  effects.push_back(Ended{.peer = options_.peer,
+                          .purpose = options_.purpose,
+                          .compare = options_.compare,
+                          .outcome = outcome,
+                          .trouble = std::move(trouble),
+                          .figures = figures_});
+}
+
+}

@@ -1,0 +1,235 @@
+#pragma once
+// One session that this node opened: a probe, a walk, an exchange, and a final probe.
+//
+//   waiting ──cut applied──▶ probing ──differ──▶ walking ──all moved──▶ verifying ──▶ finished
+//      ▲ ▲                    │ │ ▲                 │                       │             ▲
+//      │ └──not yet / gone────┘ │ └──cut is gone────┘                       │             │
+//      └────────────────────────│───not yet / gone──────────────────────────┘             │
+//                               └──equal, refused─────────── any: silence, deadline ──────┘
+//
+// When either side drops a cut during the walk, the session probes again and walks the remaining
+// pieces at the newer cut. A comparison ends after its walk and moves no records. A repair that is
+// answered with cells decodes them instead of walking; it walks if that does not make the roots
+// equal.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "core/prng.h"
+#include "core/result.h"
+#include "core/time.h"
+#include "merkle/index.h"
+#include "pacing/token_bucket.h"
+#include "reconcile/common/effects.h"
+#include "reconcile/common/exchange.h"
+#include "reconcile/common/local_state.h"
+#include "reconcile/common/options.h"
+#include "reconcile/initiator/batch_size.h"
+#include "reconcile/initiator/decoding.h"
+#include "reconcile/initiator/descent.h"
+#include "reconcile/initiator/leaves.h"
+#include "reconcile/initiator/offers.h"
+#include "reconcile/initiator/seeking.h"
+
+namespace starling::reconcile {
+
+struct SessionOptions {
+  SessionId id;
+  core::NodeId peer;
+  Purpose purpose = Purpose::repair;
+  core::Range range;           // What is compared; for a repair, everything.
+  core::Cut cut;               // The session uses this cut or a later one.
+  std::uint64_t compare = 0;   // The number of the comparison.
+  bool offers_sketch = false;  // Only for a repair.
+};
+
+// References that a session gets from Reconcile. All of them outlive the session.
+struct SessionSeams {
+  const merkle::Index& index;
+  const LocalState& local_state;
+  pacing::TokenBucket* pace;  // Null: no limit.
+};
+
+class Session {
+ public:
+  enum class State { waiting, probing, walking, verifying, finished };
+
+  Session(SessionOptions options, SessionSeams seams, core::Prng prng);
+
+  void start(core::Instant now, Effects& effects);
+  // An error leaves the session unchanged.
+  core::Result<void> on_message(Message message, core::Instant now, Effects& effects);
+  void on_link_down(core::Instant now, Effects& effects);
+  // While the link is down and may return, the peer cannot answer. Nothing that was said is lost.
+  void pause() { is_paused_ = true; }
+  bool is_paused() const { return is_paused_; }
+  void go_on(core::Instant now);
+  // The link carries data: an answer or a question may be on its way.
+  void on_link_moved(core::Instant now);
+  void on_time(core::Instant now, Effects& effects);
+  std::optional<core::Instant> next_deadline() const;
+  // Ends the session as failed.
+  void give_up(std::string why, core::Instant now, Effects& effects);
+  // Ends the session as refused, without a complaint: other sessions will move its records.
+  void leave_to_others(core::Instant now, Effects& effects);
+
+  // The session brings, or will bring, so many records that a second one would bring the same
+  // again.
+  bool is_bulk() const;
+  // In a large cluster: the same for the peer.
+  bool gives_bulk() const { return gives_bulk_ && state_ != State::finished; }
+
+  State state() const { return state_; }
+  const SessionOptions& options() const { return options_; }
+  // The result of a finished session, its cut, and whether the peer could not be reached.
+  Outcome outcome() const { return outcome_; }
+  core::Cut cut() const { return basis_.cut; }
+  bool was_unreachable() const { return was_unreachable_; }
+  // It has failed after an answer with cells, and before any record moved.
+  bool were_cells_in_vain() const {
+    return outcome_ == Outcome::failed && method_ == Method::sketch && was_equal();
+  }
+  // Records remain that neither side may move, because neither is current. Only a current member
+  // can resolve them.
+  bool is_for_others() const { return kept_back_ > 0; }
+
+ private:
+  enum class TellPeer { yes, no };
+  // How the differences are found. None: the next answer "differ" decides.
+  enum class Method { none, sketch, walk };
+
+  // ---- the probes -----------------------------------------------------------------------------
+  // `next` is probing or verifying, the state in which the answer will be handled.
+  void probe(State next, core::Instant now, Effects& effects);
+  void look_again(State next, core::Instant now, Effects& effects);
+  core::Cut cut_to_probe(State next) const;
+  void wait(State next, core::Instant now);
+  void on_wait_over(core::Instant now, Effects& effects);
+  bool awaits_horizon(core::Instant now) const;
+  core::Result<void> on(ProbeReply reply, core::Instant now, Effects& effects);
+  core::Result<void> on_differ(const ProbeReply& reply, core::Instant now, Effects& effects);
+  core::Result<void> begin(const ProbeReply& reply);
+  // Why the two nodes cannot repair now, as in Ended::trouble; none: they can.
+  std::optional<std::string> trouble_with(const ProbeReply& reply) const;
+  void on_no_such_cut(const ProbeReply& reply, core::Instant now, Effects& effects);
+  void on_not_comparable(const ProbeReply& reply, core::Instant now, Effects& effects);
+
+  // ---- the sketch -----------------------------------------------------------------------------
+  void offer_sketch(Probe& probe);
+  core::Result<void> begin_sketch(const ProbeReply& reply);
+  core::Result<void> on(CellsReply reply, core::Instant now, Effects& effects);
+  void decode(core::Instant now, Effects& effects);
+  void on_searched(core::Instant now, Effects& effects);
+  void ask_sought(core::Instant now, Effects& effects);
+  core::Result<void> on(SeekReply reply, core::Instant now, Effects& effects);
+
+  // ---- the walk -------------------------------------------------------------------------------
+  core::Result<void> on(DescendReply reply, core::Instant now, Effects& effects);
+  void on_listed(core::Instant now, Effects& effects);
+  void take(Leaves::ComparedChunk step, core::Instant now, Effects& effects);
+  void take(Differing differing, std::uint64_t round);
+  void find(Found found, Effects& effects);
+
+  // ---- the exchange ---------------------------------------------------------------------------
+  core::Result<void> on(PullReply reply, core::Instant now, Effects& effects);
+  void merge(std::vector<ports::KeyedRecord> records, core::Instant now, Effects& effects);
+  void push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now,
+            Effects& effects);
+  core::Result<void> on(PushReply reply, core::Instant now, Effects& effects);
+  core::Result<void> on(OfferReply reply, core::Instant now, Effects& effects);
+  core::Result<void> on(Abort abort, core::Instant now, Effects& effects);
+  // This side only asks. Questions of the peer go to the answerer, never here.
+  template <typename Question>
+  core::Result<void> on(const Question&, core::Instant, Effects&) {
+    return core::fail(core::Errc::unexpected, "a question instead of an answer");
+  }
+
+  // Sends everything that may be sent at the moment, and moves on when all work is done.
+  void pump(core::Instant now, Effects& effects);
+  void ask_divisions(core::Instant now, Effects& effects);
+  void ask_records(core::Instant now, Effects& effects);
+  void fetch_offers(core::Instant now, Effects& effects);
+  void ask_what_leaves(core::Instant now, Effects& effects);
+  bool may_spend(std::uint64_t bytes, core::Instant now);
+  bool has_enough_waiting() const;
+  bool may_list() const;
+  bool is_reading() const { return !leaves_.is_empty() || (seeking_ && seeking_->is_reading()); }
+  bool has_room_for_what_waits() const;
+  bool has_all_moved() const;
+  void want_what_is_left();
+
+  // ---- figures, timeouts, the end -------------------------------------------------------------
+  void say(Message message, core::Instant now, Effects& effects);
+  std::uint64_t rounds() const;
+  void count_received(const Message& message);
+  void on_answer(core::Instant now);
+  bool awaits_answer() const { return awaited_ > 0 && !is_paused_; }
+  bool was_equal() const {
+    return figures_.records_sent + figures_.records_received + figures_.records_left == 0;
+  }
+  void end(Outcome outcome, std::string trouble, TellPeer tell_peer, core::Instant now,
+           Effects& effects);
+
+  SessionOptions options_;
+  SessionSeams seams_;
+  core::Prng prng_;
+  State state_ = State::waiting;
+  State after_wait_ = State::probing;
+  Basis basis_;
+  core::Hlc probed_horizon_;               // Ours when the last probe left.
+  std::optional<core::Cut> peers_newest_;  // Set when the peer lacked a cut of ours.
+  Method method_ = Method::none;
+  bool has_offered_sketch_ = false;  // In the last probe.
+  bool has_used_sketch_ = false;     // A session tries it once.
+  stability::RepairTerms terms_;     // This and the next two: set by the first answer "differ".
+  bool fetches_only_ = false;        // The peer asked for no records.
+  bool gives_deletes_only_ = false;
+  std::uint64_t lacking_ = 0;    // The peer has so many records more than this node.
+  std::uint64_t estimated_ = 0;  // Records that will come, in a large cluster.
+  bool gives_bulk_ = false;
+  std::uint64_t kept_back_ = 0;  // Records that differ and may not move.
+  std::uint64_t coming_ = 0;     // While decoding: the records that the peer is expected to send.
+  std::optional<Decoding> decoding_;
+  std::uint64_t decoding_rounds_ = 0;
+  std::optional<Seeking> seeking_;
+  Descent descent_;
+  Leaves leaves_;
+  Pulls pulls_;
+  Pushes pushes_;
+  Offers offers_;
+  struct Pushing {
+    std::uint64_t round;
+    std::size_t bytes;
+  };
+  std::map<std::uint32_t, Pushing> pushing_;  // By request.
+  // Requests to the node that are not answered yet.
+  std::size_t fetching_ = 0;
+  std::size_t merging_ = 0;
+  std::size_t leaving_ = 0;
+  std::set<core::Bytes> want_last_;  // Keys whose records left our tree; the peer's are wanted.
+  std::uint32_t requests_ = 0;
+  std::size_t awaited_ = 0;  // Questions that the peer has not answered yet.
+  std::size_t probes_ = 0;
+  core::Instant started_at_;
+  core::Instant moved_at_;  // The last record, or a part of it.
+  bool is_paused_ = false;
+  BatchSize pull_size_;
+  BatchSize push_size_;
+  core::Instant heard_at_;  // Last answer, or the first question since no answer was due.
+  core::Instant wake_at_;   // While waiting.
+  core::Instant wait_ends_at_;
+  std::optional<core::Instant> paced_until_;  // When the next request or step of work is due.
+  std::uint64_t push_rounds_ = 0;
+  Figures figures_;
+  Outcome outcome_ = Outcome::failed;
+  bool was_unreachable_ = false;
+  Lifetime lifetime_;
+};
+
+}

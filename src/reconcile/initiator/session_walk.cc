@@ -1,0 +1,342 @@
+// The part of a session after the two sides were found to differ: the walk, the exchange, and the
+// choice of the next step.
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "reconcile/common/division.h"
+#include "reconcile/common/size.h"
+#include "reconcile/initiator/comparison.h"
+#include "reconcile/initiator/session.h"
+
+namespace starling::reconcile {
+namespace {
+
+namespace limits = core::limits;
+using core::Errc;
+using core::fail;
+
+// Listing pauses while this many leaves or keys wait to be processed.
+constexpr std::size_t leaves_waiting_max = 256;
+constexpr std::size_t keys_waiting_max = 16 * 1024;
+// From a repair that a node without room takes whole.
+constexpr std::size_t records_without_room_max = 256;
+
+}
+
+// ---- the walk ---------------------------------------------------------------------------------
+
+core::Result<void> Session::on(DescendReply reply, core::Instant now, Effects& effects) {
+  const auto cut = descent_.cut_of(reply.request);
+  if (!cut) return fail(Errc::unexpected, "an unrequested division");
+  if (reply.gone || !seams_.index.is_kept(*cut)) {
+    on_answer(now);
+    descent_.put_back(reply.request);
+    if (state_ == State::walking) look_again(State::probing, now, effects);
+    return {};
+  }
+  auto leaves = descent_.on_reply(reply);
+  if (!leaves) return std::unexpected{leaves.error()};
+  on_answer(now);
+  for (auto& leaf : *leaves) leaves_.add(std::move(leaf));
+  pump(now, effects);
+  return {};
+}
+
+void Session::on_listed(core::Instant now, Effects& effects) {
+  while (state_ != State::finished) {
+    auto step = leaves_.take_step();
+    if (!step) return pump(now, effects);
+    take(std::move(*step), now, effects);
+  }
+}
+
+void Session::take(Leaves::ComparedChunk step, core::Instant now, Effects& effects) {
+  const bool is_compare = options_.purpose == Purpose::compare;
+  if (step.is_lost) {
+    // A comparison has already reported differences of this leaf and cannot take them back. In a
+    // repair it is harmless to move records twice.
+    if (is_compare && !step.is_first) {
+      end(Outcome::failed, "a range took longer to read than its cut was kept", TellPeer::yes, now,
+          effects);
+    } else {
+      if (step.wish) pulls_.want(std::move(*step.wish));
+      descent_.list_again(std::move(step.range), step.round);
+    }
+    return;
+  }
+  for (auto& differing : step.differing) {
+    if (!is_compare) {
+      take(std::move(differing), step.round);
+    } else if (auto& ours = differing.ours; differing.ahead == Ahead::only_ours) {
+      // The other keys are reported when the peer's record has arrived.
+      find({options_.compare, std::move(ours.key), ours.head, {}, ours.value_bytes, 0}, effects);
+    }
+  }
+  if (!is_compare) figures_.keys_differ += step.only_theirs;
+  kept_back_ += step.kept_back;
+  if (step.has_difference) ++figures_.leaves_differ;
+  if (step.wish) pulls_.want(std::move(*step.wish));
+}
+
+void Session::take(Differing differing, std::uint64_t round) {
+  auto& [ours, ahead] = differing;
+  ++figures_.keys_differ;
+  if (ahead == Ahead::theirs || fetches_only_) return;
+  if (gives_deletes_only_ && !ours.head.tombstone) {
+    ++kept_back_;
+    return;
+  }
+  const bool amends_theirs = ahead == Ahead::both && ours.head.is_amended() && !ours.is_left_out;
+  if (terms_.may_give(ours.head) || amends_theirs) {
+    pushes_.offer({std::move(ours.key), ours.value_bytes, round});
+  } else if (terms_.may_drop()) {
+    offers_.offer({std::move(ours.key), ours.head}, round, ahead != Ahead::only_ours);
+  } else {
+    ++kept_back_;
+  }
+}
+
+void Session::find(Found found, Effects& effects) {
+  if (!options_.range.contains(found.key)) return;
+  ++figures_.keys_differ;
+  effects.push_back(std::move(found));
+}
+
+// ---- the exchange -----------------------------------------------------------------------------
+
+core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effects) {
+  if (!pulls_.has_asked(reply.request)) {
+    return fail(Errc::unexpected, "unrequested records");
+  }
+  if (reply.gone) {
+    on_answer(now);
+    pulls_.put_back(reply.request);
+    if (state_ == State::walking) look_again(State::probing, now, effects);
+    return {};
+  }
+  auto ours = pulls_.on_reply(reply);
+  if (!ours) return std::unexpected{ours.error()};
+  on_answer(now);
+  pull_size_.on_done(size_of(Message{reply}), now);
+  pulls_.set_batch_bytes(pull_size_.bytes());
+  if (options_.purpose == Purpose::compare) {
+    auto differing = compare_records(options_.compare, options_.range, std::move(*ours), reply);
+    for (auto& found : differing) find(std::move(found), effects);
+  } else {
+    merge(std::move(reply.records), now, effects);
+  }
+  pump(now, effects);
+  return {};
+}
+
+void Session::merge(std::vector<ports::KeyedRecord> records, core::Instant now, Effects& effects) {
+  figures_.records_received += records.size();
+  if (!records.empty()) moved_at_ = now;
+  // Checked again: the peer may send a version that is newer than the listed one.
+  kept_back_ += std::erase_if(records, [&](const ports::KeyedRecord& one) {
+    return !terms_.may_take(one.record.head, one.record.head.is_amended());
+  });
+  if (records.empty()) return;
+  ++merging_;
+  const auto done = [this](core::Instant then, Effects& next, std::uint64_t) {
+    --merging_;
+    pump(then, next);
+  };
+  effects.push_back(Merge{options_.peer, std::move(records), terms_, lifetime_.guard(done)});
+}
+
+void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now,
+                   Effects& effects) {
+  std::vector<ports::KeyedRecord> batch;
+  std::uint64_t round = 0;
+  for (std::size_t i = 0; i < std::min(offers.size(), records.size()); ++i) {
+    round = std::max(round, offers[i].round);
+    if (!records[i]) continue;
+    const auto& head = records[i]->head;
+    if (offers[i].theirs >= head) continue;
+    if (!terms_.may_give(head) && !head.is_amended() && !offers[i].is_unreadable_there) continue;
+    batch.push_back({std::move(offers[i].key), std::move(*records[i])});
+  }
+  batch = pushes_.fit(std::move(batch), round);
+  if (!batch.empty()) {
+    figures_.records_sent += batch.size();
+    Push push{.session = options_.id, .request = ++requests_, .records = std::move(batch)};
+    pushing_.emplace(push.request, Pushing{round + 1, size_of(Message{push})});
+    push_size_.on_begun(now);
+    say(std::move(push), now, effects);
+  }
+  pump(now, effects);
+}
+
+core::Result<void> Session::on(PushReply reply, core::Instant now, Effects& effects) {
+  const auto pushed = pushing_.extract(reply.request);
+  if (pushed.empty()) return fail(Errc::unexpected, "an answer to a push that was never sent");
+  on_answer(now);
+  push_rounds_ = std::max(push_rounds_, pushed.mapped().round);
+  moved_at_ = now;
+  push_size_.on_done(pushed.mapped().bytes, now);
+  pushes_.set_batch_bytes(push_size_.bytes());
+  pump(now, effects);
+  return {};
+}
+
+core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& effects) {
+  auto answer = offers_.on_reply(reply);
+  if (!answer) return std::unexpected{answer.error()};
+  on_answer(now);
+  for (auto& key : answer->wanted) {
+    // Keys beyond the limit are left to the next session.
+    if (want_last_.size() < keys_waiting_max) want_last_.insert(std::move(key));
+  }
+  for (auto& key : answer->unreadable) {
+    pushes_.offer({.key = std::move(key), .is_unreadable_there = true});
+  }
+  if (!answer->leave.empty()) {
+    figures_.records_left += answer->leave.size();
+    ++leaving_;
+    const auto done = [this](core::Instant then, Effects& next) {
+      --leaving_;
+      pump(then, next);
+    };
+    effects.push_back(
+        Leave{options_.peer, std::move(answer->leave), terms_, lifetime_.guard(done)});
+  }
+  pump(now, effects);
+  return {};
+}
+
+core::Result<void> Session::on(Abort, core::Instant now, Effects& effects) {
+  end(Outcome::failed, "the peer ended the session", TellPeer::no, now, effects);
+  return {};
+}
+
+// ---- the next step ----------------------------------------------------------------------------
+
+void Session::pump(core::Instant now, Effects& effects) {
+  paced_until_.reset();
+  if (decoding_ && state_ == State::walking) decode(now, effects);
+  if (method_ == Method::none || state_ == State::finished || state_ == State::verifying) return;
+  // A leaf of a peer that is nearly empty may cover all our records.
+  if (!has_enough_waiting()) leaves_.ask(effects, std::bind_front(&Session::on_listed, this));
+  if (seeking_ && !has_enough_waiting()) {
+    seeking_->ask(effects, std::bind_front(&Session::on_searched, this));
+  }
+  const bool needs_cut =
+      descent_.has_pieces() || (options_.purpose == Purpose::compare && pulls_.keys_waiting() > 0);
+  if (state_ == State::walking && needs_cut && !seams_.index.is_kept(basis_.cut)) {
+    look_again(State::probing, now, effects);
+  }
+  if (state_ == State::finished) return;
+  if (state_ == State::walking) ask_divisions(now, effects);
+  if (options_.purpose == Purpose::repair || state_ == State::walking) ask_records(now, effects);
+  if (seeking_) ask_sought(now, effects);
+  fetch_offers(now, effects);
+  ask_what_leaves(now, effects);
+  if (state_ != State::walking || !has_all_moved()) return;
+  if (!want_last_.empty()) {
+    want_what_is_left();
+    ask_records(now, effects);
+    return;
+  }
+  if (options_.purpose == Purpose::repair) {
+    look_again(State::verifying, now, effects);
+  } else {
+    end(figures_.keys_differ == 0 ? Outcome::equal : Outcome::compared, {}, TellPeer::yes, now,
+        effects);
+  }
+}
+
+bool Session::may_spend(std::uint64_t bytes, core::Instant now) {
+  if (seams_.pace == nullptr || seams_.pace->take(bytes, now)) return true;
+  const auto when = seams_.pace->when(bytes, now);
+  paced_until_ = paced_until_ ? std::min(*paced_until_, when) : when;
+  return false;
+}
+
+bool Session::has_enough_waiting() const {
+  return pulls_.keys_waiting() + pushes_.waiting() + offers_.waiting() >= keys_waiting_max;
+}
+
+bool Session::may_list() const {
+  return leaves_.size() < leaves_waiting_max && !has_enough_waiting();
+}
+
+// A full disk has room for a few records. Without them, members that are all full would never be
+// equal again, and nothing that they have deleted could be purged.
+bool Session::has_room_for_what_waits() const {
+  return seams_.local_state.has_room ||
+         figures_.records_received + pulls_.keys_waiting() <= records_without_room_max;
+}
+
+void Session::ask_divisions(core::Instant now, Effects& effects) {
+  while (descent_.in_flight() < limits::session_credit) {
+    auto question = descent_.take_question(basis_, requests_ + 1, may_list());
+    if (!question) return;
+    ++requests_;
+    question->session = options_.id;
+    say(std::move(*question), now, effects);
+  }
+}
+
+void Session::ask_records(core::Instant now, Effects& effects) {
+  const bool is_repair = options_.purpose == Purpose::repair;
+  // Small batches would use up the credit while leaves that are still being read bring more keys.
+  while (pulls_.keys_waiting() > 0 && (!is_reading() || pulls_.has_full_batch()) &&
+         pulls_.in_flight() + merging_ < limits::session_credit) {
+    const bool deletes_only = is_repair && !has_room_for_what_waits();
+    if (is_repair && !may_spend(pulls_.expected_bytes(), now)) return;
+    auto question = pulls_.take_question(basis_, ++requests_,
+                                         is_repair ? ports::Want::values : ports::Want::heads);
+    question->session = options_.id;
+    question->deletes_only = deletes_only;
+    // The node may take none of these records.
+    if (is_repair && !seams_.local_state.has_room) ++kept_back_;
+    pull_size_.on_begun(now);
+    say(std::move(*question), now, effects);
+  }
+}
+
+void Session::fetch_offers(core::Instant now, Effects& effects) {
+  while (pushes_.waiting() > 0 && (!is_reading() || pushes_.has_full_batch()) &&
+         fetching_ + pushing_.size() < limits::session_credit) {
+    if (!may_spend(pushes_.batch_bytes(), now)) return;
+    auto offers = pushes_.take_batch();
+    std::vector<core::Bytes> keys;
+    for (const auto& offer : offers) keys.push_back(offer.key);
+    ++fetching_;
+    auto done = [this, offers = std::move(offers)](core::Instant then, Effects& next,
+                                                   Fetch::Records records) mutable {
+      --fetching_;
+      push(std::move(offers), std::move(records), then, next);
+    };
+    effects.push_back(Fetch{std::move(keys), lifetime_.guard(std::move(done))});
+  }
+}
+
+void Session::ask_what_leaves(core::Instant now, Effects& effects) {
+  while (offers_.waiting() > 0 && (leaves_.is_empty() || offers_.has_full_batch()) &&
+         offers_.in_flight() + leaving_ < limits::session_credit) {
+    auto question = offers_.take_question(++requests_);
+    question->session = options_.id;
+    say(std::move(*question), now, effects);
+  }
+}
+
+// Called when all else has moved, because the ranges of one question must not overlap.
+void Session::want_what_is_left() {
+  for (const auto& key : want_last_) {
+    const auto hash = short_hash(seams_.index.digest_key().key_hash(key));
+    pulls_.want({.wanted = {{key, key + '\0'}, {hash}}, .round = offers_.rounds()});
+  }
+  want_last_.clear();
+}
+
+bool Session::has_all_moved() const {
+  return descent_.is_done() && leaves_.is_empty() && pulls_.is_done() && pushes_.waiting() == 0 &&
+         fetching_ == 0 && pushing_.empty() && merging_ == 0 && offers_.is_done() &&
+         leaving_ == 0 && !decoding_ && (!seeking_ || seeking_->is_done());
+}
+
+}

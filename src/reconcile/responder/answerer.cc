@@ -1,0 +1,410 @@
+#include "reconcile/responder/answerer.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "core/guards.h"
+#include "core/key.h"
+#include "core/limits.h"
+#include "reconcile/common/division.h"
+#include "reconcile/common/options.h"
+#include "reconcile/common/pieces.h"
+#include "reconcile/common/planner.h"
+
+namespace starling::reconcile {
+namespace {
+
+namespace limits = core::limits;
+using core::Errc;
+using core::fail;
+
+// Each kind of question has its own credit.
+constexpr std::size_t jobs_per_session_max = 4 * limits::session_credit;
+
+// None if this node does not have all of these cells.
+std::optional<Cells> cells_of(const merkle::Index& index, const MoreCells& more) {
+  if (!index.is_kept(more.cut)) return std::nullopt;
+  Cells cells;
+  if (more.of_keys.from < more.of_keys.to) {
+    auto part = index.sketch_part(more.of_keys.from, more.of_keys.to, more.cut);
+    if (!part) return std::nullopt;
+    cells.of_keys = std::move(part->cells);
+  }
+  if (more.of_pieces.from < more.of_pieces.to) {
+    const auto pieces = Pieces::of(index, more.level, more.cut);
+    if (!pieces) return std::nullopt;
+    cells.of_pieces = pieces->cells(more.of_pieces);
+  }
+  return cells;
+}
+
+template <typename Work>
+bool goes_on(const Work&) {
+  return false;
+}
+bool goes_on(const SeekJob& work) { return work.goes_on(); }
+
+}
+
+// ---- admission --------------------------------------------------------------------------------
+
+Verdict Answerer::judge(const Probe& probe) const {
+  const bool is_repair = probe.purpose == Purpose::repair;
+  const bool is_same = probe.horizon == local_state_.horizon &&
+                       (!is_repair || probe.roster_hash == local_state_.roster_hash);
+  if (probe.digest_version != merkle::digest_version) return Verdict::foreign;
+  if (!core::meets(core::Guard::session_horizon, is_same)) return Verdict::foreign;
+  if (!local_state_.is_ready) return Verdict::starting;
+  if (is_repair && local_state_.is_frozen) return Verdict::frozen;
+  if (probe.basis.cut > index_.newest_cut()) return Verdict::not_yet;
+  if (!index_.is_kept(probe.basis.cut)) return Verdict::gone;
+  const bool may_be_equal = core::meets(core::Guard::same_horizon, is_same);
+  if (may_be_equal && probe.root == index_.root(probe.basis.cut)) return Verdict::equal;
+  // When only one side is behind, that side opens the repair.
+  if (is_repair && probe.is_current && !local_state_.is_current) return Verdict::behind;
+  return Verdict::differ;
+}
+
+stability::RepairTerms Answerer::terms_of(core::NodeId from, const Probe& probe) const {
+  if (probe.purpose == Purpose::repair) return local_state_.terms_with(from, probe.is_current);
+  return {.are_we_current = true, .is_peer_current = true};
+}
+
+Verdict Answerer::on_probe(core::NodeId from, const Probe& probe, Objection objection,
+                           core::Instant now, Effects& effects) {
+  ProbeReply reply{.session = probe.session,
+                   .verdict = judge(probe),
+                   .newest_cut = index_.newest_cut(),
+                   .horizon = local_state_.horizon,
+                   .roster_hash = local_state_.roster_hash,
+                   .is_current = local_state_.is_current,
+                   .takes_deletes_only = !local_state_.has_room};
+  auto* known = find_asker(from, probe.session);
+  if (known != nullptr) {
+    known->heard_at = now;
+    known->terms = terms_of(from, probe);
+    reply.gives_only = known->gives_only;
+  }
+  const auto differences = reply.verdict == Verdict::differ
+                               ? differences_from(index_, local_state_, probe)
+                               : std::nullopt;
+  if (differences && local_state_.is_large) {
+    reply.differences =
+        static_cast<std::uint32_t>(std::min<std::uint64_t>(*differences, UINT32_MAX));
+  }
+  if (reply.verdict == Verdict::differ && known == nullptr) {
+    if (objection == Objection::crossed) {
+      reply.verdict = Verdict::crossed;
+    } else {
+      // This node can give during a bulk repair, but a peer that lacks little would find nothing.
+      reply.gives_only = objection == Objection::busy;
+      const bool is_useful = !reply.gives_only || lacks_many(probe);
+      const bool is_admitted = is_useful && admit(from, probe, reply, now);
+      if (!is_admitted) reply.verdict = Verdict::busy;
+    }
+  }
+  if (reply.verdict == Verdict::differ) {
+    if (differences && !reply.gives_only)
+      reply.sketch = sketch_opening(index_, probe, *differences);
+    if (reply.sketch) {
+      find_asker(from, probe.session)->has_sketch = true;
+    } else if (auto division = opening_division(index_, probe.basis)) {
+      reply.opening_division.push_back(std::move(*division));
+    }
+    reply.count = index_.root(probe.basis.cut).count;
+    reply.leaves = index_.leaves();
+  }
+  if (reply.verdict == Verdict::equal) remove(from, probe.session);
+  const auto verdict = reply.verdict;
+  effects.push_back(Send{from, std::move(reply)});
+  return verdict;
+}
+
+// Whether the peer lacks many records that this node may give.
+bool Answerer::lacks_many(const Probe& probe) const {
+  const bool may_give_old = local_state_.is_current || local_state_.horizon == core::Hlc{};
+  return may_give_old && index_.root(probe.basis.cut).count > probe.root.count + bulk_records;
+}
+
+bool Answerer::admit(core::NodeId from, const Probe& probe, const ProbeReply& reply,
+                     core::Instant now) {
+  // A peer opens one repair with us at a time. A new one shows that the peer has ended the old one.
+  if (probe.purpose == Purpose::repair) {
+    const auto old = std::ranges::find_if(askers_, [&](const PeerSession& one) {
+      return one.peer == from && one.purpose == Purpose::repair;
+    });
+    if (old != askers_.end()) remove(from, old->session);
+  }
+  const auto same = std::ranges::count_if(askers_, [&](const PeerSession& one) {
+    return one.purpose == probe.purpose && !one.is_paused;
+  });
+  if (static_cast<std::size_t>(same) >= limits::sessions_in_max) return false;
+  const auto ours = index_.root(probe.basis.cut).count;
+  const auto theirs = probe.root.count;
+  const bool gives_bulk = probe.purpose == Purpose::repair && local_state_.is_large &&
+                          records_to_get(theirs, ours, reply.differences) > bulk_records;
+  if (gives_bulk && !giving_.begin_copy(now)) return false;
+  askers_.push_back({.peer = from,
+                     .session = probe.session,
+                     .purpose = probe.purpose,
+                     .heard_at = now,
+                     .terms = terms_of(from, probe),
+                     .gives_only = reply.gives_only,
+                     .records = theirs - std::min(ours, theirs)});
+  if (records_to_get(ours, theirs, reply.differences) > bulk_records) {
+    askers_.back().bulk_until = now + estimate_counts_for;
+  }
+  return true;
+}
+
+Answerer::PeerSession* Answerer::find_asker(core::NodeId peer, SessionId session) {
+  const auto found = std::ranges::find_if(
+      askers_, [&](const PeerSession& one) { return one.peer == peer && one.session == session; });
+  return found == askers_.end() ? nullptr : &*found;
+}
+
+void Answerer::remove(core::NodeId peer, SessionId session) {
+  const auto is_of_it = [&](const auto& one) { return one.peer == peer && one.session == session; };
+  std::erase_if(askers_, is_of_it);
+  std::erase_if(jobs_, is_of_it);
+}
+
+std::size_t Answerer::jobs_of(core::NodeId peer, SessionId session) const {
+  const auto is_of_it = [&](const auto& one) { return one.peer == peer && one.session == session; };
+  return static_cast<std::size_t>(std::ranges::count_if(jobs_, is_of_it));
+}
+
+void Answerer::on_link_down(core::NodeId peer) {
+  const auto askers = askers_;
+  for (const auto& one : askers) {
+    if (one.peer == peer) remove(peer, one.session);
+  }
+}
+
+void Answerer::on_link_paused(core::NodeId peer) {
+  const auto askers = askers_;
+  for (const auto& one : askers) {
+    if (one.peer == peer && one.purpose == Purpose::compare) remove(peer, one.session);
+  }
+  for (auto& one : askers_) one.is_paused |= one.peer == peer;
+}
+
+void Answerer::on_link_up(core::NodeId peer, core::Instant now) {
+  for (auto& one : askers_) {
+    if (one.peer != peer) continue;
+    one.is_paused = false;
+    one.heard_at = now;
+  }
+}
+
+void Answerer::on_link_moved(core::NodeId peer, core::Instant now) {
+  for (auto& one : askers_) {
+    if (one.peer == peer) one.heard_at = now;
+  }
+}
+
+void Answerer::close_repairs(Effects& effects) {
+  const auto askers = askers_;
+  for (const auto& one : askers) {
+    if (one.purpose != Purpose::repair) continue;
+    remove(one.peer, one.session);
+    effects.push_back(Send{one.peer, Abort{one.session}});
+  }
+}
+
+void Answerer::on_time(core::Instant now) {
+  const auto askers = askers_;
+  for (const auto& one : askers) {
+    if (!one.is_paused && now >= one.heard_at + limits::session_patience) {
+      remove(one.peer, one.session);
+    }
+  }
+}
+
+std::optional<core::Instant> Answerer::next_deadline() const {
+  std::optional<core::Instant> next;
+  for (const auto& one : askers_) {
+    const auto at = one.heard_at + limits::session_patience;
+    if (!one.is_paused && (!next || at < *next)) next = at;
+  }
+  return next;
+}
+
+bool Answerer::has_repair_from(core::NodeId peer) const {
+  return std::ranges::any_of(askers_, [&](const PeerSession& one) {
+    return one.peer == peer && one.purpose == Purpose::repair;
+  });
+}
+
+bool Answerer::has_bulk() const {
+  return std::ranges::any_of(askers_, [](const PeerSession& one) {
+    const bool is_bulk = one.records > bulk_records || one.heard_at < one.bulk_until;
+    return one.purpose == Purpose::repair && is_bulk && !one.is_paused;
+  });
+}
+
+// ---- questions --------------------------------------------------------------------------------
+
+core::Result<void> Answerer::on_message(core::NodeId from, Message message, core::Instant now,
+                                        Effects& effects) {
+  const auto session = std::visit([](const auto& one) { return one.session; }, message);
+  auto* asker = find_asker(from, session);
+  if (asker == nullptr) {
+    // The session was never admitted, or was dropped here meanwhile.
+    if (!std::holds_alternative<Abort>(message)) effects.push_back(Send{from, Abort{session}});
+    return {};
+  }
+  if (std::holds_alternative<Abort>(message)) {
+    remove(from, session);
+    return {};
+  }
+  if (jobs_of(from, session) >= jobs_per_session_max) {
+    return fail(Errc::over_limit, "more open questions than the credit allows");
+  }
+  core::Result<void> good = fail(Errc::unexpected, "an answer instead of a question");
+  if (const auto* descend = std::get_if<Descend>(&message)) {
+    good = on(*asker, *descend, now, effects);
+  } else if (auto* pull = std::get_if<Pull>(&message)) {
+    good = on(*asker, std::move(*pull), now, effects);
+  } else if (auto* push = std::get_if<Push>(&message)) {
+    good = on(*asker, std::move(*push), effects);
+  } else if (auto* offer = std::get_if<Offer>(&message)) {
+    good = on(*asker, std::move(*offer), effects);
+  } else if (const auto* more = std::get_if<MoreCells>(&message)) {
+    good = on(*asker, *more, effects);
+  } else if (auto* seek = std::get_if<Seek>(&message)) {
+    good = on(*asker, std::move(*seek), now, effects);
+  }
+  if (good) asker->heard_at = now;
+  return good;
+}
+
+core::Result<void> Answerer::on(const PeerSession& asker, const Descend& descend, core::Instant now,
+                                Effects& effects) {
+  if (auto good = ListJob::check(descend); !good) return good;
+  if (!index_.is_kept(descend.basis.cut)) {
+    effects.push_back(
+        Send{asker.peer,
+             DescendReply{.session = descend.session, .request = descend.request, .gone = true}});
+    return {};
+  }
+  begin<ListJob>(asker, effects, index_, descend, now);
+  return {};
+}
+
+core::Result<void> Answerer::on(const PeerSession& asker, Pull pull, core::Instant now,
+                                Effects& effects) {
+  if (auto good = PullJob::check(pull); !good) return good;
+  if (pull.want == ports::Want::values && asker.purpose == Purpose::compare) {
+    return fail(Errc::unexpected, "a comparison must not ask for values");
+  }
+  if (pull.want == ports::Want::heads && !index_.is_kept(pull.basis.cut)) {
+    effects.push_back(Send{
+        asker.peer, PullReply{.session = pull.session, .request = pull.request, .gone = true}});
+    return {};
+  }
+  begin<PullJob>(asker, effects, index_, std::move(pull), asker.terms, now);
+  return {};
+}
+
+core::Result<void> Answerer::on(PeerSession& asker, Push push, Effects& effects) {
+  if (asker.purpose == Purpose::compare) return fail(Errc::unexpected, "a push in a comparison");
+  for (const auto& [key, record] : push.records) {
+    if (!core::is_encoded_key(key)) {
+      return fail(Errc::malformed, "a record with a malformed key");
+    }
+  }
+  asker.records += push.records.size();
+  begin<PushJob>(asker, effects, asker.peer, std::move(push), asker.terms);
+  return {};
+}
+
+core::Result<void> Answerer::on(const PeerSession& asker, Offer offer, Effects& effects) {
+  if (auto good = OfferJob::check(offer); !good) return good;
+  if (asker.purpose == Purpose::compare || !asker.terms.are_we_current ||
+      asker.terms.is_peer_current) {
+    return fail(Errc::unexpected, "an offer must go from a node that is behind to a current one");
+  }
+  begin<OfferJob>(asker, effects, index_, std::move(offer), asker.terms);
+  return {};
+}
+
+core::Result<void> Answerer::on(const PeerSession& asker, const MoreCells& more, Effects& effects) {
+  if (!asker.has_sketch) return fail(Errc::unexpected, "cells in a session without a sketch");
+  if (more.of_keys.to > limits::sketch_cells_max || more.of_pieces.to > limits::piece_cells_max) {
+    return fail(Errc::over_limit, "more cells than a sketch can have");
+  }
+  auto cells = cells_of(index_, more);
+  CellsReply reply{.session = more.session, .request = more.request, .gone = !cells};
+  std::span<const merkle::SketchCell> left;
+  if (cells) {
+    reply.cells.of_pieces = std::move(cells->of_pieces);
+    left = cells->of_keys;
+  }
+  do {
+    const auto part = left.first(std::min(left.size(), limits::cells_per_message_max));
+    left = left.subspan(part.size());
+    reply.cells.of_keys.assign(part.begin(), part.end());
+    effects.push_back(Send{asker.peer, reply});
+    reply.cells.of_pieces.clear();
+  } while (!left.empty());
+  return {};
+}
+
+core::Result<void> Answerer::on(const PeerSession& asker, Seek seek, core::Instant now,
+                                Effects& effects) {
+  if (!asker.has_sketch || asker.purpose == Purpose::compare) {
+    return fail(Errc::unexpected, "a search in a session without a sketch");
+  }
+  if (auto good = SeekJob::check(seek); !good) return good;
+  const auto job = std::ranges::find_if(jobs_, [&](const Job& one) {
+    return one.peer == asker.peer && one.session == asker.session &&
+           std::holds_alternative<SeekJob>(one.work);
+  });
+  if (job == jobs_.end()) {
+    // Without keys it is complete at once: the search has ended while the question was on its way.
+    begin<SeekJob>(asker, effects, index_, std::move(seek), now);
+    return {};
+  }
+  if (auto good = std::get<SeekJob>(job->work).on_question(seek, now); !good) return good;
+  go_on(job, effects);
+  return {};
+}
+
+// ---- jobs -------------------------------------------------------------------------------------
+
+template <typename Work, typename... Arguments>
+void Answerer::begin(const PeerSession& asker, Effects& effects, Arguments&&... arguments) {
+  go_on(jobs_.emplace(jobs_.end(), asker, std::in_place_type<Work>,
+                      std::forward<Arguments>(arguments)...),
+        effects);
+}
+
+// Requests from the store what the job needs next, or sends its answer and removes it.
+void Answerer::go_on(std::list<Job>::iterator job, Effects& effects) {
+  std::visit(
+      [&](auto& work) {
+        while (work.is_done()) {
+          effects.push_back(Send{job->peer, work.take_reply()});
+          if (goes_on(work)) continue;
+          jobs_.erase(job);
+          return;
+        }
+        work.ask(effects, [this, job, &work](core::Instant now, Effects& next) {
+          work.take_answers(now);
+          go_on(job, next);
+        });
+      },
+      job->work);
+}
+
+void Answerer::PushJob::ask(Effects& effects, const Done<>& go_on) {
+  const auto take = [this, go_on](core::Instant now, Effects& next, std::uint64_t count) {
+    taken = count;
+    go_on(now, next);
+  };
+  effects.push_back(Merge{peer, std::move(push.records), terms, lifetime.guard(take)});
+}
+
+}

@@ -1,0 +1,130 @@
+#include "reconcile/responder/list_job.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "reconcile/common/division.h"
+#include "reconcile/common/size.h"
+
+namespace starling::reconcile {
+namespace {
+
+namespace limits = core::limits;
+using core::Errc;
+using core::fail;
+
+// Limits of one answer. When they are reached, further pieces are named but not cut, and lists are
+// left out; the peer asks again.
+constexpr std::size_t reply_bytes_max = 2 * limits::batch_bytes_max;
+constexpr std::size_t items_max = limits::entries_per_message_max - limits::batch_records_max;
+
+// Tells the peer that the range differs but was not cut.
+Division name_only(core::Range range) {
+  return {.range = std::move(range), .level = 0, .fingerprints = {0}};
+}
+
+}
+
+core::Result<void> ListJob::check(const Descend& descend) {
+  const auto tree = core::all_keys();
+  for (const auto& division : descend.divisions) {
+    if (auto good = reconcile::check(division); !good) return good;
+    if (division.range.begin < tree.begin || division.range.end > tree.end) {
+      return fail(Errc::malformed, "a division outside the tree");
+    }
+  }
+  for (const auto& range : descend.to_list) {
+    if (range.is_empty() || range.begin < tree.begin || range.end > tree.end) {
+      return fail(Errc::malformed, "a range outside the tree");
+    }
+  }
+  if (descend.divisions.size() + descend.to_list.size() > limits::ranges_per_message_max) {
+    return fail(Errc::over_limit, "too many ranges in one question");
+  }
+  return {};
+}
+
+ListJob::ListJob(const merkle::Index& index, const Descend& descend, core::Instant now)
+    : index_{index},
+      basis_{descend.basis},
+      reply_{.session = descend.session, .request = descend.request},
+      chunks_left_{descend.to_list.size() + limits::answer_spare_chunks},
+      late_at_{now + limits::answer_time} {
+  auto still_to_come = descend.divisions.size() + descend.to_list.size();
+  for (const auto& division : descend.divisions) compare(division, --still_to_come);
+  for (const auto& range : descend.to_list) list(range, true);
+}
+
+// Every range of the question needs at least one entry in the answer.
+bool ListJob::has_room(std::size_t still_to_come) const {
+  return reply_.divisions.size() + listings_.size() + still_to_come + 1 <
+             limits::ranges_per_message_max &&
+         bytes_ < reply_bytes_max;
+}
+
+void ListJob::compare(const Division& theirs, std::size_t still_to_come) {
+  const auto pieces = differing(index_, theirs, theirs.level, basis_, Width::whole);
+  for (const auto& piece : pieces) {
+    if (!has_room(still_to_come)) {
+      reply_.divisions.push_back(name_only({piece.range.begin, pieces.back().range.end}));
+      return;
+    }
+    auto division = divide(index_, piece, basis_);
+    if (division) {
+      bytes_ += size_of(*division);
+      reply_.divisions.push_back(std::move(*division));
+    } else {
+      list(piece.range, false);
+    }
+  }
+}
+
+void ListJob::list(core::Range range, bool was_asked) {
+  bytes_ += size_of(range);
+  if (!was_asked) ++chunks_left_;
+  listings_.add(std::move(range));
+  were_asked_.push_back(was_asked);
+}
+
+void ListJob::take_answers(core::Instant now) {
+  if (!index_.is_kept(basis_.cut)) {
+    reply_ = {.session = reply_.session, .request = reply_.request, .gone = true};
+    while (!listings_.is_empty()) listings_.drop_front();
+    return;
+  }
+  while (auto chunk = listings_.take()) take_chunk(std::move(*chunk), now);
+}
+
+void ListJob::take_chunk(Listings::Chunk chunk, core::Instant now) {
+  std::vector<merkle::KeyHead> newest;
+  newest.reserve(chunk.listing.records.size());
+  for (auto& listed : chunk.listing.records) {
+    newest.push_back({std::move(listed.key), listed.record.head});
+  }
+  ItemList list{.range = chunk.listing.covered};
+  for (const auto& [key, head] : index_.as_of(list.range, std::move(newest), basis_.cut)) {
+    list.items.push_back({.key = short_hash(index_.digest_key().key_hash(key)),
+                          .hlc = head.stamp.hlc,
+                          .rest = merkle::rest_hash(head)});
+  }
+  items_ += list.items.size();
+  --chunks_left_;
+  reply_.lists.push_back(std::move(list));
+  if (chunk.is_whole) were_asked_.pop_front();
+  const bool is_full = items_ >= items_max || chunks_left_ == 0 || now >= late_at_ ||
+                       reply_.divisions.size() + reply_.lists.size() + listings_.size() >=
+                           limits::ranges_per_message_max;
+  if (is_full) stop_listing();
+}
+
+// The peer asks again for ranges that it wanted listed. All other ranges must be named to it.
+void ListJob::stop_listing() {
+  while (!listings_.is_empty()) {
+    if (!were_asked_.front()) reply_.divisions.push_back(name_only(listings_.front()));
+    listings_.drop_front();
+    were_asked_.pop_front();
+  }
+}
+
+}

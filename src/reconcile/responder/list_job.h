@@ -1,0 +1,46 @@
+#pragma once
+// Answers one Descend: compares its divisions at once, and lists ranges from the store.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <vector>
+
+#include "core/result.h"
+#include "core/time.h"
+#include "merkle/index.h"
+#include "reconcile/common/listings.h"
+#include "reconcile/common/messages.h"
+
+namespace starling::reconcile {
+
+class ListJob {
+ public:
+  // `descend` has passed check(), and the index keeps its cut.
+  ListJob(const merkle::Index& index, const Descend& descend, core::Instant now);
+  static core::Result<void> check(const Descend& descend);
+
+  void ask(Effects& effects, const Done<>& go_on) { listings_.ask(effects, go_on); }
+  void take_answers(core::Instant now);
+  bool is_done() const { return listings_.is_empty(); }
+  DescendReply take_reply() { return std::move(reply_); }
+
+ private:
+  void compare(const Division& theirs, std::size_t still_to_come);
+  bool has_room(std::size_t still_to_come) const;
+  void list(core::Range range, bool was_asked);
+  void take_chunk(Listings::Chunk chunk, core::Instant now);
+  void stop_listing();
+
+  const merkle::Index& index_;
+  Basis basis_;
+  DescendReply reply_;
+  std::size_t bytes_ = 0;
+  std::size_t items_ = 0;
+  std::size_t chunks_left_;
+  core::Instant late_at_;  // An incomplete answer is sent at this time: cuts last only seconds.
+  Listings listings_;
+  std::deque<bool> were_asked_;  // One for each range of listings_.
+};
+
+}

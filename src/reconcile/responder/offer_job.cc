@@ -1,0 +1,83 @@
+#include "reconcile/responder/offer_job.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/key.h"
+#include "core/limits.h"
+
+namespace starling::reconcile {
+
+namespace limits = core::limits;
+using core::Errc;
+using core::fail;
+
+core::Result<void> OfferJob::check(const Offer& offer) {
+  if (offer.heads.size() > limits::offer_heads_max) {
+    return fail(Errc::over_limit, "too many heads in one offer");
+  }
+  const auto tree = core::all_keys();
+  for (const auto& [key, head] : offer.heads) {
+    if (!core::is_encoded_key(key) || !tree.contains(key)) {
+      return fail(Errc::malformed, "an offered key is malformed or not in the tree");
+    }
+  }
+  if (!std::ranges::is_sorted(offer.heads, {}, &merkle::KeyHead::key)) {
+    return fail(Errc::malformed, "the offered keys are out of order");
+  }
+  return {};
+}
+
+// Keys of the same leaf share one listing.
+OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::RepairTerms& terms)
+    : index_{index}, offer_{std::move(offer)} {
+  core::Range range;
+  for (const auto& [key, head] : offer_.heads) {
+    keeps_.push_back(!terms.may_decide_on(head));
+    const core::Range extended{range.begin, key + '\0'};
+    if (!range.is_empty() && !index_.top_level(extended)) {
+      range = extended;
+      continue;
+    }
+    if (!range.is_empty()) listings_.add(std::move(range));
+    range = {key, key + '\0'};
+  }
+  if (!range.is_empty()) listings_.add(std::move(range));
+}
+
+void OfferJob::take_answers(core::Instant) {
+  while (auto chunk = listings_.take()) take_chunk(chunk->listing);
+}
+
+void OfferJob::take_chunk(const ports::Listing& listing) {
+  for (const auto& [key, record, bytes] : listing.records) {
+    if (!index_.has_passed(key, record.head)) keep(key, &record.head);
+  }
+  // A record that we hold but cannot read must not make the peer drop its copy.
+  for (const auto& key : listing.corrupt) keep(key, nullptr);
+}
+
+// Lets the peer keep its record, unless ours is older. Null: our version is unknown.
+void OfferJob::keep(core::BytesView key, const core::RecordHead* ours) {
+  const auto offered = std::ranges::equal_range(offer_.heads, key, {}, &merkle::KeyHead::key);
+  for (auto at = offered.begin(); at != offered.end(); ++at) {
+    if (ours != nullptr && *ours < at->head) continue;
+    const auto place = static_cast<std::size_t>(at - offer_.heads.begin());
+    keeps_[place] = true;
+    if (ours == nullptr) unreadable_.push_back(static_cast<std::uint32_t>(place));
+  }
+}
+
+OfferReply OfferJob::take_reply() {
+  OfferReply reply{.session = offer_.session, .request = offer_.request};
+  for (std::size_t place = 0; place < keeps_.size(); ++place) {
+    if (!keeps_[place]) reply.leave.push_back(static_cast<std::uint32_t>(place));
+  }
+  std::ranges::sort(unreadable_);
+  const auto repeated = std::ranges::unique(unreadable_);
+  unreadable_.erase(repeated.begin(), repeated.end());
+  reply.unreadable = std::move(unreadable_);
+  return reply;
+}
+
+}

@@ -1,0 +1,40 @@
+#pragma once
+// Answers one Offer of a peer that is behind: this node is current and decides which of the offered
+// records leave the peer's tree. Records that our tree leaves out count as absent, because every
+// member knows of their deletion.
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "core/result.h"
+#include "core/time.h"
+#include "merkle/index.h"
+#include "reconcile/common/listings.h"
+#include "reconcile/common/messages.h"
+
+namespace starling::reconcile {
+
+class OfferJob {
+ public:
+  // `offer` has passed check().
+  OfferJob(const merkle::Index& index, Offer offer, const stability::RepairTerms& terms);
+  static core::Result<void> check(const Offer& offer);
+
+  void ask(Effects& effects, const Done<>& go_on) { listings_.ask(effects, go_on); }
+  void take_answers(core::Instant now);
+  bool is_done() const { return listings_.is_empty(); }
+  OfferReply take_reply();
+
+ private:
+  void take_chunk(const ports::Listing& listing);
+  void keep(core::BytesView key, const core::RecordHead* ours);
+
+  const merkle::Index& index_;
+  Offer offer_;
+  std::vector<bool> keeps_;                // For each head: whether it stays in the peer's tree.
+  std::vector<std::uint32_t> unreadable_;  // Indexes of heads.
+  Listings listings_;
+};
+
+}

@@ -1,0 +1,110 @@
+#include "reconcile/responder/seek_job.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "reconcile/common/pieces.h"
+
+namespace starling::reconcile {
+namespace {
+
+namespace limits = core::limits;
+using core::Errc;
+using core::fail;
+
+std::vector<core::Range> ranges_to_search(const merkle::Index& index, const Seek& seek) {
+  if (seek.pieces.empty()) return {core::all_keys()};
+  // A tree that is being counted again may keep no cut.
+  if (!index.is_kept(index.newest_cut())) return {};
+  const auto pieces = Pieces::of(index, seek.level, index.newest_cut());
+  return pieces ? pieces->ranges_at(seek.pieces) : std::vector<core::Range>{};
+}
+
+}
+
+core::Result<void> SeekJob::check(const Seek& seek) {
+  if (seek.keys.size() > limits::sketch_cells_max || seek.pieces.size() > limits::piece_cells_max) {
+    return fail(Errc::over_limit, "a search for more than a sketch can tell");
+  }
+  return {};
+}
+
+SeekJob::SeekJob(const merkle::Index& index, Seek first, core::Instant now)
+    : index_{index},
+      session_{first.session},
+      search_{index, ranges_to_search(index, first), std::move(first.keys)},
+      questions_{{first.request, first.bytes_max}},
+      now_{now} {
+  begin_answer();
+}
+
+core::Result<void> SeekJob::on_question(const Seek& seek, core::Instant now) {
+  if (!seek.keys.empty()) return fail(Errc::unexpected, "a second search in one session");
+  if (questions_.size() >= limits::session_credit) {
+    return fail(Errc::over_limit, "more open questions than the credit allows");
+  }
+  now_ = now;
+  questions_.push_back({seek.request, seek.bytes_max});
+  if (questions_.size() == 1) begin_answer();
+  return {};
+}
+
+void SeekJob::begin_answer() {
+  const auto bytes = questions_.front().bytes_max;
+  found_.set_batch_bytes(bytes == 0 ? limits::batch_bytes_max
+                                    : std::min(bytes, limits::batch_bytes_max));
+  late_at_ = now_ + limits::answer_time;
+}
+
+void SeekJob::take_answers(core::Instant now) {
+  now_ = now;
+  while (auto found = search_.take()) {
+    for (auto& one : *found) found_.offer({std::move(one.key), one.value_bytes});
+  }
+}
+
+bool SeekJob::is_answer_due() const {
+  return !questions_.empty() && !is_fetching_ &&
+         (search_.is_done() || found_.has_full_batch() || now_ >= late_at_);
+}
+
+void SeekJob::ask(Effects& effects, const Done<>& go_on) {
+  if (is_answer_due()) {
+    std::vector<core::Bytes> keys;
+    for (auto& offer : found_.take_batch()) keys.push_back(std::move(offer.key));
+    is_fetching_ = true;
+    auto take = [this, keys, go_on](core::Instant now, Effects& next,
+                                    Fetch::Records records) mutable {
+      on_fetched(std::move(keys), std::move(records));
+      go_on(now, next);
+    };
+    effects.push_back(Fetch{std::move(keys), lifetime_.guard(std::move(take))});
+  }
+  if (!found_.has_full_batch()) search_.ask(effects, go_on);
+}
+
+void SeekJob::on_fetched(std::vector<core::Bytes> keys, Fetch::Records records) {
+  std::vector<ports::KeyedRecord> batch;
+  for (std::size_t i = 0; i < std::min(keys.size(), records.size()); ++i) {
+    // Corrupt records count as missing and are never sent.
+    if (!records[i] || index_.has_passed(keys[i], records[i]->head)) continue;
+    batch.push_back({std::move(keys[i]), std::move(*records[i])});
+  }
+  fetched_ = found_.fit(std::move(batch), 0);
+  is_fetching_ = false;
+}
+
+bool SeekJob::is_done() const {
+  return fetched_.has_value() || (is_answer_due() && found_.waiting() == 0);
+}
+
+SeekReply SeekJob::take_reply() {
+  SeekReply reply{session_, questions_.front().request, is_complete()};
+  if (fetched_) reply.records = *std::exchange(fetched_, std::nullopt);
+  questions_.pop_front();
+  if (!questions_.empty()) begin_answer();
+  return reply;
+}
+
+}
