@@ -314,7 +314,7 @@ struct Hello {
   # answers these with an empty frame, or with a refusal.
   refusal @8 :Text;
   # Not empty: the sender refuses the link, and the stream ends. One of the words in
-  # src/node/greeting.cc: the receiver shows a text of its own, never one of the sender's.
+  # src/node/api/greeting.cc: the receiver shows a text of its own, never one of the sender's.
   pass @9 :Data;
   # Not empty: the sender has an invitation of the receiver and asks to become a member. Answered by
   # a Welcome, which ends the stream.

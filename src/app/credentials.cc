@@ -15,7 +15,7 @@
 #include "config/text_file.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
-#include "node/options.h"
+#include "node/api/options.h"
 #include "store/durable_files.h"
 
 namespace starling::app {

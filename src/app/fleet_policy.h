@@ -14,7 +14,7 @@
 #include "figures/measurements.h"
 #include "identity/node_key.h"
 #include "net/worker_pool.h"
-#include "node/event.h"
+#include "node/api/event.h"
 #include "policy/book.h"
 #include "policy/corrector.h"
 #include "ports/store.h"

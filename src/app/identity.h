@@ -6,7 +6,7 @@
 
 #include "core/ids.h"
 #include "core/result.h"
-#include "node/options.h"
+#include "node/api/options.h"
 #include "ports/store.h"
 
 namespace starling::app {

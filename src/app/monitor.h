@@ -12,7 +12,7 @@
 #include "core/time.h"
 #include "figures/history.h"
 #include "figures/monitor_json.h"
-#include "node/event.h"
+#include "node/api/event.h"
 
 namespace starling::app {
 

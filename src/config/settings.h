@@ -13,7 +13,7 @@
 #include "core/time.h"
 #include "identity/tls.h"
 #include "net/address.h"
-#include "node/local_api.h"
+#include "node/api/local_api.h"
 
 namespace starling::config {
 

@@ -12,8 +12,8 @@
 
 #include "core/ids.h"
 #include "figures/measurements.h"
-#include "node/local_api.h"
-#include "node/status.h"
+#include "node/api/local_api.h"
+#include "node/api/status.h"
 #include "ports/store.h"
 
 namespace starling::figures {

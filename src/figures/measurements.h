@@ -11,7 +11,7 @@
 
 #include "core/ids.h"
 #include "core/time.h"
-#include "node/status.h"
+#include "node/api/status.h"
 #include "policy/compliance.h"
 
 namespace starling::figures {

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/status.h"
+#include "node/api/status.h"
 #include "policy/book.h"
 #include "ports/store.h"
 

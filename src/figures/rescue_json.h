@@ -6,7 +6,7 @@
 
 #include "core/stamp.h"
 #include "figures/json.h"
-#include "node/local_api.h"
+#include "node/api/local_api.h"
 
 namespace starling::figures {
 

@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "node/status.h"
+#include "node/api/status.h"
 #include "policy/book.h"
 #include "policy/keeper.h"
 

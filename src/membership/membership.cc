@@ -284,7 +284,7 @@ void Membership::raise_incarnation(std::uint64_t above, Effects& effects) {
 }
 
 // Two processes with copies of one store would otherwise raise the incarnation against each other
-// until a link shows that there are two (node/greeting.h). A claim alone does not prove it.
+// until a link shows that there are two (node/api/greeting.h). A claim alone does not prove it.
 bool Membership::may_correct_address(core::Instant now) {
   if (corrected_at_ && now < *corrected_at_ + correction_pause) return false;
   corrected_at_ = now;

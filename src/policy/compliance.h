@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "core/time.h"
-#include "node/status.h"
+#include "node/api/status.h"
 #include "policy/specification.h"
 
 namespace starling::policy {

@@ -6,8 +6,8 @@
 #include <optional>
 #include <utility>
 
-#include "node/conflict_watch.h"
-#include "node/event.h"
+#include "node/api/conflict_watch.h"
+#include "node/api/event.h"
 #include "policy/book.h"
 #include "policy/keeper.h"
 

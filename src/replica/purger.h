@@ -7,7 +7,8 @@
 //                  └────────── is_stepping ─────────┘
 //
 // The store lists the records (ListPurgeable). A record that has changed since the listing is
-// another version and stays. The horizon itself is decided elsewhere (node/horizon_tracker.h).
+// another version and stays. The horizon itself is decided elsewhere
+// (node/horizon/horizon_tracker.h).
 
 #include <cstdint>
 #include <optional>

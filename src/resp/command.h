@@ -8,7 +8,7 @@
 #include <string_view>
 #include <variant>
 
-#include "node/local_api.h"
+#include "node/api/local_api.h"
 #include "resp/numbers.h"
 #include "resp/reply.h"
 #include "resp/service.h"

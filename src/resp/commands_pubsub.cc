@@ -1,5 +1,6 @@
 // Messages between applications: SUBSCRIBE, PUBLISH and their kin. A message reaches the
-// subscribers of this node, and of all members that are linked now (node/publications.h).
+// subscribers of this node, and of all members that are linked now
+// (node/replication/publications.h).
 
 #include <algorithm>
 #include <span>

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "core/bytes.h"
-#include "node/effect.h"
+#include "node/api/effect.h"
 #include "resp/subscriptions.h"
 
 namespace starling::resp {

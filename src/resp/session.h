@@ -16,7 +16,7 @@
 #include "core/limits.h"
 #include "core/stamp.h"
 #include "core/time.h"
-#include "node/local_api.h"
+#include "node/api/local_api.h"
 #include "resp/reply.h"
 #include "resp/resp_parser.h"
 

@@ -18,8 +18,8 @@
 
 #include "core/bytes.h"
 #include "core/limits.h"
-#include "node/event.h"
-#include "node/local_api.h"
+#include "node/api/event.h"
+#include "node/api/local_api.h"
 #include "resp/reply.h"
 
 namespace starling::resp {

@@ -38,7 +38,7 @@ struct ClockVerdict {
   enum class Kind : std::uint8_t {
     agreed,     // Nothing is to be done.
     unclear,    // Our wall clock may be the wrong one: refuse writes.
-    soon,       // Only of node/clock_watch.h: a decision is made within seconds.
+    soon,       // Only of node/clock/clock_watch.h: a decision is made within seconds.
     go_on,      // The common clock moves forward by `by`, to our newest stamps.
     follow,     // It moves forward by `by`, to that of the other members.
     give_way,   // It moves back by `by`: most members have a lower one.

@@ -1,6 +1,6 @@
 #pragma once
 // Datagrams to all hosts of a local network, by which members find each other when their addresses
-// have changed (node/discovery.h).
+// have changed (node/overlay/discovery.h).
 //
 //   id of the cluster's beacons (6 bytes) · code (16)
 //

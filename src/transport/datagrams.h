@@ -12,7 +12,7 @@
 #include "core/result.h"
 #include "net/event_loop.h"
 #include "net/udp_socket.h"
-#include "node/effect.h"
+#include "node/api/effect.h"
 #include "transport/beacons.h"
 #include "transport/counters.h"
 #include "transport/name_cache.h"

@@ -21,7 +21,7 @@
 // All this is encrypted, and each end knows the key of the other
 // before it reads the hello. An end that does not know that key asks for vouchers in its own hello.
 // The end that dialled answers them with an empty frame, or with a refusal.
-// node/greeting.h decides about a hello; README.md says what a peer can cause before that.
+// node/api/greeting.h decides about a hello; README.md says what a peer can cause before that.
 
 #include <memory>
 #include <optional>
@@ -35,7 +35,7 @@
 #include "net/byte_stream.h"
 #include "net/event_loop.h"
 #include "net/watches.h"
-#include "node/greeting.h"
+#include "node/api/greeting.h"
 #include "transport/counters.h"
 #include "transport/framing.h"
 #include "transport/link_buffer.h"

@@ -6,7 +6,7 @@
 #include "core/bytes.h"
 #include "identity/tls.h"
 #include "net/worker_pool.h"
-#include "node/event.h"
+#include "node/api/event.h"
 #include "transport/sealed_channels.h"
 #include "wire/hello.h"
 

@@ -11,7 +11,7 @@
 #include "core/bytes.h"
 #include "core/ids.h"
 #include "core/result.h"
-#include "node/messages.h"
+#include "node/api/messages.h"
 #include "wire/hello.h"
 
 namespace starling::wire {

@@ -8,7 +8,7 @@
 
 #include "core/bytes.h"
 #include "core/ids.h"
-#include "node/greeting.h"
+#include "node/api/greeting.h"
 
 namespace starling::wire {
 

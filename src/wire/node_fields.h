@@ -3,7 +3,7 @@
 // written and checked in codec.cc.
 
 #include "core/limits.h"
-#include "node/messages.h"
+#include "node/api/messages.h"
 #include "wire/common_fields.h"
 #include "wire/description.h"
 #include "wire/gossip_fields.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "core/key.h"
-#include "node/messages.h"
+#include "node/api/messages.h"
 #include "wire/codec.h"
 
 namespace starling::golden {

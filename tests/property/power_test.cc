@@ -19,7 +19,7 @@
 
 #include "core/little_endian.h"
 #include "merkle/index.h"
-#include "node/options.h"
+#include "node/api/options.h"
 #include "store/rocks_store.h"
 #include "support/fault_disk.h"
 #include "support/heads.h"

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/comparison.h"
-#include "node/status.h"
+#include "node/api/comparison.h"
+#include "node/api/status.h"
 #include "sim/checkers.h"
 
 namespace starling::sim {

@@ -11,8 +11,8 @@
 
 #include "merkle/hash.h"
 #include "merkle/summary.h"
-#include "node/messages.h"
-#include "node/status.h"
+#include "node/api/messages.h"
+#include "node/api/status.h"
 #include "sim/history.h"
 
 namespace starling::sim {

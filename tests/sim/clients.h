@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "core/prng.h"
-#include "node/effect.h"
-#include "node/event.h"
+#include "node/api/effect.h"
+#include "node/api/event.h"
 #include "sim/checkers.h"
 #include "sim/history.h"
 #include "sim/plan.h"

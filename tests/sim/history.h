@@ -11,7 +11,7 @@
 
 #include "core/bytes.h"
 #include "core/stamp.h"
-#include "node/local_api.h"
+#include "node/api/local_api.h"
 #include "ports/store.h"
 
 namespace starling::sim {

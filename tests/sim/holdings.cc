@@ -7,7 +7,7 @@
 #include "core/key.h"
 #include "core/little_endian.h"
 #include "membership/roster.h"
-#include "node/options.h"
+#include "node/api/options.h"
 #include "sim/checkers.h"
 #include "sim/sibling_book.h"
 #include "types/share.h"

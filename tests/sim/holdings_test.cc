@@ -6,7 +6,7 @@
 
 #include "core/key.h"
 #include "core/little_endian.h"
-#include "node/options.h"
+#include "node/api/options.h"
 #include "support/rosters.h"
 #include "types/share.h"
 

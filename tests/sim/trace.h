@@ -6,7 +6,7 @@
 #include "core/bytes.h"
 #include "core/prng.h"
 #include "merkle/hash.h"
-#include "node/event.h"
+#include "node/api/event.h"
 
 namespace starling::sim {
 

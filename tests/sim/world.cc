@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "membership/roster.h"
-#include "node/options.h"
+#include "node/api/options.h"
 #include "transport/link_pool.h"
 #include "wire/codec.h"
 

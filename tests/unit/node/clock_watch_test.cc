@@ -1,4 +1,4 @@
-#include "node/clock_watch.h"
+#include "node/clock/clock_watch.h"
 
 #include <doctest/doctest.h>
 

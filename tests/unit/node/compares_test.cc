@@ -1,4 +1,4 @@
-#include "node/compares.h"
+#include "node/inspect/compares.h"
 
 #include <doctest/doctest.h>
 

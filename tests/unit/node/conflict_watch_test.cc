@@ -1,4 +1,4 @@
-#include "node/conflict_watch.h"
+#include "node/api/conflict_watch.h"
 
 #include <doctest/doctest.h>
 

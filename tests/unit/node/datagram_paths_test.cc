@@ -1,4 +1,4 @@
-#include "node/datagram_paths.h"
+#include "node/overlay/datagram_paths.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "node/greeting.h"
+#include "node/api/greeting.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "node/horizon_tracker.h"
+#include "node/horizon/horizon_tracker.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "node/horizon_watch.h"
+#include "node/horizon/horizon_watch.h"
 
 #include <doctest/doctest.h>
 

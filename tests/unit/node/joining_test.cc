@@ -1,4 +1,4 @@
-#include "node/joining.h"
+#include "node/roster/joining.h"
 
 #include <doctest/doctest.h>
 

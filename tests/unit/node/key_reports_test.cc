@@ -1,4 +1,4 @@
-#include "node/key_reports.h"
+#include "node/inspect/key_reports.h"
 
 #include <doctest/doctest.h>
 

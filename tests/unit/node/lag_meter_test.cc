@@ -1,4 +1,4 @@
-#include "node/lag_meter.h"
+#include "node/replication/lag_meter.h"
 
 #include <doctest/doctest.h>
 

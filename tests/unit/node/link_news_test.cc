@@ -1,4 +1,4 @@
-#include "node/link_news.h"
+#include "node/overlay/link_news.h"
 
 #include <doctest/doctest.h>
 

@@ -1,11 +1,11 @@
-#include "node/links.h"
+#include "node/context/links.h"
 
 #include <doctest/doctest.h>
 
 #include <algorithm>
 #include <string>
 
-#include "node/discovery.h"
+#include "node/overlay/discovery.h"
 
 namespace starling::node::links_test {
 namespace {

@@ -1,4 +1,4 @@
-#include "node/local_calls.h"
+#include "node/calls/local_calls.h"
 
 #include <doctest/doctest.h>
 

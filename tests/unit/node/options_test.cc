@@ -1,4 +1,4 @@
-#include "node/options.h"
+#include "node/api/options.h"
 
 #include <doctest/doctest.h>
 

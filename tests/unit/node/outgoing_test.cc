@@ -1,4 +1,4 @@
-#include "node/outgoing.h"
+#include "node/context/outgoing.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "node/publications.h"
+#include "node/replication/publications.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "node/questions.h"
+#include "node/inspect/questions.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "node/refused_peers.h"
+#include "node/overlay/refused_peers.h"
 
 #include <doctest/doctest.h>
 

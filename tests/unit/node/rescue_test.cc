@@ -1,4 +1,4 @@
-#include "node/rescue.h"
+#include "node/inspect/rescue.h"
 
 #include <doctest/doctest.h>
 

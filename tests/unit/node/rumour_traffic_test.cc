@@ -1,4 +1,4 @@
-#include "node/rumour_traffic.h"
+#include "node/replication/rumour_traffic.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "node/sessions.h"
+#include "node/replication/sessions.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "node/waits.h"
+#include "node/replication/waits.h"
 
 #include <doctest/doctest.h>
 

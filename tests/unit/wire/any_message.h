@@ -15,7 +15,7 @@
 
 #include "core/key.h"
 #include "core/limits.h"
-#include "node/messages.h"
+#include "node/api/messages.h"
 #include "wire/common_fields.h"
 #include "wire/gossip_fields.h"
 #include "wire/hello.h"

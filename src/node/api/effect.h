@@ -1,0 +1,122 @@
+#pragma once
+// All effects that a node can request. A driver performs them at once and in the given order:
+// effects that depend on the disk are held back inside the node until they are safe.
+
+#include <cstdint>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "core/notice.h"
+#include "node/api/event.h"
+#include "node/api/local_api.h"
+#include "replica/request.h"
+
+namespace starling::node {
+
+struct SendDatagram {
+  core::NodeId peer;
+  membership::Address to;
+  Datagram datagram;
+};
+
+// Send over the link to `peer`. Without a link, the transport drops the frame and counts it.
+struct SendFrame {
+  core::NodeId peer;
+  Frame frame;
+};
+
+// Look for a node at this address, and reconnect until Undial. Names are resolved at every attempt.
+// While there is a link to `peer`, no matter where, it is not looked for. Several nodes may be
+// looked for at one address.
+struct Dial {
+  membership::Address address;
+  core::NodeId peer;  // Zero: whichever node is there.
+};
+struct Undial {
+  membership::Address address;
+  core::NodeId peer;  // As dialled.
+};
+// Tell all hosts of the local networks that a member is here (node/overlay/discovery.h).
+struct SendBeacon {};
+// Close the link: the peer has violated the protocol or does not answer.
+struct DropLink {
+  core::NodeId peer;
+  std::string reason;
+  // The peer was forgotten, or has another key. Datagrams from it are not accepted any more either,
+  // whether it has a link or not.
+  bool is_forgotten = false;
+};
+
+// Requests to the store.
+using replica::FetchRecords;
+using replica::ListConflicts;
+using replica::ListPurgeable;
+using replica::ListRange;
+using replica::ListRescued;
+using replica::SyncStore;
+using replica::WriteBatch;
+
+// The store has a new identity or horizon. The process must shut down without telling its peers
+// that it leaves, and start again. `reason` is a text for the operator.
+struct RestartProcess {
+  std::string reason;
+  core::Severity severity = core::Severity::alarm;
+};
+
+// The store has the hash of this node's new key, so links may use the key.
+struct KeyInForce {};
+
+// A member has published this, and an application of this node wants to hear it.
+struct Published {
+  core::Bytes channel;
+  core::Bytes text;
+  bool is_sharded = false;
+};
+
+// These keys have changed, by a client, a peer or time, and the store has them. A change that was
+// replaced before is left out. Only while an application wants to hear of changes.
+struct KeysChanged {
+  enum class How : std::uint8_t {
+    created,
+    written,
+    deleted,
+    expired,
+    expiry_set,
+    expiry_removed,
+    // Of one or more elements of the key.
+    element_written,
+    element_removed,
+    incremented,
+    field_expired,
+    field_expiry_set,
+    field_expiry_removed,
+  };
+  struct Change {
+    core::Bytes key;  // Encoded.
+    How how;
+    std::uint64_t expiry_ms = 0;
+    types::Type type = types::Type::string;  // Of the elements or shares that have changed.
+  };
+  std::vector<Change> changes;
+  // Other keys may read differently, too: the rules for conflicts have changed, or too many keys
+  // have expired.
+  bool has_more = false;
+
+  bool is_empty() const { return changes.empty() && !has_more; }
+};
+
+// An answer to an application: call `answer` with it. Answers may come in another order than the
+// calls; the API layer puts the replies of a connection in order.
+struct Reply {
+  OnReply answer;
+  LocalReply reply;
+};
+
+using Effect =
+    std::variant<SendDatagram, SendFrame, Dial, Undial, SendBeacon, DropLink, WriteBatch, SyncStore,
+                 FetchRecords, ListRange, ListPurgeable, ListRescued, ListConflicts, RestartProcess,
+                 KeyInForce, Reply, AnswersDue, Published, KeysChanged, core::Notice>;
+using Effects = std::vector<Effect>;
+
+}

@@ -1,0 +1,175 @@
+#pragma once
+// All events that a node handles. Read this file and effect.h first: a driver, in the daemon
+// (src/app/) or in the simulator (tests/sim/), delivers events and performs effects.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "core/conflict_rules.h"
+#include "node/api/greeting.h"
+#include "node/api/local_api.h"
+#include "node/api/messages.h"
+#include "node/api/status.h"
+#include "replica/request.h"
+
+namespace starling::node {
+
+// The deadline of next_deadline() has passed. Harmless when it comes too early.
+struct TimePassed {};
+
+// Its sender is proved.
+struct DatagramReceived {
+  membership::Address from;
+  Datagram datagram;
+};
+
+// A link to `peer` is up; its identity and cluster have been checked. There is at most one link per
+// peer.
+struct LinkUp {
+  core::NodeId peer;
+  membership::Address address;  // Where other nodes reach the peer, as it says.
+  std::string name;
+  LinkProtection protection{};
+  // Hashes of keys of the peer, each of which has signed the next one. The peer has proved the last
+  // one.
+  std::vector<core::Bytes> keys{};
+  core::NodeId inviter{};  // The member whose voucher was needed; zero: none.
+  // Where this node has met the peer: the address that it has dialled, or the one from which the
+  // peer came, with the port that the peer names. Empty: it is that in `address`.
+  membership::Address met_at{};
+  // The link goes on where it stopped: after LinkDown with `may_return`, no frame is missing.
+  bool continues = false;
+  PeerVersion version{};
+};
+// This host has other addresses, or has one again. Other nodes reach this node here from now on.
+struct AddressChanged {
+  membership::Address address;
+};
+// A member, at this address, looks for others on the local network (node/overlay/discovery.h).
+struct BeaconReceived {
+  membership::Address from;
+};
+// The other side of a new connection is this member, or this node itself. This event comes even if
+// the connection does not become a link, because there is one already.
+struct DialAnswered {
+  membership::Address address;  // The address that this node dialled; empty when the peer dialled.
+  core::NodeId peer;
+};
+// Open a repair with this peer now, without waiting for rumours or after a failure.
+struct RepairNow {
+  core::NodeId peer;
+};
+// An operator waits until all members are equal. For some seconds, this node asks for their roots
+// and does not wait for their heartbeats.
+struct AwaitEquality {};
+// What the rules of the fleet demand of this node from now on (policy/).
+struct Restrict {
+  bool refuses_writes = false;
+  bool slows_repair = false;
+};
+// From now on, these rules decide how keys with concurrent writes are read. Never null.
+struct Combine {
+  std::shared_ptr<const core::ConflictRules> rules;
+};
+// There can be no link with the node at this address.
+struct PeerRefused {
+  membership::Address address;  // As dialled; without a port when the peer dialled.
+  core::NodeId peer;            // Zero: the peer has not proved that it is a member.
+  LinkRefusal reason = LinkRefusal::none;
+  bool is_by_peer = false;  // The peer, a member, has refused this node.
+  // Of a member whose data directory was copied: what it has proved, as in LinkUp.
+  std::vector<core::Bytes> keys{};
+};
+// Proven: another process uses a copy of this node's data directory.
+struct CopyFound {};
+// This node has accepted an invitation of its own: another host joins through it.
+struct HostLetIn {};
+
+struct LinkDown {
+  core::NodeId peer;
+  std::string reason;
+  // Frames for the peer still wait, and the link may go on with them. LinkUp or LinkEnded follows.
+  bool may_return = false;
+};
+// The link that was down does not go on: its frames are lost.
+struct LinkEnded {
+  core::NodeId peer;
+};
+// The link carries data, although a large frame may take long. At most once a second.
+struct LinkMoved {
+  core::NodeId peer;
+};
+struct FrameReceived {
+  core::NodeId peer;
+  Frame frame;
+};
+// A member has accepted the invitation that this node has shown. This node joins that cluster under
+// a new id. Answered by Said, then the process restarts.
+struct Welcomed {
+  Asker asker;
+  core::NodeId id;              // Belongs to the key that the member has seen.
+  core::Bytes key;              // Its hash.
+  core::Bytes voucher;          // For the other members.
+  core::Bytes introducers;      // The roster, in its stored form.
+  membership::Address address;  // Of the inviting member.
+  bool is_return = false;       // Into the cluster that has forgotten this node.
+};
+
+// From now on this node has another key, for which its old key vouches. Answered by Said, after the
+// effect KeyInForce.
+struct KeyRotated {
+  Asker asker;
+  core::Bytes key;  // Its hash.
+  core::Bytes voucher;
+};
+
+// The send queue of the link has fallen below half of its limits.
+struct LinkDrained {
+  core::NodeId peer;
+};
+
+// The longest turn of the driver's loop since the last such event, and whether it served clients. A
+// daemon delivers it some times a second while this node repairs.
+struct LoadMeasured {
+  core::Duration longest_turn;
+  bool has_clients;
+};
+
+// Requests and replies of clients take so much memory, or did a moment ago. Zero: little.
+struct ClientsHold {
+  std::size_t bytes;
+};
+
+// An application publishes a message to the subscribers of all linked members. Those of this node
+// are not its concern.
+struct Publish {
+  core::Bytes channel;
+  core::Bytes text;
+  bool is_sharded = false;  // For subscribers of SSUBSCRIBE.
+};
+// What the applications of this node want to hear from now on.
+struct Listen {
+  bool to_publications = false;  // See Published.
+  bool to_changes = false;       // See KeysChanged.
+  friend bool operator==(const Listen&, const Listen&) = default;
+};
+
+// Answers of the store.
+using replica::DiskMeasured;
+using replica::StoreRead;
+using replica::Synced;
+using replica::Written;
+
+using Event =
+    std::variant<TimePassed, DatagramReceived, LinkUp, AddressChanged, BeaconReceived, DialAnswered,
+                 PeerRefused, CopyFound, HostLetIn, LinkDown, LinkEnded, LinkMoved, FrameReceived,
+                 LinkDrained, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
+                 LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalRescue,
+                 LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalReunite, Welcomed,
+                 KeyRotated, LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine,
+                 Publish, Listen>;
+
+}

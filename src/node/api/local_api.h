@@ -1,0 +1,343 @@
+#pragma once
+// The calls of applications to their own node, and the replies. `resp/` parses commands and formats
+// replies. What a command does to records is a function, its body. The node runs the body when all
+// records that it needs are in memory. A body is atomic: nothing happens between its reads and
+// its writes.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/ids.h"
+#include "core/key.h"
+#include "core/range.h"
+#include "core/record.h"
+#include "core/time.h"
+#include "merkle/index.h"
+#include "node/api/comparison.h"
+#include "node/api/key_report.h"
+#include "node/api/member_figures.h"
+#include "ports/store.h"
+#include "replica/collection.h"
+#include "replica/range_loader.h"
+#include "replica/refusal.h"
+#include "replica/scrub.h"
+
+namespace starling::node {
+
+struct ClientId {
+  std::uint64_t value = 0;
+  friend auto operator<=>(const ClientId&, const ClientId&) = default;
+};
+
+// When the reply to a write may be sent.
+enum class Ack : std::uint8_t {
+  fast,     // When it is in the write-ahead log; a sync starts within 10 ms.
+  durable,  // When it is synced.
+};
+
+using replica::Refusal;
+struct Refused {
+  Refusal why;
+  // For clock_off: how many milliseconds; for disk_full: how many percent of the disk are used.
+  std::uint64_t amount = 0;
+};
+
+// ---- answers; those of a comparison are in comparison.h -----------------------------------------
+struct Answer {
+  core::Bytes bytes;    // The result of the body.
+  core::Hlc written{};  // The newest stamp of the call; zero: it wrote nothing.
+};
+// The body of a call has run, and its caller keeps the answer. That may leave only when the records
+// that the body saw or wrote are safe: see AnswersDue.
+struct Ran : Answer {
+  std::uint64_t turn = 0;  // Wait for AnswersDue of this turn; zero: the answer may leave at once.
+};
+struct Holders {
+  std::size_t peers = 0;  // Members other than this node that durably hold the writes.
+};
+struct ScannedKey {
+  core::Bytes key;  // Encoded.
+  types::Type type = types::Type::string;
+};
+struct Scanned {
+  std::vector<ScannedKey> live;  // Neither deleted nor expired.
+  core::Range rest;              // Still to be scanned; empty at the end of the range.
+  // Names the begin of `rest` for any node; 0 if that is the end, or lies within a leaf.
+  std::uint64_t cursor = 0;
+  std::size_t looked_at = 0;  // Records read, deleted ones included.
+};
+using ports::ConflictListing;
+using replica::Verified;
+struct Done {};
+// The result of an operator's command, as a sentence.
+struct Said {
+  bool is_done = false;
+  std::string text;
+};
+
+struct Adopted {
+  bool was_behind = false;  // False: the node was current, and nothing has changed.
+};
+
+enum class RescueOutcome : std::uint8_t {
+  waits,       // Still on the list; can be applied.
+  newer_here,  // Still on the list; the present record is newer and stays.
+  ahead,       // Still on the list; the present record is stamped too far ahead to be overwritten.
+  misfit,      // Still on the list; the key has another type now, or its value is no number.
+  corrupt,     // Still on the list; the rescued bytes are unreadable.
+  written,     // Applied, and removed from the list.
+  discarded,   // Removed from the list.
+};
+struct RescueEntry {
+  core::Bytes key;                            // Encoded.
+  std::optional<core::RecordHead> rescued{};  // None: unreadable.
+  std::uint64_t bytes = 0;                    // Size of the value.
+  std::optional<core::RecordHead> present{};  // The record of the key before this call.
+  std::uint64_t present_bytes = 0;
+  RescueOutcome outcome = RescueOutcome::waits;
+};
+struct RescueChunk {
+  std::vector<RescueEntry> entries;
+  core::Range rest;        // Still to be handled; empty at the end of the range.
+  std::uint64_t left = 0;  // Length of the whole rescue list.
+};
+
+using LocalReply =
+    std::variant<Answer, Refused, Scanned, CompareEntry, CompareSummary, WhyReport, Holders, Done,
+                 Said, Adopted, RescueChunk, ConflictListing, Verified, Ran, FiguresReport>;
+
+// Takes an answer of the node. Some calls are answered several times.
+using OnReply = std::function<void(LocalReply)>;
+struct Asker {
+  ClientId client{};  // Whose LocalCancel drops the call; zero: it is not cancelled.
+  OnReply answer{};
+};
+
+// ---- calls --------------------------------------------------------------------------------------
+
+using replica::Collection;
+using replica::KeyState;
+
+// A body's access to records. Keys are encoded. The body sees its own changes. They take effect
+// together when it has ended, each record with its last one, or not at all.
+//
+// A body may use any key. If a record is not in memory, it reads as absent and lacks_records()
+// turns true. The body then runs again when the record has been read, and only its last run counts.
+class RecordAccess {
+ public:
+  virtual ~RecordAccess() = default;
+
+  // Tells ahead that the body will use this key. False: lacks_records().
+  virtual bool add_key(core::BytesView key) = 0;
+  virtual bool lacks_records() const = 0;
+  // The body will not run again, if it uses only the keys that the call has named, and these only
+  // as strings. So it may consume its input.
+  virtual bool runs_once() const = 0;
+  // This run does not count, and the body runs again when the call has waited for its turn.
+  virtual void postpone() = 0;
+
+  // ---- keys of any type
+  virtual KeyState describe(core::BytesView key) = 0;
+  // The key has neither elements nor shares. This is cheap, and may be false wrongly.
+  virtual bool is_plain(core::BytesView key) const = 0;
+  // Differs after each change of the key, also after it has expired. Changes of the body may not
+  // count.
+  virtual core::Stamp last_change(core::BytesView key) = 0;
+  // Changes only the life time of the key. A write of the key on another node wins over that,
+  // whether this node had seen it or not. False, and nothing is written, if the key is absent.
+  virtual bool amend(core::BytesView key, std::uint64_t expiry_ms) = 0;
+  // Writes a tombstone. False, and nothing is written, if the key is absent or expired.
+  virtual bool erase(core::BytesView key) = 0;
+
+  // ---- strings
+  // The live string, increments included. Null if the key is absent, deleted, expired or of another
+  // type. Valid until the next call. It may lack its value when the call asked for heads only.
+  virtual const core::Record* get(core::BytesView key) = 0;
+  // The value of the live string, which must be there, for a put() that changes a part of it.
+  // Copies it only if the body has not changed it yet.
+  virtual core::Bytes take_value(core::BytesView key) = 0;
+  // Replaces the key, whatever its type. `expiry_ms` 0: it never expires. If the expiry has passed
+  // already, the record is written as given and reads as absent on all nodes.
+  virtual void put(core::BytesView key, core::Bytes value, std::uint64_t expiry_ms) = 0;
+
+  // ---- hashes, sets, sorted sets, increments
+  // Valid until the body ends. The key is in one of the databases.
+  virtual Collection& collection(core::BytesView key) = 0;
+
+  // ---- the call as a whole
+  // Why a change would be refused now; none: it would not. For the body of a call that asks itself
+  // (`asks_first`). `needs_room`: as in CallTerms.
+  virtual std::optional<Refused> refusal(bool needs_room) const = 0;
+  // Nothing that the body changes takes effect, neither before nor after this.
+  virtual void drop() = 0;
+  // Keys and values that the changes so far will write.
+  virtual std::size_t bytes_to_write() const = 0;
+  // Elements that the body has looked at or changed: a measure of its work.
+  virtual std::uint64_t rows_used() const = 0;
+  // How many keys a database has. Expired ones count until they are purged.
+  virtual std::uint64_t live_records(core::Space database) const = 0;
+  // The time in HLC milliseconds with which an expiry is compared.
+  virtual std::uint64_t now_ms() const = 0;
+};
+
+// What the node must know of a call before its body runs.
+struct CallTerms {
+  bool is_write = false;
+  // The call may add data. Calls that only delete are also accepted when the disk is full.
+  bool needs_room = true;
+  // The body asks before each change whether it would be refused. So the call runs in any case.
+  bool asks_first = false;
+  // The body never consumes its input, and its answer may be larger than its keys' values.
+  bool may_run_again = false;
+  Ack ack = Ack::fast;
+  ports::Want want = ports::Want::values;  // Heads: the body looks at no value of a string.
+};
+
+// What Node::run() takes. The body runs when its records are in memory and the node accepts it.
+// Answered by Answer with the result of the body, or by Refused.
+struct LocalCall : CallTerms {
+  Asker asker;
+  // These are read before the body runs. A call that only reads need not name any.
+  std::vector<core::Bytes> keys{};
+  // Keys that the client will need next. Their records, without large values, are read from disk at
+  // the same time, so that its next calls find them in memory.
+  std::vector<core::Bytes> keys_ahead{};
+  // Asked before large values are read, with their size: whether the caller has memory for an
+  // answer of that size. If not, the call waits until the next event after there is. Empty: it
+  // always has.
+  std::function<bool(std::size_t bytes)> may_hold{};
+  std::move_only_function<core::Bytes(RecordAccess&)> body{};
+
+  // Most calls run at once. Their body may refer to the caller's memory, and Node::run() returns
+  // their answer, so nothing is allocated for them. For that, set this function. It is called only
+  // if the call must wait, and makes it a call that owns its body and has an asker.
+  // `lacks_records`: that is why it waits.
+  std::move_only_function<void(LocalCall&, bool lacks_records)> before_waiting{};
+  bool must_wait = false;  // The caller has a reason of its own not to run it at once.
+  // A write that had to wait may be answered by Ran as soon as its body has run. Then the caller's
+  // next calls need not wait for the disk, too.
+  bool takes_ran = false;
+
+  std::shared_ptr<replica::HeldRuns> held{};  // By the node, while the call waits.
+};
+
+// The answers that came as Ran, up to this turn, may leave if their calls asked for this `ack`.
+struct AnswersDue {
+  Ack ack;
+  std::uint64_t turn;
+};
+
+// Lists the live records of a range in key order: about `records` of them, up to the end of a leaf
+// of the tree. All nodes with equal data have the same leaves, so any of them can continue there.
+struct LocalScan {
+  Asker asker;
+  core::Range range;
+  std::size_t records = 10;
+  // Scanned::cursor of an earlier answer of any node: the range begins there. If that boundary has
+  // gone since, the range begins as given: keys may then be listed again, but none is left out.
+  std::uint64_t cursor = 0;
+};
+
+// Compares two nodes, read-only. Entries stream as CompareEntry replies; the last reply is a
+// CompareSummary.
+struct LocalCompare {
+  Asker asker;
+  std::string peer;  // Member name, id in hex, or address.
+  core::Range range;
+  std::string from = {};  // The node to compare with `peer`, named likewise; empty: this node.
+};
+
+// Waits until `peers` other members durably hold all that this process wrote at or below `written`.
+// Answered by Holders with the number of these members, also when the deadline comes first. A zero
+// `written` is answered at once.
+struct LocalWait {
+  Asker asker;
+  core::Hlc written;
+  std::uint64_t peers = 0;
+  std::optional<core::Instant> deadline{};
+};
+
+// Asks every member of the roster which version of a key it holds. Answered by one WhyReport within
+// some seconds.
+struct LocalWhy {
+  Asker asker;
+  core::Bytes key;  // Encoded.
+};
+
+// Asks every member for its figures. Answered by one FiguresReport within limits::survey_patience.
+struct LocalSurvey {
+  Asker asker;
+};
+
+// Lists the conflict journal, the newest loser first. Answered by one ConflictListing, which names
+// the rest.
+struct LocalConflicts {
+  Asker asker;
+  core::Bytes from;                    // Empty, or the `rest` of the answer before.
+  std::size_t records_max = SIZE_MAX;  // Never more than limits::scan_records_max.
+  ports::Want want = ports::Want::heads;
+};
+
+// Lists or changes the rescue list: records that no current member held when this node was behind.
+// Answered by one RescueChunk, which names the rest of the range.
+struct LocalRescue {
+  enum class Act : std::uint8_t {
+    list,
+    apply,    // Write each record again and remove it, unless a newer one is present.
+    discard,  // Remove the records from the list.
+  };
+  Asker asker;
+  Act act = Act::list;
+  core::Range range;
+  std::size_t records_max = SIZE_MAX;  // Never more than limits::rescue_chunk_records.
+};
+
+// The client has disconnected: drops its pending calls.
+struct LocalCancel {
+  ClientId client;
+};
+
+// Checks the stored values of a range against their hashes, and its leaves against their records.
+// Answered by one Verified, which names the rest of the range.
+struct LocalVerify {
+  Asker asker;
+  core::Range range;
+  bool repairs = false;  // Count wrong leaves again; else only report them.
+};
+
+// Changes the state of the node itself.
+struct LocalAdmin {
+  enum class Act {
+    freeze,
+    thaw,
+    stop,
+    adopt,  // Declares this node complete; answered by Adopted.
+  };
+  Asker asker;
+  Act act;
+};
+
+// Removes a member from the roster for good. Answered by Said.
+struct LocalForget {
+  Asker asker;
+  std::string member;         // Name, id in hex, or address.
+  bool is_expulsion = false;  // Also if the member is alive.
+};
+
+// Connects to the node at `address`, where this node may not have looked for it. If that node has
+// another roster, this one leaves its own and joins there; if it has been in a roster with other
+// members, it restarts under a new id. Answered by Said.
+struct LocalReunite {
+  Asker asker;
+  std::string address;
+  core::NodeId peer{};  // The node at that address, once it is known.
+};
+
+}

@@ -1,0 +1,147 @@
+#pragma once
+// The messages between nodes: one datagram, and one frame of a link. schema/node.capnp is the
+// specification. wire/ and transport/ have checked the cluster id, the protocol version and the
+// sender of a frame before it reaches the node.
+
+#include <cstdint>
+#include <optional>
+#include <variant>
+#include <vector>
+
+#include "core/common_clock.h"
+#include "core/range.h"
+#include "core/stamp.h"
+#include "gossip/messages.h"
+#include "membership/messages.h"
+#include "node/api/comparison.h"
+#include "node/api/key_report.h"
+#include "node/api/member_figures.h"
+#include "reconcile/common/messages.h"
+
+namespace starling::node {
+
+// One datagram: membership updates, and perhaps a heartbeat.
+struct Datagram {
+  core::NodeId sender{};
+  std::uint64_t incarnation = 0;  // The sender's.
+  core::Hlc hlc{};
+  membership::Part membership{};
+  std::optional<gossip::Heartbeat> heartbeat{};
+  core::ClockLead lead{};  // Of `hlc`. Node::end_turn fills it in.
+  // The receiver has answered none of the sender's last questions by datagram.
+  bool is_unanswered = false;
+  friend bool operator==(const Datagram&, const Datagram&) = default;
+};
+
+// Asks the receiver to compare itself with `peer`, for an application of the sender. Answered by a
+// series of CompareReply.
+struct CompareRequest {
+  std::uint64_t number = 0;  // Identifies the comparison on this link; chosen by the sender.
+  core::NodeId peer;         // May be the sender.
+  core::Range range;
+  friend bool operator==(const CompareRequest&, const CompareRequest&) = default;
+};
+
+// Cancels a comparison. Not answered.
+struct CompareCancel {
+  std::uint64_t number = 0;
+  friend bool operator==(const CompareCancel&, const CompareCancel&) = default;
+};
+
+// The differences found since the last reply. An empty reply only says that the comparison is still
+// running. The reply with the summary is the last one.
+struct CompareReply {
+  std::uint64_t number = 0;
+  std::vector<CompareEntry> entries{};  // At most about limits::listing_bytes_max.
+  std::optional<CompareSummary> summary{};
+  friend bool operator==(const CompareReply&, const CompareReply&) = default;
+};
+
+// Asks which version of a key the receiver holds, or a member that only the receiver may reach.
+// Answered by one WhyReply, unless that member cannot be reached.
+struct WhyRequest {
+  std::uint64_t number = 0;  // Identifies the request on this link; chosen by the sender.
+  core::Bytes key;           // Encoded.
+  core::NodeId member{};     // Zero: the receiver.
+  friend bool operator==(const WhyRequest&, const WhyRequest&) = default;
+};
+struct WhyReply {
+  std::uint64_t number = 0;
+  KeyFinding finding{};
+  friend bool operator==(const WhyReply&, const WhyReply&) = default;
+};
+
+// What an application of the sender has published. Not answered, but see PublicationAck.
+struct Publication {
+  core::Bytes channel;
+  core::Bytes text;
+  bool is_sharded = false;
+  // In a large cluster: larger in each publication of its origin; else zero.
+  std::uint64_t number = 0;
+  gossip::Route route = gossip::Route::own;  // Both as in gossip::Rumours.
+  core::NodeId origin{};
+  friend bool operator==(const Publication&, const Publication&) = default;
+};
+// The receiver of publications has taken so many bytes of them since the link is up.
+struct PublicationAck {
+  std::uint64_t bytes = 0;
+  friend bool operator==(const PublicationAck&, const PublicationAck&) = default;
+};
+// Whether applications of the sender want publications. Until it says so, they do not.
+struct Interest {
+  bool has_subscribers = false;
+  friend bool operator==(const Interest&, const Interest&) = default;
+};
+
+// Whether the sender, a node of a large cluster, has a use for this link. Until it says so, it has
+// none.
+struct LinkUse {
+  bool is_wanted = false;
+  friend bool operator==(const LinkUse&, const LinkUse&) = default;
+};
+
+// A question to all members (node/inspect/surveys.h).
+struct Survey {
+  enum class Topic : std::uint8_t { root, key, figures };
+
+  core::NodeId asker;
+  std::uint64_t number = 0;       // Larger in each survey of the asker.
+  gossip::Heartbeat heartbeat{};  // For other topics than the root, only the hash of the roster.
+  core::NodeId dialler{};  // Not zero: nothing is asked, but this member is to dial the asker.
+  Topic topic = Topic::root;
+  core::Bytes key{};  // Encoded; only for that topic.
+  friend bool operator==(const Survey&, const Survey&) = default;
+};
+struct KeyVersion {
+  KeyFinding finding;
+  gossip::MemberSet holders{};
+  friend bool operator==(const KeyVersion&, const KeyVersion&) = default;
+};
+// What the sender and the nodes behind it have found so far, of the topic of that survey. Members
+// are numbered in the order of the asker's roster.
+struct SurveyReply {
+  core::NodeId asker;
+  std::uint64_t number = 0;
+  gossip::MemberSet equal{};
+  gossip::MemberSet different{};  // From the root; for a key: from all of `versions`.
+  std::vector<KeyVersion> versions{};
+  std::vector<MemberFigures> figures{};  // Only those that were in no earlier reply.
+  friend bool operator==(const SurveyReply&, const SurveyReply&) = default;
+};
+
+// One frame of a link. A Datagram in it has neither sender nor clock reading: those of the frame
+// count.
+using StreamBody =
+    std::variant<membership::Introduction, gossip::Rumours, gossip::RumourAck,
+                 gossip::FullHeartbeat, gossip::HeartbeatRequest, gossip::HeartbeatReply,
+                 reconcile::Message, CompareRequest, CompareCancel, CompareReply, WhyRequest,
+                 WhyReply, Datagram, Publication, PublicationAck, Interest, membership::Claims,
+                 gossip::Wishes, gossip::NewHorizon, LinkUse, Survey, SurveyReply>;
+struct Frame {
+  core::Hlc hlc;  // The sender's, in every frame.
+  StreamBody body;
+  core::ClockLead lead{};  // Of `hlc`. Node::end_turn fills it in.
+  friend bool operator==(const Frame&, const Frame&) = default;
+};
+
+}

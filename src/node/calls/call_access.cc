@@ -1,0 +1,180 @@
+#include "node/calls/call_access.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/assert.h"
+#include "core/siblings.h"
+
+namespace starling::node {
+namespace {
+
+using ports::Want;
+using types::Type;
+
+core::Stamp last_change_of(const core::Record* record, std::uint64_t now_ms) {
+  const bool counts = record != nullptr && !record->head.is_expired(now_ms);
+  return counts ? record->head.made() : core::Stamp{};
+}
+
+}
+
+void CallAccess::begin(const LocalCall& call, std::size_t added_bytes_max) {
+  call_ = &call;
+  is_dropped_ = is_postponed_ = false;
+  runs_once_.reset();
+  added_.clear();
+  added_bytes_ = 0;
+  added_bytes_max_ = added_bytes_max;
+  made_.reset();
+}
+
+bool CallAccess::runs_once() const {
+  if (!runs_once_) {
+    runs_once_ = !call_->may_run_again &&
+                 std::ranges::all_of(call_->keys, [this](auto& key) { return is_plain(key); });
+  }
+  return *runs_once_;
+}
+
+bool CallAccess::add_key(core::BytesView key) {
+  const bool was_in_use = replica_.records.is_pinned(key);
+  const auto* const stored = transaction_.hold(key, call_->want);
+  if (stored == nullptr || was_in_use || stored->record.value.empty()) return stored != nullptr;
+  added_.emplace_back(key);
+  added_bytes_ += stored->record.value.size();
+  if (added_bytes_ <= added_bytes_max_) return true;
+  // Large values count as missing, even if they are in memory: then the call waits for its turn.
+  for (const auto& added : std::exchange(added_, {})) transaction_.lack(added);
+  return false;
+}
+
+// ---- reading ------------------------------------------------------------------------------------
+
+const core::Record* CallAccess::root_of(core::BytesView key, Want want) {
+  const auto* const stored = transaction_.read(key, want);
+  if (stored == nullptr) return nullptr;
+  // A read must not answer "absent": the next run is refused.
+  if (stored->presence == ports::Presence::corrupt && !call_->is_write) transaction_.lack(key);
+  return stored->presence == ports::Presence::found ? &stored->record : nullptr;
+}
+
+std::vector<const core::Record*> CallAccess::concurrent_writes(core::BytesView key, Want want) {
+  std::vector<const core::Record*> writes;
+  for (const auto& [place, stored] : transaction_.siblings_of(key, want)) {
+    writes.push_back(&stored->record);
+  }
+  const auto* const root = writes.empty() ? nullptr : root_of(key, want);
+  if (root != nullptr) writes.push_back(root);
+  return writes;
+}
+
+const core::Record* CallAccess::string_of(core::BytesView key, Want want) {
+  const auto& rules = replica_.conflict_rules();
+  const auto* const rule = replica_.records.siblings().is_empty() ? nullptr : rules.rule_for(key);
+  if (rule != nullptr) {
+    if (const auto writes = concurrent_writes(key, want); !writes.empty()) {
+      made_ = rules.read(*rule, core::survivors(writes), now_ms(), want == Want::values);
+      return made_ ? &*made_ : nullptr;
+    }
+  }
+  // Without a rule the newest write wins. If it was a delete, it may have been purged.
+  const auto* const root = root_of(key, want);
+  return root != nullptr && root->head.is_live(now_ms()) ? root : nullptr;
+}
+
+const core::Record* CallAccess::get(core::BytesView key) {
+  if (is_plain(key)) return string_of(key, call_->want);
+  auto& whole = collection(key);
+  const auto state = whole.state();
+  if (state.type > Type::string) return nullptr;
+  const auto gain = whole.gain();
+  const auto* const string = string_of(key, call_->want);
+  if (!gain) return string;
+  auto sum =
+      types::sum_of(string ? std::optional<core::BytesView>{string->value} : std::nullopt, *gain);
+  if (!sum) return string;
+  made_ = core::Record{{.expiry_ms = state.expiry_ms}, *std::move(sum)};
+  return &*made_;
+}
+
+KeyState CallAccess::describe(core::BytesView key) {
+  if (!is_plain(key)) {
+    if (const auto state = collection(key).state(); state.type != Type::none) return state;
+  }
+  const auto* const string = string_of(key, Want::heads);
+  return string == nullptr ? KeyState{} : KeyState{Type::string, string->head.expiry_ms};
+}
+
+core::Stamp CallAccess::last_change(core::BytesView key) {
+  auto writes = concurrent_writes(key, Want::heads);
+  if (writes.empty()) writes.push_back(root_of(key, Want::heads));
+  // The sum changes whenever a write comes, goes or expires.
+  core::Stamp state;
+  for (const auto* write : writes) {
+    const auto stamp = last_change_of(write, now_ms());
+    state.hlc.value += stamp.hlc.value;
+    state.origin.value += stamp.origin.value;
+  }
+  if (!is_plain(key)) state.origin.value += collection(key).version();
+  return state;
+}
+
+core::Bytes CallAccess::take_value(core::BytesView key) {
+  if (auto written = is_plain(key) ? transaction_.take_written_value(key) : std::nullopt) {
+    return *std::move(written);
+  }
+  const auto* const string = get(key);
+  return string == nullptr ? core::Bytes{} : string->value;
+}
+
+// ---- changing -----------------------------------------------------------------------------------
+
+void CallAccess::replace(core::BytesView key, core::Record&& root) {
+  STARLING_ASSERT(call_->is_write);
+  if (is_plain(key)) {
+    transaction_.write(key, std::move(root));
+  } else {
+    collection(key).replace(std::move(root));
+  }
+}
+
+void CallAccess::put(core::BytesView key, core::Bytes value, std::uint64_t expiry_ms) {
+  replace(key, {{.expiry_ms = expiry_ms}, std::move(value)});
+}
+
+bool CallAccess::erase(core::BytesView key) {
+  const bool was_there = describe(key).type != Type::none;
+  // Siblings go even if the key reads as absent now: another rule could show them again.
+  if (was_there || !transaction_.siblings_of(key, Want::heads).empty()) {
+    replace(key, {{.tombstone = true}});
+  }
+  return was_there;
+}
+
+bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
+  STARLING_ASSERT(call_->is_write);
+  if (describe(key).type == Type::none) return false;
+  if (!is_plain(key) && collection(key).state().type != Type::none) {
+    collection(key).amend(expiry_ms);
+  } else if (const auto* root = root_of(key, Want::heads); root && root->head.is_live(now_ms())) {
+    if (!transaction_.set_written_expiry(key, expiry_ms)) transaction_.amend(key, expiry_ms);
+  }
+  // Amends every concurrent write, so that a delete that had seen them all removes them all.
+  for (const auto& [place, stored] : transaction_.siblings_of(key, Want::values)) {
+    if (stored->record.head.is_live(now_ms())) transaction_.amend(place, expiry_ms);
+  }
+  return true;
+}
+
+std::optional<Refused> CallAccess::refusal(bool needs_room) const {
+  const auto why = call_->asks_first ? replica_.refusal({.needs_room = needs_room}) : std::nullopt;
+  if (!why) return std::nullopt;
+  return Refused{*why, replica_.amount_of(*why)};
+}
+
+std::uint64_t CallAccess::live_records(core::Space database) const {
+  return replica_.keys()[database] + transaction_.keys_added(database);
+}
+
+}

@@ -1,0 +1,74 @@
+#pragma once
+// The RecordAccess of a running body: the keys as clients see them, on top of the replica's
+// transaction. A string may be made of its siblings (core/siblings.h) and of shares (types/).
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "node/api/local_api.h"
+#include "replica/replica.h"
+
+namespace starling::node {
+
+// Of values in memory. A call that uses more waits until the answers of others have left.
+inline constexpr std::size_t unasked_bytes_max = 64 * 1024;
+
+class CallAccess final : public RecordAccess {
+ public:
+  explicit CallAccess(replica::Replica& replica)
+      : replica_{replica}, transaction_{replica.transaction} {}
+
+  // For the next run of this call, whose transaction has begun. `added_bytes_max`: the values that
+  // add_key() may keep in memory.
+  void begin(const LocalCall& call, std::size_t added_bytes_max);
+  bool is_dropped() const { return is_dropped_; }
+  bool is_postponed() const { return is_postponed_; }
+
+  bool add_key(core::BytesView key) override;
+  bool lacks_records() const override { return transaction_.lacks_records(); }
+  bool runs_once() const override;
+  void postpone() override { is_postponed_ = true; }
+
+  KeyState describe(core::BytesView key) override;
+  bool is_plain(core::BytesView key) const override {
+    return !replica_.records.directory().may_have(key) && !transaction_.has_collection(key);
+  }
+  core::Stamp last_change(core::BytesView key) override;
+  bool amend(core::BytesView key, std::uint64_t expiry_ms) override;
+  bool erase(core::BytesView key) override;
+
+  const core::Record* get(core::BytesView key) override;
+  core::Bytes take_value(core::BytesView key) override;
+  void put(core::BytesView key, core::Bytes value, std::uint64_t expiry_ms) override;
+
+  Collection& collection(core::BytesView key) override { return transaction_.collection(key); }
+
+  std::optional<Refused> refusal(bool needs_room) const override;
+  void drop() override { is_dropped_ = true; }
+  std::size_t bytes_to_write() const override { return transaction_.bytes_to_write(); }
+  std::uint64_t rows_used() const override { return transaction_.rows_used(); }
+  std::uint64_t live_records(core::Space database) const override;
+  std::uint64_t now_ms() const override { return transaction_.now_ms(); }
+
+ private:
+  const core::Record* root_of(core::BytesView key, ports::Want want);
+  // The string without its shares.
+  const core::Record* string_of(core::BytesView key, ports::Want want);
+  // The root and its siblings; nothing for a key without siblings.
+  std::vector<const core::Record*> concurrent_writes(core::BytesView key, ports::Want want);
+  void replace(core::BytesView key, core::Record&& root);
+
+  replica::Replica& replica_;
+  replica::Transaction& transaction_;
+  const LocalCall* call_ = nullptr;
+  bool is_dropped_ = false;
+  bool is_postponed_ = false;
+  mutable std::optional<bool> runs_once_;
+  std::vector<core::Bytes> added_;  // Keys with values that the call has not named.
+  std::size_t added_bytes_ = 0;
+  std::size_t added_bytes_max_ = 0;
+  std::optional<core::Record> made_;  // The string that was put together last.
+};
+
+}

@@ -1,0 +1,396 @@
+#include "node/calls/local_calls.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "core/key.h"
+#include "core/limits.h"
+
+namespace starling::node {
+namespace {
+
+// Why a call cannot run on this record; none: it can.
+std::optional<Refusal> objection_to(const replica::Replica& replica, core::BytesView key,
+                                    const ports::ReadResult& stored, bool is_write,
+                                    ports::Want want) {
+  if (core::is_derived(key)) return std::nullopt;  // It is made anew if it is corrupt.
+  // A write may replace an unreadable record, but a read must not answer "absent".
+  if (stored.presence == ports::Presence::corrupt && !is_write) return Refusal::corrupt;
+  if (!stored.is_enough_for(want)) return Refusal::too_large;
+  if (is_write && stored.presence == ports::Presence::found &&
+      !replica.can_be_overwritten(stored.record.head)) {
+    return Refusal::record_ahead;
+  }
+  return std::nullopt;
+}
+
+std::size_t bytes_of(const std::vector<core::Bytes>& keys) {
+  std::size_t bytes = 0;
+  for (const auto& key : keys) bytes += key.size();
+  return bytes;
+}
+
+}
+
+std::optional<Ran> LocalCalls::run(LocalCall& call) {
+  if (call.before_waiting) {
+    std::optional<Ran> ran{std::in_place};
+    const auto outcome = run_at_once(call, *ran);
+    if (outcome == Outcome::has_run) return ran;
+    std::exchange(call.before_waiting, nullptr)(call, outcome == Outcome::lacks_records);
+  }
+  admit(std::move(call));
+  return std::nullopt;
+}
+
+LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
+  if (call.must_wait) return Outcome::must_wait;
+  if (call.is_write && (!paused_.empty() || replica_.must_pause() ||
+                        (!call.asks_first && refusal_now(true, call.needs_room, call.keys)))) {
+    return Outcome::must_wait;
+  }
+  auto& transaction = replica_.transaction;
+  transaction.begin(replica::Transaction::Role::newcomer);
+  if (!call.keys.empty() && !hold_keys(call)) {
+    transaction.drop();
+    return Outcome::lacks_records;
+  }
+  const auto outcome = run_body(call, 0, ran, nullptr);
+  if (outcome == Outcome::has_run && (call.is_write || transaction.has_read_unwritten())) {
+    ran.turn = tell_when_due(call);
+  }
+  return outcome;
+}
+
+std::uint64_t LocalCalls::tell_when_due(const LocalCall& call) {
+  has_run_ = true;
+  has_run_durable_ |= call.is_write && call.ack == Ack::durable;
+  return turn_;
+}
+
+// False: some must be read from disk, or the call must look at them more closely.
+bool LocalCalls::hold_keys(const LocalCall& call) {
+  if (call.keys.size() > core::limits::slice_keys) return false;
+  const auto& siblings = replica_.records.siblings();
+  std::size_t value_bytes = 0;
+  return std::ranges::all_of(call.keys, [&](const core::Bytes& key) {
+    const auto* const stored = replica_.transaction.hold(key, call.want);
+    if (stored == nullptr || objection_to(replica_, key, *stored, call.is_write, call.want) ||
+        (!siblings.is_empty() && !siblings.of(key).empty())) {
+      return false;
+    }
+    value_bytes += stored->record.value.size();
+    return value_bytes <= core::limits::values_at_once_max || call.keys.size() == 1;
+  });
+}
+
+LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, std::size_t value_bytes, Answer& answer,
+                                         replica::Lacks* lacks) {
+  auto& transaction = replica_.transaction;
+  const auto bytes_free = std::max(value_bytes, unasked_bytes_max);
+  access_.begin(call, bytes_free);
+  // A body that runs at once mostly writes into the memory of its caller.
+  if (auto bytes = call.body(access_); !bytes.empty()) answer.bytes = std::move(bytes);
+  if (!transaction.finish()) {
+    transaction.drop(lacks);
+    return Outcome::lacks_records;
+  }
+  // Only now it is known how much the body answers. Without memory for that it runs again later.
+  const bool is_unexpected = answer.bytes.size() > bytes_free &&
+                             (call.may_run_again || call.asks_first) && !call.before_waiting &&
+                             call.may_hold;
+  const bool must_wait =
+      access_.is_postponed() || (is_unexpected && !call.may_hold(answer.bytes.size()));
+  if (must_wait || access_.is_dropped()) {
+    transaction.drop();
+  } else {
+    answer.written = transaction.commit();
+  }
+  return must_wait ? Outcome::must_wait : Outcome::has_run;
+}
+
+void LocalCalls::admit(LocalCall call) {
+  const auto why = refusal_now(call.is_write, call.needs_room, call.keys);
+  if (why && !call.asks_first) return refuse(call, *why);
+  // Only writes pause. The API layer keeps the order of the replies of one connection.
+  if (call.is_write && !why && (replica_.must_pause() || !paused_.empty())) {
+    if (paused_.size() >= core::limits::pending_operations_max) {
+      refuse(call, Refusal::overloaded);
+    } else {
+      paused_.push_back(std::move(call));
+    }
+    return;
+  }
+  prepare(std::move(call));
+}
+
+// Lets the call run again when it will find what its last run has lacked.
+void LocalCalls::supply(LocalCall call, replica::Lacks lacks) {
+  if (lacks.refusal) return refuse(call, *lacks.refusal);
+  // A key that the call has waited for lacks its value.
+  const auto is_lacking = [&](const core::Bytes& key) { return lacks.keys.erase(key) > 0; };
+  if (std::ranges::count_if(call.keys, is_lacking) > 0) call.want = ports::Want::values;
+  call.keys.insert(call.keys.end(), lacks.keys.begin(), lacks.keys.end());
+  if (!call.held) call.held = std::make_shared<replica::HeldRuns>();
+  auto& loader = replica_.range_loader;
+  const auto is_added = [](const core::Bytes& key) {
+    return core::is_element(key) || core::is_derived(key);
+  };
+  std::size_t added_bytes = 0;
+  for (const auto& key : call.keys) added_bytes += is_added(key) ? replica::memory_for(key) : 0;
+  const bool holds_too_much = !lacks.ranges.empty() && call.held->bytes > loader.held_bytes_max();
+  if (holds_too_much || added_bytes > replica_.transaction.memory_max()) {
+    return refuse(call, Refusal::too_many_elements);
+  }
+  auto held = call.held;
+  // While it waits for other calls, it keeps no more than its client has been charged with.
+  const bool has_room = added_bytes <= unasked_bytes_max || loader.take_room(held);
+  if (!has_room || lacks.count) {
+    std::erase_if(call.keys, is_added);
+    call.keys.shrink_to_fit();
+  }
+  if (lacks.count) call.held.reset();
+  auto again = [this, call = std::move(call)]() mutable { run_when_readable(std::move(call)); };
+  if (lacks.count) return replica_.sweeper.when_counted(*lacks.count, std::move(again));
+  if (!has_room) return loader.wait_for_room(std::move(held), std::move(again));
+  loader.load(std::move(lacks.ranges), std::move(held), std::move(again));
+}
+
+void LocalCalls::prepare(LocalCall call) {
+  if (call.keys.size() <= core::limits::slice_keys) return run_when_readable(std::move(call));
+  preparing_.push_back(std::move(call));
+}
+
+void LocalCalls::prepare_more() {
+  if (preparing_.empty()) return;
+  const auto& keys = preparing_.front().keys;
+  const auto begin = keys.begin() + static_cast<std::ptrdiff_t>(keys_prepared_);
+  const auto count = std::min(core::limits::slice_keys, keys.size() - keys_prepared_);
+  std::vector<core::Bytes> part{begin, begin + static_cast<std::ptrdiff_t>(count)};
+  const auto bytes = bytes_of(part);
+  replica_.when_readable(std::move(part), ports::Want::heads, bytes, [] {});
+  keys_prepared_ += count;
+  if (keys_prepared_ < keys.size()) return;
+  keys_prepared_ = 0;
+  auto call = std::move(preparing_.front());
+  preparing_.pop_front();
+  run_when_readable(std::move(call));
+}
+
+void LocalCalls::run_when_readable(LocalCall call, std::size_t value_bytes) {
+  if (replica_.are_pending_reads_full()) {
+    refuse(call, Refusal::overloaded);
+    return;
+  }
+  auto keys = call.keys;
+  auto siblings = siblings_of(call.keys);
+  std::ranges::copy(siblings, std::back_inserter(keys));
+  auto keys_ahead = std::exchange(call.keys_ahead, {});
+  const auto bytes = sizeof call + bytes_of(keys);
+  const auto want = value_bytes > 0 ? call.want : ports::Want::heads;
+  value_bytes_ += value_bytes;
+  replica_.when_readable(
+      std::move(keys), want, bytes,
+      [=, this, call = std::move(call), siblings = std::move(siblings)]() mutable {
+        values_used_ += value_bytes;
+        execute(call, siblings, value_bytes);
+      });
+  if (keys_ahead.empty() || replica_.are_pending_reads_full()) return;
+  const auto bytes_ahead = bytes_of(keys_ahead);
+  replica_.when_readable(std::move(keys_ahead), ports::Want::heads, bytes_ahead, [] {});
+}
+
+bool LocalCalls::may_read(const LocalCall& call, std::size_t bytes) const {
+  const bool fits = value_bytes_ == 0 || value_bytes_ + bytes <= core::limits::values_read_max;
+  return fits && (!call.may_hold || call.may_hold(bytes));
+}
+
+void LocalCalls::read_values(LocalCall call, std::size_t bytes) {
+  if (for_values_.empty() && may_read(call, bytes))
+    return run_when_readable(std::move(call), bytes);
+  call.held.reset();  // Other calls may need that memory first.
+  for_values_.emplace_back(std::move(call), bytes);
+}
+
+std::vector<core::Bytes> LocalCalls::siblings_of(std::span<const core::Bytes> keys) const {
+  std::vector<core::Bytes> all;
+  if (replica_.records.siblings().is_empty()) return all;
+  for (const auto& key : keys) {
+    std::ranges::move(replica_.records.siblings().of(key), std::back_inserter(all));
+  }
+  std::ranges::sort(all);
+  return all;
+}
+
+void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblings,
+                         std::size_t value_bytes) {
+  // Checked again, because the state may have changed while the call waited: a node that gives up
+  // its id, or whose disk is full, must not stamp another record.
+  const auto why = refusal_now(call.is_write, call.needs_room, call.keys);
+  if (why && !call.asks_first) return refuse(call, *why);
+  // Many writes may have waited for one record.
+  if (call.is_write && !why && replica_.must_pause()) {
+    paused_.push_back(std::move(call));
+    return;
+  }
+  auto& records = replica_.records;
+  // A sibling may have appeared while the call waited.
+  if (!std::ranges::includes(siblings, siblings_of(call.keys))) {
+    return run_when_readable(std::move(call), value_bytes);
+  }
+  const auto want = value_bytes > 0 ? call.want : ports::Want::heads;
+  std::size_t left_out = 0;
+  std::size_t in_memory = 0;
+  std::optional<Refusal> objection;
+  for (const auto* keys : {&std::as_const(call.keys), &siblings}) {
+    for (const auto& key : *keys) {
+      const auto& stored = records.pinned(key);
+      if (stored.presence == ports::Presence::corrupt) {
+        replica_.note_corrupt(key, stored.record.head);
+      }
+      if (!objection) objection = objection_to(replica_, key, stored, call.is_write, want);
+      if (call.want != ports::Want::values) continue;
+      left_out += stored.bytes_left_out;
+      in_memory += stored.record.value.size();
+    }
+  }
+  if (objection) return refuse(call, *objection);
+  // Large values that were read for another call need memory again, for the answer to this one. For
+  // small ones the caller has counted it with the keys.
+  const auto counted = unasked_bytes_max + call.keys.size() * core::limits::read_key_bytes;
+  const bool is_unasked = value_bytes == 0 && in_memory > counted;
+  if (left_out > 0 || is_unasked) return read_values(std::move(call), left_out + in_memory);
+  replica_.transaction.begin(replica::Transaction::Role::admitted);
+  Answer answer;
+  replica::Lacks lacks;
+  const auto outcome = run_body(call, value_bytes, answer, &lacks);
+  if (outcome == Outcome::lacks_records) return supply(std::move(call), std::move(lacks));
+  if (outcome == Outcome::must_wait) {
+    call.held.reset();
+    for_values_.emplace_back(std::move(call), answer.bytes.size());
+    return;
+  }
+  if (call.is_write) {
+    const auto& being_cleared = replica_.transaction.being_cleared();
+    if (call.takes_ran && being_cleared.empty()) {
+      return out_.at_once(Reply{call.asker.answer, Ran{std::move(answer), tell_when_due(call)}});
+    }
+    return answer_write(call.asker, call.ack, std::move(answer), being_cleared);
+  }
+  Effect reply = Reply{call.asker.answer, std::move(answer)};
+  // At once if possible, so that reads are answered even while the store takes no batch.
+  replica_.transaction.has_read_unwritten() ? out_.after_written(std::move(reply))
+                                            : out_.at_once(std::move(reply));
+}
+
+void LocalCalls::answer_write(Asker asker, Ack ack, Answer answer,
+                              std::vector<core::Bytes> being_cleared) {
+  if (being_cleared.empty()) {
+    Effect reply = Reply{asker.answer, std::move(answer)};
+    return ack == Ack::durable ? out_.after_synced(std::move(reply))
+                               : out_.after_written(std::move(reply));
+  }
+  const auto root = std::move(being_cleared.back());
+  being_cleared.pop_back();
+  replica_.sweeper.when_counted(
+      root, [this, asker = std::move(asker), ack, answer = std::move(answer),
+             others = std::move(being_cleared)]() mutable {
+        answer.written = replica_.last_stamp();  // WAIT covers what the sweep has written.
+        answer_write(std::move(asker), ack, std::move(answer), std::move(others));
+      });
+}
+
+void LocalCalls::end_turn() {
+  resume();
+  if (std::exchange(has_run_, false)) out_.after_written(AnswersDue{Ack::fast, turn_});
+  if (std::exchange(has_run_durable_, false)) out_.after_synced(AnswersDue{Ack::durable, turn_});
+  ++turn_;
+}
+
+void LocalCalls::on_time() {
+  prepare_more();
+  value_bytes_ -= std::exchange(values_used_, 0);
+  while (!for_values_.empty() && may_read(for_values_.front().first, for_values_.front().second)) {
+    auto [call, bytes] = std::move(for_values_.front());
+    for_values_.pop_front();
+    run_when_readable(std::move(call), bytes);
+  }
+}
+
+std::optional<core::Instant> LocalCalls::next_deadline() const {
+  if (values_used_ == 0 && preparing_.empty()) return std::nullopt;
+  return replica_.next_turn();
+}
+
+void LocalCalls::on_conflicts(LocalConflicts call) {
+  if (scans_ >= core::limits::pending_scans_max) {
+    return shared_.refuse(call.asker, Refusal::overloaded);
+  }
+  ++scans_;
+  const ports::ListOptions limits{call.want,
+                                  std::min(call.records_max, core::limits::scan_records_max),
+                                  core::limits::listing_bytes_max};
+  // After the batch is written, so that the listing has everything that clients have seen.
+  out_.after_written([this, call = std::move(call), limits]() mutable {
+    out_.at_once(ListConflicts{std::move(call.from), limits,
+                               [this, answer = call.asker.answer](ConflictListing listing) {
+                                 --scans_;
+                                 out_.at_once(Reply{answer, std::move(listing)});
+                               }});
+  });
+}
+
+void LocalCalls::on_verify(LocalVerify call) {
+  if (verifying_ || !replica_.is_loaded()) {
+    const auto why = verifying_ ? Refusal::overloaded : Refusal::loading;
+    return shared_.refuse(call.asker, why);
+  }
+  verifying_ = call.asker.client;
+  replica_.scrub().verify(std::move(call.range), call.repairs,
+                          [this, answer = call.asker.answer](Verified found) {
+                            verifying_.reset();
+                            out_.at_once(Reply{answer, std::move(found)});
+                          });
+}
+
+void LocalCalls::on_cancel(ClientId client) {
+  if (verifying_ == client) {
+    verifying_.reset();
+    replica_.scrub().cancel();
+  }
+  const auto is_theirs = [client](const LocalCall& call) { return call.asker.client == client; };
+  std::erase_if(paused_, is_theirs);
+  if (!preparing_.empty() && is_theirs(preparing_.front())) keys_prepared_ = 0;
+  std::erase_if(preparing_, is_theirs);
+  std::erase_if(for_values_,
+                [client](const auto& one) { return one.first.asker.client == client; });
+  scans_ -= std::erase_if(scans_paused_,
+                          [client](const LocalScan& scan) { return scan.asker.client == client; });
+}
+
+void LocalCalls::resume() {
+  while (!paused_.empty()) {
+    const auto& first = paused_.front();
+    const auto why = refusal_now(first.is_write, first.needs_room, first.keys);
+    if (!why && replica_.must_pause()) return;
+    auto call = std::move(paused_.front());
+    paused_.pop_front();
+    if (why && !call.asks_first) {
+      refuse(call, *why);
+    } else {
+      prepare(std::move(call));
+    }
+  }
+}
+
+std::optional<Refusal> LocalCalls::refusal_now(bool is_write, bool needs_room,
+                                               std::span<const core::Bytes> keys) const {
+  if (!is_write) return std::nullopt;
+  // A call writes either rules or users' keys.
+  const bool is_of_rules = !keys.empty() && core::is_in_a_space(keys.front()) &&
+                           core::space_of(keys.front()) == core::documents;
+  return replica_.refusal({.needs_room = needs_room, .is_of_rules = is_of_rules});
+}
+
+}

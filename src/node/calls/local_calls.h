@@ -1,0 +1,112 @@
+#pragma once
+// Runs the calls and scans of applications. Every body runs in run_body(). If it lacks records, its
+// run is dropped, and it runs again when they are in memory. A write also waits while the disk is
+// behind. A call that cannot run is refused.
+//
+//   run ──▶ run_body ──▶ answer
+//            ▲   └─lacks records─▶ supply ─▶ paused, or waits for memory, keys, ranges or a count
+//            └──────────────────────────────────────────────────────────────────────────────┘
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "node/api/event.h"
+#include "node/calls/call_access.h"
+#include "node/context/shared.h"
+
+namespace starling::node {
+
+class LocalCalls {
+ public:
+  explicit LocalCalls(Shared& shared)
+      : shared_{shared}, replica_{shared.replica}, out_{shared.out}, access_{replica_} {}
+
+  // See Node::run.
+  std::optional<Ran> run(LocalCall& call);
+  void on_scan(LocalScan scan);
+  void on_conflicts(LocalConflicts call);
+  // One check of the store runs at a time. Others are refused.
+  void on_verify(LocalVerify call);
+  void on_cancel(ClientId client);
+  // Runs paused calls if the disk has caught up, and lets answers leave when their writes are safe.
+  void end_turn();
+  // Lets the next calls read large values. They wait for another turn, because the values that a
+  // turn has read are in memory until its answers leave.
+  void on_time();
+  std::optional<core::Instant> next_deadline() const;
+  std::size_t paused() const { return paused_.size(); }
+  // Number of the turn that ended last, as in Ran::turn.
+  std::uint64_t last_turn() const { return turn_ - 1; }
+
+ private:
+  // A scan, and what it has found beside the strings of its range.
+  struct Scan {
+    LocalScan call;
+    core::Range range;
+    std::vector<ScannedKey> found{};  // These replace what the roots say.
+    std::uint64_t cursor_of_end = 0;  // Of `range`, if it ends where a leaf of elements begins.
+  };
+  enum class Outcome : std::uint8_t { has_run, lacks_records, must_wait };
+
+  void begin_scan(LocalScan scan);
+  Scan next_part(LocalScan call) const;
+  void list_directory(Scan scan);
+  void list_siblings(Scan scan);
+  void list_roots(Scan scan);
+  Scanned result_of(Scan scan, ports::Listing roots) const;
+
+  Outcome run_at_once(LocalCall& call, Ran& ran);
+  // The call has run in this turn. Returns the number for Ran::turn.
+  std::uint64_t tell_when_due(const LocalCall& call);
+  bool hold_keys(const LocalCall& call);
+  // Requires that the transaction has begun, and ends it. If the run does not count, `lacks` says
+  // why. `value_bytes`: as below.
+  Outcome run_body(LocalCall& call, std::size_t value_bytes, Answer& answer, replica::Lacks* lacks);
+  // `being_cleared`: see replica::Transaction.
+  void answer_write(Asker asker, Ack ack, Answer answer, std::vector<core::Bytes> being_cleared);
+  void admit(LocalCall call);
+  void supply(LocalCall call, replica::Lacks lacks);
+  // `value_bytes`: size of the large values that the call may read now. Zero: only heads and small
+  // values are read, which shows how much the call needs.
+  void run_when_readable(LocalCall call, std::size_t value_bytes = 0);
+  void prepare(LocalCall call);
+  void prepare_more();
+  // `siblings`: the siblings that have been read in addition to the keys of the call.
+  void execute(LocalCall& call, const std::vector<core::Bytes>& siblings, std::size_t value_bytes);
+  // Many calls at once could fill the memory with values. They wait for each other, in order.
+  void read_values(LocalCall call, std::size_t bytes);
+  bool may_read(const LocalCall& call, std::size_t bytes) const;
+  // Where these keys may have siblings (core/siblings.h).
+  std::vector<core::Bytes> siblings_of(std::span<const core::Bytes> keys) const;
+  void resume();
+  // Why a call must be refused now; none: it may run or pause.
+  std::optional<Refusal> refusal_now(bool is_write, bool needs_room,
+                                     std::span<const core::Bytes> keys) const;
+  void refuse(const LocalCall& call, Refusal why) { shared_.refuse(call.asker, why); }
+
+  Shared& shared_;
+  replica::Replica& replica_;
+  Outgoing& out_;
+  CallAccess access_;
+  std::size_t scans_ = 0;          // Of records or of the conflict journal, waiting for the store.
+  std::size_t scans_running_ = 0;  // Of records.
+  std::deque<LocalScan> scans_paused_;  // Their results would take too much memory together.
+  std::optional<ClientId> verifying_;
+  std::deque<LocalCall> paused_;  // Writes, in order of arrival.
+  // Calls with many keys, in order, and how many keys of the first are done. Their records come
+  // into memory in parts, one in each turn, so that finding them does not hold up other clients.
+  std::deque<LocalCall> preparing_;
+  std::size_t keys_prepared_ = 0;
+  std::size_t value_bytes_ = 0;  // Of values that are being read, or were in this turn.
+  std::size_t values_used_ = 0;  // Of these, for calls that have run.
+  std::deque<std::pair<LocalCall, std::size_t>> for_values_;  // With the bytes that they need.
+  std::uint64_t turn_ = 1;
+  bool has_run_ = false;  // In this turn, a call whose caller keeps the answer until it is due.
+  bool has_run_durable_ = false;  // Of these, one that asked for Ack::durable.
+};
+
+}

@@ -1,0 +1,147 @@
+// The scans of LocalCalls. A key exists because of its root, of a sibling, or of its elements.
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "node/calls/local_calls.h"
+
+namespace starling::node {
+namespace {
+
+constexpr ports::ListOptions scan_limits(ports::Want want) {
+  return {want, 2 * core::limits::scan_records_max,
+          core::limits::scan_bytes_max / core::limits::scans_at_once_max};
+}
+
+}
+
+void LocalCalls::on_scan(LocalScan scan) {
+  if (scans_ >= core::limits::pending_scans_max) {
+    return shared_.refuse(scan.asker, Refusal::overloaded);
+  }
+  ++scans_;
+  if (scans_running_ < core::limits::scans_at_once_max) return begin_scan(std::move(scan));
+  scans_paused_.push_back(std::move(scan));
+}
+
+void LocalCalls::begin_scan(LocalScan scan) {
+  ++scans_running_;
+  // The listing must have everything that clients have seen.
+  out_.after_written(
+      [this, scan = std::move(scan)]() mutable { list_directory(next_part(std::move(scan))); });
+}
+
+// The part ends where a leaf of the tree begins, among the roots or among the elements.
+LocalCalls::Scan LocalCalls::next_part(LocalScan call) const {
+  const auto& index = replica_.index;
+  auto& [begin, end] = call.range;
+  if (const auto boundary = call.cursor == 0 ? std::nullopt : index.boundary_at(call.cursor)) {
+    const bool is_element = core::is_element(*boundary);
+    begin = std::clamp(is_element ? core::Bytes{core::key_for_users(*boundary)} : *boundary, begin,
+                       end);
+  }
+  const auto wanted = std::min(call.records, core::limits::scan_records_max);
+  Scan scan{call, {begin, std::min(end, index.boundary_behind(begin, wanted))}};
+  if (replica_.records.directory().entries() == 0) return scan;
+  // One key is one step, however many elements it has.
+  auto elements = core::begin_of_elements(begin);
+  if (core::is_encoded_key(begin)) elements = core::end_of_prefix(elements);
+  const auto boundary = index.boundary_behind(elements, wanted);
+  if (core::is_element(boundary) && core::key_for_users(boundary) < scan.range.end) {
+    scan.range.end = core::key_for_users(boundary);
+    scan.cursor_of_end = index.cursor_of(boundary);
+  }
+  return scan;
+}
+
+void LocalCalls::list_directory(Scan scan) {
+  if (replica_.records.directory().entries() == 0) return list_siblings(std::move(scan));
+  const auto entries = core::directory_of(scan.range);
+  replica_.list(
+      entries, scan_limits(ports::Want::values),
+      [this, entries, scan = std::move(scan)](const ports::Listing& listing) mutable {
+        for (const auto& [key, record, bytes] : listing.records) {
+          const auto type =
+              types::DirectoryEntry::decode(record.value).type_at(replica_.life_time().ms());
+          if (type == types::Type::none) continue;
+          scan.found.push_back({core::Bytes{core::root_of_derived(key)}, type});
+        }
+        if (listing.covered.end < entries.end) {
+          scan.range.end = listing.covered.end.substr(core::directory_prefix.size());
+          scan.cursor_of_end = 0;
+        }
+        list_siblings(std::move(scan));
+      });
+}
+
+// Finds the keys that exist because of a sibling, although their newest write was a delete.
+void LocalCalls::list_siblings(Scan scan) {
+  if (replica_.records.siblings().is_empty()) return list_roots(std::move(scan));
+  const auto siblings = core::siblings_of(scan.range);
+  replica_.list(siblings, scan_limits(ports::Want::heads),
+                [this, siblings, scan = std::move(scan)](const ports::Listing& listing) mutable {
+                  for (const auto& listed : listing.records) {
+                    core::Bytes key{core::record_of_sibling(listed.key)};
+                    const bool counts = listed.record.head.is_live(replica_.life_time().ms()) &&
+                                        replica_.conflict_rules().rule_for(key) != nullptr;
+                    if (counts) scan.found.push_back({std::move(key)});
+                  }
+                  if (listing.covered.end < siblings.end) {
+                    scan.range.end = core::record_of_sibling(listing.covered.end);
+                    scan.cursor_of_end = 0;
+                  }
+                  list_roots(std::move(scan));
+                });
+}
+
+void LocalCalls::list_roots(Scan scan) {
+  const auto range = scan.range;
+  replica_.list(range, scan_limits(ports::Want::heads),
+                [this, scan = std::move(scan)](ports::Listing listing) mutable {
+                  --scans_;
+                  --scans_running_;
+                  if (!scans_paused_.empty()) {
+                    begin_scan(std::move(scans_paused_.front()));
+                    scans_paused_.pop_front();
+                  }
+                  auto answer = scan.call.asker.answer;
+                  out_.at_once(Reply{answer, result_of(std::move(scan), std::move(listing))});
+                });
+}
+
+Scanned LocalCalls::result_of(Scan scan, ports::Listing roots) const {
+  const auto& index = replica_.index;
+  const auto& covered = roots.covered;
+  const bool ends_at_elements = scan.cursor_of_end != 0 && covered.end == scan.range.end;
+  // A limit may have ended the listing within a leaf.
+  const auto last_leaf = index.leaf_at(covered.end).first.begin;
+  const bool has_whole_ones =
+      !ends_at_elements && covered.begin < last_leaf && covered.end < scan.call.range.end;
+  const auto end = has_whole_ones ? last_leaf : covered.end;
+  Scanned scanned{.live = std::move(scan.found), .rest = {end, scan.call.range.end}};
+  auto& live = scanned.live;
+  std::erase_if(live, [&](const ScannedKey& one) { return one.key >= end; });
+  scanned.looked_at = live.size();
+  const bool has_others = !live.empty();
+  const auto now_ms = replica_.life_time().ms();
+  for (auto& listed : roots.records) {
+    if (listed.key >= end) break;
+    ++scanned.looked_at;
+    if (listed.record.head.is_live(now_ms)) live.push_back({std::move(listed.key)});
+  }
+  if (has_others) {
+    std::ranges::stable_sort(live, {}, &ScannedKey::key);
+    const auto repeated = std::ranges::unique(live, {}, &ScannedKey::key);
+    live.erase(repeated.begin(), repeated.end());
+  }
+  if (scanned.rest.is_empty()) return scanned;
+  if (ends_at_elements) {
+    scanned.cursor = scan.cursor_of_end;
+  } else if (index.leaf_at(end).first.begin == end) {
+    scanned.cursor = index.cursor_of(end);
+  }
+  return scanned;
+}
+
+}

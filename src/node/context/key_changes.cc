@@ -1,0 +1,152 @@
+#include "node/context/key_changes.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+
+void KeyChanges::on_changed(const ports::RecordChange& change) {
+  const auto& key = change.key;
+  const auto& before = change.before;
+  const auto& after = change.after.head;
+  if (core::is_element(key)) return on_element(core::split_element(key), before, after);
+  // A record that has expired already is told as such.
+  if (after.is_expired(replica_.written_since_ms())) return;
+  if (core::space_of(key) == core::siblings && !after.tombstone) {
+    // Its record reads differently now.
+    const core::Bytes record{core::record_of_sibling(key)};
+    if (core::space_of(record) < core::databases) {
+      changed_.changes.push_back({record, How::written, after.expiry_ms});
+    }
+    return;
+  }
+  if (core::space_of(key) >= core::databases) return;
+  after.tombstone ? on_root_tombstone(change) : on_string(key, before, after);
+}
+
+void KeyChanges::on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
+                           const core::RecordHead& after) {
+  const bool had_value = before && !before->tombstone;
+  auto how = How::written;
+  if (had_value && before->stamp == after.stamp) {
+    how = after.expiry_ms == 0 ? How::expiry_removed : How::expiry_set;
+  } else if (!had_value || !before->is_live(replica_.written_since_ms())) {
+    how = How::created;
+  }
+  changed_.changes.push_back({key, how, after.expiry_ms});
+}
+
+// It is a delete, the life time of a key with elements, or both: see types/floors.h.
+void KeyChanges::on_root_tombstone(const ports::RecordChange& change) {
+  const auto& key = change.key;
+  const auto& before = change.before;
+  const auto& after = change.after.head;
+  const bool is_delete =
+      !core::is_reserved(after.stamp.origin) && (!before || before->stamp != after.stamp);
+  const bool had_value = before && !before->tombstone;
+  if (is_delete && (had_value || is_ruled(key) || change.may_end_elements)) {
+    changed_.changes.push_back({key, has_siblings(key) ? How::written : How::deleted});
+    shrunk_.erase(key);
+  }
+  if (after.expiry_ms != 0) {
+    changed_.changes.push_back({key, How::expiry_set, after.expiry_ms});
+  } else if (!is_delete && before && before->expiry_ms != 0) {
+    changed_.changes.push_back({key, How::expiry_removed});
+  }
+}
+
+void KeyChanges::on_element(const core::ElementKey& key,
+                            const std::optional<core::RecordHead>& before,
+                            const core::RecordHead& after) {
+  const auto since_ms = replica_.written_since_ms();
+  if (key.is_share && after.expiry_ms == types::Share::taken_expiry_ms) {
+    taken_.emplace(key.root, types::type_of(key.kind));
+  } else if (after.tombstone) {
+    // A field or score may have consisted of shares only.
+    const bool may_have_lived =
+        (before && before->is_live(since_ms)) ||
+        (key.kind != core::Kind::member && replica_.records.directory().may_have(key.root));
+    if (may_have_lived) add_of_element(key, How::element_removed);
+  } else if (after.is_expired(since_ms)) {
+    return;  // See on_expired().
+  } else if (key.is_share) {
+    add_of_element(key, How::incremented);
+  } else if (before && before->stamp == after.stamp) {
+    add_of_element(key, after.expiry_ms == 0 ? How::field_expiry_removed : How::field_expiry_set);
+  } else {
+    add_of_element(key, How::element_written);
+  }
+}
+
+void KeyChanges::add_of_element(const core::ElementKey& key, How how) {
+  if (how == How::element_removed || how == How::field_expired) shrunk_.emplace(key.root);
+  const auto type = types::type_of(key.kind);
+  auto& changes = changed_.changes;
+  const bool is_repeated = !changes.empty() && changes.back().key == key.root &&
+                           changes.back().how == how && changes.back().type == type;
+  if (!is_repeated) changes.push_back({core::Bytes{key.root}, how, 0, type});
+}
+
+void KeyChanges::on_expired(const core::Bytes& key) {
+  if (core::is_element(key)) return add_of_element(core::split_element(key), How::field_expired);
+  const core::Bytes record{core::key_for_users(key)};
+  if (core::space_of(record) >= core::databases) return;
+  auto writes = replica_.records.siblings().of(record);
+  if (writes.empty()) return changed_.changes.push_back({record, How::expired});
+  writes.push_back(record);
+  replica_.when_readable(writes, ports::Want::heads, key.size(),
+                         [this, key, record, writes] { note_end_of_one(key, record, writes); });
+}
+
+KeysChanged KeyChanges::take() {
+  changed_.has_more |= replica_.take_missed_expiries();
+  if (!taken_.empty()) {
+    for (const auto& change : changed_.changes) taken_.erase(change.key);
+    for (const auto& [root, type] : std::exchange(taken_, {})) {
+      changed_.changes.push_back({root, How::incremented, 0, type});
+    }
+  }
+  while (!shrunk_.empty()) {
+    auto root = std::move(shrunk_.extract(shrunk_.begin()).value());
+    if (is_absent(root)) changed_.changes.push_back({std::move(root), How::deleted});
+  }
+  return std::exchange(changed_, {});
+}
+
+// False if that cannot be told from memory.
+bool KeyChanges::is_absent(core::BytesView root) {
+  auto& transaction = replica_.transaction;
+  transaction.begin(replica::Transaction::Role::newcomer);
+  const bool is_none = transaction.collection(root).state().type == types::Type::none &&
+                       !transaction.lacks_records();
+  transaction.drop();
+  return is_none;
+}
+
+bool KeyChanges::is_ruled(core::BytesView key) const {
+  return replica_.conflict_rules().rule_for(key) != nullptr;
+}
+
+// Under a conflict rule, writes stay that a delete had not seen, and the key still reads.
+bool KeyChanges::has_siblings(core::BytesView key) const {
+  return is_ruled(key) && !replica_.records.siblings().of(key).empty();
+}
+
+// One of several writes that are kept under a conflict rule has expired: `key`. The last one tells
+// of the end of the record.
+void KeyChanges::note_end_of_one(const core::Bytes& key, const core::Bytes& record,
+                                 const std::vector<core::Bytes>& writes) {
+  std::pair<std::uint64_t, core::Bytes> last;
+  for (const auto& write : writes) {
+    const auto& stored = replica_.records.pinned(write);
+    const auto& head = stored.record.head;
+    if (stored.presence != ports::Presence::found || head.tombstone) continue;
+    if (head.is_live(replica_.life_time().ms())) {
+      return changed_.changes.push_back({record, How::written});
+    }
+    last = std::max(last, {head.expiry_ms, write});
+  }
+  if (last.second == key) changed_.changes.push_back({record, How::expired});
+}
+
+}

@@ -1,0 +1,52 @@
+#pragma once
+// Turns changes of records into changes of users' keys, for the applications that listen. Elements
+// that change in the same way one after another are one change, as they are one event in Redis.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "node/api/effect.h"
+#include "replica/replica.h"
+
+namespace starling::node {
+
+class KeyChanges {
+ public:
+  // `replica` outlives this.
+  explicit KeyChanges(replica::Replica& replica) : replica_{replica} {}
+
+  // The store has this change of a record.
+  void on_changed(const ports::RecordChange& change);
+  void on_expired(const core::Bytes& key);
+  // Any key may read differently now.
+  void on_rules_changed() { changed_.has_more = true; }
+
+  // The changes since the last call. No transaction may be open.
+  KeysChanged take();
+
+ private:
+  using How = KeysChanged::How;
+
+  void on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
+                 const core::RecordHead& after);
+  void on_root_tombstone(const ports::RecordChange& change);
+  void on_element(const core::ElementKey& key, const std::optional<core::RecordHead>& before,
+                  const core::RecordHead& after);
+  void add_of_element(const core::ElementKey& key, How how);
+  bool is_ruled(core::BytesView key) const;
+  bool has_siblings(core::BytesView key) const;
+  bool is_absent(core::BytesView root);
+  void note_end_of_one(const core::Bytes& key, const core::Bytes& record,
+                       const std::vector<core::Bytes>& writes);
+
+  replica::Replica& replica_;
+  KeysChanged changed_;
+  std::set<core::Bytes> shrunk_;  // Keys that have lost an element, which may have been the last.
+  // Keys with a share that a replacement has taken. The record of that replacement may come apart.
+  std::map<core::Bytes, types::Type> taken_;
+};
+
+}

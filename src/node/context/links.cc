@@ -1,0 +1,136 @@
+#include "node/context/links.h"
+
+#include <algorithm>
+
+namespace starling::node {
+
+// ---- whom to dial, and where --------------------------------------------------------------------
+
+void Links::keep(core::NodeId id, const Address& told) {
+  auto& place = places_[id];
+  const auto before = dialled(place);
+  place.is_kept = true;
+  if (membership::has_host(told) && place.told != told) {
+    place.told = told;
+    if (!is_up(id)) place.route = told;
+  }
+  dial_instead(id, before, dialled(place));
+}
+
+void Links::give_up(core::NodeId id) {
+  const auto found = places_.find(id);
+  if (found == places_.end()) return;
+  dial_instead(id, dialled(found->second), {});
+  found->second.is_kept = false;
+  drop_if_needless(id);
+}
+
+void Links::forget(core::NodeId id) {
+  give_up(id);
+  if (!is_up(id)) places_.erase(id);
+}
+
+void Links::drop_if_needless(core::NodeId id) {
+  const auto found = places_.find(id);
+  if (found == places_.end() || found->second.is_kept || is_up(id)) return;
+  const auto& place = found->second;
+  if (place.met.empty() || place.met == place.told) places_.erase(found);
+}
+
+void Links::recall(core::NodeId id, const Address& met_at) {
+  auto& place = places_[id];
+  const auto before = dialled(place);
+  place.met = place.route = met_at;
+  dial_instead(id, before, dialled(place));
+}
+
+void Links::look_at(const Address& address) {
+  looked_at_.insert(address);
+  if (looked_at_.count(address) == 1) out_.at_once(Dial{address, {}});
+}
+
+void Links::stop_looking(const Address& address) {
+  const auto found = looked_at_.find(address);
+  if (found == looked_at_.end()) return;
+  looked_at_.erase(found);
+  if (!looked_at_.contains(address)) out_.at_once(Undial{address, {}});
+}
+
+std::set<Links::Address> Links::dialled(const Place& place) {
+  std::set<Address> addresses;
+  if (place.is_kept) addresses = {place.told, place.met};
+  addresses.erase(Address{});
+  return addresses;
+}
+
+void Links::dial_instead(core::NodeId id, const std::set<Address>& before,
+                         const std::set<Address>& after) {
+  for (const auto& address : before) {
+    if (!after.contains(address)) out_.at_once(Undial{address, id});
+  }
+  for (const auto& address : after) {
+    if (!before.contains(address)) out_.at_once(Dial{address, id});
+  }
+}
+
+std::set<core::NodeId> Links::kept() const {
+  std::set<core::NodeId> ids;
+  for (const auto& [id, place] : places_) {
+    if (place.is_kept) ids.insert(id);
+  }
+  return ids;
+}
+
+Links::Address Links::met_at(core::NodeId id) const {
+  const auto found = places_.find(id);
+  return found == places_.end() ? Address{} : found->second.met;
+}
+
+std::optional<Links::Address> Links::route_to(core::NodeId id) const {
+  const auto found = places_.find(id);
+  if (found == places_.end() || found->second.route.empty()) return std::nullopt;
+  return found->second.route;
+}
+
+bool Links::is_up_at(const Address& address) const {
+  return std::ranges::any_of(up(), [&](core::NodeId id) { return met_at(id) == address; });
+}
+
+// ---- links --------------------------------------------------------------------------------------
+
+void Links::on_up(const LinkUp& link) {
+  up_[link.peer] = {link.protection, link.keys, link.inviter, link.version};
+  const auto& there = link.met_at.empty() ? link.address : link.met_at;
+  if (!membership::has_host(there)) return;
+  recall(link.peer, there);
+  if (auto& place = places_.at(link.peer); !place.is_kept && membership::has_host(link.address)) {
+    place.told = link.address;
+  }
+}
+
+void Links::on_down(core::NodeId peer) {
+  up_.erase(peer);
+  drop_if_needless(peer);
+}
+
+void Links::on_datagram(core::NodeId peer, const Address& from) {
+  if (const auto found = places_.find(peer); found != places_.end()) found->second.route = from;
+}
+
+const LinkProtection* Links::protection_of(core::NodeId peer) const {
+  const auto found = up_.find(peer);
+  return found == up_.end() ? nullptr : &found->second.protection;
+}
+
+std::span<const core::Bytes> Links::keys_of(core::NodeId peer) const {
+  const auto found = up_.find(peer);
+  if (found == up_.end()) return {};
+  return found->second.keys;
+}
+
+core::NodeId Links::inviter_of(core::NodeId peer) const {
+  const auto found = up_.find(peer);
+  return found == up_.end() ? core::NodeId{} : found->second.inviter;
+}
+
+}

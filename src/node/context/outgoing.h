@@ -1,0 +1,66 @@
+#pragma once
+// The effects of a turn, in the order in which the driver performs them. Effects that depend on
+// stored data are held back by the replica's outbox until that data is safe enough.
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "node/api/effect.h"
+#include "replica/outbox.h"
+
+namespace starling::node {
+
+class Outgoing {
+ public:
+  using Continuation = replica::Outbox::Continuation;
+
+  // `disk` outlives this.
+  explicit Outgoing(replica::Outbox& disk) : disk_{disk} {}
+
+  void at_once(Effect effect) { effects_.push_back(std::move(effect)); }
+  // Waits until all changes made so far, this turn's included, are in the store.
+  void after_written(Effect effect) { disk_.after_written(deferred(std::move(effect))); }
+  void after_written(Continuation step) { disk_.after_written(std::move(step)); }
+  // Waits until these changes also survive power loss.
+  void after_synced(Effect effect) { disk_.after_synced(deferred(std::move(effect))); }
+  void after_synced(Continuation step) { disk_.after_synced(std::move(step)); }
+  void notice(core::Severity severity, std::string topic, std::string text) {
+    after_written(core::Notice{severity, std::move(topic), std::move(text)});
+  }
+
+  // Frames for the broken link must not be sent over the next link to that peer.
+  void on_link_down(core::NodeId peer) {
+    std::erase_if(effects_, [peer](const Effect& effect) {
+      const auto* frame = std::get_if<SendFrame>(&effect);
+      const auto* drop = std::get_if<DropLink>(&effect);
+      const bool drops = drop != nullptr && drop->peer == peer && !drop->is_forgotten;
+      return (frame != nullptr && frame->peer == peer) || drops;
+    });
+  }
+
+  // Returns all effects of the turn: `first`, then the others in order.
+  Effects take(replica::Requests first) {
+    Effects all;
+    all.reserve(first.size() + effects_.size());
+    for (auto& request : first) all.push_back(effect_of(std::move(request)));
+    std::ranges::move(effects_, std::back_inserter(all));
+    effects_.clear();
+    return all;
+  }
+
+  static Effect effect_of(replica::Request request) {
+    return std::visit([](auto&& one) -> Effect { return std::move(one); }, std::move(request));
+  }
+
+ private:
+  Continuation deferred(Effect effect) {
+    return [this, effect = std::move(effect)]() mutable { at_once(std::move(effect)); };
+  }
+
+  replica::Outbox& disk_;
+  Effects effects_;
+};
+
+}

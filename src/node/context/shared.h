@@ -1,0 +1,68 @@
+#pragma once
+// The objects that all parts of a node share: the storage engine, the outgoing effects, the log of
+// rumours and the counters.
+
+#include <utility>
+#include <variant>
+
+#include "gossip/rumours.h"
+#include "node/api/effect.h"
+#include "node/api/local_api.h"
+#include "node/api/options.h"
+#include "node/api/status.h"
+#include "node/context/key_changes.h"
+#include "node/context/links.h"
+#include "node/context/outgoing.h"
+#include "replica/replica.h"
+
+namespace starling::node {
+
+struct Shared {
+  // `store` outlives this.
+  Shared(NodeOptions options_, const Persisted& persisted, const ports::StoreView& store)
+      : options{std::move(options_)},
+        replica{
+            options,
+            persisted,
+            store,
+            {.leave =
+                 [this](replica::Request one) {
+                   if (std::holds_alternative<replica::SyncStore>(one)) rumours.on_sync_begun();
+                   out.at_once(Outgoing::effect_of(std::move(one)));
+                 },
+             .on_written_here = [this](ports::KeyedRecord&& one) { rumours.add(std::move(one)); },
+             .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
+             .on_expired = [this](const core::Bytes& key) { key_changes.on_expired(key); }}},
+        is_frozen_{persisted.frozen} {}
+  // The members refer to each other.
+  Shared(const Shared&) = delete;
+  Shared& operator=(const Shared&) = delete;
+
+  // By the operator: no records come or go. A change is persisted with this turn's batch.
+  bool is_frozen() const { return is_frozen_; }
+  void set_frozen(bool frozen) {
+    if (std::exchange(is_frozen_, frozen) == frozen) return;
+    replica.records.write_meta(ports::Meta::frozen, core::Bytes(1, frozen ? '\1' : '\0'));
+    out.notice(core::Severity::info, "freeze",
+               frozen ? "frozen: no repair and no rumours until `starling thaw`" : "thawed");
+  }
+
+  // Answers a call of a client with the reason why it is refused.
+  void refuse(const Asker& asker, Refusal why) {
+    ++counters.refused_calls;
+    out.at_once(Reply{asker.answer, Refused{why, replica.amount_of(why)}});
+  }
+
+  const NodeOptions options;
+  gossip::RumourLog rumours;  // Own writes, until every peer has acknowledged or declined them.
+  Counters counters;
+  replica::Replica replica;
+  KeyChanges key_changes{replica};
+  Outgoing out{replica.outbox};
+  Links links{out};
+
+ private:
+  bool is_frozen_;
+};
+
+}

@@ -1,0 +1,193 @@
+#include "node/horizon/horizon_tracker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/guards.h"
+#include "core/little_endian.h"
+#include "stability/rules.h"
+
+namespace starling::node {
+namespace {
+
+// The largest cut that ends at or below a reading.
+core::Cut cut_below(core::Hlc hlc) { return {hlc.ms() / 1000}; }
+
+}
+
+HorizonTracker::HorizonTracker(Shared& shared)
+    : replica_{shared.replica},
+      out_{shared.out},
+      counters_{shared.counters},
+      options_{shared.options},
+      durable_completeness_{replica_.stability.completeness()},
+      durable_acknowledged_{replica_.stability.acknowledged()},
+      told_{durable_completeness_} {
+  apply();  // The previous process may not have purged everything.
+}
+
+void HorizonTracker::on_equal(core::NodeId peer, core::Cut cut, std::vector<core::Cut> frontier) {
+  auto count = [this, peer, cut, frontier = std::move(frontier),
+                revision = replica_.stability.revision()] {
+    // Frontiers may have fallen meanwhile, as they do under a new roster.
+    const bool is_of_now = replica_.stability.revision() == revision;
+    if (!core::meets(core::Guard::roster_restart, is_of_now)) return;
+    replica_.stability.on_equal(peer, cut, frontier);
+  };
+  if (!core::holds(core::Guard::durable_frontiers)) {
+    count();
+  } else {
+    out_.after_synced(std::move(count));
+  }
+}
+
+void HorizonTracker::on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat,
+                                  std::span<const core::Cut> acknowledgements) {
+  auto& stability = replica_.stability;
+  if (!stability.membership_history().contains(peer)) return;
+  // A reading in the future is an error of the peer. Such a horizon would drop recent records.
+  if (std::max(heartbeat.horizon, heartbeat.acknowledgement) > replica_.hlc()) {
+    ++counters_.protocol_errors;
+    return;
+  }
+  const bool is_of_our_roster = heartbeat.roster_hash == stability.roster_hash();
+  if (is_of_our_roster) {
+    stability.on_acknowledged(peer, heartbeat.roster_hash, cut_below(heartbeat.acknowledgement));
+    stability.on_acknowledgements(acknowledgements);
+    told_by_others_ = std::max(told_by_others_, stability.step_below(heartbeat.acknowledgement));
+  }
+  // The members of the peer's roster agreed to its horizon. Our roster may have other members.
+  if (!core::meets(core::Guard::horizon_roster, is_of_our_roster)) return;
+  if (shows_copy(heartbeat.horizon, stability.since())) {
+    has_found_copy_ = true;
+  } else {
+    raise_horizon(heartbeat.horizon);
+  }
+}
+
+bool HorizonTracker::shows_copy(core::Hlc horizon, core::Hlc since) const {
+  return horizon > horizon_to_be() &&
+         stability::shows_copy(horizon, replica_.stability.acknowledged(), since);
+}
+
+bool HorizonTracker::adopt() {
+  if (replica_.stability.is_current()) return false;
+  declare_complete(replica_.stability.must_be_complete_to());
+  out_.notice(core::Severity::warning, "adopt",
+              "the operator has declared this node complete: keys that were deleted and purged "
+              "elsewhere while it was away may reappear");
+  return true;
+}
+
+void HorizonTracker::declare_complete(core::Hlc up_to) {
+  replica_.stability.declare_complete(up_to);
+  told_ = std::max(told_, up_to);
+  replica_.records.write_meta(ports::Meta::completeness, core::little_endian(up_to.value));
+  out_.after_synced([this, up_to] {
+    durable_completeness_ = std::min(up_to, replica_.stability.completeness());
+    apply();
+  });
+}
+
+void HorizonTracker::end_turn() {
+  if (has_use() && !replica_.stability.is_waiting_for_others()) {
+    persist_completeness();
+    // Limited by our durable completeness. Otherwise power loss could leave this node behind a
+    // horizon that it moved itself.
+    const auto complete = std::min(replica_.stability.next_horizon(),
+                                   replica_.stability.step_below(durable_completeness_));
+    // Settling a reading that purges nothing would delay the next one by a whole round.
+    const auto settled =
+        replica_.purger().has_purgeable_at(complete)
+            ? settling_.on_reached(complete, replica_.hlc(), replica_.stability.collection())
+            : core::Hlc{};
+    const auto reached = replica_.stability.step_below(
+        stability::passable(settled, wall_of_members(), replica_.records.has_expiring()));
+    const bool may_move = replica_.purger().has_purgeable_at(reached);
+    wants_history_id_ = may_move && !replica_.stability.membership_history().history_id();
+    if (may_move && !wants_history_id_) raise_horizon(reached);
+  }
+}
+
+bool HorizonTracker::has_use() const {
+  return has_use_of_its_own() || (replica_.is_loaded() && durable_completeness_ < told_by_others_);
+}
+
+bool HorizonTracker::has_use_of_its_own() const {
+  if (!replica_.is_loaded()) return false;
+  // Only what is durable lets the store purge, and lets the next start be current.
+  if (durable_completeness_ < replica_.stability.must_be_complete_to()) return true;
+  return replica_.purger().has_purgeable_at(core::end_of(replica_.index.newest_cut()));
+}
+
+core::Hlc HorizonTracker::wall_of_members() const {
+  const auto now_ms = replica_.hlc().ms();
+  return core::Hlc::from_ms(now_ms - std::min(now_ms, lead_ms_));
+}
+
+void HorizonTracker::start_from_nothing() {
+  told_ = durable_completeness_ = {};
+  told_by_others_ = {};
+  replica_.stability.start_from_nothing();
+  replica_.records.write_meta(ports::Meta::completeness, core::little_endian(0));
+  apply();
+}
+
+// Persists completeness in the steps of the horizon. Finer steps would cost writes without any use.
+void HorizonTracker::persist_completeness() {
+  if (replica_.is_renewing()) return;  // Completeness is reset under a new id.
+  auto reached = replica_.stability.completeness();
+  // If only other members need it, go no further than they did. Otherwise members would follow each
+  // other for ever.
+  if (!has_use_of_its_own()) reached = std::min(reached, told_by_others_);
+  if (is_persisting_ || replica_.stability.step_below(reached) <= durable_completeness_) return;
+  is_persisting_ = true;
+  told_ = reached;
+  const auto acknowledged = replica_.stability.acknowledged();
+  replica_.records.write_meta(ports::Meta::completeness, core::little_endian(reached.value));
+  replica_.records.write_meta(ports::Meta::acknowledged, core::little_endian(acknowledged.value));
+  out_.after_synced([this, reached, acknowledged] {
+    is_persisting_ = false;
+    durable_acknowledged_ = acknowledged;
+    // Completeness may have been reset meanwhile.
+    durable_completeness_ = std::min(reached, replica_.stability.completeness());
+    apply();
+  });
+}
+
+void HorizonTracker::raise_horizon(core::Hlc horizon) {
+  if (replica_.is_renewing()) return;
+  if (horizon <= horizon_to_be()) return;
+  next_horizon_ = horizon;
+  replica_.records.write_meta(ports::Meta::horizon, core::little_endian(horizon.value));
+  out_.after_synced([this, horizon] {
+    if (next_horizon_ == horizon) next_horizon_.reset();
+    apply(horizon);
+  });
+}
+
+void HorizonTracker::apply(core::Hlc horizon) {
+  replica_.set_horizon(horizon, stability::purge_bound(horizon, durable_completeness_));
+}
+
+core::Cut HorizonTracker::acknowledgement() const {
+  return std::min(replica_.stability.acknowledgement(), last_durable_cut());
+}
+
+std::vector<core::Cut> HorizonTracker::acknowledgements() const {
+  return replica_.stability.acknowledgements(last_durable_cut());
+}
+
+// A declared completeness is no acknowledgement.
+core::Cut HorizonTracker::last_durable_cut() const {
+  return cut_below(std::min(durable_completeness_, durable_acknowledged_));
+}
+
+bool HorizonTracker::wants_frontiers() const {
+  const auto newest = replica_.index.newest_cut().second;
+  const auto reached = replica_.stability.acknowledgement().second;
+  // Two steps behind the newest cut is more than the usual delay.
+  return has_use() && reached + 2 * options_.horizon_step_seconds < newest;
+}
+
+}

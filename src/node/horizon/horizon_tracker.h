@@ -1,0 +1,109 @@
+#pragma once
+// Collects what all members are known to hold, and moves completeness and the horizon accordingly.
+// Drives stability::Stability, which has the rules, and adds durability: only durable roots count,
+// and completeness and horizon are sent to others only when they are durable.
+//
+//   own root durable ─┐                  ┌─▶ completeness ──synced──▶ acknowledgement is sent
+//   equal roots ──────┼──▶ Stability ────┤
+//   acknowledgements ─┘                  └─▶ horizon ──synced──▶ in force: tree, sessions, purge
+//
+// If nothing can be purged and no member is behind, neither moves, so an idle cluster writes
+// nothing.
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "gossip/messages.h"
+#include "node/context/shared.h"
+#include "stability/settling.h"
+
+namespace starling::node {
+
+class HorizonTracker {
+ public:
+  explicit HorizonTracker(Shared& shared);
+
+  // ---- events ---------------------------------------------------------------------------------
+  // Our root at `cut` is durable.
+  void on_own_cut(core::Cut cut) { replica_.stability.on_own_cut(cut); }
+  // A peer's durable root at `cut` equals ours, under the same roster and horizon. Counts when our
+  // own records are durable, too.
+  void on_equal(core::NodeId peer, core::Cut cut, std::vector<core::Cut> frontier = {});
+  // Takes the horizon and acknowledgement of a heartbeat. `acknowledgements`: of all members, as a
+  // full heartbeat passes them on.
+  void on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat,
+                    std::span<const core::Cut> acknowledgements = {});
+  // Whether this horizon proves that a copy of this store is in use: see stability/rules.h.
+  // `since`: the beginning of our membership interval in its roster.
+  bool shows_copy(core::Hlc horizon, core::Hlc since) const;
+  // Persists a larger horizon with this turn's batch. It is in force when it is durable.
+  void raise_horizon(core::Hlc horizon);
+  // Resets completeness, because this node is a joiner from this turn's batch on.
+  void start_from_nothing();
+  // Performs `starling adopt`. False, and nothing happens, if this node is current already.
+  bool adopt();
+  // Declares that this node holds all that any member holds up to this reading. Records that are
+  // known to be corrupt may be missing.
+  void declare_complete(core::Hlc up_to);
+
+  // The common clock is ahead of the wall clock of some member by so much.
+  void set_lead(std::uint64_t ms) { lead_ms_ = ms; }
+
+  void end_turn();
+
+  // ---- results --------------------------------------------------------------------------------
+  // The acknowledgement of this node for the roster in force, limited to durable completeness.
+  core::Cut acknowledgement() const;
+  // The known acknowledgements of all members, in roster order.
+  std::vector<core::Cut> acknowledgements() const;
+  // The largest completeness that was ever sent, or is about to be; 0: none.
+  core::Hlc told() const { return told_; }
+  // The horizon, or the one on its way to the disk.
+  core::Hlc horizon_to_be() const { return next_horizon_.value_or(replica_.stability.horizon()); }
+  // See stability/meeting.h.
+  core::Hlc reach() const { return std::max(replica_.stability.reach(told_), horizon_to_be()); }
+  // A horizon that this node has heard proves that a copy of its store is in use.
+  bool has_found_copy() const { return has_found_copy_; }
+  // The horizon could move for the first time, but the membership history has no history id yet.
+  bool wants_history_id() const { return wants_history_id_; }
+  // Tombstones or dead elements are leaving the tree, so its roots cannot be compared.
+  bool is_stepping() const {
+    return replica_.purger().is_stepping() || replica_.sweeper.is_behind() ||
+           replica_.life_limits.is_stepping();
+  }
+  // Our acknowledgement lags so far that a full heartbeat should ask a peer for its frontier.
+  bool wants_frontiers() const;
+  // Whether completeness should move: this node needs it, or another member has acknowledged more
+  // and waits for this node.
+  bool has_use() const;
+
+ private:
+  bool has_use_of_its_own() const;
+  core::Hlc wall_of_members() const;
+  // Nothing above it may be acknowledged.
+  core::Cut last_durable_cut() const;
+  void persist_completeness();
+  // Puts this durable horizon in force, with the purge bound that follows from it.
+  void apply(core::Hlc horizon);
+  void apply() { apply(replica_.stability.horizon()); }
+
+  replica::Replica& replica_;
+  Outgoing& out_;
+  Counters& counters_;
+  const NodeOptions& options_;
+  core::Hlc durable_completeness_;
+  core::Hlc durable_acknowledged_;
+  core::Hlc told_;
+  core::Hlc told_by_others_;  // The largest acknowledgement of another member, in horizon steps.
+  bool is_persisting_ = false;
+  bool has_found_copy_ = false;
+  bool wants_history_id_ = false;
+  std::uint64_t lead_ms_ = 0;
+  stability::Settling settling_;
+  std::optional<core::Hlc> next_horizon_;  // Written, but not durable yet.
+};
+
+}

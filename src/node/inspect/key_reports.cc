@@ -1,0 +1,297 @@
+#include "node/inspect/key_reports.h"
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "core/assert.h"
+#include "core/limits.h"
+
+namespace starling::node {
+namespace {
+
+namespace limits = core::limits;
+using Contact = WhyRow::Contact;
+
+bool is_complete(const WhyReport& report) {
+  return std::ranges::none_of(report.rows,
+                              [](const WhyRow& row) { return row.contact == Contact::asked; });
+}
+
+}
+
+// ---- calls of applications ----------------------------------------------------------------------
+
+void KeyReports::on_why(LocalWhy call) {
+  const auto refuse = [&](Refusal why) { shared_.refuse(call.asker, why); };
+  if (!replica_.is_loaded() || !replica_.has_begun()) return refuse(Refusal::loading);
+  if (std::max(reports_.size(), to_survey_.size()) >= limits::key_reports_max)
+    return refuse(Refusal::overloaded);
+
+  const auto serial = ++serials_;
+  reports_.emplace(
+      serial, KeyReport{call.asker, {call.key, replica_.stability.horizon(), rows_of_members()}});
+  if (!joining_.is_large()) return ask_members(serial, reports_.at(serial).report);
+  to_survey_.push_back(serial);
+  if (to_survey_.size() == 1) survey_next();
+}
+
+void KeyReports::survey_next() {
+  while (!to_survey_.empty() && !reports_.contains(to_survey_.front())) to_survey_.pop_front();
+  if (to_survey_.empty()) return;
+  surveys_.ask_for_key(reports_.at(to_survey_.front()).report.key,
+                       [this](const auto& roster, const SurveyReply& found) {
+                         on_surveyed(to_survey_.front(), roster, found);
+                         to_survey_.pop_front();
+                         survey_next();
+                       });
+}
+
+void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeId>& roster,
+                             const SurveyReply& found) {
+  auto waiting = reports_.extract(serial);
+  if (waiting.empty()) return;  // Its client has gone.
+  auto& [asker, report] = waiting.mapped();
+  const auto& versions = found.versions;
+  for (auto& row : report.rows) {
+    const auto in_roster = std::ranges::lower_bound(roster, row.id);
+    if (in_roster == roster.end() || *in_roster != row.id) {  // It was forgotten meanwhile.
+      row.contact = Contact::unlinked;
+      continue;
+    }
+    const auto place = static_cast<std::size_t>(in_roster - roster.begin());
+    const auto version = std::ranges::find_if(
+        versions, [place](const KeyVersion& one) { return one.holders.contains(place); });
+    if (version != versions.end()) {
+      row.contact = Contact::answered;
+      row.finding = version->finding;
+    } else if (found.different.contains(place)) {
+      row.contact = Contact::omitted;
+    } else {
+      const auto* member = members_.members().find(row.id);
+      const bool is_there = row.is_self || (member != nullptr && !member->is_gone());
+      row.contact = is_there ? Contact::silent : Contact::unlinked;
+    }
+  }
+  out_.at_once(Reply{asker.answer, std::move(report)});
+}
+
+// The roster: this node first, the others by name.
+std::vector<WhyRow> KeyReports::rows_of_members() const {
+  std::vector<WhyRow> rows;
+  for (const auto& [id, contact] : joining_.roster().contacts()) {
+    const auto* member = members_.members().find(id);
+    const bool is_known = member != nullptr && !member->name.empty();
+    rows.push_back(
+        {.id = id, .name = is_known ? member->name : contact.name, .is_self = id == options_.id});
+  }
+  std::ranges::sort(rows, {}, [](const WhyRow& row) {
+    return std::tuple{!row.is_self, std::string_view{row.name}, row.id};
+  });
+  return rows;
+}
+
+// One question goes to this node and to all linked members. Each other member needs its own.
+void KeyReports::ask_members(std::uint64_t serial, WhyReport& report) {
+  const auto now = replica_.present().instant;
+  std::set<core::NodeId> direct{options_.id};
+  for (const auto& row : report.rows) {
+    if (shared_.links.is_up(row.id)) direct.insert(row.id);
+  }
+  const auto number = questions_.open({serial}, direct, now);
+  for (auto& row : report.rows) {
+    if (row.is_self) continue;
+    if (direct.contains(row.id)) {
+      send(row.id, WhyRequest{number, report.key});
+    } else if (const auto through = way_to(row.id)) {
+      const auto detour = questions_.open({serial, row.id}, {through}, now);
+      send(through, WhyRequest{detour, report.key, row.id});
+    } else {
+      row.contact = Contact::unlinked;
+    }
+  }
+  look_up(report.key, [this, number](KeyFinding finding) {
+    static_cast<void>(on_reply(options_.id, {number, std::move(finding)}));  // It was asked.
+  });
+}
+
+core::NodeId KeyReports::way_to(core::NodeId id) const {
+  const auto* member = members_.members().find(id);
+  if (member == nullptr || member->state != membership::MemberState::alive) return {};
+  if (shared_.links.is_up(member->helper)) return member->helper;
+  const auto linked = shared_.links.up();
+  const auto found = std::ranges::find_if(
+      linked, [this](core::NodeId peer) { return joining_.roster().contains(peer); });
+  return found == linked.end() ? core::NodeId{} : *found;
+}
+
+core::Result<void> KeyReports::on_reply(core::NodeId peer, const WhyReply& reply) {
+  const auto purpose = questions_.purpose_of(reply.number, peer);
+  if (!purpose) return std::unexpected{purpose.error()};
+  if (*purpose == nullptr) return {};
+  settle(**purpose, peer, Contact::answered, reply.finding);
+  questions_.on_answered(reply.number, peer);
+  return {};
+}
+
+void KeyReports::settle(const Purpose& purpose, core::NodeId peer, Contact contact,
+                        const KeyFinding& finding) {
+  const auto at = reports_.find(purpose.serial);
+  if (at == reports_.end()) {
+    // Without an answer to pass back, the peer gives up by itself.
+    if (contact == Contact::answered) answer(purpose.serial, finding);
+    requests_.erase(purpose.serial);
+    return;
+  }
+  auto& [asker, report] = at->second;
+  const auto row =
+      std::ranges::find(report.rows, purpose.member ? purpose.member : peer, &WhyRow::id);
+  STARLING_ASSERT(row != report.rows.end());
+  row->contact = contact;
+  row->finding = finding;
+  if (!is_complete(report)) return;
+  out_.at_once(Reply{asker.answer, std::move(report)});
+  reports_.erase(at);
+}
+
+void KeyReports::on_client_gone(ClientId client) {
+  std::erase_if(reports_, [client](const auto& one) { return one.second.asker.client == client; });
+  close_needless_questions();
+}
+
+void KeyReports::close_needless_questions() {
+  questions_.close_if([this](std::uint64_t, const Purpose& purpose) {
+    return !reports_.contains(purpose.serial) && !requests_.contains(purpose.serial);
+  });
+}
+
+// ---- requests of peers --------------------------------------------------------------------------
+
+core::Result<void> KeyReports::on_request(core::NodeId peer, WhyRequest request) {
+  std::size_t of_peer = 0;
+  for (const auto& [serial, other] : requests_) {
+    if (other.peer != peer) continue;
+    if (other.number == request.number) {
+      return core::fail(core::Errc::unexpected, "a second request with the same number");
+    }
+    ++of_peer;
+  }
+  if (of_peer >= limits::key_reports_max) {
+    send(peer, WhyReply{request.number, {.holding = Holding::busy}});
+    return {};
+  }
+  const bool is_for_other = request.member && request.member != options_.id;
+  if (is_for_other && !shared_.links.is_up(request.member)) return {};
+  const auto serial = ++serials_;
+  requests_.emplace(serial, Request{peer, request.number});
+  if (is_for_other) {
+    const auto number = questions_.open({serial}, {request.member}, replica_.present().instant);
+    send(request.member, WhyRequest{number, std::move(request.key)});
+  } else {
+    look_up(std::move(request.key), [this, serial](KeyFinding found) { answer(serial, found); });
+  }
+  return {};
+}
+
+void KeyReports::answer(std::uint64_t serial, const KeyFinding& finding) {
+  const auto request = requests_.extract(serial);
+  if (!request.empty()) send(request.mapped().peer, WhyReply{request.mapped().number, finding});
+}
+
+void KeyReports::send(core::NodeId peer, StreamBody body) {
+  out_.at_once(SendFrame{peer, {replica_.hlc(), std::move(body)}});
+}
+
+// ---- looking up a key ---------------------------------------------------------------------------
+
+void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done) {
+  const auto tell = [this](KeyFinding finding, auto to) {
+    out_.after_synced(
+        [to = std::move(to), finding = std::move(finding)]() mutable { to(std::move(finding)); });
+  };
+  if (!replica_.is_loaded()) return tell({.holding = Holding::loading}, std::move(done));
+  if (replica_.are_pending_reads_full()) return tell({.holding = Holding::busy}, std::move(done));
+  auto keys = std::vector{key};
+  replica_.when_readable(
+      std::move(keys), ports::Want::values, key.size(),
+      [this, tell, key = std::move(key), done = std::move(done)]() mutable {
+        const auto& stored = replica_.records.pinned(key);
+        if (stored.presence == ports::Presence::corrupt) {
+          replica_.note_corrupt(key, stored.record.head);
+        }
+        auto then = [this, key, tell, done = std::move(done)](KeyFinding finding) mutable {
+          rescue_.look_for(key, [tell, finding, done = std::move(done)](bool found) mutable {
+            finding.is_rescued = found;
+            tell(std::move(finding), std::move(done));
+          });
+        };
+        if (core::is_element(key) || !replica_.records.directory().may_have(key)) {
+          return then(finding_of(stored));
+        }
+        // The listing must have all that clients have seen.
+        out_.after_written(
+            [this, key, finding = finding_of(stored), then = std::move(then)]() mutable {
+              add_elements(core::range_beginning(core::begin_of_elements(key)), finding,
+                           std::move(then));
+            });
+      });
+}
+
+// Leaves out what reads as absent, because nodes remove that at different times.
+void KeyReports::add_elements(core::Range range, KeyFinding finding,
+                              std::move_only_function<void(KeyFinding)> done) {
+  auto on_listed = [this, end = range.end, finding, done = std::move(done)](
+                       core::BytesView covered_end, std::vector<merkle::KeyHead> heads) mutable {
+    const auto now_ms = replica_.life_time().ms();
+    const auto floors = finding.head ? types::floors_at(*finding.head, now_ms) : types::Floors{};
+    for (const auto& [key, head] : heads) {
+      if (!head.is_live(now_ms) || floors.ends(core::is_share(key), head.stamp)) continue;
+      finding.elements_hash += replica_.index.digest_key().item(key, head).low;
+      if (++finding.elements == limits::key_report_elements_max) return done(finding);
+    }
+    if (covered_end >= end) return done(finding);
+    add_elements({core::Bytes{covered_end}, std::move(end)}, finding, std::move(done));
+  };
+  replica_.list_heads(range, limits::scan_records_max, std::move(on_listed));
+}
+
+KeyFinding KeyReports::finding_of(const ports::ReadResult& stored) const {
+  KeyFinding finding{.is_frozen = shared_.is_frozen(),
+                     .is_current = replica_.stability.is_current()};
+  const auto& record = stored.record;
+  switch (stored.presence) {
+    case ports::Presence::found:
+      finding.holding = Holding::found;
+      finding.head = record.head;
+      finding.value_bytes = record.value.size();
+      break;
+    case ports::Presence::corrupt:
+      finding.holding = Holding::corrupt;
+      if (record.head.stamp != core::Stamp{}) finding.head = record.head;
+      break;
+    case ports::Presence::absent:
+    case ports::Presence::not_in_memory:  // Impossible for a pinned key.
+      break;
+  }
+  return finding;
+}
+
+// ---- links and time -----------------------------------------------------------------------------
+
+void KeyReports::on_link_down(core::NodeId peer) {
+  std::erase_if(requests_, [peer](const auto& one) { return one.second.peer == peer; });
+  close_needless_questions();
+  questions_.on_link_down(
+      peer, [&](const Purpose& purpose) { settle(purpose, peer, Contact::unlinked); });
+}
+
+void KeyReports::on_time() {
+  const auto give_up = [this](std::uint64_t, const Purpose& purpose, core::NodeId peer) {
+    const bool is_linked = shared_.links.is_up(purpose.member ? purpose.member : peer);
+    settle(purpose, peer, is_linked ? Contact::silent : Contact::unlinked);
+  };
+  questions_.on_time(replica_.present().instant, give_up);
+}
+
+}

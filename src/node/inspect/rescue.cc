@@ -1,0 +1,268 @@
+#include "node/inspect/rescue.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "core/limits.h"
+#include "replica/rewrite.h"
+
+namespace starling::node {
+namespace {
+
+namespace limits = core::limits;
+
+core::Range range_of_key(const core::Bytes& key) { return {key, key + '\0'}; }
+
+// The rescued share without what the present version of the same share counts or has counted.
+core::Record beyond_present(const core::ElementKey& key, core::Record rescued,
+                            const core::Record& present) {
+  const auto [long_name, payload] = types::split_value(key, rescued.value);
+  auto share = *types::Share::decode(payload);
+  const auto known = types::Share::decode(types::split_value(key, present.value).payload);
+  if (!known || known->added_at <= share.taken_at) return rescued;
+  share.taken = known->sum;
+  share.taken_at = known->added_at;
+  rescued.value = types::element_value(long_name, share.encode());
+  return rescued;
+}
+
+}
+
+void Rescue::on_local(LocalRescue call) {
+  if (replica_.life() == replica::Life::stopping) return refuse(call, Refusal::not_running);
+  if (!replica_.is_loaded()) return refuse(call, Refusal::loading);
+  if (call.act == LocalRescue::Act::apply) {
+    if (const auto why = replica_.refusal()) return refuse(call, *why);
+  }
+  if (jobs_.size() + paused_.size() >= limits::rescue_jobs_max) {
+    return refuse(call, Refusal::overloaded);
+  }
+  if (call.act != LocalRescue::Act::list && replica_.must_pause()) {
+    paused_.push_back(std::move(call));
+  } else {
+    begin(std::move(call));
+  }
+}
+
+void Rescue::begin(LocalRescue call) {
+  const bool needs_values = call.act == LocalRescue::Act::apply;
+  const ports::ListOptions options{needs_values ? ports::Want::values : ports::Want::heads,
+                                   std::min(call.records_max, limits::rescue_chunk_records),
+                                   limits::batch_bytes_max};
+  const auto number = ++jobs_begun_;
+  const auto range = call.range;
+  jobs_.emplace(number, Job{std::move(call), version()});
+  // After the batch is written, so that the snapshot holds all records set aside so far. perform()
+  // notices records that are set aside later.
+  out_.after_written([this, number, range, options] {
+    out_.at_once(ListRescued{range, options, [this, number](ports::Listing listing) {
+                               auto job = jobs_.extract(number);
+                               if (job.empty()) return;
+                               job.mapped().listing = std::move(listing);
+                               on_listed(std::move(job.mapped()));
+                             }});
+  });
+}
+
+void Rescue::on_listed(Job job) {
+  if (replica_.are_pending_reads_full()) return refuse(job.call, Refusal::overloaded);
+  std::vector<core::Bytes> keys;
+  std::size_t bytes = 0;
+  for (const auto& listed : job.listing.records) {
+    keys.push_back(listed.key);
+    std::ranges::move(replica_.records.siblings().of(listed.key), std::back_inserter(keys));
+    bytes += listed.key.size() + listed.record.value.size();
+  }
+  replica_.when_readable(std::move(keys), ports::Want::heads, bytes,
+                         [this, job = std::move(job)]() mutable { perform(std::move(job)); });
+}
+
+void Rescue::perform(Job job) {
+  const auto act = job.call.act;
+  const auto& records = job.listing.records;
+  auto& entries = job.chunk.entries;
+  // The list may have newer versions of these keys now, or another call may have applied them.
+  const bool is_outdated = act != LocalRescue::Act::list && job.version != version();
+  const auto why = act == LocalRescue::Act::apply ? replica_.refusal() : std::nullopt;
+  if ((is_outdated || why) && !entries.empty()) return answer(std::move(job));
+  if (is_outdated) return begin(std::move(job.call));
+  if (why) return refuse(job.call, *why);
+  while (entries.size() < records.size()) {
+    replica::Lacks lacks;
+    auto entry = act_on(act, records[entries.size()], lacks);
+    job.version = version();
+    if (!entry) return wait_for(std::move(lacks), std::move(job));
+    entries.push_back(*std::move(entry));
+    job.keys.clear();
+    job.held.reset();
+  }
+  answer(std::move(job));
+}
+
+void Rescue::wait_for(replica::Lacks lacks, Job job) {
+  job.keys.insert(job.keys.end(), lacks.keys.begin(), lacks.keys.end());
+  if (!job.held) job.held = std::make_shared<replica::HeldRuns>();
+  auto keys = job.keys;
+  auto held = job.held;
+  auto go_on = [this, job = std::move(job)]() mutable { perform(std::move(job)); };
+  if (lacks.count) return replica_.sweeper.when_counted(*lacks.count, std::move(go_on));
+  replica_.when_supplied(std::move(keys), std::move(lacks.ranges), std::move(held),
+                         std::move(go_on));
+}
+
+// Records that are not done are left to the next call.
+void Rescue::answer(Job job) {
+  const auto& call = job.call;
+  auto& [entries, rest, left] = job.chunk;
+  const auto& records = job.listing.records;
+  const bool is_done = entries.size() == records.size();
+  rest = {is_done ? job.listing.covered.end : records[entries.size()].key, call.range.end};
+  for (auto& key : job.listing.corrupt) {
+    if (key >= rest.begin) continue;
+    const bool discards = call.act == LocalRescue::Act::discard && is_done;
+    if (discards) drop(key);
+    entries.push_back({.key = std::move(key),
+                       .outcome = discards ? RescueOutcome::discarded : RescueOutcome::corrupt});
+  }
+  left = replica_.records.rescued();
+  Effect reply = Reply{call.asker.answer, std::move(job.chunk)};
+  if (call.act != LocalRescue::Act::list) {
+    out_.after_synced(std::move(reply));
+  } else {
+    out_.after_written(std::move(reply));
+  }
+}
+
+std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Listed& listed,
+                                          replica::Lacks& lacks) {
+  RescueEntry entry{.key = listed.key, .rescued = listed.record.head, .bytes = listed.value_bytes};
+  auto& transaction = replica_.transaction;
+  transaction.begin(replica::Transaction::Role::admitted);
+  const auto* const stored = transaction.hold(listed.key, ports::Want::heads);
+  std::optional<core::RecordHead> corrupt;
+  if (stored != nullptr && stored->presence == ports::Presence::found) {
+    entry.present = stored->record.head;
+    entry.present_bytes = stored->value_bytes();
+  } else if (stored != nullptr && stored->presence == ports::Presence::corrupt) {
+    corrupt = stored->record.head;
+  }
+  entry.outcome = act == LocalRescue::Act::discard ? RescueOutcome::discarded : judge(entry);
+  if (act == LocalRescue::Act::apply && entry.outcome == RescueOutcome::waits) {
+    if (corrupt) replica_.note_corrupt(listed.key, *corrupt);
+    entry.outcome = write(listed);
+  }
+  const bool is_complete = transaction.finish();
+  if (is_complete && entry.outcome == RescueOutcome::written) {
+    transaction.commit();
+  } else {
+    transaction.drop(&lacks);
+  }
+  if (lacks.refusal) {
+    entry.outcome =
+        lacks.refusal == Refusal::record_ahead ? RescueOutcome::ahead : RescueOutcome::misfit;
+  } else if (!is_complete) {
+    return std::nullopt;
+  }
+  if (entry.outcome == RescueOutcome::written || entry.outcome == RescueOutcome::discarded) {
+    drop(listed.key);
+  }
+  return entry;
+}
+
+bool Rescue::is_delete(const core::RecordHead& root) const {
+  // Repeating such an old delete would end the elements on the list that were written after it.
+  const bool is_old = root.is_amended() && root.stamp.hlc <= replica_.stability.horizon();
+  return root.tombstone && !core::is_reserved(root.stamp.origin) && !is_old;
+}
+
+// Whether this node holds something newer, which writing the record would replace or bring back.
+RescueOutcome Rescue::judge(const RescueEntry& entry) {
+  const auto& rescued = *entry.rescued;
+  const auto& collection = replica_.transaction.collection(core::key_for_users(entry.key));
+  // A share that has begun anew does not include these increments.
+  const bool is_other_share =
+      core::is_share(entry.key) && entry.present && entry.present->stamp != rescued.stamp;
+  bool is_newer_here = entry.present && *entry.present > rescued && !is_other_share;
+  if (core::is_element(entry.key)) {
+    is_newer_here |= collection.is_covered(core::split_element(entry.key), rescued);
+  } else if (!rescued.tombstone || is_delete(rescued)) {
+    for (const auto& [count, newest] : collection.entry().types) {
+      is_newer_here |= count > 0 && newest > rescued.stamp;
+    }
+  }
+  return is_newer_here ? RescueOutcome::newer_here : RescueOutcome::waits;
+}
+
+// Gives the record a new stamp.
+RescueOutcome Rescue::write(const ports::Listed& listed) {
+  if (core::is_element(listed.key)) return write_element(listed);
+  auto& transaction = replica_.transaction;
+  auto& collection = transaction.collection(listed.key);
+  const auto& head = listed.record.head;
+  if (!head.tombstone) {
+    collection.replace({{.expiry_ms = head.expiry_ms}, listed.record.value});
+    return RescueOutcome::written;
+  }
+  if (is_delete(head)) collection.replace({{.tombstone = true}});
+  // The elements of the key come later on the list. A life time that is over would end others.
+  if (head.is_amended() && !head.is_expired(transaction.now_ms())) collection.amend(head.expiry_ms);
+  return RescueOutcome::written;
+}
+
+RescueOutcome Rescue::write_element(const ports::Listed& listed) {
+  auto& transaction = replica_.transaction;
+  const auto key = core::split_element(listed.key);
+  if (!types::is_well_formed(key, listed.record)) return RescueOutcome::corrupt;
+  if (listed.record.head.is_expired(transaction.now_ms())) return RescueOutcome::written;
+  auto record = listed.record;
+  const core::Record* string = nullptr;
+  if (key.is_share) {
+    const auto* const present = transaction.hold(listed.key, ports::Want::values);
+    if (present != nullptr && present->presence == ports::Presence::found &&
+        present->record.head.stamp == record.head.stamp) {
+      record = beyond_present(key, std::move(record), present->record);
+    }
+    const auto* const root = transaction.hold(key.root, ports::Want::values);
+    if (root != nullptr && root->presence == ports::Presence::found &&
+        root->record.head.is_live(transaction.now_ms())) {
+      string = &root->record;
+    }
+  }
+  const auto done = replica::rewrite(transaction.collection(key.root), listed.key, record, string);
+  return done == replica::Rewritten::done ? RescueOutcome::written : RescueOutcome::misfit;
+}
+
+void Rescue::drop(const core::Bytes& key) {
+  replica_.records.drop_rescued(key);
+  ++dropped_;
+}
+
+void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {
+  if (replica_.records.rescued() == 0 || looks_ >= limits::rescue_jobs_max) return done(false);
+  ++looks_;
+  out_.after_written([this, range = range_of_key(key), done = std::move(done)]() mutable {
+    out_.at_once(ListRescued{range,
+                             {ports::Want::heads, 1, limits::listing_bytes_max},
+                             [this, done = std::move(done)](const ports::Listing& listing) mutable {
+                               --looks_;
+                               done(!listing.records.empty() || !listing.corrupt.empty());
+                             }});
+  });
+}
+
+void Rescue::on_client_gone(ClientId client) {
+  std::erase_if(paused_, [client](const LocalRescue& call) { return call.asker.client == client; });
+  std::erase_if(jobs_,
+                [client](const auto& out) { return out.second.call.asker.client == client; });
+}
+
+void Rescue::resume() {
+  while (!paused_.empty() && !replica_.must_pause()) {
+    auto call = std::move(paused_.front());
+    paused_.pop_front();
+    begin(std::move(call));
+  }
+}
+
+}

@@ -1,0 +1,77 @@
+#pragma once
+// Lists, applies or discards records of the rescue list, on command of an operator. One call
+// handles a bounded chunk; the client continues with the rest.
+//
+//   LocalRescue ─▶ listed on a worker ─▶ present records read ─▶ RescueChunk
+//
+// To apply a record is to write it again with a new stamp. The same batch removes it from the list,
+// so power loss leaves it in exactly one of the two places. If the present record is newer, both
+// stay where they are. An element is added to its key, and a share adds its gain to the number.
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "node/api/event.h"
+#include "node/context/shared.h"
+
+namespace starling::node {
+
+class Rescue {
+ public:
+  // `shared` outlives this.
+  explicit Rescue(Shared& shared) : shared_{shared}, replica_{shared.replica}, out_{shared.out} {}
+
+  // Answered by one RescueChunk, or refused.
+  void on_local(LocalRescue call);
+  void on_client_gone(ClientId client);
+  // Answers whether the rescue list has a version of this key. `done` runs at once if the list is
+  // empty.
+  void look_for(const core::Bytes& key, std::move_only_function<void(bool)> done);
+  // Runs paused calls if the disk has caught up.
+  void resume();
+
+ private:
+  struct Job {
+    LocalRescue call;
+    std::uint64_t version;  // Of the list, as this job knows it.
+    ports::Listing listing{};
+    RescueChunk chunk{};  // Has an entry for each record that is done.
+    // What the next record has waited for.
+    std::vector<core::Bytes> keys{};
+    std::shared_ptr<replica::HeldRuns> held{};
+  };
+
+  // Differs after records have been added to the list or removed from it.
+  std::uint64_t version() const { return replica_.records.set_aside_ever() + dropped_; }
+  void begin(LocalRescue call);
+  void on_listed(Job job);
+  void perform(Job job);
+  void wait_for(replica::Lacks lacks, Job job);
+  void answer(Job job);
+  // None: the transaction has lacked something.
+  std::optional<RescueEntry> act_on(LocalRescue::Act act, const ports::Listed& listed,
+                                    replica::Lacks& lacks);
+  RescueOutcome judge(const RescueEntry& entry);
+  RescueOutcome write(const ports::Listed& listed);
+  RescueOutcome write_element(const ports::Listed& listed);
+  // The root deletes its key. Otherwise a tombstone only holds a life time.
+  bool is_delete(const core::RecordHead& root) const;
+  void drop(const core::Bytes& key);
+  void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.asker, why); }
+
+  Shared& shared_;
+  replica::Replica& replica_;
+  Outgoing& out_;
+  std::uint64_t jobs_begun_ = 0;
+  std::uint64_t dropped_ = 0;
+  std::map<std::uint64_t, Job> jobs_;  // Calls whose listing is running.
+  std::size_t looks_ = 0;              // Number of look_for() calls whose listing is running.
+  std::deque<LocalRescue> paused_;
+};
+
+}

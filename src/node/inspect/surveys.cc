@@ -1,0 +1,243 @@
+#include "node/inspect/surveys.h"
+
+#include <algorithm>
+#include <chrono>
+#include <ranges>
+#include <utility>
+
+#include "core/assert.h"
+#include "core/limits.h"
+
+namespace starling::node {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A survey of roots costs each node some 1.5 kB, and ends the one before it.
+constexpr core::Duration between_surveys = 3s;
+constexpr core::Duration root_survey_lasts = 10s;
+// The replies of the nodes behind this one are collected for this time.
+constexpr core::Duration between_replies = 100ms;
+constexpr core::Duration difference_counts_for = 30s;
+// The node reuses the figures for this time, so that several dashboards share one survey.
+constexpr core::Duration figures_kept_for = 5s;
+
+}
+
+// ---- asking -------------------------------------------------------------------------------------
+
+void Surveys::ask_for_root(const gossip::Heartbeat& ours) {
+  if (root_asked_at_ && instant() < *root_asked_at_ + between_surveys) return;
+  root_asked_at_ = instant();
+  open({}, {shared_.options.id, neighbours_.next_number(), ours});
+}
+
+void Surveys::ask_for_key(core::Bytes key, OnAnswers done) {
+  ask({.asker = shared_.options.id, .topic = Topic::key, .key = std::move(key)}, std::move(done));
+}
+
+void Surveys::on_local(LocalSurvey call) {
+  if (!shared_.replica.has_begun()) return shared_.refuse(call.asker, Refusal::loading);
+  if (instant() < figures_kept_until_)
+    return shared_.out.at_once(Reply{call.asker.answer, figures_});
+  if (figures_wanted_.size() >= core::limits::key_reports_max) {
+    return shared_.refuse(call.asker, Refusal::overloaded);
+  }
+  figures_wanted_.push_back(std::move(call.asker.answer));
+  if (figures_wanted_.size() > 1) return;
+  ask({.asker = shared_.options.id, .topic = Topic::figures}, [this](auto roster, auto found) {
+    figures_ = {std::move(roster), std::move(found.figures)};
+    // A result with few answers is not reused: just after a start the links may be missing.
+    if (figures_.answers.size() > core::limits::small_cluster_members_max) {
+      figures_kept_until_ = instant() + figures_kept_for;
+    }
+    for (auto& to : std::exchange(figures_wanted_, {})) shared_.out.at_once(Reply{to, figures_});
+  });
+}
+
+void Surveys::ask(Survey survey, OnAnswers done) {
+  STARLING_ASSERT(!awaited_.contains(survey.topic));
+  const auto& stability = shared_.replica.stability;
+  awaited_[survey.topic] = {stability.membership_history().members(),
+                            instant() + core::limits::survey_patience, std::move(done)};
+  survey.number = neighbours_.next_number();
+  survey.heartbeat.roster_hash = stability.roster_hash();
+  open({}, survey);
+  answer(survey);
+}
+
+void Surveys::call(core::NodeId member) {
+  pass_on({.asker = shared_.options.id, .number = neighbours_.next_number(), .dialler = member},
+          {});
+}
+
+// ---- passing on and answering -------------------------------------------------------------------
+
+void Surveys::on_survey(core::NodeId from, const Survey& survey) {
+  const auto& roster = shared_.replica.stability.membership_history();
+  if (survey.asker == shared_.options.id || !roster.contains(survey.asker)) return;
+  if (!roster.contains(from)) return;
+  const Series series{survey.asker, survey.topic};
+  auto& newest = newest_[series];
+  if (survey.number <= newest) return;
+  newest = survey.number;
+  if (survey.dialler == shared_.options.id) return neighbours_.visit(survey.asker);
+  if (survey.dialler) return pass_on(survey, from);
+  std::erase_if(open_, [this](const auto& one) {
+    return one.second.parent && instant() >= one.second.until;
+  });
+  const auto alike = std::ranges::count(std::views::keys(open_), survey.topic, &Series::second);
+  if (std::cmp_greater_equal(alike, core::limits::surveys_max) && !open_.contains(series)) return;
+  open(from, survey);
+  answer(survey);
+}
+
+void Surveys::open(core::NodeId parent, const Survey& survey) {
+  const auto lasts =
+      survey.topic == Topic::root ? root_survey_lasts : core::limits::survey_patience;
+  open_[{survey.asker, survey.topic}] = {
+      parent, survey.heartbeat, instant() + lasts, {survey.asker, survey.number}};
+  pass_on(survey, parent);
+}
+
+void Surveys::pass_on(const Survey& survey, core::NodeId except) {
+  for (const auto peer : shared_.links.up()) {
+    if (peer == except || !shared_.replica.stability.membership_history().contains(peer)) continue;
+    shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), survey}});
+  }
+}
+
+void Surveys::answer(const Survey& survey) {
+  const auto& stability = shared_.replica.stability;
+  // In another roster, this node does not know its place.
+  if (survey.heartbeat.roster_hash != stability.roster_hash()) return;
+  const auto roster = stability.membership_history().members();
+  const auto place = static_cast<std::uint32_t>(
+      std::ranges::lower_bound(roster, shared_.options.id) - roster.begin());
+  gossip::MemberSet self;
+  self.insert(place);
+  SurveyReply ours{survey.asker, survey.number};
+  switch (survey.topic) {
+    case Topic::root:
+      if (const auto is_equal = seams_.has_root(survey.heartbeat)) {
+        (*is_equal ? ours.equal : ours.different) = self;
+      }
+      return on_reply(ours);
+    case Topic::figures:
+      ours.figures.emplace_back(seams_.measure()).place = place;
+      return on_reply(ours);
+    case Topic::key:
+      if (looking_up_ >= core::limits::surveys_max) return;
+      ++looking_up_;
+      return seams_.look_up(survey.key, [this, ours, self](KeyFinding finding) mutable {
+        --looking_up_;
+        ours.versions = {{finding, self}};
+        on_reply(ours);
+      });
+  }
+}
+
+// ---- collecting ---------------------------------------------------------------------------------
+
+void Surveys::on_reply(const SurveyReply& reply) {
+  const auto found = std::ranges::find_if(open_, [&](const auto& one) {
+    return one.first.first == reply.asker && one.second.found.number == reply.number;
+  });
+  if (found == open_.end()) return;
+  auto& open = found->second;
+  add(open, reply);
+  if (!open.has_news || reply_at_) return;
+  // In a small cluster nearly all members answer the asker directly.
+  reply_at_ = instant() + (neighbours_.is_large() ? between_replies : core::Duration{});
+}
+
+void Surveys::add(Open& open, const SurveyReply& reply) const {
+  auto& found = open.found;
+  open.has_news |= found.equal.unite(reply.equal);
+  open.has_news |= found.different.unite(reply.different);
+  for (const auto& [finding, holders] : reply.versions) {
+    auto known = std::ranges::find(found.versions, finding, &KeyVersion::finding);
+    if (known == found.versions.end()) known = found.versions.insert(known, {finding});
+    known->holders.unite(holders);
+    open.has_news |= open.answered.unite(holders);
+    if (found.versions.size() <= core::limits::survey_versions_max) continue;
+    const auto oldest = std::ranges::min_element(
+        found.versions, {}, [](const KeyVersion& one) { return one.finding.head; });
+    found.different.unite(oldest->holders);
+    found.versions.erase(oldest);
+  }
+  open.answered.unite(reply.different);
+  for (const auto& figures : reply.figures) {
+    if (open.answered.contains(figures.place)) continue;
+    open.answered.insert(figures.place);
+    found.figures.push_back(figures);
+    open.has_news = true;
+  }
+}
+
+void Surveys::end_turn() {
+  if (const auto due = next_deadline(); !due || instant() < *due) return;
+  reply_at_.reset();
+  send_replies();
+  end_awaited();
+}
+
+std::optional<core::Instant> Surveys::next_deadline() const {
+  auto next = reply_at_;
+  for (const auto& [topic, awaited] : awaited_)
+    core::take_earlier(next, std::optional{awaited.until});
+  return next;
+}
+
+void Surveys::send_replies() {
+  for (auto& [series, open] : open_) {
+    if (!std::exchange(open.has_news, false)) continue;
+    if (open.parent) {
+      shared_.out.at_once(SendFrame{open.parent, {shared_.replica.hlc(), open.found}});
+      open.found.figures = {};
+    } else if (series.second == Topic::root) {
+      note_roots(open);
+    }
+  }
+}
+
+void Surveys::end_awaited() {
+  for (const auto topic : {Topic::key, Topic::figures}) {
+    const auto awaited = awaited_.find(topic);
+    if (awaited == awaited_.end()) continue;
+    const auto own = open_.find({shared_.options.id, topic});
+    const auto is_missing = [&](const auto& numbered) {
+      const auto& [place, id] = numbered;
+      if (own->second.answered.contains(static_cast<std::size_t>(place))) return false;
+      const auto* const member = members_.members().find(id);
+      return id == shared_.options.id || (member != nullptr && !member->is_gone());
+    };
+    if (instant() < awaited->second.until &&
+        std::ranges::any_of(std::views::enumerate(awaited->second.roster), is_missing)) {
+      continue;
+    }
+    auto [roster, until, done] = std::move(awaited_.extract(awaited).mapped());
+    done(std::move(roster), std::move(open_.extract(own).mapped().found));
+  }
+}
+
+void Surveys::note_roots(const Open& own) {
+  const auto& stability = shared_.replica.stability;
+  if (own.heartbeat.roster_hash != stability.roster_hash()) return;
+  const auto members = stability.membership_history().members();
+  for (std::size_t place = 0; place < members.size(); ++place) {
+    if (own.found.equal.contains(place)) {
+      answered_[members[place]] = {own.heartbeat.cut};
+    } else if (own.found.different.contains(place)) {
+      answered_[members[place]].differs_until = instant() + difference_counts_for;
+    }
+  }
+}
+
+Surveys::Result Surveys::result_for(core::NodeId member) const {
+  const auto found = answered_.find(member);
+  if (found == answered_.end()) return {};
+  return {found->second.equal_at, instant() < found->second.differs_until};
+}
+
+}

@@ -1,0 +1,108 @@
+#pragma once
+// Asks all members one question: whether they have this node's root, which version of a key they
+// hold, or what their figures are. The question goes once over every link. Each node replies to the
+// neighbour from which it came first, and again when the nodes behind it have added something. So
+// no node waits for another, and a node that is lost takes only its own branch with it.
+//
+//   asker ──Survey──▶ a ──Survey──▶ b          asker ◀──{a}── a,  then  ◀──{a, b}── a ◀──{b}── b
+//
+// A node has one survey of each topic at a time. The result is for people. No rule depends on it.
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/context/shared.h"
+#include "node/overlay/neighbours.h"
+
+namespace starling::node {
+
+class Surveys {
+ public:
+  // How this node finds its own answers.
+  struct Seams {
+    std::function<std::optional<bool>(const gossip::Heartbeat&)> has_root;  // None: cannot tell.
+    std::function<void(core::Bytes key, std::move_only_function<void(KeyFinding)>)> look_up;
+    std::function<MemberFigures()> measure;
+  };
+  // Takes the roster at the time of the question, and the answers. It is called once: when all
+  // members that are alive have answered, or after limits::survey_patience.
+  using OnAnswers = std::move_only_function<void(std::vector<core::NodeId>, SurveyReply)>;
+
+  // The references outlive this.
+  Surveys(Shared& shared, const membership::Membership& members, Neighbours& neighbours,
+          Seams seams)
+      : shared_{shared}, members_{members}, neighbours_{neighbours}, seams_{std::move(seams)} {}
+
+  // The answers appear in result_for(). Does nothing if this node has asked just now.
+  void ask_for_root(const gossip::Heartbeat& ours);
+  // Requires that the last such question has been answered.
+  void ask_for_key(core::Bytes key, OnAnswers done);
+  void on_local(LocalSurvey call);
+  // Asks a member that this node cannot reach to dial it.
+  void call(core::NodeId member);
+
+  void on_survey(core::NodeId from, const Survey& survey);
+  void on_reply(const SurveyReply& reply);
+  void end_turn();
+  std::optional<core::Instant> next_deadline() const;
+
+  struct Result {
+    std::optional<core::Cut> equal_at;  // The newest cut at which the member had our root.
+    bool differs = false;               // In a survey of the last half minute, and in none since.
+  };
+  Result result_for(core::NodeId member) const;
+
+ private:
+  using Topic = Survey::Topic;
+  using Series = std::pair<core::NodeId, Topic>;  // The asker.
+  struct Open {
+    core::NodeId parent;  // Zero: this node asks.
+    gossip::Heartbeat heartbeat;
+    core::Instant until;
+    SurveyReply found;
+    gossip::MemberSet answered{};  // Of a key or of figures.
+    bool has_news = false;
+  };
+  // A survey of this node for which somebody waits.
+  struct Awaited {
+    std::vector<core::NodeId> roster;
+    core::Instant until;
+    OnAnswers done;
+  };
+  struct Answered {
+    std::optional<core::Cut> equal_at;
+    core::Instant differs_until{};
+  };
+
+  core::Instant instant() const { return shared_.replica.present().instant; }
+  void ask(Survey survey, OnAnswers done);
+  void open(core::NodeId parent, const Survey& survey);
+  void pass_on(const Survey& survey, core::NodeId except);
+  void answer(const Survey& survey);
+  void add(Open& open, const SurveyReply& reply) const;
+  void send_replies();
+  void note_roots(const Open& own);
+  void end_awaited();
+
+  Shared& shared_;
+  const membership::Membership& members_;
+  Neighbours& neighbours_;
+  Seams seams_;
+  std::map<Series, std::uint64_t> newest_;  // The number of the last survey.
+  std::map<Series, Open> open_;
+  std::optional<core::Instant> reply_at_;
+  std::size_t looking_up_ = 0;  // Keys.
+  std::map<Topic, Awaited> awaited_;
+
+  std::optional<core::Instant> root_asked_at_;
+  std::map<core::NodeId, Answered> answered_;
+
+  std::vector<OnReply> figures_wanted_;
+  FiguresReport figures_;
+  core::Instant figures_kept_until_{};
+};
+
+}

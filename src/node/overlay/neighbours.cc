@@ -1,0 +1,397 @@
+#include "node/overlay/neighbours.h"
+
+#include <algorithm>
+#include <chrono>
+#include <ranges>
+#include <utility>
+
+#include "core/limits.h"
+
+namespace starling::node {
+namespace {
+
+namespace limits = core::limits;
+using namespace std::chrono_literals;
+
+// A neighbour whose link is lost is probed this long, and by then suspected if it does not answer.
+constexpr core::Duration watched_without_link = 15s;
+constexpr core::Duration between_tries_of_dead = 5s;  // At least.
+constexpr auto unwanted_link = "neither side has a use for the link";
+
+}
+
+Neighbours::Neighbours(Shared& shared, membership::Membership& members, core::Prng prng)
+    : shared_{shared}, links_{shared.links}, members_{members}, prng_{prng} {}
+
+// ---- events -------------------------------------------------------------------------------------
+
+void Neighbours::on_roster(const membership::Roster& roster) {
+  roster_ = &roster;
+  ++version_;
+  const bool was_large =
+      std::exchange(is_large_, roster.size() > limits::small_cluster_members_max);
+  if (is_large_) {
+    rings_ = {shared_.options.id, roster.ids(), shared_.options.links / 2};
+    if (!was_large) {
+      dialled_ = links_.kept();
+      linked_at_ = instant();
+      // The other members may not know yet that they must forward.
+      for (auto& [id, peer] : peers_) {
+        peer.was_wanted = true;
+        peer.wanted_at = instant();
+      }
+      // All nodes may be about to stop probing a member that has just died.
+      for (const auto id : dialled_) {
+        const bool is_missed = members_.members().find(id) != nullptr && !links_.is_up(id);
+        if (is_missed && !is_gone(id)) watched_.emplace(id, instant() + watched_without_link);
+      }
+    }
+    return update();
+  }
+  if (!was_large) return;
+  members_.watch(std::nullopt);
+  chosen_.clear();
+  dialled_.clear();
+  for (const auto id : roster.ids()) {
+    if (id != shared_.options.id) dial(id);
+  }
+}
+
+void Neighbours::on_address(core::NodeId id, const membership::Address& told) {
+  if (!is_large_ || dialled_.contains(id)) links_.keep(id, told);
+}
+
+void Neighbours::on_changed(const membership::Changed& change) {
+  using enum membership::MemberState;
+  const bool was_gone = change.before == dead || change.before == left;
+  const bool is_back = was_gone && !is_gone(change.id);
+  if (is_back) skipped_.erase(change.id);
+  if (is_gone(change.id) && watched_.erase(change.id) > 0) must_update_ = true;
+  // Only its claim tells the site of a member.
+  const bool has_site = !shared_.options.site.empty() &&
+                        members_.members().find(change.id)->site == shared_.options.site;
+  must_update_ = must_update_ || is_back || has_site || chosen_.contains(change.id);
+}
+
+void Neighbours::recall(core::NodeId id) {
+  if (is_large_) lose(id);
+}
+
+void Neighbours::lose(core::NodeId id) {
+  lost_.insert_or_assign(id, instant() + limits::neighbour_skipped_for);
+  if (lost_.size() > limits::neighbours_lost_max) {
+    lost_.erase(std::ranges::min_element(lost_, {}, [](const auto& one) { return one.second; }));
+  }
+  must_update_ = true;
+}
+
+void Neighbours::on_link_up(core::NodeId peer, bool continues) {
+  if (!continues) peers_.erase(peer);
+  ++version_;
+  peers_[peer].wanted_at = instant();
+  // This node was cut off. That it could not reach others says nothing about them.
+  if (linked_.empty()) skipped_.clear();
+  for (auto* const members : {&skipped_, &lost_, &watched_}) members->erase(peer);
+  must_update_ = true;
+}
+
+bool Neighbours::on_link_down(core::NodeId id) {
+  const auto peer = peers_.find(id);
+  if (!is_large_ || peer == peers_.end()) return true;
+  must_update_ = true;
+  if (peer->second.is_wanted_here) lose(id);
+  if (!peer->second.is_wanted_here && !peer->second.is_wanted_there) {
+    // Otherwise the transport would keep its frames for some minutes.
+    shared_.out.at_once(DropLink{id, unwanted_link});
+    return false;
+  }
+  watched_.insert_or_assign(id, instant() + watched_without_link);
+  return true;
+}
+
+void Neighbours::on_link_ended(core::NodeId peer) {
+  peers_.erase(peer);
+  ++version_;
+}
+
+void Neighbours::on_link_drained(core::NodeId id) {
+  const auto peer = peers_.find(id);
+  if (!is_large_ || peer == peers_.end()) return;
+  send(id, LinkUse{peer->second.is_wanted_here});
+  send(id, membership::Claims{members_.claims_in(membership::all_parts)});
+}
+
+void Neighbours::on_link_use(core::NodeId id, LinkUse use) {
+  if (const auto peer = peers_.find(id); peer != peers_.end()) {
+    peer->second.is_wanted_there = use.is_wanted;
+    peer->second.was_wanted |= use.is_wanted;
+  }
+}
+
+void Neighbours::visit(core::NodeId id) {
+  if (!is_large_) return;
+  if (visited_.insert_or_assign(id, instant() + limits::link_unwanted_for).second)
+    must_update_ = true;
+}
+
+// ---- claims -------------------------------------------------------------------------------------
+
+core::Result<void> Neighbours::on_claims(core::NodeId id, const membership::Claims& claims,
+                                         membership::Effects& effects) {
+  if (auto added = members_.add(claims.updates, instant(), effects); !added) return added;
+  const auto peer = peers_.find(id);
+  if (claims.parts.empty() || peer == peers_.end()) return {};
+  peer->second.parts = claims.parts;
+  auto ours = members_.claims_in(membership::parts_that_differ(members_.parts(), claims.parts));
+  if (!ours.empty()) send(id, membership::Claims{std::move(ours)});
+  return {};
+}
+
+// After a start, all claims are news to this node, but not to its neighbours. Their hashes show it.
+// Another witness of a suspicion changes no hash.
+void Neighbours::tell_claims() {
+  if (!is_large_ || !members_.has_news()) return;
+  claims_told_at_ = instant();
+  const auto news = members_.take_news();
+  const auto ours = members_.parts();
+  for (const auto& [id, peer] : peers_) {
+    const auto parts = peer.parts.empty() ? membership::all_parts
+                                          : membership::parts_that_differ(ours, peer.parts);
+    membership::Claims claims;
+    std::ranges::copy_if(news, std::back_inserter(claims.updates), [&](const auto& claim) {
+      return membership::is_in(parts, claim.id) || claim.state == membership::MemberState::suspect;
+    });
+    if (!claims.updates.empty()) send(id, std::move(claims));
+  }
+}
+
+// ---- choosing -----------------------------------------------------------------------------------
+
+bool Neighbours::is_gone(core::NodeId id) const {
+  const auto* member = members_.members().find(id);
+  return member != nullptr && member->is_gone();
+}
+
+void Neighbours::choose() {
+  using Fit = membership::Rings::Fit;
+  const auto& options = shared_.options;
+  auto choices = rings_.choose([&](core::NodeId id, bool is_last_ring) {
+    const auto* member = members_.members().find(id);
+    if (is_last_ring && !options.site.empty() &&
+        (member == nullptr || member->site != options.site)) {
+      return Fit::is_unfit;
+    }
+    if (member != nullptr && member->is_gone()) return Fit::is_gone;
+    return skipped_.contains(id) ? Fit::is_unfit : Fit::fits;
+  });
+  const auto former = std::exchange(chosen_, {});
+  for (const auto& [id, follows_gone] : choices) {
+    auto& chosen = chosen_[id];
+    chosen.follows_gone = chosen.follows_gone || follows_gone;
+    const auto before = former.find(id);
+    if (before != former.end() && !links_.is_up(id)) {
+      chosen.unlinked_since = before->second.unlinked_since;
+    }
+  }
+}
+
+std::set<core::NodeId> Neighbours::wanted_links() const {
+  std::set<core::NodeId> wanted;
+  if (shared_.options.links == 0) {
+    std::ranges::copy(roster_->ids(), std::inserter(wanted, wanted.end()));
+    wanted.erase(shared_.options.id);
+    return wanted;
+  }
+  std::size_t linked = 0;
+  for (const auto id : std::views::keys(chosen_)) {
+    wanted.insert(id);
+    if (links_.is_up(id)) ++linked;
+  }
+  // The last link stays, also while every other member is skipped.
+  const auto places = std::max<std::size_t>(chosen_.size(), 1);
+  // Those that stood in before come first.
+  for (const bool was_wanted : {true, false}) {
+    for (const auto id : linked_) {
+      const bool stands_in = linked < places && peers_.at(id).is_wanted_here == was_wanted;
+      if (stands_in && wanted.insert(id).second) ++linked;
+    }
+  }
+  for (const auto id : std::views::keys(visited_)) wanted.insert(id);
+  if (giver_) wanted.insert(giver_);
+  return wanted;
+}
+
+void Neighbours::update() {
+  must_update_ = false;
+  const auto is_no_member = [this](core::NodeId id) { return !roster_->contains(id); };
+  const auto were_linked = std::exchange(linked_, {links_.up().begin(), links_.up().end()});
+  std::erase_if(linked_, is_no_member);
+  if (!linked_.empty() || !were_linked.empty()) linked_at_ = instant();
+  choose();
+  auto dialled = wanted_links();
+  for (auto& [id, peer] : peers_) {
+    if (!links_.is_up(id)) continue;
+    const bool is_wanted = dialled.contains(id);
+    peer.was_wanted |= is_wanted || chosen_.empty();
+    if (std::exchange(peer.is_wanted_here, is_wanted) != is_wanted) send(id, LinkUse{is_wanted});
+    if (!std::exchange(peer.knows_our_parts, true)) {
+      send(id, membership::Claims{.parts = members_.parts()});
+    }
+  }
+  for (const auto id : std::views::keys(lost_)) dialled.insert(id);
+  // A member that has restarted can read no probe until there is a new link.
+  for (const auto id : std::views::keys(watched_)) dialled.insert(id);
+  std::erase_if(dialled, is_no_member);
+  for (const auto id : dialled_) {
+    if (!dialled.contains(id)) links_.give_up(id);
+  }
+  for (const auto id : dialled) {
+    if (!dialled_.contains(id)) dial(id);
+  }
+  if (dialled != dialled_ || linked_ != were_linked) ++version_;
+  dialled_ = std::move(dialled);
+  auto watched = linked_;
+  for (const auto id : std::views::keys(watched_)) watched.push_back(id);
+  members_.watch(std::move(watched));
+}
+
+// The roster has the address at which another member has met it, if it tells none itself.
+void Neighbours::dial(core::NodeId id) {
+  const auto* member = members_.members().find(id);
+  const bool has_told = member != nullptr && membership::has_host(member->address);
+  links_.keep(id, has_told ? member->address : roster_->find(id)->address);
+}
+
+bool Neighbours::may_forward_to(core::NodeId id) const {
+  const auto peer = peers_.find(id);
+  return links_.is_up(id) && peer != peers_.end() && peer->second.was_wanted;
+}
+
+std::vector<core::NodeId> Neighbours::receivers() const {
+  std::vector<core::NodeId> ids;
+  if (is_large_) {
+    // Also links that are down: one that goes on brings acknowledgements of what was sent on it.
+    std::ranges::set_union(std::views::keys(peers_), dialled_, std::back_inserter(ids));
+    std::erase_if(ids, [this](core::NodeId id) { return !roster_->contains(id); });
+  } else if (roster_ != nullptr) {
+    ids = roster_->ids();
+    std::erase(ids, shared_.options.id);
+  }
+  return ids;
+}
+
+// ---- time ---------------------------------------------------------------------------------------
+
+void Neighbours::on_time(membership::Effects& effects) {
+  if (!is_large_) return;
+  const auto end = [this](Deadlines& members) {
+    if (std::erase_if(members, [this](const auto& one) { return instant() >= one.second; }) > 0) {
+      must_update_ = true;
+    }
+  };
+  for (auto* const members : {&skipped_, &watched_, &visited_}) end(*members);
+  if (!linked_.empty()) end(lost_);
+  skip_unreachable(effects);
+  close_unwanted();
+  try_dead_member();
+  look_for_current_member();
+}
+
+// A member behind a router cannot be reached either, so that alone is no reason to suspect it. But
+// if its neighbours have died with it, no other node will.
+void Neighbours::skip_unreachable(membership::Effects& effects) {
+  for (auto& [id, chosen] : chosen_) {
+    if (links_.is_up(id)) continue;
+    if (!chosen.unlinked_since) chosen.unlinked_since = instant();
+    if (instant() < *chosen.unlinked_since + limits::neighbour_patience) continue;
+    skipped_.insert_or_assign(id, instant() + limits::neighbour_skipped_for);
+    if (chosen.follows_gone && !linked_.empty()) members_.suspect(id, instant(), effects);
+    must_update_ = true;
+  }
+  if (chosen_.empty() && linked_.empty() && !skipped_.empty()) {
+    skipped_.clear();
+    must_update_ = true;
+  }
+}
+
+void Neighbours::close_unwanted() {
+  for (const auto id : linked_) {
+    const auto found = peers_.find(id);
+    if (found == peers_.end()) continue;
+    auto& peer = found->second;
+    // With nobody left to choose, every link counts.
+    if (peer.is_wanted_here || peer.is_wanted_there || chosen_.empty()) peer.wanted_at = instant();
+    if (instant() < peer.wanted_at + limits::link_unwanted_for) continue;
+    peer.wanted_at = instant();
+    shared_.out.at_once(DropLink{id, unwanted_link});
+  }
+}
+
+// After a long partition each side has closed its rings. Together, the members of a side make two
+// tries a second. One link is enough: the claims travel over it.
+void Neighbours::try_dead_member() {
+  const auto members = static_cast<std::int64_t>(roster_->size());
+  const auto pause = std::max<core::Duration>(between_tries_of_dead, members * 500ms);
+  if (!next_try_) {
+    // Right after the start, no member is known to be alive yet.
+    next_try_ = instant() + limits::neighbour_patience +
+                core::Duration{static_cast<std::int64_t>(
+                    prng_.below(static_cast<std::uint64_t>(pause.count())))};
+  }
+  if (instant() < *next_try_) return;
+  next_try_ = instant() + pause;
+  auto missing = roster_->ids();
+  std::erase_if(missing, [this](core::NodeId id) {
+    return id == shared_.options.id || (members_.members().find(id) != nullptr && !is_gone(id));
+  });
+  if (missing.empty()) return;
+  visited_.try_emplace(missing[prng_.below(missing.size())],
+                       instant() + limits::neighbour_patience);
+  must_update_ = true;
+}
+
+// Only a current member may give the records from below the horizon (stability/rules.h).
+void Neighbours::look_for_current_member() {
+  const auto is_current = [this](core::NodeId id) {
+    const auto* member = members_.members().find(id);
+    return member != nullptr && !member->is_gone() && !skipped_.contains(id) &&
+           (member->condition & membership::condition::behind) == 0;
+  };
+  const bool is_behind = !shared_.replica.stability.is_current();
+  if (giver_) {
+    const bool has_link = links_.is_up(giver_) || visited_.contains(giver_);
+    if (is_behind && has_link && is_current(giver_)) return;
+    giver_ = {};
+    must_update_ = true;
+  }
+  if (!is_behind || linked_.empty() || std::ranges::any_of(linked_, is_current)) return;
+  auto current = roster_->ids();
+  std::erase_if(current, std::not_fn(is_current));
+  if (current.empty()) return;
+  giver_ = current[prng_.below(current.size())];
+  visited_.insert_or_assign(giver_, instant() + limits::neighbour_patience);
+  must_update_ = true;
+}
+
+void Neighbours::end_turn() {
+  if (!is_large_) return;
+  if (must_update_) update();
+  if (instant() >= claims_told_at_ + limits::claims_pause) tell_claims();
+}
+
+std::optional<core::Instant> Neighbours::next_deadline() const {
+  if (!is_large_ || !members_.has_news()) return std::nullopt;
+  return claims_told_at_ + limits::claims_pause;
+}
+
+// The incarnation rises at every start, whatever the clock shows. Its 26 bits last for 20 years of
+// a refuted suspicion every ten seconds.
+std::uint64_t Neighbours::next_number() {
+  return number_ = std::max(number_ + 1, members_.self().incarnation << 38);
+}
+
+void Neighbours::send(core::NodeId peer, StreamBody body) {
+  shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(body)}});
+}
+
+}

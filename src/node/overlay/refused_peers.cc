@@ -1,0 +1,108 @@
+#include "node/overlay/refused_peers.h"
+
+#include <algorithm>
+#include <chrono>
+#include <ranges>
+
+#include "core/limits.h"
+
+namespace starling::node {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr core::Duration tell_again_after = 1h;
+// Anybody can dial this node, from many addresses. So the log is limited for all of them together.
+constexpr core::Duration tell_pause = 1min;
+constexpr core::Duration remembered_for = 2min;  // Several times the pause between two dials.
+
+}
+
+std::string text_of(const PeerRefused& refused) {
+  const bool is_by_peer = refused.is_by_peer;
+  switch (refused.reason) {
+    case LinkRefusal::none:
+      break;
+    case LinkRefusal::other_cluster:
+      return "it belongs to another cluster; to unite them, type starling invite there and "
+             "starling join here";
+    case LinkRefusal::other_version:
+      return "it speaks another protocol version; run the same release of starlingd on both nodes";
+    case LinkRefusal::not_encrypted:
+      return "it takes no encrypted connection; check that starlingd of the same release listens "
+             "there";
+    case LinkRefusal::stranger:
+      return is_by_peer ? "it does not know this node's key; to join, type starling invite there, "
+                          "and starling join here"
+                        : "its key is not in the roster; to let it join, type starling invite "
+                          "here, and starling join there";
+    case LinkRefusal::other_key:
+      // Which of the two is behind cannot always be proved.
+      return is_by_peer ? "it knows another key of this node, because an old disk was put back "
+                          "here, or a copy of this node has changed the key; type starling forget "
+                          "--expel and starling invite there, and starling join here, with "
+                          "--keep-data"
+                        : "its key is not the one that this node knows for its id: it is a copy, "
+                          "or one of the two hosts has an old disk; if both are yours, type "
+                          "starling invite on the one that other members accept, and starling "
+                          "join on the other, with --keep-data";
+    case LinkRefusal::forgotten:
+      return is_by_peer ? "it says that this node was forgotten; to let this node return, type "
+                          "starling invite there, and starling join here, with --keep-data"
+                        : "it was forgotten; to let it return, type starling invite here, and "
+                          "starling join there, with --keep-data";
+    case LinkRefusal::copied:
+      return "two hosts run copies of its data directory; both take new ids by themselves";
+  }
+  return "it gives no reason";
+}
+
+std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
+                                                     const std::string& name, core::Instant now) {
+  const bool was_dialled = refused.address.contains(':') && !refused.address.ends_with(']');
+  if (!peers_.contains(refused.address)) make_room(was_dialled);
+  auto& peer = peers_[refused.address];
+  const auto reason = text_of(refused);
+  if (was_dialled && peer.reason != reason) peer.told_at.reset();
+  peer = {was_dialled, name, reason, now, peer.told_at};
+  const bool is_too_early = !was_dialled && now < next_tell_at_;
+  if (is_too_early || (peer.told_at && now < *peer.told_at + tell_again_after)) return {};
+  peer.told_at = now;
+  if (!was_dialled) next_tell_at_ = now + tell_pause;
+  const auto whom = name.empty() ? refused.address : name + " at " + refused.address;
+  return core::Notice{core::Severity::warning, "link", "no link to " + whom + ": " + reason};
+}
+
+// Nodes that this one has dialled are named in its configuration or roster. Others do not displace
+// them.
+void RefusedPeers::make_room(bool is_dialled) {
+  const auto is_alike = [is_dialled](const auto& entry) {
+    return entry.second.was_dialled == is_dialled;
+  };
+  if (static_cast<std::size_t>(std::ranges::count_if(peers_, is_alike)) <
+      core::limits::refused_peers_max) {
+    return;
+  }
+  auto alike = peers_ | std::views::filter(is_alike);
+  const auto oldest =
+      std::ranges::min_element(alike, {}, [](const auto& entry) { return entry.second.heard_at; });
+  peers_.erase(oldest->first);
+}
+
+void RefusedPeers::on_link_up(const membership::Address& address) {
+  peers_.erase(address);
+  peers_.erase(address.substr(0, address.rfind(':')));
+}
+
+std::vector<RefusedPeer> RefusedPeers::list(core::Instant now) const {
+  std::vector<RefusedPeer> listed;
+  for (const auto& [address, peer] : peers_) {
+    if (now >= peer.heard_at + remembered_for) continue;
+    listed.push_back({peer.name, address, peer.reason, now - peer.heard_at, peer.was_dialled});
+  }
+  // Only some may be shown: those first that this node wants a link to.
+  std::ranges::stable_partition(listed, &RefusedPeer::was_dialled);
+  return listed;
+}
+
+}

@@ -1,0 +1,125 @@
+#include "node/replication/forwarding.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "gossip/rumours.h"
+
+namespace starling::node {
+
+using gossip::Route;
+
+core::Hlc Forwarding::oldest_forwarded() const {
+  const auto now_ms = shared_.replica.hlc().ms();
+  return core::Hlc::from_ms(now_ms - std::min(now_ms, core::limits::forwarded_age_ms_max));
+}
+
+void Forwarding::on_link_ended(core::NodeId peer) {
+  trees_.on_link_ended(peer);
+  log_.on_link_ended(peer);
+  unacknowledged_.erase(peer);
+}
+
+gossip::Trees::Verdict Forwarding::judge(gossip::Trees::Arrival arrival) {
+  if (arrival.route == Route::own) arrival.origin = arrival.from;
+  const auto& members = shared_.replica.stability.membership_history();
+  if (arrival.origin == shared_.options.id || !members.contains(arrival.origin)) return {};
+  auto verdict = trees_.on_message(arrival);
+  // A frozen node forwards no records, and a publication must not overtake them.
+  if (!neighbours_.is_large() || shared_.is_frozen()) verdict.receivers.clear();
+  std::erase_if(verdict.receivers, [&](core::NodeId peer) {
+    return !neighbours_.may_forward_to(peer) || !members.contains(peer);
+  });
+  return verdict;
+}
+
+std::optional<gossip::SharedRecords> Forwarding::on_rumours(core::NodeId from,
+                                                            const gossip::Rumours& message) {
+  if (message.route == Route::repair) return message.records;
+  const auto newest = gossip::newest_of(message);
+  if (newest < oldest_forwarded()) return std::nullopt;
+  auto verdict =
+      judge({.origin = message.origin, .from = from, .route = message.route, .mark = newest.value});
+  if (!verdict.is_new) {
+    ++shared_.counters.rumours_twice;
+    return message.records;
+  }
+  add({.records = message.records,
+       .route = verdict.route,
+       .origin = message.route == Route::own ? from : message.origin},
+      std::move(verdict.receivers));
+  return std::nullopt;
+}
+
+gossip::SharedRecords Forwarding::recent_of(const std::vector<ports::KeyedRecord>& repaired) {
+  std::vector<ports::KeyedRecord> recent;
+  if (!neighbours_.is_large()) return recent;
+  for (const auto& one : repaired) {
+    const auto& made = one.record.head.made();
+    if (made.hlc < oldest_forwarded()) continue;
+    trees_.on_missed(made.origin);
+    if (repaired_ == core::limits::repaired_forwarded_max) continue;
+    if (one.record.value.size() > core::limits::rumour_message_bytes) continue;
+    ++repaired_;
+    recent.push_back(one);
+  }
+  return recent;
+}
+
+void Forwarding::on_repaired(core::NodeId from, gossip::SharedRecords records) {
+  if (records->empty()) return;
+  for (const auto& one : *records) trees_.on_missed(one.record.head.made().origin);
+  auto receivers = neighbours_.linked();
+  std::erase_if(receivers, [&](core::NodeId peer) {
+    return peer == from || !neighbours_.may_forward_to(peer);
+  });
+  add({.records = std::move(records), .route = Route::repair}, std::move(receivers));
+}
+
+void Forwarding::add(gossip::Rumours message, std::vector<core::NodeId> receivers) {
+  shared_.counters.rumours_not_forwarded += log_.add(std::move(message), std::move(receivers));
+}
+
+// Nobody waits for these acknowledgements. They only open the window, and show a cut later that
+// nothing is on its way.
+void Forwarding::on_handled(core::NodeId from, std::uint64_t number, std::size_t bytes) {
+  if (!shared_.links.is_up(from)) return;
+  auto& waiting = unacknowledged_[from];
+  waiting.through = std::max(waiting.through, number);
+  waiting.bytes += bytes;
+  if (waiting.bytes < core::limits::rumour_window_bytes / 4) return;
+  acknowledge(from, waiting.through);
+  unacknowledged_.erase(from);
+}
+
+void Forwarding::acknowledge(core::NodeId peer, std::uint64_t through) {
+  const gossip::RumourAck ack{.through = through, .is_of_forwarded = true};
+  shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), ack}});
+}
+
+void Forwarding::on_cut(core::Cut newest) {
+  if (std::exchange(cut_, newest) == newest) return;
+  repaired_ = 0;
+  for (const auto& [peer, waiting] : std::exchange(unacknowledged_, {})) {
+    acknowledge(peer, waiting.through);
+  }
+  log_.give_up_silent(instant() - core::limits::rumour_answer_patience);
+}
+
+// Wishes go first. A wish may say that this node has lost its parent, and a message of the same
+// turn that it has a new one. A child must hear of the two in this order.
+void Forwarding::end_turn() {
+  auto all_wishes = trees_.take_wishes();
+  if (!neighbours_.is_large()) all_wishes.clear();
+  for (auto& [peer, wishes] : all_wishes) {
+    shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(wishes)}});
+  }
+  if (shared_.is_frozen()) return;
+  for (auto& [peer, message] : log_.take(instant())) {
+    shared_.counters.rumours_forwarded += message.records->size();
+    shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(message)}});
+  }
+}
+
+}

@@ -1,0 +1,80 @@
+#pragma once
+// Forwards the rumours of other members in a large cluster, where a writer has links to few of
+// them. gossip/trees.h decides to whom. A message is forwarded as soon as it arrives: its records
+// are durable at their writer, and every receiver applies the rules for rumours itself.
+//
+//   Rumours ──▶ Trees ──new──▶ ForwardLog ──▶ neighbours that want this origin ──▶ RumourAck
+//
+// A neighbour that has missed a message has not forwarded it either. So a few recent records that a
+// repair has brought go to all neighbours, and on from each one that had missed them, too.
+
+#include <optional>
+#include <vector>
+
+#include "core/id_map.h"
+#include "gossip/forward_log.h"
+#include "gossip/trees.h"
+#include "node/context/shared.h"
+#include "node/overlay/neighbours.h"
+
+namespace starling::node {
+
+class Forwarding {
+ public:
+  // Both outlive this.
+  Forwarding(Shared& shared, const Neighbours& neighbours)
+      : shared_{shared}, neighbours_{neighbours} {}
+
+  void on_link_up(core::NodeId peer) {
+    log_.on_link_ended(peer);
+    trees_.on_link_up(peer);
+  }
+  void on_link_ended(core::NodeId peer);
+  void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, instant()); }
+  gossip::Trees& trees() { return trees_; }
+  // Older records come from the other side of a partition that has ended. Forwarding them would
+  // flood all links before a tree has formed. Repairs move each of them once.
+  core::Hlc oldest_forwarded() const;
+
+  // In a large cluster: forwards the message if it is new. Otherwise returns its records, for
+  // on_repaired() in case that their merge takes any.
+  std::optional<gossip::SharedRecords> on_rumours(core::NodeId from,
+                                                  const gossip::Rumours& message);
+  // The records of a forwarded message with this number and size have been merged or refused.
+  void on_handled(core::NodeId from, std::uint64_t number, std::size_t bytes);
+  void on_ack(core::NodeId peer, std::uint64_t through) { log_.on_ack(peer, through, instant()); }
+  // Picks the records of a repair that are recent, so that neighbours may have missed them, too.
+  gossip::SharedRecords recent_of(const std::vector<ports::KeyedRecord>& repaired);
+  // This node had missed some of these records.
+  void on_repaired(core::NodeId from, gossip::SharedRecords records);
+  // What is to be done with a message of a member; see gossip::Trees::on_message.
+  gossip::Trees::Verdict judge(gossip::Trees::Arrival arrival);
+
+  // A forwarded record stamped at or below `bound` is on its way to the peer.
+  bool is_bringing(core::NodeId peer, core::Hlc bound) const { return log_.is_behind(peer, bound); }
+  std::size_t bytes() const { return log_.bytes(); }
+
+  // Call it in every turn, with the newest cut.
+  void on_cut(core::Cut newest);
+  void end_turn();
+
+ private:
+  struct Unacknowledged {
+    std::uint64_t through = 0;
+    std::size_t bytes = 0;
+  };
+
+  core::Instant instant() const { return shared_.replica.present().instant; }
+  void add(gossip::Rumours message, std::vector<core::NodeId> receivers);
+  void acknowledge(core::NodeId peer, std::uint64_t through);
+
+  Shared& shared_;
+  const Neighbours& neighbours_;
+  gossip::Trees trees_;
+  gossip::ForwardLog log_;
+  core::IdMap<Unacknowledged> unacknowledged_;
+  core::Cut cut_;
+  std::size_t repaired_ = 0;  // Records forwarded for that reason since the last cut.
+};
+
+}

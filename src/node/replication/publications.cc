@@ -1,0 +1,153 @@
+#include "node/replication/publications.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+// The receiver tells what it has taken at each quarter. So less than that is no sign of a queue.
+constexpr auto untold_max = core::limits::publications_waiting_bytes_max / 4;
+
+std::uint64_t bytes_of(const Publication& message) {
+  return message.channel.size() + message.text.size() + core::limits::publication_overhead_bytes;
+}
+
+}
+
+void Publications::publish(Publish message) {
+  const auto has_subscribers = [](const auto& peer) { return peer.second.is_interested; };
+  if (std::ranges::none_of(peers_, has_subscribers)) return;
+  Publication publication{std::move(message.channel), std::move(message.text), message.is_sharded};
+  const auto bytes = bytes_of(publication);
+  // The disk may hang.
+  if (held_bytes_ > 0 && held_bytes_ + bytes > core::limits::publications_waiting_bytes_max) {
+    shared_.counters.publications_dropped +=
+        static_cast<std::uint64_t>(std::ranges::count_if(peers_, has_subscribers));
+    return;
+  }
+  held_bytes_ += bytes;
+  shared_.replica.outbox.after_next_sync([this, publication = std::move(publication)]() mutable {
+    due_.push_back(std::move(publication));
+  });
+}
+
+void Publications::end_turn() {
+  if (forwards_ != neighbours_.is_large()) {
+    forwards_ = neighbours_.is_large();
+    for (const auto& [id, peer] : peers_) tell_interest(id);
+  }
+  for (auto& message : std::exchange(due_, {})) {
+    held_bytes_ -= bytes_of(message);
+    if (forwards_) message.number = neighbours_.next_number();
+    for (const auto& [id, peer] : peers_) send(message, id);
+  }
+  for (const auto& [message, receivers] : std::exchange(forwarded_, {})) {
+    for (const auto id : receivers) send(message, id);
+  }
+}
+
+void Publications::send(const Publication& publication, core::NodeId to) {
+  const auto found = peers_.find(to);
+  if (found == peers_.end() || !found->second.is_interested || !shared_.links.is_up(to)) return;
+  auto& peer = found->second;
+  const auto bytes = bytes_of(publication);
+  const auto waiting = peer.bytes_sent - peer.bytes_taken;
+  if (waiting >= untold_max && waiting + bytes > core::limits::publications_waiting_bytes_max) {
+    ++shared_.counters.publications_dropped;
+    return;
+  }
+  peer.bytes_sent += bytes;
+  ++shared_.counters.publications_sent;
+  shared_.out.at_once(SendFrame{to, {shared_.replica.hlc(), publication}});
+}
+
+// Returns whether the message is new.
+bool Publications::forward(core::NodeId from, const Publication& message) {
+  auto verdict = forwarding_.judge(
+      {message.origin, from, message.route, gossip::Trees::Series::publications, message.number});
+  if (!verdict.receivers.empty()) {
+    auto& copy = forwarded_.emplace_back(message, std::move(verdict.receivers)).first;
+    if (message.route == gossip::Route::own) copy.origin = from;
+    copy.route = verdict.route;
+  }
+  return verdict.is_new;
+}
+
+void Publications::set_interest(bool is_interested) {
+  if (std::exchange(is_interested_, is_interested) == is_interested) return;
+  for (const auto& [id, peer] : peers_) tell_interest(id);
+}
+
+void Publications::on_link_up(core::NodeId peer) {
+  peers_.insert_or_assign(peer, Peer{});
+  if (is_interested_ || forwards_) tell_interest(peer);
+}
+
+void Publications::on_link_drained(core::NodeId id) {
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) return;
+  // The peer never takes what was dropped, so that would count as waiting for ever.
+  found->second.bytes_sent = found->second.bytes_taken;
+  tell_interest(id);
+}
+
+void Publications::tell_interest(core::NodeId peer) {
+  shared_.out.at_once(
+      SendFrame{peer, {shared_.replica.hlc(), Interest{is_interested_ || forwards_}}});
+}
+
+void Publications::on_publication(core::NodeId id, Publication message) {
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) return;
+  if (message.number != 0 && !forward(id, message)) return on_taken(id, bytes_of(message));
+  ++shared_.counters.publications_heard;
+  // A peer that sends more than it should cannot make this node keep it.
+  if (arriving_bytes_ > 4 * core::limits::publications_waiting_bytes_max) {
+    return deliver(id, std::move(message));
+  }
+  arriving_bytes_ += bytes_of(message);
+  rumours_.after_arrived([this, id, message = std::move(message)]() mutable {
+    arriving_bytes_ -= bytes_of(message);
+    deliver(id, std::move(message));
+  });
+}
+
+void Publications::on_taken(core::NodeId id, std::uint64_t bytes) {
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) return;
+  auto& peer = found->second;
+  peer.bytes_heard += bytes;
+  if (peer.bytes_heard - peer.bytes_told < untold_max) return;
+  peer.bytes_told = peer.bytes_heard;
+  shared_.out.at_once(SendFrame{id, {shared_.replica.hlc(), PublicationAck{peer.bytes_heard}}});
+}
+
+void Publications::deliver(core::NodeId id, Publication message) {
+  // What waited for records counts as not taken until now.
+  on_taken(id, bytes_of(message));
+  if (is_interested_) {
+    shared_.out.at_once(
+        Published{std::move(message.channel), std::move(message.text), message.is_sharded});
+  }
+}
+
+core::Result<void> Publications::on_ack(core::NodeId id, const PublicationAck& ack) {
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) return {};
+  auto& peer = found->second;
+  if (ack.bytes < peer.bytes_taken) {
+    return core::fail(core::Errc::unexpected, "it has taken fewer messages than before");
+  }
+  peer.bytes_taken = ack.bytes;
+  // Some were on their way when the link drained.
+  peer.bytes_sent = std::max(peer.bytes_sent, ack.bytes);
+  return {};
+}
+
+void Publications::on_interest(core::NodeId id, const Interest& interest) {
+  const auto found = peers_.find(id);
+  if (found != peers_.end()) found->second.is_interested = interest.has_subscribers;
+}
+
+}

@@ -1,0 +1,111 @@
+#pragma once
+// Sends our own writes to the members as rumours, and merges the rumours of peers. Acknowledges
+// them when they are durable. Also decides whether a peer's differing root is a reason for a
+// repair, or rumours on their way may be all that is missing.
+//
+//   RumourLog ──take──▶ Rumours ──▶ peer ──merge, sync──▶ RumourAck ──▶ RumourLog ──▶ Waits
+
+#include <cstdint>
+#include <deque>
+#include <set>
+#include <utility>
+
+#include "gossip/catch_up.h"
+#include "gossip/rumour_intake.h"
+#include "node/context/shared.h"
+#include "node/replication/forwarding.h"
+#include "node/replication/lag_meter.h"
+#include "node/replication/waits.h"
+
+namespace starling::node {
+
+class RumourTraffic {
+ public:
+  // All outlive this.
+  RumourTraffic(Shared& shared, const Neighbours& neighbours, Forwarding& forwarding)
+      : shared_{shared},
+        neighbours_{neighbours},
+        forwarding_{forwarding},
+        replica_{shared.replica},
+        out_{shared.out},
+        counters_{shared.counters},
+        options_{shared.options},
+        log_{shared.rumours},
+        waits_{shared, neighbours} {}
+
+  // `continues`, and the next two: see node::LinkUp, LinkDown and LinkMoved.
+  void on_link_up(core::NodeId peer, bool continues);
+  void on_link_paused(core::NodeId peer) { log_.on_link_paused(peer); }
+  void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, replica_.present().instant); }
+  void on_link_down(core::NodeId peer);
+  core::Result<void> on_rumours(core::NodeId peer, gossip::Rumours rumours);
+  core::Result<void> on_ack(core::NodeId peer, const gossip::RumourAck& ack);
+  // The step runs when the records of all rumours that have arrived so far can be read.
+  void after_arrived(Outgoing::Continuation step);
+  // The peer's root at `cut` equals ours, and the peer holds its records durably.
+  void on_equal(core::NodeId peer, core::Cut cut);
+  // A datagram came from a member to which there is no link.
+  void on_heard_unlinked() { catch_up_.on_sign(replica_.present().instant); }
+
+  // The peer's root differs from ours.
+  void on_differs(core::NodeId peer);
+  // Whether only a repair can make the two equal again, because no rumours on their way will. Both
+  // nodes may still be catching up with delayed rumours.
+  bool needs_repair(core::NodeId peer, bool is_peer_catching_up) const;
+  // This node's state, for its heartbeats: to all peers, and to one.
+  bool is_catching_up() const { return catch_up_.is_on(replica_.present().instant); }
+  bool is_catching_up_with(core::NodeId peer) const {
+    return is_catching_up() || is_bringing(peer);
+  }
+
+  void on_wait(const LocalWait& wait);
+  bool has_waits() const { return waits_.size() > 0; }
+  void on_cancel(ClientId client) { waits_.on_cancel(client); }
+  void on_time();
+  std::optional<core::Instant> next_deadline() const { return waits_.next_deadline(); }
+
+  // Sends rumours and acknowledgements, and answers WAIT calls that are fulfilled.
+  void end_turn();
+
+  // Fills in the fields and counters about rumours.
+  void tell(Status& status) const;
+
+ private:
+  // The peer lacks writes of this node that rumours will bring, however slow the link is. If it
+  // carries nothing, RumourLog::silent_since() ends that.
+  bool is_bringing(core::NodeId peer) const;
+  core::Result<void> on_forwarded(core::NodeId peer, gossip::Rumours rumours);
+  // `done` gets the number of records that were refused.
+  void take(core::NodeId peer, gossip::Rumours rumours,
+            std::move_only_function<void(std::uint64_t)> done);
+  bool refuses() const;
+  void on_merged(std::uint64_t arrival);
+  void update_peers();
+  void push();
+  void acknowledge();
+  bool is_late(core::Hlc stamp) const;
+
+  Shared& shared_;
+  const Neighbours& neighbours_;
+  Forwarding& forwarding_;
+  replica::Replica& replica_;
+  Outgoing& out_;
+  Counters& counters_;
+  const NodeOptions& options_;
+  gossip::RumourLog& log_;
+  Waits waits_;
+  gossip::RumourIntake intake_;
+  gossip::CatchUp catch_up_;
+  LagMeter lag_;
+  // Rumours have numbers in the order in which they arrive, and may be merged in another one.
+  std::uint64_t arrivals_ = 0;
+  std::set<std::uint64_t> merging_;
+  std::deque<std::pair<std::uint64_t, Outgoing::Continuation>> after_arrived_;
+  std::uint64_t peers_version_ = 0;  // Neighbours::version() when the log got its peers.
+  bool has_news_ = false;            // Peers may hold more than before: waits must be reviewed.
+  bool may_push_ = false;            // A link or a window has opened since rumours were last sent.
+  core::Hlc pushed_below_;
+  std::uint64_t pushed_end_ = 0;  // RumourLog::end() then.
+};
+
+}

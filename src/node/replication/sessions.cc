@@ -1,0 +1,310 @@
+#include "node/replication/sessions.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "core/guards.h"
+#include "core/limits.h"
+
+namespace starling::node {
+
+using reconcile::Outcome;
+
+namespace {
+
+constexpr core::Duration told_again = std::chrono::minutes{1};
+
+}
+
+Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& forwarding,
+                   core::Prng prng)
+    : shared_{shared},
+      replica_{shared.replica},
+      out_{shared.out},
+      counters_{shared.counters},
+      options_{shared.options},
+      heartbeats_{heartbeats},
+      forwarding_{forwarding},
+      reconcile_{{options_.id, options_.repair_bytes_per_second}, replica_.index, prng},
+      rate_{core::limits::repair_rate_least, options_.repair_bytes_per_second,
+            core::limits::repair_rate_most} {}
+
+void Sessions::on_load(const LoadMeasured& load) {
+  if (!options_.is_repair_rate_auto) return;
+  rate_.on_measured(load.longest_turn, load.has_clients);
+  reconcile_.set_rate(rate(), replica_.present().instant);
+}
+
+void Sessions::slow_down(bool is_slow) {
+  is_slow_ = is_slow;
+  reconcile_.set_rate(rate(), replica_.present().instant);
+}
+
+void Sessions::repair_now(core::NodeId peer) {
+  if (!may_meet(peer)) return;
+  reconcile::Effects effects;
+  reconcile_.repair_now(peer, replica_.present().instant, effects);
+  perform(std::move(effects));
+}
+
+void Sessions::update_local_state(bool is_ready) {
+  const auto& stability = replica_.stability;
+  const reconcile::LocalState local_state{
+      .is_ready = is_ready,
+      .is_frozen = shared_.is_frozen(),
+      .has_room = !replica_.disk.is_tight(),
+      .horizon = stability.horizon(),
+      .roster_hash = stability.roster_hash(),
+      .is_current = stability.is_current(),
+      .self = options_.id,
+      .membership_history = &stability.membership_history(),
+      .is_large = stability.member_count() > core::limits::small_cluster_members_max};
+  if (local_state == reconcile_.local_state()) return;
+  reconcile::Effects effects;
+  reconcile_.set_local_state(local_state, replica_.present().instant, effects);
+  perform(std::move(effects));
+}
+
+void Sessions::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root) {
+  if (!may_meet(peer)) return;
+  reconcile_.on_root_heard(peer, cut, root, replica_.present().instant);
+}
+
+bool Sessions::may_meet(core::NodeId peer) const {
+  return core::meets(core::Guard::session_members,
+                     replica_.stability.membership_history().contains(peer));
+}
+
+// A peer can know the hash of our roster without being a member of it.
+void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe) {
+  const auto& stability = replica_.stability;
+  perform(reconcile::Send{peer, reconcile::ProbeReply{.session = probe.session,
+                                                      .verdict = reconcile::Verdict::foreign,
+                                                      .newest_cut = replica_.index.newest_cut(),
+                                                      .horizon = stability.horizon(),
+                                                      .roster_hash = stability.roster_hash(),
+                                                      .is_current = stability.is_current()}});
+}
+
+core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message message) {
+  const auto* probe = std::get_if<reconcile::Probe>(&message);
+  const bool is_repair = probe != nullptr && probe->purpose == reconcile::Purpose::repair;
+  if (is_repair && !may_meet(from)) {
+    refuse(from, *probe);
+    return {};
+  }
+  reconcile::Effects effects;
+  auto result =
+      reconcile_.on_message(from, std::move(message), replica_.present().instant, effects);
+  perform(std::move(effects));
+  return result;
+}
+
+void Sessions::on_link_up(core::NodeId peer) {
+  reconcile_.on_link_up(peer, replica_.present().instant);
+  reconcile_.on_giving(shared_.rumours.backlog_of(peer), replica_.present().instant);
+}
+
+void Sessions::on_link_paused(core::NodeId peer) {
+  reconcile::Effects effects;
+  reconcile_.on_link_paused(peer, replica_.present().instant, effects);
+  perform(std::move(effects));
+}
+
+void Sessions::on_link_down(core::NodeId peer) {
+  reconcile::Effects effects;
+  reconcile_.on_link_down(peer, replica_.present().instant, effects);
+  perform(std::move(effects));
+}
+
+void Sessions::on_time() {
+  reconcile::Effects effects;
+  reconcile_.on_time(replica_.present().instant, effects);
+  perform(std::move(effects));
+}
+
+// Compares at the first cut that contains everything written before this call.
+std::uint64_t Sessions::compare(core::NodeId peer, std::string peer_name, const core::Range& range,
+                                OnCompared told) {
+  ++counters_.compares;
+  reconcile::Effects effects;
+  const auto number = reconcile_.compare(peer, range, core::cut_of(replica_.hlc()),
+                                         replica_.present().instant, effects);
+  comparisons_.emplace(number, OpenCompare{std::move(peer_name), std::move(told)});
+  perform(std::move(effects));
+  return number;
+}
+
+void Sessions::cancel_compare(std::uint64_t number) {
+  if (comparisons_.erase(number) == 0) return;
+  reconcile::Effects effects;
+  reconcile_.cancel_compare(number, effects);
+  perform(std::move(effects));
+}
+
+template <typename... Result>
+void Sessions::answer(const reconcile::Done<Result...>& done, Result... result) {
+  reconcile::Effects effects;
+  reconcile_.on_done(done, replica_.present().instant, effects, std::move(result)...);
+  perform(std::move(effects));
+}
+
+void Sessions::perform(reconcile::Effects effects) {
+  for (auto& effect : effects) {
+    std::visit([this](auto&& one) { perform(std::move(one)); }, std::move(effect));
+  }
+}
+
+void Sessions::perform(reconcile::Send&& send) {
+  out_.at_once(SendFrame{send.peer, {replica_.hlc(), StreamBody{std::move(send.message)}}});
+}
+
+void Sessions::perform(reconcile::List&& list) {
+  replica_.list(list.range, list.options,
+                [this, done = std::move(list.done)](ports::Listing listing) {
+                  answer(done, std::move(listing));
+                });
+}
+
+void Sessions::perform(reconcile::Fetch&& fetch) {
+  replica_.read(std::move(fetch.keys), [this, done = std::move(fetch.done)](auto results) {
+    reconcile::Fetch::Records found;
+    found.reserve(results.size());
+    for (auto& [key, stored] : results) {
+      const bool may_leave = stored.presence == ports::Presence::found &&
+                             stored.bytes_left_out == 0 && replica_.may_leave(stored.record);
+      found.push_back(may_leave ? std::optional{std::move(stored.record)} : std::nullopt);
+    }
+    answer(done, std::move(found));
+  });
+}
+
+void Sessions::perform(reconcile::Merge&& merge) {
+  auto recent = forwarding_.recent_of(merge.records);
+  replica_.merge(std::move(merge.records), merge.terms,
+                 [this, recent, done = std::move(merge.done)](replica::Replica::Merged merged) {
+                   const auto taken = merged.taken;
+                   if (taken > 0) forwarding_.on_repaired({}, recent);
+                   counters_.exchanged_in += taken;
+                   answer(done, taken);
+                 });
+}
+
+void Sessions::perform(reconcile::Leave&& gone) { give_up(std::move(gone)); }
+
+// Handles a few records at a time, because their values must be in memory in case they are rescued.
+void Sessions::give_up(reconcile::Leave leave) {
+  if (leave.heads.empty()) {
+    out_.after_written([this, done = std::move(leave.done)] { answer(done); });
+    return;
+  }
+  constexpr std::size_t part_max = 16;
+  std::vector<merkle::KeyHead> part;
+  std::vector<core::Bytes> keys;
+  std::size_t bytes = 0;
+  while (!leave.heads.empty() && part.size() < part_max) {
+    part.push_back(std::move(leave.heads.back()));
+    leave.heads.pop_back();
+    bytes += part.back().key.size();
+    keys.push_back(part.back().key);
+  }
+  replica_.when_readable(std::move(keys), ports::Want::values, bytes,
+                         [this, part = std::move(part), leave = std::move(leave)]() mutable {
+                           for (const auto& [key, head] : part)
+                             replica_.leave_unknown(key, head, leave.terms.horizon);
+                           give_up(std::move(leave));
+                         });
+}
+
+void Sessions::perform(reconcile::Found&& found) {
+  const auto asked = comparisons_.find(found.compare);
+  if (asked == comparisons_.end()) return;
+  asked->second.told(CompareEntry{std::move(found.key), found.ours, found.theirs, found.our_bytes,
+                                  found.their_bytes});
+}
+
+void Sessions::perform(reconcile::Ended&& ended) {
+  if (ended.purpose == reconcile::Purpose::compare) {
+    end_comparison(ended);
+  } else {
+    end_repair(ended);
+  }
+}
+
+void Sessions::perform(core::Notice&& notice) { out_.at_once(std::move(notice)); }
+
+void Sessions::end_comparison(const reconcile::Ended& ended) {
+  auto asked = comparisons_.extract(ended.compare);
+  if (asked.empty()) return;
+  const auto& figures = ended.figures;
+  CompareSummary summary;
+  if (ended.outcome != Outcome::equal && ended.outcome != Outcome::compared) {
+    summary.trouble = ended.trouble.empty() ? "the comparison failed" : ended.trouble;
+  }
+  summary.from_name = options_.name;
+  summary.peer_name = std::move(asked.mapped().peer_name);
+  summary.peer = ended.peer;
+  summary.cut = figures.cut;
+  summary.leaves = replica_.index.leaves();
+  summary.ranges_compared = figures.ranges_compared;
+  summary.leaves_differ = figures.leaves_differ;
+  summary.keys_differ = figures.keys_differ;
+  summary.in_flight = replica_.index.changes_above(figures.cut);
+  summary.bytes_sent = figures.descent_sent + figures.exchange_sent;
+  summary.bytes_received = figures.descent_received + figures.exchange_received;
+  summary.round_trips = figures.round_trips;
+  summary.took = figures.took;
+  asked.mapped().told(std::move(summary));
+}
+
+void Sessions::end_repair(const reconcile::Ended& ended) {
+  const auto& figures = ended.figures;
+  auto& counters = counters_;
+  // A refusal without a reason is no failure: another session will do this repair.
+  const bool is_quiet = ended.outcome == Outcome::refused && ended.trouble.empty();
+  switch (ended.outcome) {
+    case Outcome::equal:
+      ++counters.sessions_equal;
+      break;
+    case Outcome::repaired:
+      ++counters.sessions_repaired;
+      break;
+    default:
+      if (!is_quiet) ++counters.sessions_failed;
+  }
+  counters.exchanged_out += figures.records_sent;
+  counters.descent_bytes += figures.descent_sent + figures.descent_received;
+  counters.exchange_bytes_in += figures.exchange_received;
+  counters.exchange_bytes_out += figures.exchange_sent;
+  const bool is_equal = ended.outcome == Outcome::equal || ended.outcome == Outcome::repaired;
+  if (is_equal && replica_.index.is_kept(figures.cut)) {
+    heartbeats_.on_equal(ended.peer, figures.cut, replica_.index.root(figures.cut));
+  }
+  const bool has_moved = figures.records_sent + figures.records_received > 0;
+  if (has_moved || !ended.trouble.empty()) tell_repair(ended);
+}
+
+// Where hosts do not reach each other, the ones between them repair after every write. One line a
+// minute is enough then; the counters have the sums.
+void Sessions::tell_repair(const reconcile::Ended& ended) {
+  const auto now = replica_.present().instant;
+  if (ended.trouble.empty() && told_repair_at_ && now < *told_repair_at_ + told_again) {
+    ++repairs_untold_;
+    return;
+  }
+  told_repair_at_ = now;
+  const auto untold = std::exchange(repairs_untold_, 0);
+  const auto& figures = ended.figures;
+  out_.notice(ended.trouble.empty() ? core::Severity::info : core::Severity::warning, "session",
+              "with " + core::to_text(ended.peer) + ": " + std::to_string(figures.records_sent) +
+                  " records sent, " + std::to_string(figures.records_received) + " received, " +
+                  std::to_string(figures.round_trips) + " round trips, " +
+                  std::to_string(figures.descent_sent + figures.descent_received) +
+                  " bytes of descent" +
+                  (untold == 0 ? "" : ", after " + std::to_string(untold) + " other sessions") +
+                  (ended.trouble.empty() ? "" : "; " + ended.trouble));
+}
+
+}

@@ -1,0 +1,103 @@
+#pragma once
+// Connects the sessions of reconcile/ with the rest of the node: performs their listings, reads and
+// merges on the replica, sends their messages, and passes on the results of comparisons.
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "core/limits.h"
+#include "gossip/heartbeats.h"
+#include "node/api/event.h"
+#include "node/context/shared.h"
+#include "node/replication/forwarding.h"
+#include "pacing/auto_rate.h"
+#include "reconcile/reconcile.h"
+
+namespace starling::node {
+
+class Sessions {
+ public:
+  Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& forwarding, core::Prng prng);
+
+  // Ends all open repairs if the roster, the horizon or the readiness of this node has changed.
+  // `is_ready`: its roots may be compared.
+  void update_local_state(bool is_ready);
+  void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root);
+  core::Result<void> on_message(core::NodeId from, reconcile::Message message);
+  void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
+  void on_link_up(core::NodeId peer);
+  void on_link_moved(core::NodeId peer) {
+    reconcile_.on_link_moved(peer, replica_.present().instant);
+  }
+  void on_link_paused(core::NodeId peer);
+  void on_link_down(core::NodeId peer);
+  void on_time();
+  std::optional<core::Instant> next_deadline() const { return reconcile_.next_deadline(); }
+
+  using OnCompared = std::move_only_function<void(CompareStep)>;
+  // Requires a link to `peer`; its name is for the summary. Returns the number for
+  // cancel_compare(). `told` may run before this returns.
+  std::uint64_t compare(core::NodeId peer, std::string peer_name, const core::Range& range,
+                        OnCompared told);
+  // `told` does not run any more.
+  void cancel_compare(std::uint64_t number);
+
+  // The most that repairs which this node has opened may transfer, in bytes a second.
+  std::uint64_t rate() const {
+    return is_slow_ ? core::limits::repair_rate_least : rate_.per_second();
+  }
+  void on_load(const LoadMeasured& load);
+  // Leaves link and disk to applications as far as possible.
+  void slow_down(bool is_slow);
+  // Does nothing if a repair with this peer is running, or none may run now.
+  void repair_now(core::NodeId peer);
+
+  std::size_t open() const { return reconcile_.sessions_open(); }
+
+ private:
+  struct OpenCompare {
+    std::string peer_name;
+    OnCompared told;
+  };
+
+  // Repairs are allowed only between members of the roster in force.
+  bool may_meet(core::NodeId peer) const;
+  void refuse(core::NodeId peer, const reconcile::Probe& probe);
+  template <typename... Result>
+  void answer(const reconcile::Done<Result...>& done, Result... result);
+  void perform(reconcile::Effects effects);
+  void perform(reconcile::Send&& send);
+  void perform(reconcile::List&& list);
+  void perform(reconcile::Fetch&& fetch);
+  void perform(reconcile::Merge&& merge);
+  void perform(reconcile::Leave&& leave);
+  void perform(reconcile::Found&& found);
+  void perform(reconcile::Ended&& ended);
+  void perform(core::Notice&& notice);
+  // Removes records from the store, or moves them to the rescue list. Tells the session when that
+  // is written.
+  void give_up(reconcile::Leave leave);
+  void end_comparison(const reconcile::Ended& ended);
+  void end_repair(const reconcile::Ended& ended);
+  void tell_repair(const reconcile::Ended& ended);
+
+  Shared& shared_;
+  replica::Replica& replica_;
+  Outgoing& out_;
+  Counters& counters_;
+  const NodeOptions& options_;
+  gossip::Heartbeats& heartbeats_;
+  Forwarding& forwarding_;
+  reconcile::Reconcile reconcile_;
+  pacing::AutoRate rate_;
+  bool is_slow_ = false;
+  // Repairs without trouble that the log does not name, since the last one that it names.
+  std::uint64_t repairs_untold_ = 0;
+  std::optional<core::Instant> told_repair_at_;
+  std::map<std::uint64_t, OpenCompare> comparisons_;
+};
+
+}

@@ -1,0 +1,61 @@
+#include "node/replication/waits.h"
+
+#include <algorithm>
+
+#include "core/limits.h"
+
+namespace starling::node {
+
+void Waits::on_wait(LocalWait wait) {
+  if (is_over(wait)) return answer(wait);
+  if (waits_.size() >= core::limits::waits_max) {
+    return shared_.refuse(wait.asker, Refusal::overloaded);
+  }
+  waits_.push_back(std::move(wait));
+  out_.after_synced([] {});  // Starts a sync now: a write is sent to peers only when it is durable.
+}
+
+void Waits::on_cancel(ClientId client) {
+  std::erase_if(waits_, [client](const LocalWait& wait) { return wait.asker.client == client; });
+}
+
+void Waits::review() {
+  std::erase_if(waits_, [this](const LocalWait& wait) {
+    if (!is_over(wait)) return false;
+    answer(wait);
+    return true;
+  });
+}
+
+void Waits::on_time() {
+  const auto now = replica_.present().instant;
+  std::erase_if(waits_, [&](const LocalWait& wait) {
+    if (!wait.deadline || now < *wait.deadline) return false;
+    answer(wait);
+    return true;
+  });
+}
+
+std::optional<core::Instant> Waits::next_deadline() const {
+  std::optional<core::Instant> earliest;
+  for (const auto& wait : waits_) {
+    if (wait.deadline && (!earliest || *wait.deadline < *earliest)) earliest = wait.deadline;
+  }
+  return earliest;
+}
+
+// A client that wrote nothing has nothing to wait for. In a large cluster only neighbours
+// acknowledge, so it is no use to wait for more.
+bool Waits::is_over(const LocalWait& wait) const {
+  std::size_t peers = wait.peers;
+  if (neighbours_.is_large() && !neighbours_.linked().empty()) {
+    peers = std::min(peers, neighbours_.linked().size());
+  }
+  return wait.written == core::Hlc{} || log_.held_by(wait.written) >= peers;
+}
+
+void Waits::answer(const LocalWait& wait) {
+  out_.at_once(Reply{wait.asker.answer, Holders{log_.held_by(wait.written)}});
+}
+
+}

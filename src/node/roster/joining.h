@@ -1,0 +1,242 @@
+#pragma once
+// Maintains the roster: the replicated list of the members. Nodes that get a link exchange
+// introductions with their rosters. One pure rule (stability/meeting.h) decides how the rosters
+// combine. The result is persisted before it is sent to other nodes.
+//
+//   no roster ──new store, or a member met, or 10 s──▶ roster ──peers met──▶ larger roster
+//       ▲                                               │ copied store, old copy of the store,
+//       └──────── RestartProcess ◀──── new id ◀─────────┘ or by command of an operator
+//
+// A node with a new id keeps rejoin addresses: those of the members it knew. Until it has met one
+// of them in a common roster it acknowledges nothing, so that it is a joiner, whatever it holds.
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "core/guards.h"
+#include "core/prng.h"
+#include "membership/membership.h"
+#include "membership/roster.h"
+#include "node/api/event.h"
+#include "node/context/shared.h"
+#include "node/horizon/horizon_tracker.h"
+#include "node/overlay/discovery.h"
+#include "node/overlay/neighbours.h"
+#include "stability/meeting.h"
+
+namespace starling::node {
+
+class Joining {
+ public:
+  Joining(Shared& shared, HorizonTracker& tracker, membership::Membership& members,
+          Neighbours& neighbours, const Persisted& persisted, core::Prng prng);
+
+  void start();
+  void on_link_up(const LinkUp& link);
+  // The peer has proved the last of these keys; see LinkUp.
+  void on_keys_proved(core::NodeId peer, std::span<const core::Bytes> keys);
+  void on_link_down(core::NodeId peer);
+  void on_refused(const PeerRefused& refused);
+  void on_dial_answered(const DialAnswered& answer);
+  void on_beacon(const BeaconReceived& beacon);
+  // Other nodes reach this one at another address from now on.
+  void on_address_changed();
+  // On an error the caller drops the link.
+  core::Result<void> on_introduction(core::NodeId peer, const membership::Introduction& theirs,
+                                     membership::Effects& effects);
+  void on_changed(const membership::Changed& change);
+  // Another process uses a copy of this store, and with it our id. Each of them takes a new one:
+  // what one has acknowledged, the other may not hold.
+  void on_copy_found() {
+    renew_shared("another process uses a copy of its data directory", rejoin_addresses_from_here());
+  }
+  // A member knows a newer key of ours. This store may be older than stamps that have been issued
+  // under our id. The old key must not vouch for the next id, since it may have been stolen: an
+  // operator has to let this node in.
+  void on_newer_key_known();
+  // Another host joins through this node. It may start, and write, before it reaches this node.
+  void on_host_let_in();
+  // The peer's heartbeat had the hash of another roster: sends it an introduction.
+  void on_other_roster(core::NodeId peer);
+  // Commands of an operator. Answered by Said when they are carried out.
+  void on_forget(const LocalForget& order);
+  void on_reunite(const LocalReunite& order);
+  void on_welcomed(Welcomed&& event);
+  void on_key_rotated(KeyRotated&& event);
+  // Our clock was far ahead when this node wrote, and is right now. This node takes a new id, and
+  // sets aside the records that it stamped ahead.
+  void on_clock_set_back();
+  // An operator has declared this node complete, so it stops waiting for its rejoin addresses.
+  void on_adopted() { set_rejoin_addresses({}); }
+  void on_time();
+  void end_turn();
+  std::optional<core::Instant> next_deadline() const;
+
+  const membership::Roster& roster() const { return roster_; }
+  bool is_large() const { return neighbours_.is_large(); }
+  std::uint32_t hash_of_keys() const { return hash_of_keys_; }
+  // Where a node with a new id looks for its cluster; empty as soon as they share a roster.
+  const std::set<membership::Address>& rejoin_addresses() const { return rejoin_addresses_; }
+  // Whether the node `id`, which has proved to own the key with this hash, may have a link. Zero
+  // stands for any id.
+  Standing standing_of(core::NodeId id, core::BytesView key) const;
+  // Whether there is a link to the member with this key.
+  bool is_linked_to(core::BytesView key) const;
+  // The error is a sentence for people.
+  core::Result<void> may_rotate_key() const;
+  // Nothing that a forgotten node says counts.
+  bool is_forgotten(core::NodeId id) const {
+    return next_roster_.membership_history().is_forgotten(id) &&
+           core::holds(core::Guard::forgotten_unheard);
+  }
+  // Whether `id` has a say about this node's clock: a member, or for a joiner the nodes that it
+  // joins.
+  bool hears(core::NodeId id) const;
+  // This node is the only one in its roster, and is to join others.
+  bool is_joiner() const { return roster_.size() == 1 && !rejoin_addresses_.empty(); }
+  // The roster may be about to grow. Meanwhile this node acknowledges nothing.
+  bool is_growing() const;
+  // The previous id of this store, if it is still a member; else zero.
+  core::NodeId former_origin() const {
+    return roster_.contains(former_origin_) ? former_origin_ : core::NodeId{};
+  }
+
+ private:
+  using Addresses = std::set<membership::Address>;
+
+  stability::Position position() const;
+  std::uint64_t uptime_ms() const;
+  bool has_past() const { return next_roster_.membership_history().has_past(); }
+  membership::PartSet parts_to_send(core::NodeId peer) const;
+  // Sends our introduction, as a request for the peer's or as the answer to it.
+  void introduce_to(core::NodeId peer, bool wants_answer);
+  void answer(core::NodeId peer, const membership::Introduction& theirs,
+              stability::Relation relation);
+  void introduce_when_in_force(core::NodeId peer, bool wants_answer);
+  // Whether the introduction has all parts in which its roster differs from ours. If not, asks for
+  // them.
+  bool has_all_parts(core::NodeId peer, const membership::Introduction& theirs);
+  // The peer's whole roster; none if it equals ours.
+  core::Result<std::optional<membership::Roster>> roster_of(core::NodeId peer,
+                                                            const membership::Introduction& theirs);
+  bool is_welcome(core::NodeId peer) const;
+  // This node is alone, and a host that it has let in may be on its way.
+  bool expects_host() const;
+  bool may_ask_again(core::NodeId peer) const;
+  bool has_gone_back_in_time(core::Hlc seen) const;
+  void tell_separate(core::NodeId peer);
+  void tell_namesakes();
+  bool may_be_alive(core::NodeId id) const;
+  void tell_vouched_for(const membership::Roster& next);
+  // The id of this store that the other members know: the former one, until it has met them again.
+  core::NodeId known_id() const {
+    return introducers_.contains(former_origin_) ? former_origin_ : options_.id;
+  }
+
+  // Forgets those that an expelled node has let in, if only one of the two rosters knew of it.
+  core::Result<void> forget_invitees(const membership::Roster& theirs);
+  // Takes over the common membership history, which `next` has; none: this node has it already.
+  void unite(const stability::Met& met, std::optional<membership::Roster> next);
+  void take_members(membership::Roster next);
+  // Takes over a horizon lower than ours, which requires a restart.
+  void start_over(core::Hlc horizon);
+  // Persists next_roster_ and puts it in force when it is durable.
+  void put_in_force();
+  // The same, but in a large roster together with the changes of the next seconds. Meanwhile it is
+  // as if the disk were slow: this node acknowledges nothing, and answers no introduction.
+  void put_in_force_soon();
+  // The peer with the keys that this node knows, and those that it has proved.
+  membership::Contact with_keys(core::NodeId peer, std::span<const core::Bytes> keys) const;
+  void persist_roster();
+  void drop_old_keys();
+  void set_roster(membership::Roster roster);
+  void note_loss();
+  void drop_member(core::NodeId id);
+
+  bool misses_member() const;
+  // A few of these rejoin addresses that are not being dialled.
+  std::vector<membership::Address> some_undialled(std::vector<membership::Address> homes);
+  void look_for_home();
+  // The roster for another member, which may not reach all members where they say that they are.
+  membership::RosterContents roster_as_met(membership::PartSet parts) const;
+  core::Bytes places_met() const;
+  void save_places_met();
+  // `peer` was reached at this address.
+  void note_address(const membership::Address& address, core::NodeId peer);
+  // Stops looking for the cluster if this node is in one roster with it.
+  void come_home();
+  // Whether this node is in one roster with those through which it was to join.
+  bool is_home() const;
+  bool has_successors() const;
+  void set_rejoin_addresses(Addresses rejoin_addresses);
+
+  // Gives the store a new id and requests a restart when that is durable. `rejoin_addresses`: where
+  // the node must join again.
+  // If our clock was far ahead and `is_clock_right` now, the next start sets aside what was stamped
+  // ahead.
+  void renew(const std::string& why, Addresses rejoin_addresses, bool is_clock_right = false);
+  // Another process has used our id since our store was copied.
+  void renew_shared(const std::string& why, Addresses rejoin_addresses);
+  Addresses rejoin_addresses_from_here() const;
+  void say(const Asker& asker, bool is_done, std::string text);
+  // The order that waits for a link is carried out, or has failed.
+  void reunite_with(core::NodeId peer);
+  void give_up_reunion(std::string why);
+
+  membership::Contact self() const;
+
+  replica::Replica& replica_;
+  Outgoing& out_;
+  Links& links_;
+  const NodeOptions& options_;
+  HorizonTracker& tracker_;
+  membership::Membership& members_;
+  Neighbours& neighbours_;
+  core::Prng prng_;
+  core::Bytes key_;  // The hash of our key.
+  const core::Hlc lease_at_start_;
+  const core::NodeId former_origin_;
+  const core::NodeId shared_origin_;  // See Persisted::shared_since.
+  membership::Roster roster_;         // In force: durable, and sent to other nodes.
+  std::uint32_t hash_of_keys_ = 0;    // In `roster_`.
+  membership::Roster next_roster_;    // The newest one; it may not be durable yet.
+  membership::PartHashes parts_;      // Of `roster_`.
+  std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.
+  std::optional<core::Instant> put_in_force_at_;                   // When the roster last changed.
+  bool is_change_waiting_ = false;  // put_in_force_soon() has put it off.
+  // Peers that get an introduction after that change, and whether it asks for an answer.
+  std::map<core::NodeId, bool> answers_waiting_;
+  membership::Roster persisted_;  // As last written to the store.
+  std::map<core::NodeId, core::Instant> asked_;
+  // Peers that owe an answer to an introduction that we sent while we had no past. They may have
+  // admitted us as a joiner already.
+  std::set<core::NodeId> unanswered_;
+  core::Hlc host_expected_;  // Until then.
+  Addresses rejoin_addresses_;
+  std::deque<membership::Address> looked_at_;  // The rejoin addresses that are being dialled.
+  std::optional<core::Instant> look_further_at_;
+  membership::Roster introducers_;  // Accepted as peers until this node is in a roster with them.
+  Discovery discovery_;
+  core::Bytes places_met_;  // Of the members, as last written to the store.
+  std::optional<core::Instant> save_places_at_;
+  std::map<membership::Address, core::NodeId> found_;  // The node last reached at an address.
+  std::set<core::NodeId> apart_;                       // Nodes with a separate membership history.
+  std::optional<core::Instant> patience_;              // When it stops waiting for its cluster.
+  std::optional<core::Instant> told_separate_at_;
+  bool has_told_namesakes_ = false;
+  core::Instant next_loss_at_{};
+  core::Instant started_at_;
+  struct Reunion {
+    LocalReunite order;
+    core::Instant until;
+  };
+  std::optional<Reunion> reunion_;  // Waits for a link to its address.
+};
+
+}

@@ -1,0 +1,282 @@
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <utility>
+
+#include "core/guards.h"
+#include "core/limits.h"
+#include "core/little_endian.h"
+#include "membership/key_line.h"
+#include "node/roster/joining.h"
+#include "stability/rules.h"
+
+namespace starling::node {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr core::Duration reunion_patience = 10s;
+
+}
+
+// ---- a new id -----------------------------------------------------------------------------------
+
+void Joining::renew_shared(const std::string& why, Addresses rejoin_addresses) {
+  if (replica_.is_renewing()) return;
+  renew(why, std::move(rejoin_addresses));
+  // What both have written under one id would otherwise seem to be a series of writes.
+  const auto since = replica_.first_stamp().value_or(core::Hlc{});
+  replica_.records.write_meta(ports::Meta::shared_since, core::little_endian(since.value));
+  replica_.records.write_meta(ports::Meta::shared_origin, core::little_endian(options_.id.value));
+}
+
+void Joining::on_newer_key_known() {
+  if (replica_.is_renewing()) return;
+  renew_shared("members know a newer key of it: an old disk was put back, or a copy is in use",
+               rejoin_addresses_from_here());
+  replica_.records.write_meta(ports::Meta::key, {});
+}
+
+Joining::Addresses Joining::rejoin_addresses_from_here() const {
+  auto rejoin_addresses = next_roster_.addresses_without(options_.id);
+  rejoin_addresses.insert(rejoin_addresses_.begin(), rejoin_addresses_.end());
+  for (const auto id : next_roster_.ids()) rejoin_addresses.insert(links_.met_at(id));
+  rejoin_addresses.erase(membership::Address{});
+  return rejoin_addresses;
+}
+
+void Joining::on_clock_set_back() {
+  renew("its clock was far ahead when it wrote, and is right now", rejoin_addresses_from_here(),
+        true);
+}
+
+void Joining::renew(const std::string& why, Addresses rejoin_addresses, bool is_clock_right) {
+  if (!replica_.begin_renewing()) return;
+  const auto old = options_.id;
+  rejoin_addresses.erase(members_.self().address);
+  const bool sets_aside =
+      is_clock_right && replica_.is_clock_far_ahead() && core::holds(core::Guard::stamps_ahead);
+  const auto bound = sets_aside ? replica_.newest_acceptable() : replica_.clock_lease();
+  // The next start makes a new key, from which the id follows.
+  auto facts = facts_of_new_id(known_id(), {}, bound, rejoin_addresses,
+                               membership::Roster::of_forgotten(next_roster_));
+  // This node may have got a new id before, and not have met the other members since.
+  facts.emplace_back(ports::Meta::introducers, next_roster_.with(introducers_).encode());
+  if (sets_aside) facts.emplace_back(ports::Meta::stamped_up_to, core::little_endian(bound.value));
+  // All entries are in one batch, so that power loss cannot leave a store with half an identity.
+  for (auto& [name, value] : facts) replica_.records.write_meta(name, std::move(value));
+  std::string text = options_.name + " rejoins under a new id because " + why +
+                     "; it keeps its data, but sets aside records that no other member has";
+  if (!next_roster_.membership_history().is_forgotten(old)) {
+    text += "; when no other host runs under " + core::to_text(old) + ": starling forget " +
+            core::to_text(old);
+  }
+  out_.after_synced(RestartProcess{std::move(text)});
+}
+
+// ---- commands of an operator --------------------------------------------------------------------
+
+void Joining::say(const Asker& asker, bool is_done, std::string text) {
+  out_.after_synced(Reply{asker.answer, Said{is_done, std::move(text)}});
+}
+
+// Any member that hears the host says that it is alive.
+bool Joining::may_be_alive(core::NodeId id) const {
+  if (links_.is_up(id)) return true;
+  const auto* member = members_.members().find(id);
+  if (member == nullptr || member->is_gone()) return false;
+  // No member reaches a suspect. Where few are left to confirm that, it is declared dead late.
+  // In a large cluster only its neighbours have heard it before.
+  const auto heard_at = is_large() ? std::max(member->heard_at, member->since) : member->heard_at;
+  const auto silent = replica_.present().instant - heard_at;
+  if (member->state == membership::MemberState::suspect &&
+      silent >= core::limits::link_silence_max) {
+    return false;
+  }
+  // A host that has lost its disk comes back at once under another id.
+  const auto is_successor = [&](const std::string& name, const membership::Address& address) {
+    return name == member->name && address == member->address;
+  };
+  return !is_successor(options_.name, options_.address) &&
+         std::ranges::none_of(members_.members().rows(), [&](const auto& other) {
+           return other.id != id && !other.is_gone() && is_successor(other.name, other.address);
+         });
+}
+
+void Joining::on_forget(const LocalForget& order) {
+  const auto refuse = [&](std::string why) { say(order.asker, false, std::move(why)); };
+  if (!replica_.has_begun() || replica_.is_renewing()) return refuse("this node has no roster yet");
+  const auto named = next_roster_.called(order.member);
+  if (named.empty()) {
+    const auto id = core::from_hex(order.member);
+    if (id && next_roster_.membership_history().is_forgotten({*id})) {
+      return refuse(order.member + " is forgotten already");
+    }
+    return refuse("no member is called " + order.member);
+  }
+  if (named.size() > 1) {
+    std::string ids;
+    for (const auto id : named) ids += " " + core::to_text(id);
+    return refuse("several members are called " + order.member + ", say which by its id:" + ids);
+  }
+  const auto id = named.front();
+  if (id == options_.id) {
+    return refuse("a node cannot forget itself; type this on another member");
+  }
+  if (next_roster_.membership_history().forgotten().size() >= membership::forgotten_max) {
+    return refuse(
+        "a cluster can forget " + std::to_string(membership::forgotten_max) +
+        " nodes, and remembers them for ever, because they could return. To go on, start a "
+        "new node, and move the others there with starling invite and starling join "
+        "--keep-data");
+  }
+  const auto whom = membership::called(*next_roster_.find(id));
+  if (!order.is_expulsion && may_be_alive(id)) {
+    return refuse(whom +
+                  " is alive. If it is forgotten, its links end at once, and what is written there "
+                  "reaches no other host until it joins again. If it was switched off just now, "
+                  "try again in a minute; if it must be thrown out, type: starling forget " +
+                  core::to_text(id) + " --expel");
+  }
+  auto membership_history = next_roster_.membership_history();
+  membership_history.forget(id, replica_.stability.known_to_all(), order.is_expulsion);
+  if (auto fine = next_roster_.follow(std::move(membership_history)); !fine)
+    return refuse(fine.error().detail);
+  drop_member(id);
+  put_in_force();
+  auto text = whom +
+              " is forgotten: every member that learns of this stops waiting for it; its links "
+              "end. To let it return, type starling invite here, and starling join --keep-data "
+              "INVITATION there";
+  const auto invitees = std::ranges::count_if(next_roster_.contacts(), [&](const auto& member) {
+    return member.second.inviter == id && member.first != options_.id;
+  });
+  if (order.is_expulsion && invitees > 0) {
+    text += ". Other members that have joined with its key stay (" + std::to_string(invitees) +
+            "): starling members shows who has invited each, so expel those that are not yours";
+  }
+  out_.notice(core::Severity::info, "roster", text);
+  say(order.asker, true, text);
+}
+
+void Joining::on_welcomed(Welcomed&& event) {
+  if (!replica_.begin_renewing()) {
+    return say(event.asker, false, "this node is restarting already, try again");
+  }
+  const auto there = membership::Roster::decode(event.introducers).value_or(membership::Roster{});
+  tell_vouched_for(there);
+  membership::Roster forgotten;
+  std::string doubts;
+  if (event.is_return) {
+    forgotten = membership::Roster::of_forgotten(next_roster_, there);
+    for (const auto& [id, member] : there.contacts()) {
+      if (!next_roster_.membership_history().is_forgotten(id)) continue;
+      doubts += (doubts.empty() ? "; this node had forgotten " : ", ") + membership::called(member);
+    }
+    if (!doubts.empty()) {
+      doubts += ", which counts there: if it must stay out, type starling forget --expel again";
+    }
+  }
+  auto facts = facts_of_new_id(known_id(), event.id, replica_.clock_lease(),
+                               rejoin_addresses_of(event.introducers, event.address),
+                               forgotten.with(membership::Roster::of_forgotten(there)));
+  const auto shared = stability::shared_after_invitation(shared_origin_, known_id(),
+                                                         replica_.stability.is_current());
+  if (shared != shared_origin_) {
+    facts.emplace_back(ports::Meta::shared_origin, core::little_endian(shared.value));
+    facts.emplace_back(ports::Meta::shared_since, core::little_endian(0));  // No copy is proven.
+  }
+  facts.push_back(place_of_inviter(event.address));
+  facts.emplace_back(ports::Meta::key, std::move(event.key));
+  facts.emplace_back(ports::Meta::introducers, std::move(event.introducers));
+  facts.emplace_back(ports::Meta::voucher, std::move(event.voucher));
+  for (auto& [name, value] : facts) replica_.records.write_meta(name, std::move(value));
+  say(event.asker, true,
+      "the member at " + event.address + " has accepted this node, which restarts as " +
+          core::to_text(event.id) + doubts);
+  out_.after_synced(RestartProcess{options_.name + " was invited by the member at " +
+                                       event.address + " and joins as " + core::to_text(event.id),
+                                   core::Severity::info});
+}
+
+core::Result<void> Joining::may_rotate_key() const {
+  if (replica_.is_renewing() || !replica_.has_begun()) {
+    return core::fail(core::Errc::refused, "this node is starting, try again");
+  }
+  const auto* const us = next_roster_.find(options_.id);
+  if (us->key != key_) {
+    return core::fail(core::Errc::refused,
+                      "the other members know a newer key of this node, so another host has a copy "
+                      "of its old key; type starling forget " +
+                          core::to_text(options_.id) +
+                          " --expel and starling invite on a member, and starling join --keep-data "
+                          "INVITATION here");
+  }
+  if (us->key_changes.size() < core::limits::key_changes_max) return {};
+  return core::fail(
+      core::Errc::refused,
+      "this node has changed its key " + std::to_string(core::limits::key_changes_max) +
+          " times, which is the limit; to get a new key and id, type starling forget " +
+          core::to_text(options_.id) +
+          " --expel and starling invite on a member, and starling join --keep-data "
+          "INVITATION here");
+}
+
+void Joining::on_key_rotated(KeyRotated&& event) {
+  if (auto fine = may_rotate_key(); !fine) {
+    return say(event.asker, false, fine.error().detail);
+  }
+  auto us = *next_roster_.find(options_.id);
+  membership::follow_keys(us, std::array{key_, event.key}, membership::KeyChange::unseen);
+  next_roster_.set_keys(us);
+  key_ = event.key;
+  replica_.records.write_meta(ports::Meta::key, std::move(event.key));
+  replica_.records.write_meta(ports::Meta::voucher, std::move(event.voucher));
+  out_.after_synced(KeyInForce{});
+  put_in_force();
+  say(event.asker, true,
+      options_.name + " has a new key; its id stays, and members refuse the old key");
+}
+
+void Joining::give_up_reunion(std::string why) {
+  const auto order = std::exchange(reunion_, {})->order;
+  links_.stop_looking(order.address);
+  say(order.asker, false, std::move(why));
+}
+
+void Joining::reunite_with(core::NodeId peer) {
+  auto order = std::exchange(reunion_, {})->order;
+  links_.stop_looking(order.address);
+  order.peer = peer;
+  on_reunite(order);
+}
+
+void Joining::on_reunite(const LocalReunite& order) {
+  const auto peer = std::ranges::find_if(links_.up(), [&](core::NodeId linked) {
+    const auto* member = members_.members().find(linked);
+    return linked == order.peer || (member != nullptr && member->address == order.address) ||
+           links_.met_at(linked) == order.address;
+  });
+  if (replica_.is_renewing() || reunion_) {
+    return say(order.asker, false, "this node is joining already");
+  }
+  if (peer == links_.up().end()) {
+    reunion_ = Reunion{order, replica_.present().instant + reunion_patience};
+    links_.look_at(order.address);
+    return;
+  }
+  const auto whom = core::to_text(*peer) + " at " + order.address;
+  if (roster_.contains(*peer) && !replica_.is_clock_far_ahead()) {
+    return say(order.asker, true,
+               "this node has a link to " + whom + ", which is a member with it");
+  }
+  // Peers ignore an introduction whose horizon lies in the future.
+  if (!has_past() && !replica_.is_clock_far_ahead() && replica_.lead_ms() == 0) {
+    introduce_to(*peer, true);
+    return say(order.asker, true, "asked " + whom + " to take this node in");
+  }
+  say(order.asker, true, "this node restarts under a new id and joins through " + whom);
+  renew("an operator told it to join " + whom, {order.address}, true);
+}
+
+}
