@@ -19,6 +19,7 @@ layer(app)
 # The layers within the large folders, lowest first. A sub-folder includes lower rows only, and limits.h of its folder.
 sub_layers(src/reconcile common "initiator responder")
 sub_layers(src/node api context "overlay calls horizon" roster replication "inspect clock")
+sub_layers(src/resp protocol lua dispatch "data server operator")
 
 # Each foreign library is linked to one folder, and only that folder's sources include it.
 owns(merkle PkgConfig::xxhash)

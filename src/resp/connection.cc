@@ -11,11 +11,11 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
-#include "resp/command_table.h"
-#include "resp/operations.h"
-#include "resp/run.h"
-#include "resp/slices.h"
-#include "resp/texts.h"
+#include "resp/dispatch/command_table.h"
+#include "resp/dispatch/operations.h"
+#include "resp/dispatch/run.h"
+#include "resp/dispatch/slices.h"
+#include "resp/protocol/texts.h"
 
 namespace starling::resp {
 namespace {

@@ -17,10 +17,10 @@
 #include <string>
 
 #include "core/limits.h"
-#include "resp/command.h"
-#include "resp/resp_parser.h"
-#include "resp/service.h"
-#include "resp/session.h"
+#include "resp/dispatch/command.h"
+#include "resp/dispatch/service.h"
+#include "resp/dispatch/session.h"
+#include "resp/protocol/resp_parser.h"
 
 namespace starling::resp {
 

@@ -14,7 +14,7 @@
 #include "net/byte_stream.h"
 #include "net/watches.h"
 #include "resp/connection.h"
-#include "resp/texts.h"
+#include "resp/protocol/texts.h"
 
 namespace starling::resp {
 namespace {

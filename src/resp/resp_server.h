@@ -15,7 +15,7 @@
 #include "net/event_loop.h"
 #include "net/listener.h"
 #include "net/worker_pool.h"
-#include "resp/service.h"
+#include "resp/dispatch/service.h"
 
 namespace starling::resp {
 

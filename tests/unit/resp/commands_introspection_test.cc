@@ -3,8 +3,8 @@
 #include <set>
 #include <string>
 
-#include "resp/command_table.h"
-#include "resp/refusals.h"
+#include "resp/dispatch/command_table.h"
+#include "resp/dispatch/refusals.h"
 #include "unit/resp/fake_node.h"
 
 namespace starling::resp::commands_introspection_test {

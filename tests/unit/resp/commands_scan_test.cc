@@ -4,8 +4,8 @@
 #include <string>
 
 #include "core/limits.h"
-#include "resp/cursors.h"
-#include "resp/texts.h"
+#include "resp/dispatch/cursors.h"
+#include "resp/protocol/texts.h"
 #include "unit/resp/fake_node.h"
 
 namespace starling::resp::commands_scan_test {

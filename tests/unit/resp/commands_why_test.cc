@@ -3,7 +3,7 @@
 #include <string>
 
 #include "core/limits.h"
-#include "resp/texts.h"
+#include "resp/protocol/texts.h"
 #include "unit/resp/fake_node.h"
 
 namespace starling::resp::commands_why_test {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "core/limits.h"
-#include "resp/texts.h"
+#include "resp/protocol/texts.h"
 #include "unit/resp/fake_node.h"
 
 namespace starling::resp::connection_test {

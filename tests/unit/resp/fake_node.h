@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "resp/connection.h"
-#include "resp/service.h"
+#include "resp/dispatch/service.h"
 
 namespace starling::resp::testing {
 

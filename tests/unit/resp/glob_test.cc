@@ -1,4 +1,4 @@
-#include "resp/glob.h"
+#include "resp/protocol/glob.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "resp/lua_pattern.h"
+#include "resp/lua/lua_pattern.h"
 
 #include <doctest/doctest.h>
 #include <rapidcheck.h>

@@ -1,4 +1,4 @@
-#include "resp/reservation.h"
+#include "resp/dispatch/reservation.h"
 
 #include <doctest/doctest.h>
 

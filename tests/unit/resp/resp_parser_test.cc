@@ -1,4 +1,4 @@
-#include "resp/resp_parser.h"
+#include "resp/protocol/resp_parser.h"
 
 #include <doctest/doctest.h>
 
@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "resp/texts.h"
+#include "resp/protocol/texts.h"
 
 namespace starling::resp::resp_parser_test {
 namespace {

@@ -1,4 +1,4 @@
-#include "resp/turn_shares.h"
+#include "resp/dispatch/turn_shares.h"
 
 #include <doctest/doctest.h>
 

@@ -1,0 +1,31 @@
+#pragma once
+// Parses single arguments of a data command. A function that returns none has written the error.
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "resp/dispatch/command.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp {
+
+// Ignores case. False if the command has no argument at `index`.
+inline bool is_word_at(const DataCall& call, std::size_t index, std::string_view lower_case) {
+  return index < call.arguments() && core::equals_ignoring_case(call.argument(index), lower_case);
+}
+
+// Writes the error, for a function that then returns none.
+inline std::nullopt_t complain(DataCall& call, core::BytesView error) {
+  call.reply.error(error);
+  return std::nullopt;
+}
+
+std::optional<std::int64_t> integer_at(DataCall& call, std::size_t index);
+// An integer that is at least `least`.
+std::optional<std::uint64_t> count_at(DataCall& call, std::size_t index, std::int64_t least,
+                                      std::string_view error);
+std::optional<double> double_at(DataCall& call, std::size_t index,
+                                std::string_view error = texts::not_a_float);
+
+}

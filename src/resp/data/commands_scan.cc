@@ -1,0 +1,330 @@
+// Commands over many keys. Each call to the node covers a bounded part of the key space.
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "core/limits.h"
+#include "resp/dispatch/commands.h"
+#include "resp/dispatch/operations.h"
+#include "resp/protocol/glob.h"
+#include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+struct ScanOptions {
+  core::Range range;
+  std::uint64_t cursor = 0;  // Where the range begins, if this node does not remember it.
+  core::Bytes pattern = "*";
+  std::size_t count = 10;
+  std::optional<types::Type> type;  // None: any.
+};
+
+// The scanned keys that match, decoded. If the matches take too long, it stops early: the scan then
+// continues at the next key, which becomes the begin of `scanned.rest`, and `was_slow` is set.
+std::vector<core::Bytes> matching(node::Scanned& scanned, core::BytesView pattern, bool& was_slow) {
+  std::vector<core::Bytes> keys;
+  std::size_t steps = 0;
+  for (const auto& [encoded, type] : scanned.live) {
+    if (steps > core::limits::match_steps_max) {
+      scanned.rest.begin = encoded;
+      was_slow = true;
+      break;
+    }
+    auto key = core::decode_key(encoded);
+    if (!key) continue;
+    steps += pattern.size() * key->size();
+    if (pattern == "*" || matches_glob(pattern, *key)) keys.push_back(std::move(*key));
+  }
+  return keys;
+}
+
+class ScanOperation final : public AskingOperation {
+ public:
+  ScanOperation(Caller caller, ScanOptions options)
+      : AskingOperation{caller}, options_{std::move(options)} {}
+
+  void ask() override {
+    const auto left = options_.count - std::min(options_.count, keys_.size());
+    ask_scan(options_.range, std::max<std::size_t>(left, 1), std::exchange(options_.cursor, 0));
+  }
+
+  std::size_t held_bytes() const override { return held_by_scan(bytes_); }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    auto* scanned = std::get_if<node::Scanned>(&answer);
+    if (scanned == nullptr) return fail(reply, trouble_of(answer));
+    if (options_.type) {
+      std::erase_if(scanned->live, [&](const auto& key) { return key.type != *options_.type; });
+    }
+    bool was_slow = false;
+    for (auto& key : matching(*scanned, options_.pattern, was_slow)) {
+      bytes_ += key.size() + sizeof(key);
+      keys_.push_back(std::move(key));
+    }
+    looked_at_ += scanned->looked_at;
+    auto& rest = scanned->rest;
+    // Other nodes can go on only at the begin of a leaf. One leaf may cover many deleted records
+    // that are not purged yet.
+    const bool is_enough = keys_.size() >= options_.count || bytes_ >= scan_step_bytes ||
+                           looked_at_ >= core::limits::scan_looked_at_max;
+    const bool may_stop = scanned->cursor != 0 || looked_at_ >= core::limits::scan_in_leaf_max;
+    if (!rest.is_empty() && !was_slow && !(is_enough && may_stop)) {
+      options_.range = std::move(rest);
+      return Step::ask;
+    }
+    std::uint64_t cursor = 0;
+    if (!rest.is_empty()) {
+      const bool is_known_elsewhere = scanned->cursor != 0 && !was_slow;
+      cursor = is_known_elsewhere ? scanned->cursor : service_.cursors.remember(rest);
+      service_.cursors.remember(cursor, std::move(rest));
+    }
+    reply.array(2);
+    reply.bulk(std::to_string(cursor));
+    reply.array(keys_.size());
+    for (const auto& key : keys_) reply.bulk(key);
+    return Step::done;
+  }
+
+ private:
+  ScanOptions options_;
+  std::vector<core::Bytes> keys_;
+  std::size_t bytes_ = 0;
+  std::size_t looked_at_ = 0;
+};
+
+class KeysOperation final : public AskingOperation {
+ public:
+  KeysOperation(Caller caller, core::Bytes pattern)
+      : AskingOperation{caller},
+        pattern_{std::move(pattern)},
+        rest_{core::range_of_prefix(literal_prefix(pattern_), caller.session.database)} {}
+
+  void ask() override { ask_scan(rest_, core::limits::scan_records_max); }
+
+  std::size_t held_bytes() const override { return held_by_scan(bytes_); }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    auto* scanned = std::get_if<node::Scanned>(&answer);
+    if (scanned == nullptr) return fail(reply, trouble_of(answer));
+    looked_at_ += scanned->looked_at;
+    bool was_slow = false;
+    for (auto& key : matching(*scanned, pattern_, was_slow)) {
+      bytes_ += key.size() + sizeof(key);
+      keys_.push_back(std::move(key));
+    }
+    if (looked_at_ > core::limits::keys_looked_at_max ||
+        bytes_ > service_.settings.reply_bytes_max()) {
+      return fail(reply, "ERR there are too many keys for KEYS; use SCAN");
+    }
+    rest_ = std::move(scanned->rest);
+    if (!rest_.is_empty()) return Step::ask;
+    reply.array(keys_.size());
+    for (const auto& key : keys_) reply.bulk(key);
+    return Step::done;
+  }
+
+ private:
+  core::Bytes pattern_;
+  core::Range rest_;
+  std::vector<core::Bytes> keys_;
+  std::size_t bytes_ = 0;
+  std::size_t looked_at_ = 0;
+};
+
+// Deletes every key of a range, in batches. The tombstones replicate like those of any other
+// delete.
+class FlushOperation final : public AskingOperation {
+ public:
+  FlushOperation(Caller caller, core::Range range)
+      : AskingOperation{caller}, ack_{caller.session.ack}, rest_{std::move(range)} {}
+
+  // Alternates between listing keys and deleting them.
+  void ask() override { found_.empty() ? ask_scan(rest_, batch_keys) : erase(); }
+
+  std::size_t held_bytes() const override { return held_by_scan(bytes_); }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    if (auto* scanned = std::get_if<node::Scanned>(&answer)) {
+      rest_ = std::move(scanned->rest);
+      for (auto& [key, type] : scanned->live) {
+        bytes_ += key.size() + sizeof(key);
+        found_.push_back(std::move(key));
+      }
+    } else if (!std::holds_alternative<node::Answer>(answer)) {
+      return fail(reply, trouble_of(answer));
+    }
+    if (!found_.empty() || !rest_.is_empty()) return Step::ask;
+    reply.ok();
+    return Step::done;
+  }
+
+ private:
+  static constexpr std::size_t batch_keys = 512;
+
+  void erase() {
+    node::LocalCall call;
+    call.asker = asker_;
+    call.is_write = true;
+    call.needs_room = false;
+    call.ack = ack_;
+    call.keys = std::exchange(found_, {});
+    bytes_ = 0;
+    call.want = ports::Want::heads;
+    call.body = [keys = call.keys](node::RecordAccess& records) {
+      for (const auto& key : keys) records.erase(key);
+      return core::Bytes{};
+    };
+    service_.world.submit(std::move(call));
+  }
+
+  const node::Ack ack_;
+  core::Range rest_;
+  std::vector<core::Bytes> found_;
+  std::size_t bytes_ = 0;  // Of these.
+};
+
+// Chooses among the keys that follow those from which the last call chose. So repeated calls go
+// through the whole database, and each reads only a few records.
+class RandomKeyOperation final : public AskingOperation {
+ public:
+  explicit RandomKeyOperation(Caller caller)
+      : AskingOperation{caller},
+        all_{core::range_of_prefix({}, caller.session.database)},
+        from_{service_.random_keys_from[caller.session.database]},
+        rest_{std::max(from_, all_.begin), all_.end},
+        may_wrap_{rest_.begin != all_.begin} {}
+
+  void ask() override { ask_scan(rest_, candidates); }
+
+  std::size_t held_bytes() const override { return held_by_scan(0); }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    auto* scanned = std::get_if<node::Scanned>(&answer);
+    if (scanned == nullptr) return fail(reply, trouble_of(answer));
+    rest_ = std::move(scanned->rest);
+    const auto& live = scanned->live;
+    if (live.empty() && rest_.is_empty() && std::exchange(may_wrap_, false)) rest_ = all_;
+    if (live.empty() && !rest_.is_empty()) return Step::ask;
+    from_ = rest_.is_empty() ? core::Bytes{} : rest_.begin;
+    if (live.empty()) {
+      reply.null();
+    } else {
+      reply.bulk(core::decode_key(live[service_.dice.below(live.size())].key).value_or(""));
+    }
+    return Step::done;
+  }
+
+ private:
+  static constexpr std::size_t candidates = 32;
+
+  const core::Range all_;
+  core::Bytes& from_;
+  core::Range rest_;
+  bool may_wrap_;  // The keys before the first `rest_` are still to be scanned.
+};
+
+types::Type type_named(core::BytesView name) {
+  using enum types::Type;
+  for (const auto each : {string, hash, set, zset}) {
+    if (core::equals_ignoring_case(name, types::name_of(each))) return each;
+  }
+  return none;
+}
+
+// False: the option is invalid, and an error has been written.
+bool parse_scan_option(const Arguments& words, std::size_t at, ScanOptions& options, Reply& reply) {
+  const auto& value = words[at + 1];
+  if (core::equals_ignoring_case(words[at], "match")) {
+    options.pattern = value;
+    if (value.size() <= core::limits::pattern_bytes_max) return true;
+    reply.error(texts::pattern_too_long);
+  } else if (core::equals_ignoring_case(words[at], "count")) {
+    const auto count = parse_integer(value);
+    if (count && *count >= 1) {
+      options.count =
+          static_cast<std::size_t>(std::min<std::int64_t>(*count, core::limits::scan_records_max));
+      return true;
+    }
+    reply.error(count ? texts::syntax : texts::not_an_integer);
+  } else if (core::equals_ignoring_case(words[at], "type")) {
+    options.type = type_named(value);
+    return true;
+  } else {
+    reply.error(texts::syntax);
+  }
+  return false;
+}
+
+}
+
+std::unique_ptr<Operation> scan(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const auto cursor = parse_unsigned(words[1]);
+  ScanOptions options;
+  if (!cursor) return refuse(reply, texts::invalid_cursor);
+  for (std::size_t at = 2; at < words.size(); at += 2) {
+    if (at + 1 == words.size()) return refuse(reply, texts::syntax);
+    if (!parse_scan_option(words, at, options, reply)) return nullptr;
+  }
+  options.range = core::range_of_prefix(literal_prefix(options.pattern), request.database);
+  if (const auto rest = caller.service.cursors.find(*cursor)) {
+    options.range.begin = std::clamp(rest->begin, options.range.begin, options.range.end);
+  } else {
+    options.cursor = *cursor;
+  }
+  if (options.type == types::Type::none) {  // No key has the type that TYPE names.
+    reply.array(2);
+    reply.bulk("0");
+    reply.array(0);
+    return nullptr;
+  }
+  return std::make_unique<ScanOperation>(caller, std::move(options));
+}
+
+std::unique_ptr<Operation> keys(Caller caller, Request& request, Reply& reply) {
+  if (request.arguments[1].size() > core::limits::pattern_bytes_max) {
+    return refuse(reply, texts::pattern_too_long);
+  }
+  return std::make_unique<KeysOperation>(caller, std::move(request.arguments[1]));
+}
+
+std::unique_ptr<Operation> randomkey(Caller caller, Request&, Reply&) {
+  return std::make_unique<RandomKeyOperation>(caller);
+}
+
+std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const bool is_known =
+      words.size() == 1 || (words.size() == 2 && (core::equals_ignoring_case(words[1], "sync") ||
+                                                  core::equals_ignoring_case(words[1], "async")));
+  if (!is_known) return refuse(reply, texts::syntax);
+  if (!caller.service.settings.allow_flush) {
+    return refuse(reply, "ERR FLUSHALL is disabled, set resp.allow_flush");
+  }
+  const bool is_one = request.command->name == "flushdb";
+  return std::make_unique<FlushOperation>(
+      caller, is_one ? core::range_of_prefix({}, request.database) : core::all_databases());
+}
+
+Rows scan_rows() {
+  return {
+      {"scan", -2, flag_readonly | flags_steps, no_keys, "generic", "2.8.0",
+       "Returns some keys and a cursor for the next call. Options: MATCH COUNT TYPE.", scan},
+      {"keys", 2, flag_readonly | flags_steps, no_keys, "generic", "1.0.0",
+       "Returns all keys that match a pattern; fails if there are too many keys.", keys},
+      {"randomkey", 1, flag_readonly | flags_steps, no_keys, "generic", "1.0.0",
+       "Returns some key. Repeated calls return keys from all parts of the database.", randomkey},
+      {"flushall", -1, flag_write | flags_steps, no_keys, "server", "1.0.0",
+       "Deletes every key of all databases on all nodes, if the setting allow_flush permits it.",
+       flush},
+      {"flushdb", -1, flag_write | flags_steps, no_keys, "server", "1.0.0",
+       "Deletes every key of this database on all nodes, if the setting allow_flush permits it.",
+       flush},
+  };
+}
+
+}

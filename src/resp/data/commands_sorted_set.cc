@@ -1,0 +1,203 @@
+// Commands on single members of a sorted set, and on those at its ends.
+
+#include <cmath>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "resp/data/arguments.h"
+#include "resp/data/elements.h"
+#include "resp/dispatch/commands.h"
+
+namespace starling::resp::commands {
+namespace {
+
+using core::Direction;
+using replica::ScoreRange;
+
+struct ZaddOptions : ScoreRules {
+  bool increments = false;
+  std::size_t first = 2;  // Index of the first score.
+};
+
+bool take_zadd_option(const DataCall& call, ZaddOptions& options) {
+  const auto takes = [&](std::string_view word, bool& option) {
+    return is_word_at(call, options.first, word) && (option = true);
+  };
+  return takes("nx", options.only_new) || takes("xx", options.only_present) ||
+         takes("gt", options.only_greater) || takes("lt", options.only_less) ||
+         takes("ch", options.counts_changed) || takes("incr", options.increments);
+}
+
+std::optional<ZaddOptions> parse_zadd_options(DataCall& call) {
+  ZaddOptions options;
+  while (take_zadd_option(call, options)) ++options.first;
+  const auto rest = call.arguments() - options.first;
+  if (rest == 0 || rest % 2 != 0) return complain(call, texts::syntax);
+  if (options.only_new && options.only_present) {
+    return complain(call, "ERR XX and NX options at the same time are not compatible");
+  }
+  if (int{options.only_new} + int{options.only_greater} + int{options.only_less} > 1) {
+    return complain(call, "ERR GT, LT, and/or NX options at the same time are not compatible");
+  }
+  if (options.increments && rest > 2) {
+    return complain(call, "ERR INCR option supports a single increment-element pair");
+  }
+  return options;
+}
+
+std::optional<double> score_of(node::Collection& zset, core::BytesView name) {
+  const auto member = zset.find(Type::zset, name);
+  return member ? std::optional{member->score} : std::nullopt;
+}
+
+// The amount is the argument at `index`, and the member the next one.
+void increment_score(DataCall& call, const ScoreRules& rules, std::size_t index) {
+  const auto amount = double_at(call, index);
+  auto* zset = amount ? call.open(1, Type::zset) : nullptr;
+  if (zset == nullptr) return;
+  const auto& name = call.argument(index + 1);
+  const auto present = score_of(*zset, name);
+  const auto sum = present.value_or(0) + *amount;
+  if (!rules.allow(present, sum)) return call.reply.null();
+  if (std::isnan(sum)) return call.reply.error("ERR resulting score is not a number (NaN)");
+  call.reply.number(zset->add_to_score(name, *amount));
+}
+
+// For each argument behind the key.
+void reply_scores(DataCall& call) {
+  auto* zset = call.open(1, Type::zset);
+  for (std::size_t at = 2; zset != nullptr && at < call.arguments(); ++at) {
+    const auto score = score_of(*zset, call.argument(at));
+    score ? call.reply.number(*score) : call.reply.null();
+  }
+}
+
+void reply_rank(DataCall& call, Direction direction) {
+  if (call.arguments() > 4) return call.reply.error(texts::wrong_arity(call.request.command->name));
+  const bool with_score = call.arguments() == 4;
+  if (with_score && !is_word_at(call, 3, "withscore")) return call.reply.error(texts::syntax);
+  auto* zset = call.open(1, Type::zset);
+  const auto score = zset != nullptr ? score_of(*zset, call.argument(2)) : std::nullopt;
+  if (!score) return with_score ? call.reply.null_array() : call.reply.null();
+  auto before = ScoreRange::all();
+  const bool is_reversed = direction == Direction::backwards;
+  (is_reversed ? before.begin : before.end) =
+      replica::ScorePlace{*score, call.argument(2), is_reversed};
+  if (with_score) call.reply.array(2);
+  call.reply.count(zset->count(before));
+  if (with_score) call.reply.number(*score);
+}
+
+// Moves up to `count` members from one end into `popped`. False: the handler must return.
+bool pop_members(DataCall& call, node::Collection& zset, Direction direction, std::uint64_t count,
+                 Gathered& popped) {
+  if (count == 0) return true;
+  zset.each_by_score(ScoreRange::all(), direction, 0, [&](const Element& member) {
+    return popped.add(member) && popped.elements.size() < count;
+  });
+  return popped.is_complete() && erase_elements(call, zset, Type::zset, popped.elements);
+}
+
+void pop_from_end(DataCall& call, Direction direction) {
+  if (call.arguments() > 3) return call.reply.error(texts::syntax);
+  const bool has_count = call.arguments() == 3;
+  const auto count = has_count ? count_at(call, 2, 0, texts::not_positive) : 1;
+  auto* zset = count ? call.open(1, Type::zset) : nullptr;
+  Gathered popped{call};
+  if (zset == nullptr || !pop_members(call, *zset, direction, *count, popped)) return;
+  reply_elements(call, Type::zset, has_count ? Shape::pairs : Shape::flat, popped.elements);
+}
+
+// The option COUNT of ZMPOP, which may begin at `index` and must be the last.
+std::optional<std::uint64_t> parse_pop_count(DataCall& call, std::size_t index) {
+  if (index == call.arguments()) return 1;
+  if (!is_word_at(call, index, "count") || index + 2 != call.arguments()) {
+    return complain(call, texts::syntax);
+  }
+  return count_at(call, index + 1, 1, "ERR count should be greater than 0");
+}
+
+}
+
+void zadd(DataCall& call) {
+  const auto options = parse_zadd_options(call);
+  if (!options) return;
+  if (options->increments) return increment_score(call, *options, options->first);
+  const auto count = (call.arguments() - options->first) / 2;
+  if (!may_change(call, count)) return;
+  std::vector<Element> members;
+  members.reserve(count);
+  for (auto at = options->first; at < call.arguments(); at += 2) {
+    const auto score = double_at(call, at);
+    if (!score) return;
+    members.push_back({.name = call.argument(at + 1), .score = *score});
+  }
+  put_scored(call, *options, members);
+}
+
+void zincrby(DataCall& call) { increment_score(call, {}, 2); }
+void zrem(DataCall& call) { erase_named(call, Type::zset); }
+void zcard(DataCall& call) { reply_size(call, Type::zset); }
+void zscore(DataCall& call) { reply_scores(call); }
+
+void zmscore(DataCall& call) {
+  call.reply.array(call.arguments() - 2);
+  reply_scores(call);
+}
+
+void zrank(DataCall& call) { reply_rank(call, Direction::forwards); }
+void zrevrank(DataCall& call) { reply_rank(call, Direction::backwards); }
+void zpopmin(DataCall& call) { pop_from_end(call, Direction::forwards); }
+void zpopmax(DataCall& call) { pop_from_end(call, Direction::backwards); }
+
+void zmpop(DataCall& call) {
+  const auto key_count = count_at(call, 1, 1, texts::no_numkeys);
+  if (!key_count) return;
+  const auto end = 2 + *key_count;
+  const bool is_lowest = is_word_at(call, end, "min");
+  if (!is_lowest && !is_word_at(call, end, "max")) return call.reply.error(texts::syntax);
+  const auto count = parse_pop_count(call, end + 1);
+  if (!count) return;
+  const auto direction = is_lowest ? Direction::forwards : Direction::backwards;
+  for (std::size_t at = 2; at < end; ++at) {
+    auto* zset = call.open(at, Type::zset);
+    Gathered popped{call};
+    if (zset == nullptr || !pop_members(call, *zset, direction, *count, popped)) return;
+    if (popped.elements.empty()) continue;
+    call.reply.array(2);
+    call.reply.bulk(call.argument(at));
+    return reply_elements(call, Type::zset, Shape::nested, popped.elements);
+  }
+  call.reply.null_array();
+}
+
+Rows sorted_set_rows() {
+  constexpr auto looks = flags_looks | flag_fast;
+  return {
+      {"zadd", -4, flags_adds | flag_fast | flag_per_node, one_key, "sorted-set", "1.2.0",
+       "Sets the scores of members. Options: NX XX, GT LT, CH, INCR.", zadd},
+      {"zincrby", 4, flags_adds | flag_fast, one_key, "sorted-set", "1.2.0",
+       "Adds to the score of a member.", zincrby},
+      {"zrem", -3, flags_removes | flag_fast, one_key, "sorted-set", "1.2.0", "Removes members.",
+       zrem},
+      {"zcard", 2, looks, one_key, "sorted-set", "1.2.0", "Returns the number of members.", zcard},
+      {"zscore", 3, looks, one_key, "sorted-set", "1.2.0", "Returns the score of a member.",
+       zscore},
+      {"zmscore", -3, looks, one_key, "sorted-set", "6.2.0",
+       "Returns the scores of the given members.", zmscore},
+      {"zrank", -3, looks, one_key, "sorted-set", "2.0.0",
+       "Returns how many members come before a member. Option: WITHSCORE.", zrank},
+      {"zrevrank", -3, looks, one_key, "sorted-set", "2.0.0",
+       "Returns how many members come after a member. Option: WITHSCORE.", zrevrank},
+      {"zpopmin", -2, flags_takes | flag_fast, one_key, "sorted-set", "5.0.0",
+       "Removes and returns the members with the lowest scores.", zpopmin},
+      {"zpopmax", -2, flags_takes | flag_fast, one_key, "sorted-set", "5.0.0",
+       "Removes and returns the members with the highest scores.", zpopmax},
+      {"zmpop", -4, flags_takes, counted_keys, "sorted-set", "7.0.0",
+       "Removes and returns members of the first key that has any. Options: MIN MAX, COUNT.",
+       zmpop},
+  };
+}
+
+}

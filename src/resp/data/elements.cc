@@ -1,0 +1,154 @@
+#include "resp/data/elements.h"
+
+#include "core/limits.h"
+#include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp {
+namespace {
+
+Shape shape_in(Protocol protocol, Shape shape) {
+  if (shape != Shape::pairs) return shape;
+  return protocol == Protocol::resp3 ? Shape::nested : Shape::flat;
+}
+
+}
+
+ElementWriter::ElementWriter(Reply& reply, Type type, Shape shape)
+    : reply_{reply}, type_{type}, shape_{shape_in(reply.protocol(), shape)}, begin_{reply.size()} {}
+
+bool ElementWriter::add(const Element& element) {
+  ++count_;
+  if (shape_ == Shape::nested) reply_.array(2);
+  if (shape_ != Shape::values) reply_.bulk(element.name);
+  if (shape_ == Shape::names || shape_ == Shape::set) return !reply_.is_cut();
+  if (type_ == Type::hash) {
+    reply_.bulk(element.value);
+  } else if (shape_ == Shape::texts) {
+    reply_.bulk(format_double(element.score));
+  } else {
+    reply_.number(element.score);
+  }
+  return !reply_.is_cut();
+}
+
+void ElementWriter::finish() {
+  Reply head{reply_.protocol()};
+  if (shape_ == Shape::set) {
+    head.set(count_);
+  } else if (shape_ == Shape::map) {
+    head.map(count_);
+  } else {
+    head.array(shape_ == Shape::flat || shape_ == Shape::texts ? 2 * count_ : count_);
+  }
+  reply_.insert(begin_, head.view());
+}
+
+bool Gathered::add(const Element& element) {
+  const auto bytes_max = call_.service.settings.call_bytes_max();
+  bytes_ += sizeof(ElementCopy) + element.name.size() + element.value.size();
+  if (bytes_ > bytes_max) {
+    stop_call(call_, texts::elements_too_large(bytes_max));
+    return false;
+  }
+  elements.push_back(
+      {core::Bytes{element.name}, core::Bytes{element.value}, element.score, element.expiry_ms});
+  return true;
+}
+
+void Gathered::add_all(node::Collection& collection, Type type) {
+  collection.each(type, {}, 0, [&](const Element& element) { return add(element); });
+}
+
+void stop_call(DataCall& call, core::BytesView error) {
+  if (!call.is_stopped) call.reply.error(error);
+  call.is_stopped = true;
+}
+
+bool may_change(DataCall& call, std::size_t elements) {
+  if (elements <= core::limits::call_records_max) return true;
+  stop_call(call, texts::changes_too_many(elements));
+  return false;
+}
+
+void reply_elements(DataCall& call, Type type, Shape shape, std::span<const ElementCopy> elements) {
+  ElementWriter writer{call.reply, type, shape};
+  for (const auto& element : elements) {
+    if (!writer.add(element.view())) break;
+  }
+  writer.finish();
+}
+
+bool replace_key(DataCall& call, core::BytesView key, Type type,
+                 std::span<const ElementCopy> elements) {
+  if (!may_change(call, elements.size())) return false;
+  const bool was_there = call.records.erase(key);
+  if (elements.empty()) return true;
+  if (!was_there) {
+    // A key that is absent here needs a tombstone, too. Otherwise the results that two nodes store
+    // at once would be mixed.
+    call.records.put(key, {}, 0);
+    call.records.erase(key);
+  }
+  auto& target = call.records.collection(key);
+  for (const auto& element : elements) target.put(type, element.view());
+  return true;
+}
+
+void store_result(DataCall& call, core::BytesView key, Type type,
+                  std::span<const ElementCopy> elements) {
+  if (replace_key(call, key, type, elements)) call.reply.integer(std::ssize(elements));
+}
+
+bool erase_elements(DataCall& call, node::Collection& collection, Type type,
+                    std::span<const ElementCopy> elements) {
+  if (!may_change(call, elements.size())) return false;
+  for (const auto& element : elements) collection.erase(type, element.name);
+  return true;
+}
+
+void reply_all(DataCall& call, Type type, Shape shape) {
+  auto* collection = call.open(1, type);
+  if (collection == nullptr) return;
+  ElementWriter writer{call.reply, type, shape};
+  collection->each(type, {}, 0, [&](const Element& element) { return writer.add(element); });
+  writer.finish();
+}
+
+void reply_size(DataCall& call, Type type) {
+  if (auto* collection = call.open(1, type)) call.reply.count(collection->state().size);
+}
+
+void erase_named(DataCall& call, Type type) {
+  auto* collection = call.open(1, type);
+  if (collection == nullptr) return;
+  std::int64_t erased = 0;
+  for (std::size_t at = 2; at < call.arguments(); ++at) {
+    erased += collection->erase(type, call.argument(at)) ? 1 : 0;
+  }
+  call.reply.integer(erased);
+}
+
+bool ScoreRules::allow(std::optional<double> present, double wanted) const {
+  if (!present) return !only_present;
+  if (only_new || (only_greater && wanted <= *present)) return false;
+  return !(only_less && wanted >= *present);
+}
+
+void put_scored(DataCall& call, const ScoreRules& rules, std::span<const Element> members) {
+  auto* zset = call.open(1, Type::zset);
+  if (zset == nullptr) return;
+  const bool must_look = rules.only_new || rules.only_present || rules.only_greater ||
+                         rules.only_less || rules.counts_changed;
+  std::int64_t counted = 0;
+  for (const auto& member : members) {
+    const auto found = must_look ? zset->find(Type::zset, member.name) : std::nullopt;
+    const auto present = found ? std::optional{found->score} : std::nullopt;
+    if (!rules.allow(present, member.score)) continue;
+    const bool is_new = zset->put(Type::zset, member);
+    counted += is_new || (rules.counts_changed && present != member.score) ? 1 : 0;
+  }
+  call.reply.integer(counted);
+}
+
+}

@@ -1,0 +1,112 @@
+#pragma once
+// What the commands on hashes, sets and sorted sets share: elements in replies, copies of elements
+// within a limit of memory, and stored results.
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "resp/dispatch/command.h"
+
+namespace starling::resp {
+
+using replica::Element;
+using types::Type;
+
+// Writes a list of elements whose number is known only at its end.
+class ElementWriter {
+ public:
+  enum class Shape : std::uint8_t {
+    names,
+    values,
+    set,  // Of names.
+    // The following have each name with its value or score.
+    map,
+    pairs,   // As `nested` in RESP3, as `flat` in RESP2.
+    flat,    // One array for all.
+    nested,  // One array for each element.
+    texts,   // As `flat`, but a score is a string in RESP3, too.
+  };
+
+  ElementWriter(Reply& reply, Type type, Shape shape);
+
+  // False: the reply is too large.
+  bool add(const Element& element);
+  // Exactly once, and before anything else is written to the reply.
+  void finish();
+
+ private:
+  Reply& reply_;
+  const Type type_;
+  const Shape shape_;
+  const std::size_t begin_;
+  std::size_t count_ = 0;
+};
+using Shape = ElementWriter::Shape;
+
+// An element that owns its bytes.
+struct ElementCopy {
+  core::Bytes name;
+  core::Bytes value{};
+  double score = 0;
+  std::uint64_t expiry_ms = 0;
+
+  Element view() const { return {name, value, score, expiry_ms}; }
+};
+
+// A visit must not change records, so a command that changes what it visits copies it first.
+class Gathered {
+ public:
+  explicit Gathered(DataCall& call) : call_{call} {}
+
+  // False: the copies take too much memory, and the call is stopped.
+  bool add(const Element& element);
+  void add_all(node::Collection& collection, Type type);
+  // False: the handler must return, because the call is stopped or will run again.
+  bool is_complete() const { return !call_.is_stopped && !call_.records.lacks_records(); }
+
+  std::vector<ElementCopy> elements;
+
+ private:
+  DataCall& call_;
+  std::size_t bytes_ = 0;
+};
+
+// Ends the call at a limit. The handler has written no reply yet.
+void stop_call(DataCall& call, core::BytesView error);
+// False: one call cannot change so many elements, and is stopped.
+bool may_change(DataCall& call, std::size_t elements);
+
+void reply_elements(DataCall& call, Type type, Shape shape, std::span<const ElementCopy> elements);
+// Replaces the key, which is encoded, as a whole. False: the call is stopped.
+bool replace_key(DataCall& call, core::BytesView key, Type type,
+                 std::span<const ElementCopy> elements);
+// The same, and replies the number of elements.
+void store_result(DataCall& call, core::BytesView key, Type type,
+                  std::span<const ElementCopy> elements);
+// False: the call is stopped.
+bool erase_elements(DataCall& call, node::Collection& collection, Type type,
+                    std::span<const ElementCopy> elements);
+
+// ---- handlers for all three types; the key is the first argument --------------------------------
+void reply_all(DataCall& call, Type type, Shape shape);
+void reply_size(DataCall& call, Type type);
+// Erases the elements that the further arguments name, and replies how many there were.
+void erase_named(DataCall& call, Type type);
+
+// ---- sorted sets --------------------------------------------------------------------------------
+// The options of ZADD and GEOADD.
+struct ScoreRules {
+  bool only_new = false;        // NX
+  bool only_present = false;    // XX
+  bool only_greater = false;    // GT
+  bool only_less = false;       // LT
+  bool counts_changed = false;  // CH
+
+  bool allow(std::optional<double> present, double wanted) const;
+};
+// Puts the members into the key that is the first argument, and replies as ZADD does.
+void put_scored(DataCall& call, const ScoreRules& rules, std::span<const Element> members);
+
+}

@@ -1,0 +1,178 @@
+#pragma once
+// A row of the command table, and the four kinds of handler that a command can have.
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <variant>
+
+#include "node/api/local_api.h"
+#include "resp/dispatch/service.h"
+#include "resp/dispatch/session.h"
+#include "resp/protocol/numbers.h"
+#include "resp/protocol/reply.h"
+
+namespace starling::resp {
+
+// ---- what a handler is given --------------------------------------------------------------------
+
+// For a command that reads or writes the records that it names. The handler runs atomically inside
+// the node. It has no access to the session, because the client may have disconnected by then.
+struct DataCall {
+  node::RecordAccess& records;
+  Request& request;
+  Reply& reply;
+  Service& service;
+  const core::Bytes* key = nullptr;  // Encoded, if the command names one key; else null.
+  // The handler has reached a limit. Its reply is an error, and none of its changes may count.
+  bool is_stopped = false;
+  // The handler has met a key of another type. The reply becomes WRONGTYPE, whatever the handler
+  // writes, and the functions below change nothing any more.
+  bool has_wrong_type = false;
+
+  // For random choices. The same in each run.
+  std::uint64_t seed() {
+    return request.seed != 0 ? request.seed : request.seed = service.dice.next();
+  }
+  const core::Bytes& argument(std::size_t index) const { return request.arguments[index]; }
+  std::size_t arguments() const { return request.arguments.size(); }
+  // The live string whose key is the argument at `index`, or null. Valid until the next call. A key
+  // of another type sets `has_wrong_type`.
+  const core::Record* find(std::size_t index);
+  // The same, but a key of another type is absent.
+  const core::Record* find_string(std::size_t index);
+  node::KeyState describe(std::size_t index);
+  // The key, if it has this type or does not exist. Else null, and `has_wrong_type` is set.
+  node::Collection* open(std::size_t index, types::Type type);
+  // Moves the argument out of the request if no other run needs it: a value is not copied.
+  core::Bytes take_argument(std::size_t index);
+  // See node::RecordAccess::take_value.
+  core::Bytes take_value(std::size_t index);
+  void put(std::size_t index, core::Bytes value, std::uint64_t expiry_ms);
+  bool amend(std::size_t index, std::uint64_t expiry_ms);
+  bool erase(std::size_t index);
+
+ private:
+  // Calls `use` with the encoded key at `index`.
+  template <typename Use>
+  decltype(auto) with_key(std::size_t index, Use use) const {
+    return key != nullptr ? use(*key) : use(request.key(index));
+  }
+  void count_lookup(bool is_found);
+};
+
+struct Caller {
+  Service& service;
+  Session& session;
+  std::uint64_t ticket = 0;  // Of the command.
+
+  // For the calls of the command to the node.
+  node::Asker asker() const { return service.asker(session.id, ticket); }
+};
+
+// A command that needs several calls to the node or gives several replies. No later command of its
+// connection runs until it is finished.
+class Operation {
+ public:
+  enum class Step {
+    ask,   // Call ask() again as soon as the node accepts calls.
+    wait,  // More replies of the node will follow.
+    done,  // The reply is complete.
+  };
+  virtual ~Operation() = default;
+
+  // Memory of what it has gathered so far, and still will hold after the next answer. The first
+  // ask() waits until there is so much.
+  virtual std::size_t held_bytes() const = 0;
+  // True: it waits for other nodes, perhaps for ever. So it ends when this node stops, and the
+  // first ask() waits until all earlier commands of the connection are answered.
+  virtual bool waits_for_peers() const { return false; }
+  // Submits the next call, with the asker of the command.
+  virtual void ask() = 0;
+  // What this writes to `reply` is sent at once, not only when the operation is done.
+  virtual Step on_reply(node::LocalReply answer, Reply& reply) = 0;
+};
+
+// ---- the four kinds of handler ------------------------------------------------------------------
+using DataHandler = void (*)(DataCall&);
+using ImmediateHandler = void (*)(Caller, const Request&, Reply&);
+// Returns the call to submit, without an asker, or writes the whole reply and returns none.
+using CallMaker = std::optional<node::LocalCall> (*)(Caller, Request&, Reply&);
+// Returns the operation to run, or writes the whole reply and returns null.
+using OperationMaker = std::unique_ptr<Operation> (*)(Caller, Request&, Reply&);
+// std::monostate: a container that does nothing without a subcommand.
+using Handler =
+    std::variant<std::monostate, DataHandler, ImmediateHandler, CallMaker, OperationMaker>;
+
+// ---- the row ------------------------------------------------------------------------------------
+enum Flag : std::uint32_t {
+  flag_write = 1 << 0,
+  flag_readonly = 1 << 1,
+  flag_denyoom = 1 << 2,
+  flag_fast = 1 << 3,
+  flag_admin = 1 << 4,
+  flag_loading = 1 << 5,   // For COMMAND only: works while Redis loads its data.
+  flag_no_auth = 1 << 6,   // Works before AUTH.
+  flag_no_multi = 1 << 7,  // Cannot be queued in a transaction.
+  // Redis does not know the following flags; COMMAND does not show them.
+  flag_at_once = 1 << 8,     // Runs at once even between MULTI and EXEC.
+  flag_per_node = 1 << 9,    // Reads before it writes, so two nodes may both succeed.
+  flag_container = 1 << 10,  // Its subcommands are the rows that follow.
+  flag_heads = 1 << 11,      // Looks at no stored value (exception: see want_of).
+  flag_slices = 1 << 12,     // Many keys run in slices: each sees one state, or is one batch.
+  flag_moves = 1 << 13,      // Its key counts in two databases: the last argument names the other.
+  flag_operator = 1 << 14,   // Changes the node or the cluster: not for everyone who can connect.
+  flag_rewrites = 1 << 15,   // Writes the present value again, which also takes room on the disk.
+  flag_script = 1 << 16,     // Learns only while it runs which records it needs.
+  flag_listens = 1 << 17,    // Also works on a connection of RESP2 that has subscribed.
+  flag_elements = 1 << 18,   // Uses elements or shares, so it may run again.
+};
+
+// Which arguments are keys, in the form that COMMAND reports: a negative `last` counts from the
+// end. `first` 0: none.
+struct KeyPositions {
+  int first = 0;
+  int last = 0;
+  int step = 0;
+  int count_at = 0;  // This argument says how many further keys follow it; 0: none does.
+};
+
+struct Command {
+  std::string_view name;  // Lower case; "container|subcommand".
+  int arity;              // Number of arguments, the name included; negative: at least that many.
+  unsigned flags;
+  KeyPositions keys;
+  std::string_view group;
+  std::string_view since;
+  std::string_view summary;
+  Handler handler{};
+  std::size_t index = 0;  // Its place in command_table(), which sets it.
+
+  bool has(Flag flag) const { return (flags & flag) != 0; }
+  // Refused while the disk is full.
+  bool needs_room() const { return has(flag_denyoom) || has(flag_rewrites); }
+  bool is_subcommand() const { return name.find('|') != std::string_view::npos; }
+  bool takes(std::size_t arguments) const {
+    return arity >= 0 ? arguments == static_cast<std::size_t>(arity)
+                      : arguments >= static_cast<std::size_t>(-arity);
+  }
+};
+
+// Calls `visit` with the index of every key among the arguments. The arity has been checked.
+template <typename Visit>
+void for_each_key(const Command& command, std::span<const core::Bytes> arguments, Visit visit) {
+  const auto& keys = command.keys;
+  const auto last = keys.last < 0 ? static_cast<int>(arguments.size()) + keys.last : keys.last;
+  for (int index = keys.first; index != 0 && index <= last; index += keys.step) {
+    visit(static_cast<std::size_t>(index));
+  }
+  if (keys.count_at == 0) return;
+  const auto first = static_cast<std::size_t>(keys.count_at) + 1;
+  const auto count = parse_unsigned(arguments[first - 1]).value_or(0);
+  if (count > arguments.size() - first) return;  // The handler refuses the command.
+  for (auto index = first; index < first + count; ++index) visit(index);
+}
+
+}

@@ -1,0 +1,28 @@
+#pragma once
+// The table of all commands. Dispatch, the check of arity, COMMAND and every HELP read it.
+
+#include <span>
+#include <string>
+
+#include "resp/dispatch/command.h"
+
+namespace starling::resp {
+
+// The rows of a container's subcommands follow the container's own row.
+std::span<const Command> command_table();
+
+// By name, ignoring case; null when there is no such row. Subcommands are named "container|sub".
+const Command* find_command(core::BytesView name);
+// The rows of `container` that name its subcommands.
+std::span<const Command> subcommands_of(const Command& container);
+
+// The error text for a command that has no row: why it is refused, or that it is unknown.
+std::string complaint_about(const Arguments& arguments);
+std::string unknown_subcommand(const Command& container, core::BytesView subcommand);
+
+// Added to the summary of every command that reads before it writes.
+inline constexpr std::string_view per_node_note =
+    " Decided on this node alone: two nodes may both succeed, then the larger stamp wins.";
+std::string summary_of(const Command& command);
+
+}

@@ -1,0 +1,51 @@
+#pragma once
+// The groups of commands. Each file commands_GROUP.cc has the handlers of a group, and at its end
+// their rows of the command table.
+
+#include <vector>
+
+#include "resp/dispatch/command.h"
+
+namespace starling::resp::commands {
+
+using Rows = std::vector<Command>;
+using Group = Rows();
+Group connection_rows, client_rows, string_rows, key_rows, scan_rows, transaction_rows, pubsub_rows,
+    script_rows, server_rows, introspection_rows, starling_rows, membership_rows, why_rows,
+    conflicts_rows, rescue_rows, verify_rows, life_max_rows;
+Group counter_rows, hash_rows, field_expiry_rows, set_rows, sorted_set_rows, range_rows,
+    combine_rows, random_rows, element_scan_rows, copy_rows, geo_rows;
+
+// The handler of every subcommand HELP.
+void container_help(Caller caller, const Request& request, Reply& reply);
+
+// Frequent flags and positions of keys.
+inline constexpr unsigned flags_reads = flag_readonly | flag_fast;
+inline constexpr unsigned flags_writes = flag_write | flag_denyoom;
+inline constexpr unsigned flags_decides = flag_write | flag_denyoom | flag_per_node;
+inline constexpr unsigned flags_amends = flag_write | flag_fast | flag_per_node | flag_rewrites;
+inline constexpr unsigned flags_anytime = flag_loading | flag_fast;
+inline constexpr unsigned flags_greets = flag_loading | flag_fast | flag_no_auth | flag_no_multi;
+inline constexpr unsigned flags_frames = flag_loading | flag_fast | flag_at_once;
+inline constexpr unsigned flags_tells = flag_loading | flag_readonly;
+inline constexpr unsigned flags_steps = flag_no_multi;
+inline constexpr unsigned flags_listens = flag_loading | flag_no_multi | flag_listens;
+inline constexpr unsigned flags_publishes = flag_fast | flag_heads;
+inline constexpr unsigned flags_scripts = flag_script | flag_per_node;
+// Of commands on elements and shares.
+inline constexpr unsigned flags_looks = flag_readonly | flag_elements;
+inline constexpr unsigned flags_adds = flag_write | flag_denyoom | flag_elements;
+inline constexpr unsigned flags_stores = flags_adds | flag_per_node;
+inline constexpr unsigned flags_removes = flag_write | flag_elements;
+inline constexpr unsigned flags_takes = flags_removes | flag_per_node;
+
+inline constexpr KeyPositions no_keys{};
+inline constexpr KeyPositions one_key{1, 1, 1};
+inline constexpr KeyPositions two_keys{1, 2, 1};
+inline constexpr KeyPositions only_keys{1, -1, 1};
+inline constexpr KeyPositions keys_and_values{1, -1, 2};
+inline constexpr KeyPositions after_subcommand{2, 2, 1};
+inline constexpr KeyPositions counted_keys{.count_at = 1};
+inline constexpr KeyPositions target_and_counted_keys{1, 1, 1, 2};
+
+}

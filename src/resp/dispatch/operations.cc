@@ -1,0 +1,80 @@
+#include "resp/dispatch/operations.h"
+
+#include <utility>
+#include <variant>
+
+#include "core/clock.h"
+
+namespace starling::resp {
+
+void AskingOperation::ask_scan(core::Range range, std::size_t records, std::uint64_t cursor) {
+  service_.world.submit(node::LocalScan{asker_, std::move(range), records, cursor});
+}
+
+core::Hlc AskingOperation::now() const { return core::hlc_of(service_.world.now().wall); }
+
+figures::Clocks AskingOperation::clocks() {
+  if (!clock_lead_ms_) clock_lead_ms_ = service_.world.status().clock_lead_ms;
+  return {now(), core::Hlc::from_ms(now().ms() + *clock_lead_ms_)};
+}
+
+std::string AskingOperation::trouble_of(const node::LocalReply& answer) const {
+  const auto* refused = std::get_if<node::Refused>(&answer);
+  if (refused == nullptr) return "ERR the node gave an unexpected answer";
+  return text_of(*refused);
+}
+
+Operation::Step AskingOperation::fail(Reply& reply, core::BytesView text) {
+  reply.error(text);
+  return Step::done;
+}
+
+std::nullptr_t refuse(Reply& reply, core::BytesView text) {
+  reply.error(text);
+  return nullptr;
+}
+
+std::string text_of(const node::Refused& refused) {
+  const auto amount = std::to_string(refused.amount);
+  switch (refused.why) {
+    case node::Refusal::loading:
+      return "LOADING starling is opening its store";
+    case node::Refusal::no_roster:
+      return "LOADING starling is waiting for a first answer of its cluster";
+    case node::Refusal::new_id:
+      return "LOADING starling is taking a new id, then restarting";
+    case node::Refusal::clock_behind:
+      return "ERR clock is " + amount +
+             " ms behind what this node has stamped, writes are refused. If the clock is right "
+             "now, they are accepted again within seconds; if it is wrong, set it right. To set "
+             "aside at once what was stamped ahead, type: starling reunite ADDRESS, with a "
+             "member's address";
+    case node::Refusal::clock_off:
+      return "ERR clock is " + amount + " ms off its peers, writes are refused until it is right";
+    case node::Refusal::record_ahead:
+      return "ERR the stored record is stamped too far in the future to be overwritten";
+    case node::Refusal::corrupt:
+      return "ERR the stored record is corrupt; repair replaces it with the copy of a peer";
+    case node::Refusal::disk_full:
+      return "ERR disk is " + amount +
+             " % full, writes are refused until space is freed: DEL and UNLINK are accepted";
+    case node::Refusal::rules:
+      return "ERR this node violates the rules of the fleet, writes are refused: see starling "
+             "health --spec";
+    case node::Refusal::too_large:
+      return "ERR one call may read 8 MiB of values; ask for less at once";
+    case node::Refusal::too_many_elements:
+      return "ERR the command reads or changes too many elements at once, and has changed nothing; "
+             "work in parts, for instance with HSCAN, SSCAN or ZSCAN";
+    case node::Refusal::strings_only:
+      return "ERR a database with a life_max takes only strings; use another database for hashes, "
+             "sets, sorted sets and counters (INCR and its kin). See: starling life-max";
+    case node::Refusal::overloaded:
+      return "ERR too many calls wait for the disk, try again";
+    case node::Refusal::not_running:
+      return "ERR starling is stopping";
+  }
+  return "ERR refused";
+}
+
+}

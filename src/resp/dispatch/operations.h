@@ -1,0 +1,49 @@
+#pragma once
+// The common base of operations, and the error texts for calls that the node refused.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "core/limits.h"
+#include "figures/json.h"
+#include "resp/dispatch/command.h"
+
+namespace starling::resp {
+
+class AskingOperation : public Operation {
+ protected:
+  // What one step of a scan may bring. Most scans end after two; this counts from the beginning.
+  static constexpr std::size_t scan_step_bytes =
+      core::limits::scan_bytes_max / core::limits::scans_at_once_max;
+  static std::size_t held_by_scan(std::size_t gathered) {
+    return std::max(gathered, scan_step_bytes) + scan_step_bytes;
+  }
+
+  explicit AskingOperation(Caller caller) : service_{caller.service}, asker_{caller.asker()} {}
+
+  void ask_scan(core::Range range, std::size_t records, std::uint64_t cursor = 0);
+  core::Hlc now() const;  // The wall clock.
+  // For ages in answers.
+  figures::Clocks clocks();
+  // The error text when the node refused the call or gave a reply of an unexpected type.
+  std::string trouble_of(const node::LocalReply& answer) const;
+  // Ends the operation with an error.
+  static Step fail(Reply& reply, core::BytesView text);
+
+  Service& service_;
+  const node::Asker asker_;
+
+ private:
+  std::optional<std::uint64_t> clock_lead_ms_;  // Asked once.
+};
+
+// Writes the error with which a maker of operations refuses the request, and returns null.
+std::nullptr_t refuse(Reply& reply, core::BytesView text);
+
+// The error text for a refusal: "LOADING starling is opening its store", …
+std::string text_of(const node::Refused& refused);
+
+}

@@ -1,0 +1,44 @@
+#pragma once
+// Turns a request into a call on the node: the keys that it names, and the body that the node runs.
+
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "resp/dispatch/command.h"
+
+namespace starling::resp {
+
+// The error text when an argument of the request is too large; else empty.
+std::string size_complaint(const Request& request);
+
+std::size_t count_keys(const Request& request);
+// The encoded key of a command that names exactly one, else null. It lies in `memory`.
+const core::Bytes* only_key(const Request& request, core::Bytes& memory);
+// Appends the keys that a request names, encoded.
+void add_keys(const Request& request, std::vector<core::Bytes>& keys);
+// Sorts the keys and removes duplicates. Returns how many.
+std::size_t make_unique(std::vector<core::Bytes>& keys);
+
+// Reserves memory for the answer to a call of this client: see node::LocalCall::may_hold.
+// `repeats`: how often the answer may have the same value.
+std::function<bool(std::size_t bytes)> room_of(Service& service, node::ClientId client,
+                                               std::size_t repeats);
+node::CallTerms terms_of(const Request& request, node::Ack ack);
+// The call that runs one data command. It has no asker yet.
+node::LocalCall make_call(Service& service, const Session& session, Request request);
+
+// Whether the request looks at stored values.
+ports::Want want_of(const Request& request);
+
+// Runs a data command on records, and may move arguments out of the request, but not out of one
+// with flag_script. False: the reply is too large, or a script was stopped at a limit. The reply is
+// an error then, and nothing that the call has changed takes effect: a GETDEL must not delete what
+// it cannot return. `key`: the encoded key of a command that names one; else null.
+bool run(Request& request, node::RecordAccess& records, Service& service, Reply& reply,
+         const core::Bytes* key = nullptr);
+
+// Counts an encoded answer in the statistics if it is an error.
+void count_answer(Service& service, const Command& command, core::BytesView encoded);
+
+}

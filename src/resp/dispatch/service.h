@@ -1,0 +1,201 @@
+#pragma once
+// What all clients share: settings, access to the node, cursors and statistics. Must outlive every
+// call that was submitted through it.
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/limits.h"
+#include "core/prng.h"
+#include "core/result.h"
+#include "core/time.h"
+#include "figures/measurements.h"
+#include "identity/invitation.h"
+#include "node/api/event.h"
+#include "node/api/status.h"
+#include "policy/book.h"
+#include "resp/dispatch/cursors.h"
+#include "resp/dispatch/key_events.h"
+#include "resp/dispatch/rates.h"
+#include "resp/dispatch/reservation.h"
+#include "resp/dispatch/session.h"
+#include "resp/dispatch/subscriptions.h"
+#include "resp/dispatch/turn_shares.h"
+
+namespace starling::resp {
+
+class ScriptEngine;
+
+struct RespSettings {
+  std::size_t value_bytes_max = core::limits::value_bytes_default;
+  std::size_t memory_bytes = 96 * 1024 * 1024;  // The whole budget; INFO shows it as maxmemory.
+  std::vector<std::pair<std::string, std::uint64_t>> memory_parts;  // Its parts by name, for INFO.
+  std::size_t buffer_bytes_max = 24 * 1024 * 1024;  // The part for the buffers of all clients.
+  std::size_t clients_max = 1000;
+  std::size_t sockets_max = 65'536;  // Of clients, those that are being refused included.
+  std::uint64_t script_steps = core::limits::script_steps_default;
+  node::Ack ack = node::Ack::fast;
+  std::optional<std::string> password;
+  bool allow_flush = false;
+  bool trusts_clients = false;  // They may change node and cluster without a password.
+  std::uint16_t tcp_port = 0;   // 0: that of the first address to listen on.
+  std::string version;
+
+  // A whole command may be twice as large as the largest value. Each argument is checked later
+  // (size_complaint).
+  std::size_t command_bytes_max() const { return 2 * value_bytes_max; }
+  // What the commands of one transaction may need until EXEC has run them. Others need memory, too.
+  std::size_t transaction_bytes_max() const { return buffer_bytes_max / 4 * 3; }
+  // What one call may write, if it is more than one command: each value is in memory several times
+  // until the store has it.
+  std::size_t call_bytes_max() const { return std::max(command_bytes_max(), buffer_bytes_max / 3); }
+  std::size_t script_bytes_max() const {
+    return std::min(core::limits::script_memory_bytes_max, memory_bytes / 6);
+  }
+  // What one command may answer: at least one value. It must fit into the buffers of all clients,
+  // or the connection would be closed.
+  std::size_t reply_bytes_max() const {
+    return std::max({value_bytes_max, buffer_bytes_max / 3,
+                     std::min(2 * value_bytes_max, buffer_bytes_max / 16 * 15)});
+  }
+  // The same for values of so many keys that they are read in slices. The memory is reserved before
+  // the first one is read.
+  std::size_t sliced_reply_bytes_max() const {
+    return std::min(reply_bytes_max(), buffer_bytes_max / 2);
+  }
+};
+
+// Access to the node and to the host.
+struct World {
+  // The node has handled the event when this returns. Replies come later.
+  std::function<void(node::Event)> submit;
+  std::function<node::Status()> status;
+  std::function<core::Now()> now;
+  std::function<figures::Measurements()> measure;  // Also contains the status.
+  // Copies the store into `folder`. Answered later, by node::Said.
+  std::function<void(node::OnReply, const std::string& folder)> back_up;
+  // A line with which that many hosts can join this node's cluster.
+  std::function<core::Result<std::string>(std::uint16_t uses, std::chrono::seconds valid_for)>
+      invite;
+  // Joins the cluster of the member that made the invitation. Refused if this node holds keys,
+  // unless `keeps_data`. Answered later, by node::Said.
+  std::function<void(node::Asker, const identity::Invitation& invitation, bool keeps_data)> join;
+  // Changes the key of this node. Answered later, by node::Said.
+  std::function<void(node::Asker)> rotate_key;
+  // What the web page shows, and the last 24 hours: JSON.
+  std::function<std::string()> monitor;
+  std::function<std::string()> history;
+  // The specifications of the fleet, and how the members stand to them: JSON.
+  std::function<std::string()> rules;
+  // Answered later, by node::Said.
+  std::function<void(node::OnReply, policy::Order order, const std::string& text)> specify;
+  // The documents of the fleet. Valid until the next event.
+  std::function<const policy::Book&()> book;
+  // What this node has seen in the last minutes, signed by it: lines of JSON. Answered later, by
+  // node::Said.
+  std::function<void(node::OnReply, std::size_t minutes)> report;
+  // node::Node::expect and run.
+  std::function<void(core::BytesView key, types::Type type, core::BytesView name)> expect;
+  std::function<std::optional<node::Ran>(node::LocalCall&)> run;
+};
+
+// Per row of the command table.
+struct CommandStatistics {
+  std::uint64_t calls = 0;
+  std::uint64_t microseconds = 0;  // Waiting for the disk does not count.
+  std::uint64_t rejected = 0;      // Refused before it ran.
+  std::uint64_t failed = 0;        // Ran, and answered an error.
+};
+
+struct ClientStatistics {
+  std::uint64_t connections = 0;
+  std::uint64_t commands = 0;
+  std::uint64_t bytes_in = 0;
+  std::uint64_t bytes_out = 0;
+  std::uint64_t keyspace_hits = 0;
+  std::uint64_t keyspace_misses = 0;
+  std::map<std::string, std::uint64_t, std::less<>> rejected;  // By reason: a few fixed words.
+  std::map<std::string, std::uint64_t, std::less<>> errors;    // By code: ERR, NOAUTH, …
+};
+
+class Service {
+ public:
+  Service(RespSettings settings, World world);
+  ~Service();
+
+  std::uint64_t next_ticket() { return ++tickets_; }
+  node::ClientId next_client() { return {++clients_}; }
+  // Hands the answers to a command to `on_reply`.
+  node::Asker asker(node::ClientId client, std::uint64_t ticket) {
+    return {client, [this, client, ticket](node::LocalReply reply) {
+              on_reply(client, ticket, std::move(reply));
+            }};
+  }
+  CommandStatistics& statistics_of(const Command& command);
+  bool has_room(std::size_t bytes = 0) const {
+    return buffered_bytes + subscriptions.waiting_bytes() + bytes <= settings.buffer_bytes_max;
+  }
+
+  // Whether there is so much room, and some for the small commands of others, which never wait.
+  bool has_room_for_answer(std::size_t bytes) const {
+    return has_room(bytes + settings.buffer_bytes_max / 8);
+  }
+  // Reserves memory for the answer to the command that blocks this client. False: there is too
+  // little now, and it is asked for again when there is more.
+  bool reserve_answer(node::ClientId client, std::size_t bytes);
+  // The same for an answer that is complete, and may be larger than what was known before: of a
+  // transaction that reads what it has written.
+  bool holds_answer(node::ClientId client, std::size_t bytes);
+
+  RespSettings settings;
+  World world;
+  // Gives an answer to the connection of the client, if it is still there.
+  std::function<void(node::ClientId, std::uint64_t ticket, node::LocalReply)> on_reply;
+  Cursors cursors;
+  core::Prng dice;  // For the seeds of requests.
+  // For each database, the encoded key at which RANDOMKEY goes on.
+  std::array<core::Bytes, core::databases> random_keys_from;
+  ClientStatistics clients;
+  Rates rates;
+  std::vector<CommandStatistics> commands;      // Parallel to the command table.
+  std::map<node::ClientId, Session*> sessions;  // Of the connected clients.
+  std::size_t buffered_bytes = 0;               // Held by all clients together.
+  Reservation::Queue reservations;
+  // The node holds back calls that read large values, until there is so much room for the answer to
+  // the first one; zero: it does not.
+  std::size_t awaited_bytes = 0;
+  TurnShares turn_shares;
+  std::uint64_t script_steps = 0;  // That no client was charged with yet.
+  // For the command that runs. Its memory, and that of its key, is used again.
+  node::LocalCall call;
+  std::uint64_t rows_used = 0;  // Likewise: elements that commands have used.
+  core::Bytes key_memory;
+  // The turns up to which the answers of World::run may leave.
+  std::uint64_t due_fast = 0;
+  std::uint64_t due_durable = 0;
+  Subscriptions subscriptions;
+  KeyEvents key_events{subscriptions};
+  // Tells the node what the clients want to hear, if that has changed. Not at the end of a turn.
+  void tell_interest();
+  // Made for the first script.
+  ScriptEngine& scripts();
+  std::size_t scripts_kept() const;
+
+ private:
+  node::Listen told_;
+  std::unique_ptr<ScriptEngine> scripts_;
+  std::uint64_t tickets_ = 0;
+  std::uint64_t clients_ = 0;
+};
+
+}

@@ -1,0 +1,103 @@
+#pragma once
+// The state of one client that commands read and change. connection.h handles its input and output.
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/key.h"
+#include "core/limits.h"
+#include "core/stamp.h"
+#include "core/time.h"
+#include "node/api/local_api.h"
+#include "resp/protocol/reply.h"
+#include "resp/protocol/resp_parser.h"
+
+namespace starling::resp {
+
+struct Command;
+
+// How a client is connected. The file mode of the unix socket controls access to it, so clients
+// need no password there and may send inline commands.
+enum class Via : std::uint8_t { tcp, unix_socket };
+
+// One command with its arguments, as the client sent it.
+struct Request {
+  const Command* command = nullptr;
+  Arguments arguments;
+  Protocol protocol = Protocol::resp2;
+  std::size_t value_bytes_max = 0;
+  core::Space database = 0;
+  std::uint64_t seed = 0;  // Of a script: drawn by its first run, so that later ones are the same.
+
+  // Encodes the argument at `index`, which is a key.
+  core::Bytes key(std::size_t index) const { return core::encode_key(arguments[index], database); }
+};
+
+// Between MULTI and EXEC.
+struct Transaction {
+  std::vector<Request> queue;  // Empty if the transaction is doomed.
+  std::size_t bytes = 0;       // Memory that the commands need until EXEC has run them.
+  bool is_doomed = false;      // A command could not be queued: EXEC will fail.
+};
+
+// Each watched key with the stamp of its record when WATCH ran; zero: there was none.
+struct WatchedKeys {
+  std::map<core::Bytes, core::Stamp> stamps;
+  std::size_t bytes = 0;       // Memory that they take.
+  bool is_incomplete = false;  // A WATCH was refused, so EXEC cannot know whether it may run.
+};
+
+// Whether `text` may be the name of a client or of its library: printable, without spaces, short.
+inline bool is_client_word(core::BytesView text) {
+  return text.size() <= core::limits::client_name_bytes_max &&
+         std::ranges::all_of(text, [](char byte) { return byte >= '!' && byte <= '~'; });
+}
+
+// What the commands of a client choose for its connection.
+struct Choices {
+  enum class Replies : std::uint8_t { on, off, skip_next };
+
+  Protocol protocol = Protocol::resp2;
+  core::Space database = 0;
+  std::string name;
+  std::string library_name;
+  std::string library_version;
+  Replies replies = Replies::on;
+  node::Ack ack = node::Ack::fast;
+  bool streams = false;  // STARLING STREAM ON: DIFF answers with one reply per entry.
+};
+
+struct Session : Choices {
+  node::ClientId id;
+  Via via = Via::tcp;
+  std::string peer_address;
+  std::string local_address;
+  core::Instant connected_at{};
+  core::Instant active_at{};
+  const Command* last_command = nullptr;
+
+  bool is_authenticated = false;
+  core::Instant unproven_since{};  // Without a password, if one is required.
+  bool is_closing = false;         // Closes after the replies so far.
+
+  // The newest stamp among the answered writes of this connection.
+  core::Hlc written;
+  std::optional<Transaction> transaction;
+  // Shared with bodies of WATCH that have not run yet; they fill it in.
+  std::shared_ptr<WatchedKeys> watched;
+
+  std::size_t subscriptions = 0;  // To channels and patterns.
+  std::size_t held_bytes = 0;     // Input and output in memory; counts against the common budget.
+  // Of these, what the command that blocks has reserved for the values that it reads.
+  std::size_t reserved_bytes = 0;
+};
+
+}

@@ -1,0 +1,264 @@
+#include "resp/dispatch/subscriptions.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "resp/protocol/glob.h"
+
+namespace starling::resp {
+namespace {
+
+constexpr std::string_view event_prefix = "__key";
+constexpr std::size_t subscription_overhead = 256;  // Of a name, in both directories.
+
+std::size_t place(Subscriptions::Kind kind) { return static_cast<std::size_t>(kind); }
+
+}
+
+bool Subscriptions::add(node::ClientId client, Kind kind, core::BytesView name) {
+  auto& [names, bytes] = clients_[client];
+  if (!names[place(kind)].emplace(name).second) return false;
+  bytes += name.size() + subscription_overhead;
+  auto& audience = listeners_[place(kind)].try_emplace(core::Bytes{name}).first->second;
+  if (!audience) audience = std::make_shared<Audience>(core::Bytes{name}, kind == Kind::pattern);
+  audience->clients.emplace(client, published_);
+  if (name.starts_with(event_prefix)) ++event_names_;
+  return true;
+}
+
+bool Subscriptions::remove(node::ClientId client, Kind kind, core::BytesView name) {
+  const auto found = clients_.find(client);
+  if (found == clients_.end()) return false;
+  auto& [names, bytes] = found->second;
+  const auto at = names[place(kind)].find(name);
+  if (at == names[place(kind)].end()) return false;
+  const auto listeners = listeners_[place(kind)].find(name);
+  listeners->second->clients.erase(client);
+  if (listeners->second->clients.empty()) listeners_[place(kind)].erase(listeners);
+  if (name.starts_with(event_prefix)) --event_names_;
+  bytes -= name.size() + subscription_overhead;
+  names[place(kind)].erase(at);  // Last: it may hold `name`.
+  if (std::ranges::all_of(names, &Names::empty)) clients_.erase(found);
+  return true;
+}
+
+void Subscriptions::remove_all(node::ClientId client) {
+  for (const auto kind : {Kind::channel, Kind::pattern, Kind::shard_channel}) {
+    for (const auto& name : Names{names_of(client, kind)}) remove(client, kind, name);
+  }
+}
+
+bool Subscriptions::has_room(node::ClientId client, Kind kind) const {
+  const bool fits = count(client, Kind::channel) + count(client, Kind::shard_channel) <
+                    core::limits::subscriptions_max;
+  if (!fits || kind != Kind::pattern) return fits;
+  // Some room is left for the first pattern of each client, so that one client cannot take all.
+  const bool is_first = names_of(client, kind).empty();
+  return listeners(kind).size() < core::limits::patterns_max * (is_first ? 2 : 1);
+}
+
+const Subscriptions::Names& Subscriptions::names_of(node::ClientId client, Kind kind) const {
+  static const Names none;
+  const auto found = clients_.find(client);
+  return found == clients_.end() ? none : found->second.names[place(kind)];
+}
+
+std::size_t Subscriptions::count(node::ClientId client, Kind kind) const {
+  if (kind == Kind::shard_channel) return names_of(client, kind).size();
+  return names_of(client, Kind::channel).size() + names_of(client, Kind::pattern).size();
+}
+
+std::size_t Subscriptions::held_bytes(node::ClientId client) const {
+  const auto found = clients_.find(client);
+  return found == clients_.end() ? 0 : found->second.bytes;
+}
+
+bool Subscriptions::is_empty() const { return clients_.empty(); }
+
+// ---- publishing ---------------------------------------------------------------------------------
+
+std::size_t Subscriptions::Message::bytes() const {
+  return channel.size() + text.size() + to.size() * sizeof(Audiences::value_type) + sizeof *this;
+}
+
+std::size_t Subscriptions::Message::clients() const {
+  std::size_t count = 0;
+  for (const auto& audience : to) count += audience->clients.size();
+  return count;
+}
+
+core::Bytes Subscriptions::Message::encode(const Audience& audience, Protocol protocol) const {
+  Reply reply{protocol};
+  reply.push(audience.is_of_pattern ? 4 : 3);
+  reply.bulk(audience.is_of_pattern        ? "pmessage"
+             : kind == Kind::shard_channel ? "smessage"
+                                           : "message");
+  if (audience.is_of_pattern) reply.bulk(audience.name);
+  reply.bulk(channel);
+  reply.bulk(text);
+  return reply.take();
+}
+
+Subscriptions::Audiences Subscriptions::audiences_of(Kind kind, core::BytesView channel,
+                                                     bool only_by_name) {
+  Audiences found;
+  const auto named = listeners(kind).find(channel);
+  if (named != listeners(kind).end()) found.push_back(named->second);
+  // A longer name could take long to compare with a thousand patterns.
+  const bool has_patterns =
+      kind == Kind::channel &&
+      channel.size() <= core::limits::client_name_bytes_max + core::limits::key_bytes_max;
+  const auto steps =
+      2 * channel.size() +
+      core::limits::match_steps_max / std::max<std::size_t>(listeners(Kind::pattern).size(), 1);
+  for (const auto& [pattern, audience] : listeners(Kind::pattern)) {
+    if (!has_patterns) break;
+    if (only_by_name && !pattern.starts_with(event_prefix)) continue;
+    const auto is_match = matches_glob_within(pattern, channel, pattern.size() + steps);
+    // Clients whose pattern takes too long to compare cannot know whether they miss something.
+    if (!is_match.has_value()) miss(audience);
+    if (is_match == true) found.push_back(audience);
+  }
+  return found;
+}
+
+std::optional<std::size_t> Subscriptions::publish(Kind kind, core::BytesView channel,
+                                                  core::BytesView text) {
+  auto to = audiences_of(kind, channel, false);
+  if (to.empty()) return 0;
+  if (!has_room_for_message()) return std::nullopt;
+  Message message{kind, core::Bytes{channel}, core::Bytes{text}, std::move(to)};
+  const auto count = message.clients();
+  enqueue(std::move(message));
+  return count;
+}
+
+std::optional<std::size_t> Subscriptions::hold(Kind kind, core::BytesView channel,
+                                               core::BytesView text) {
+  if (!has_room_for_message()) return std::nullopt;
+  held_.push_back(
+      {kind, core::Bytes{channel}, core::Bytes{text}, audiences_of(kind, channel, false)});
+  waiting_bytes_ += held_.back().bytes();
+  return held_.back().clients();
+}
+
+void Subscriptions::drop(std::size_t count) {
+  for (; held_.size() > count; held_.pop_back()) waiting_bytes_ -= held_.back().bytes();
+}
+
+void Subscriptions::release(const std::function<void(node::Event)>& tell) {
+  for (auto& message : std::exchange(held_, {})) {
+    waiting_bytes_ -= message.bytes();
+    tell(node::Publish{message.channel, message.text, message.kind == Kind::shard_channel});
+    if (!message.to.empty()) enqueue(std::move(message));
+  }
+}
+
+void Subscriptions::publish_event(core::BytesView channel, core::BytesView text,
+                                  bool only_by_name) {
+  auto to = audiences_of(Kind::channel, channel, only_by_name);
+  if (to.empty()) return;
+  if (has_room_for_message()) {
+    return enqueue({Kind::channel, core::Bytes{channel}, core::Bytes{text}, std::move(to)});
+  }
+  for (const auto& audience : to) miss(audience);
+}
+
+void Subscriptions::miss_events() {
+  for (const auto kind : {Kind::channel, Kind::pattern}) {
+    for (const auto& [name, audience] : listeners(kind)) {
+      if (name.starts_with(event_prefix)) miss(audience);
+    }
+  }
+}
+
+bool Subscriptions::has_room_for_message() const {
+  return waiting_bytes_ <= core::limits::publications_queued_max;
+}
+
+void Subscriptions::enqueue(Message message) {
+  message.number = ++published_;
+  waiting_.push_back(std::move(message));
+  waiting_bytes_ += waiting_.back().bytes();
+}
+
+void Subscriptions::miss(const std::shared_ptr<Audience>& audience) {
+  if (audience->missed == 0) missing_.push_back(audience);
+  audience->missed = ++published_;
+}
+
+// ---- delivery -----------------------------------------------------------------------------------
+
+void Subscriptions::deliver(const Outlet& outlet) {
+  lose_clients(outlet);
+  if (waiting_.empty()) return;
+  if (round_ == 0) begin_round();
+  const auto last = end_of_group();
+  for (std::size_t at = 0; at < round_; ++at) deliver(waiting_[at], last, outlet);
+  served_ = last;
+  if (clients_.upper_bound(last) != clients_.end()) return;
+  for (; round_ > 0; --round_) {
+    waiting_bytes_ -= waiting_.front().bytes();
+    waiting_.pop_front();
+  }
+}
+
+void Subscriptions::lose_clients(const Outlet& outlet) {
+  for (const auto& audience : std::exchange(missing_, {})) {
+    const auto missed = std::exchange(audience->missed, 0);
+    std::vector<node::ClientId> lost;
+    for (const auto& [client, since] : audience->clients) {
+      if (since < missed) lost.push_back(client);
+    }
+    for (const auto client : lost) outlet.lose(client);
+  }
+}
+
+void Subscriptions::begin_round() {
+  round_ = waiting_.size();
+  served_ = {};
+  std::size_t deliveries = 0;
+  std::size_t bytes = 0;
+  for (const auto& message : waiting_) {
+    for (const auto& audience : message.to) {
+      deliveries += audience->clients.size();
+      bytes += audience->clients.size() * message.bytes();
+    }
+  }
+  // Few deliveries need no groups. Otherwise a group has so many clients that the turn stays short.
+  constexpr auto clients_max = core::limits::subscribers_per_turn;
+  const auto share = clients_.size() * core::limits::delivered_bytes_per_turn;
+  group_clients_ = deliveries <= clients_max && bytes <= core::limits::delivered_bytes_per_turn
+                       ? clients_.size()
+                       : std::clamp<std::size_t>(share / bytes, 1, clients_max);
+}
+
+node::ClientId Subscriptions::end_of_group() const {
+  if (clients_.empty()) return served_;
+  if (group_clients_ >= clients_.size()) return clients_.rbegin()->first;
+  auto client = clients_.upper_bound(served_);
+  for (std::size_t count = 1; count < group_clients_ && client != clients_.end(); ++count) ++client;
+  return client == clients_.end() ? clients_.rbegin()->first : client->first;
+}
+
+void Subscriptions::deliver(const Message& message, node::ClientId last,
+                            const Outlet& outlet) const {
+  for (const auto& audience : message.to) {
+    const auto& clients = audience->clients;
+    std::array<core::Bytes, 2> encoded;  // In RESP2 and RESP3.
+    // `push` may remove a client.
+    for (auto at = clients.upper_bound(served_); at != clients.end() && at->first <= last;) {
+      const auto [client, since] = *at;
+      if (since < message.number) {
+        const auto protocol = outlet.protocol_of(client);
+        auto& bytes = encoded[protocol == Protocol::resp3 ? 1 : 0];
+        if (bytes.empty()) bytes = message.encode(*audience, protocol);
+        outlet.push(client, bytes);
+      }
+      at = clients.upper_bound(client);
+    }
+  }
+}
+
+}

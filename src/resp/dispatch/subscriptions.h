@@ -1,0 +1,131 @@
+#pragma once
+// Who listens to which messages, and the messages that are on their way to them. A waiting message
+// is in memory once, however many clients it is for.
+//
+//   publish ──▶ waiting ──next round──▶ one group of clients after another ──▶ gone
+//
+// All messages of a round go to a client together. So the more messages wait, the less each costs.
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/limits.h"
+#include "node/api/event.h"
+#include "node/api/local_api.h"
+#include "resp/protocol/reply.h"
+
+namespace starling::resp {
+
+class Subscriptions {
+ public:
+  enum class Kind : std::uint8_t { channel, pattern, shard_channel };
+  using Names = std::set<core::Bytes, std::less<>>;
+
+  // False: the client had this name already, or had not.
+  bool add(node::ClientId client, Kind kind, core::BytesView name);
+  bool remove(node::ClientId client, Kind kind, core::BytesView name);
+  void remove_all(node::ClientId client);
+  // Whether one more fits into the limits of the client, and of all clients.
+  bool has_room(node::ClientId client, Kind kind) const;
+
+  const Names& names_of(node::ClientId client, Kind kind) const;
+  // As in the replies of Redis: channels and patterns are counted together.
+  std::size_t count(node::ClientId client, Kind kind) const;
+  // Memory that a client takes with its names.
+  std::size_t held_bytes(node::ClientId client) const;
+  // The subscribers of a name.
+  struct Audience {
+    core::Bytes name;
+    bool is_of_pattern;
+    // Each with the number of messages that had been published when it subscribed.
+    std::map<node::ClientId, std::uint64_t> clients;
+    std::uint64_t missed = 0;  // The number of the last message that had no room.
+  };
+  // Of all clients. Shared with the messages that wait for this audience.
+  using Listeners = std::map<core::Bytes, std::shared_ptr<Audience>, std::less<>>;
+  const Listeners& listeners(Kind kind) const { return listeners_[static_cast<std::size_t>(kind)]; }
+  bool is_empty() const;
+  // Somebody has asked for events of keys by name.
+  bool has_event_names() const { return event_names_ > 0; }
+
+  // Puts the message on its way. Returns how many subscriptions it matches. None: there is no room,
+  // and nobody gets it.
+  std::optional<std::size_t> publish(Kind kind, core::BytesView channel, core::BytesView text);
+  // The same for a body that the node runs. The body may still fail or run again, so the message
+  // is held until release(). drop() takes back all but the first `count` of those held.
+  std::optional<std::size_t> hold(Kind kind, core::BytesView channel, core::BytesView text);
+  std::size_t held() const { return held_.size(); }
+  void drop(std::size_t count);
+  // `tell` gets each message, for the subscribers of the other members.
+  void release(const std::function<void(node::Event)>& tell);
+  // The same for an event of a key, whose publisher cannot be told. If there is no room, its
+  // subscribers are disconnected, so that they know. `only_by_name`: leaves out patterns like "*".
+  void publish_event(core::BytesView channel, core::BytesView text, bool only_by_name);
+  // Disconnects all that have asked for events by name: some cannot be told.
+  void miss_events();
+
+  std::size_t waiting_bytes() const { return waiting_bytes_; }
+  bool has_messages() const { return !waiting_.empty() || !held_.empty() || !missing_.empty(); }
+  // Publishers should wait.
+  bool is_full() const { return waiting_bytes_ > core::limits::publications_queued_soft; }
+
+  // Hands out a part of the round: `push` gets an encoded message, `lose` a client that has missed
+  // one. Both may remove subscriptions.
+  struct Outlet {
+    std::function<Protocol(node::ClientId)> protocol_of;
+    std::function<void(node::ClientId, core::BytesView message)> push;
+    std::function<void(node::ClientId)> lose;
+  };
+  void deliver(const Outlet& outlet);
+
+ private:
+  struct Client {
+    std::array<Names, 3> names;
+    std::size_t bytes = 0;
+  };
+  using Audiences = std::vector<std::shared_ptr<Audience>>;
+  struct Message {
+    Kind kind;
+    core::Bytes channel;
+    core::Bytes text;
+    Audiences to;
+    std::uint64_t number = 0;
+
+    std::size_t clients() const;
+    std::size_t bytes() const;
+    core::Bytes encode(const Audience& audience, Protocol protocol) const;
+  };
+
+  Audiences audiences_of(Kind kind, core::BytesView channel, bool only_by_name);
+  bool has_room_for_message() const;
+  void enqueue(Message message);
+  void miss(const std::shared_ptr<Audience>& audience);
+  void lose_clients(const Outlet& outlet);
+  void begin_round();
+  // The last client of the next group.
+  node::ClientId end_of_group() const;
+  void deliver(const Message& message, node::ClientId last, const Outlet& outlet) const;
+
+  std::array<Listeners, 3> listeners_;
+  std::map<node::ClientId, Client> clients_;
+  std::size_t event_names_ = 0;
+  std::uint64_t published_ = 0;
+  std::vector<Message> held_;
+  std::deque<Message> waiting_;
+  std::size_t waiting_bytes_ = 0;  // Of both.
+  Audiences missing_;              // Whose clients are to be disconnected.
+  // The present round: its messages are the first of `waiting_`.
+  std::size_t round_ = 0;
+  std::size_t group_clients_ = 0;  // In one group.
+  node::ClientId served_;          // All clients up to this one have its messages.
+};
+
+}

@@ -1,0 +1,301 @@
+#include "resp/lua/lua_pattern.h"
+
+#include <algorithm>
+#include <cctype>
+
+namespace starling::resp {
+namespace {
+
+constexpr std::size_t captures_max = 32;
+// A set such as "[a-z_]" may be long, and is looked through for each byte of the text.
+constexpr std::size_t set_bytes_per_step = 8;
+// Each item of a pattern may take a place on the stack.
+constexpr std::size_t depth_max = 200;
+
+bool is_digit(char byte) { return byte >= '0' && byte <= '9'; }
+
+bool is_in_class(unsigned char byte, char name) {
+  const auto lower = static_cast<char>(std::tolower(static_cast<unsigned char>(name)));
+  bool is_in = false;
+  switch (lower) {
+    case 'a':
+      is_in = std::isalpha(byte) != 0;
+      break;
+    case 'c':
+      is_in = std::iscntrl(byte) != 0;
+      break;
+    case 'd':
+      is_in = std::isdigit(byte) != 0;
+      break;
+    case 'l':
+      is_in = std::islower(byte) != 0;
+      break;
+    case 'p':
+      is_in = std::ispunct(byte) != 0;
+      break;
+    case 's':
+      is_in = std::isspace(byte) != 0;
+      break;
+    case 'u':
+      is_in = std::isupper(byte) != 0;
+      break;
+    case 'w':
+      is_in = std::isalnum(byte) != 0;
+      break;
+    case 'x':
+      is_in = std::isxdigit(byte) != 0;
+      break;
+    case 'z':
+      is_in = byte == 0;
+      break;
+    default:
+      return static_cast<unsigned char>(name) == byte;
+  }
+  return is_in != (std::isupper(static_cast<unsigned char>(name)) != 0);
+}
+
+}
+
+LuaPattern::LuaPattern(core::BytesView text, core::BytesView pattern, std::uint64_t& steps_left)
+    : text_{text}, pattern_{pattern}, steps_left_{steps_left} {}
+
+bool LuaPattern::is_plain(core::BytesView pattern) {
+  return pattern.find_first_of("^$*+?.([%-") == core::BytesView::npos;
+}
+
+std::expected<std::optional<LuaMatch>, std::string_view> LuaPattern::find(std::size_t from) {
+  for (auto begin = from; begin <= text_.size(); ++begin) {
+    auto found = match_from(begin, is_anchored() ? 1 : 0);
+    if (!found || *found || is_anchored()) return found;
+  }
+  return std::nullopt;
+}
+
+std::expected<std::optional<LuaMatch>, std::string_view> LuaPattern::match_at(std::size_t at) {
+  return match_from(at, 0);
+}
+
+std::expected<std::optional<LuaMatch>, std::string_view> LuaPattern::match_from(Place at,
+                                                                                Place item) {
+  captures_.clear();
+  const auto end = match(at, item);
+  if (!error_.empty()) return std::unexpected(error_);
+  if (end == none) return std::nullopt;
+  if (std::ranges::contains(captures_, open_capture, &LuaCapture::size)) {
+    return std::unexpected("unfinished capture");
+  }
+  return LuaMatch{at, end, captures_};
+}
+
+bool LuaPattern::spend(std::uint64_t count) {
+  if (steps_left_ < count) {
+    steps_left_ = 0;
+    fail("too many steps");
+    return false;
+  }
+  steps_left_ -= count;
+  return true;
+}
+
+LuaPattern::Place LuaPattern::fail(std::string_view why) {
+  if (error_.empty()) error_ = why;
+  return none;
+}
+
+// Matches the items of the pattern from `item` on. Returns where the match ends.
+LuaPattern::Place LuaPattern::match(Place at, Place item) {
+  if (depth_ == depth_max) return fail("pattern too complex");
+  ++depth_;
+  auto end = none;
+  while (true) {
+    if (!error_.empty() || !spend()) break;
+    if (item == pattern_.size()) {
+      end = at;
+      break;
+    }
+    const char first = pattern_[item];
+    const char second = item + 1 < pattern_.size() ? pattern_[item + 1] : '\0';
+    if (first == '(') {
+      end = begin_capture(at, item, second == ')');
+      break;
+    }
+    if (first == ')') {
+      end = end_capture(at, item);
+      break;
+    }
+    if (first == '$' && item + 1 == pattern_.size()) {
+      end = at == text_.size() ? at : none;
+      break;
+    }
+    if (first == '%' && (second == 'b' || second == 'f' || is_digit(second))) {
+      if (second == 'b') {
+        at = match_balanced(at, item + 2);
+        item += 4;
+      } else if (second == 'f') {
+        const auto behind = item + 2 < pattern_.size() && pattern_[item + 2] == '['
+                                ? end_of_class(item + 2)
+                                : fail("missing '[' after '%f' in pattern");
+        if (behind == none || !spend((behind - item) / set_bytes_per_step)) break;
+        at = match_frontier(at, item + 2);
+        item = behind;
+      } else {
+        at = match_again(at, item + 1);
+        item += 2;
+      }
+      if (at == none) break;
+      continue;
+    }
+    const auto behind = end_of_class(item);
+    if (behind == none || !spend((behind - item) / set_bytes_per_step)) break;
+    const char repeats = behind < pattern_.size() ? pattern_[behind] : '\0';
+    if (repeats == '*' || repeats == '+' || repeats == '-') {
+      end = match_repeated(at, item, behind, repeats != '-', repeats == '+' ? 1 : 0);
+      break;
+    }
+    const bool is_match =
+        at < text_.size() && is_one_of(static_cast<unsigned char>(text_[at]), item, behind);
+    if (repeats == '?') {
+      if (is_match) end = match(at + 1, behind + 1);
+      if (end != none) break;
+      item = behind + 1;
+      continue;
+    }
+    if (!is_match) break;
+    ++at;
+    item = behind;
+  }
+  --depth_;
+  return end;
+}
+
+LuaPattern::Place LuaPattern::match_repeated(Place at, Place item, Place behind, bool is_greedy,
+                                             std::size_t least) {
+  const auto matches = [&](std::size_t count) {
+    return at + count < text_.size() && spend(1 + (behind - item) / set_bytes_per_step) &&
+           is_one_of(static_cast<unsigned char>(text_[at + count]), item, behind);
+  };
+  std::size_t count = 0;
+  while ((is_greedy || count < least) && matches(count)) ++count;
+  if (count < least) return none;
+  while (error_.empty()) {
+    const auto end = match(at + count, behind + 1);
+    if (end != none) return end;
+    if (is_greedy) {
+      if (count == least) break;
+      --count;
+    } else {
+      if (!matches(count)) break;
+      ++count;
+    }
+  }
+  return none;
+}
+
+// "%bxy": from an x to the y that belongs to it. `item`: the place of x.
+LuaPattern::Place LuaPattern::match_balanced(Place at, Place item) {
+  if (item + 1 >= pattern_.size()) return fail("unbalanced pattern");
+  const char opens = pattern_[item];
+  const char closes = pattern_[item + 1];
+  if (at >= text_.size() || text_[at] != opens) return none;
+  std::size_t open = 1;
+  for (auto end = at + 1; end < text_.size() && spend(); ++end) {
+    if (text_[end] == closes) {
+      if (--open == 0) return end + 1;
+    } else if (text_[end] == opens) {
+      ++open;
+    }
+  }
+  return none;
+}
+
+// "%f[set]": between a byte outside of the set and one inside.
+LuaPattern::Place LuaPattern::match_frontier(Place at, Place item) {
+  const auto last = end_of_class(item) - 1;
+  const auto byte_at = [&](Place place) {
+    return place < text_.size() ? static_cast<unsigned char>(text_[place])
+                                : static_cast<unsigned char>(0);
+  };
+  const auto before = at == 0 ? static_cast<unsigned char>(0) : byte_at(at - 1);
+  return !is_in_set(before, item, last) && is_in_set(byte_at(at), item, last) ? at : none;
+}
+
+// "%1": the text of an earlier capture. `item`: the place of the digit.
+LuaPattern::Place LuaPattern::match_again(Place at, Place item) {
+  const auto index = static_cast<std::size_t>(pattern_[item] - '1');
+  if (index >= captures_.size() || captures_[index].size == open_capture) {
+    return fail("invalid capture index");
+  }
+  const auto& [begin, size, is_position] = captures_[index];
+  if (is_position || text_.substr(at, size) != text_.substr(begin, size)) return none;
+  steps_left_ -= std::min<std::uint64_t>(steps_left_, size / 16);
+  return at + size;
+}
+
+LuaPattern::Place LuaPattern::begin_capture(Place at, Place item, bool is_position) {
+  if (captures_.size() == captures_max) return fail("too many captures");
+  const auto count = captures_.size();
+  captures_.push_back({at, is_position ? 0 : open_capture, is_position});
+  const auto end = match(at, item + (is_position ? 2 : 1));
+  if (end == none) captures_.resize(count);
+  return end;
+}
+
+LuaPattern::Place LuaPattern::end_capture(Place at, Place item) {
+  auto open = captures_.size();
+  while (open > 0 && captures_[open - 1].size != open_capture) --open;
+  if (open == 0) return fail("invalid pattern capture");
+  captures_[open - 1].size = at - captures_[open - 1].begin;
+  const auto end = match(at, item + 1);
+  if (end == none) captures_[open - 1].size = open_capture;
+  return end;
+}
+
+LuaPattern::Place LuaPattern::end_of_class(Place item) {
+  const char first = pattern_[item++];
+  if (first == '%') {
+    return item < pattern_.size() ? item + 1 : fail("malformed pattern (ends with '%')");
+  }
+  if (first != '[') return item;
+  if (item < pattern_.size() && pattern_[item] == '^') ++item;
+  // The first byte of a set counts even if it is a bracket.
+  for (auto at = item; at < pattern_.size(); ++at) {
+    if (pattern_[at] == ']' && at > item) return at + 1;
+    if (pattern_[at] == '%') ++at;
+  }
+  return fail("malformed pattern (missing ']')");
+}
+
+bool LuaPattern::is_one_of(unsigned char byte, Place item, Place behind) const {
+  switch (pattern_[item]) {
+    case '.':
+      return true;
+    case '%':
+      return is_in_class(byte, pattern_[item + 1]);
+    case '[':
+      return is_in_set(byte, item, behind - 1);
+    default:
+      return static_cast<unsigned char>(pattern_[item]) == byte;
+  }
+}
+
+// `item`: the place of '['; `last`: that of ']'.
+bool LuaPattern::is_in_set(unsigned char byte, Place item, Place last) const {
+  ++item;
+  const bool is_inverted = pattern_[item] == '^';
+  if (is_inverted) ++item;
+  for (; item < last; ++item) {
+    if (pattern_[item] == '%') {
+      if (is_in_class(byte, pattern_[++item])) return !is_inverted;
+    } else if (item + 2 < last && pattern_[item + 1] == '-') {
+      const auto from = static_cast<unsigned char>(pattern_[item]);
+      const auto to = static_cast<unsigned char>(pattern_[item + 2]);
+      if (from <= byte && byte <= to) return !is_inverted;
+      item += 2;
+    } else if (static_cast<unsigned char>(pattern_[item]) == byte) {
+      return !is_inverted;
+    }
+  }
+  return is_inverted;
+}
+
+}

@@ -1,0 +1,346 @@
+#include "resp/lua/script_engine.h"
+
+#include <algorithm>
+#include <cctype>
+#include <chrono>
+#include <cstdlib>
+#include <cstring>
+#include <ctime>
+#include <functional>
+#include <lua5.1/lua.hpp>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include "core/assert.h"
+#include "identity/node_key.h"
+#include "resp/lua/script_library.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp {
+namespace {
+
+// Of Lua, between two looks at the steps.
+constexpr std::size_t instructions_counted_max = 100;
+// One instruction may compare or convert a whole text, which takes up to 12 ms for a megabyte. So
+// there are fewer between two looks if they could use more than this.
+constexpr std::size_t bytes_between_looks = 2 * 1024 * 1024;
+// Steps are an estimate of some 8 nanoseconds each. This is the last resort if it is wrong.
+constexpr auto time_least = std::chrono::milliseconds{50};
+// Reading the processor time is a system call, so scripts share one reading for so long.
+constexpr auto reading_shared_for = std::chrono::milliseconds{1};
+constexpr std::uint64_t steps_per_microsecond = 25;
+
+// Garbage that may wait for the next run.
+constexpr std::size_t garbage_bytes_max = 512 * 1024;
+
+constexpr std::string_view shebang = "#!";
+
+struct Script {
+  core::Bytes text;
+  int function = LUA_NOREF;
+  bool only_reads = false;
+  std::uint64_t used = 0;  // When: a running number.
+};
+
+std::string in_lower_case(core::BytesView name) {
+  std::string lower{name};
+  std::ranges::transform(lower, lower.begin(), core::to_lower);
+  return lower;
+}
+
+// Whether a line such as "#!lua flags=no-writes,allow-oom" declares that the script only reads. The
+// other flags of Redis have no effect.
+std::expected<bool, std::string> parse_shebang(std::string_view line) {
+  constexpr std::string_view option = "flags=";
+  constexpr std::string_view flags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
+                                        "allow-cross-slot-keys"};
+  constexpr std::size_t shebang_bytes_max = 1024;
+  if (line.ends_with('\r')) line.remove_suffix(1);
+  if (line.size() > shebang_bytes_max) return std::unexpected("ERR Invalid script shebang");
+  const auto words = core::split(line, ' ');
+  if (words.front() != "#!lua") return std::unexpected("ERR Could not find scripting engine");
+  for (const auto word : std::span{words}.subspan(1)) {
+    if (word.empty()) continue;
+    if (!word.starts_with(option))
+      return std::unexpected("ERR Unknown lua shebang option: " + std::string{word});
+    for (const auto flag : core::split(word.substr(option.size()), ',')) {
+      if (flag.empty() || std::ranges::contains(flags, flag)) continue;
+      return std::unexpected("ERR Unexpected flag in script shebang: " + std::string{flag});
+    }
+  }
+  return line.contains("no-writes");
+}
+
+std::clock_t cpu_time() {
+  timespec time{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+  return time.tv_sec * CLOCKS_PER_SEC + time.tv_nsec / (1'000'000'000 / CLOCKS_PER_SEC);
+}
+
+// Of the error on top of the stack. Allocates nothing in Lua.
+std::string message_of(lua_State* lua) {
+  const bool is_text = lua_type(lua, -1) == LUA_TSTRING;
+  return is_text ? std::string{lua_tostring(lua, -1)} : "unknown error";
+}
+
+// The error that the client sees. `name`: of the script.
+std::string text_of_error(lua_State* lua, const std::string& name) {
+  std::string text;
+  std::string where;
+  if (lua_istable(lua, -1)) {  // Of a command, or of redis.error_reply.
+    lua_getfield(lua, -1, "where");
+    where = message_of(lua);
+    lua_getfield(lua, -2, "err");
+    text = message_of(lua);
+    lua_pop(lua, 2);
+  } else {
+    where = message_of(lua);
+    text = "ERR " + where;
+  }
+  // As in "user_script:12: …".
+  constexpr std::string_view source = "user_script:";
+  std::size_t end = where.starts_with(source) ? source.size() : 0;
+  while (end > 0 && end < where.size() && std::isdigit(static_cast<unsigned char>(where[end])) != 0)
+    ++end;
+  return text + " script: " + name + ", on @" + (end == 0 ? "user_script" : where.substr(0, end)) +
+         ".";
+}
+
+}
+
+struct ScriptEngine::Inside final : ScriptWork {
+  std::map<std::string, Script, std::less<>> scripts;
+  std::size_t texts_bytes = 0;
+  std::uint64_t uses = 0;
+  std::size_t bytes_used = 0;
+  std::size_t bytes_floor = 0;  // When the last garbage was collected.
+  std::uint64_t allocations = 0;
+  std::chrono::steady_clock::time_point began_at;
+  std::clock_t cpu_time_at_start = 0;
+  std::size_t largest_block = 0;  // No text that Lua holds is longer.
+  int instructions_counted = 0;
+  lua_State* lua = nullptr;
+
+  Inside(std::uint64_t most_steps, std::size_t most_memory) {
+    steps_max = most_steps;
+    memory_max = most_memory;
+    lua = lua_newstate(allocate, static_cast<ScriptWork*>(this));
+    STARLING_ASSERT(lua != nullptr);
+    const auto opened = lua_cpcall(lua, open_script_library, nullptr);
+    STARLING_ASSERT(opened == 0);
+    bytes_floor = bytes_used;
+  }
+  ~Inside() { lua_close(lua); }
+
+  static Inside& of(void* work) { return static_cast<Inside&>(*static_cast<ScriptWork*>(work)); }
+
+  // Memory that is filled takes time, too, whoever asks for it: a text that is joined again and
+  // again, for instance.
+  static void* allocate(void* work, void* block, std::size_t before, std::size_t after) {
+    auto& self = of(work);
+    if (after == 0) {
+      std::free(block);
+      self.bytes_used -= before;
+      return nullptr;
+    }
+    if (after > before && self.is_running) {
+      // Lua finds equal texts through a hash that anyone can make collide.
+      if (++self.allocations % 16 == 0) self.look_at_clock();
+      const bool fits = self.bytes_used + after - before <= self.bytes_floor + self.memory_max;
+      if (!fits) self.stop(texts::script_memory(self.memory_max));
+      const bool may_go_on = self.has_spent(after / 64) && fits;
+      if (!may_go_on && !self.must_get_memory) return nullptr;
+      if (block == nullptr && after > self.largest_block) {
+        self.largest_block = after;
+        self.look_often_enough();
+      }
+    }
+    auto* const moved = std::realloc(block, after);
+    if (moved != nullptr) self.bytes_used += after - before;
+    return moved;
+  }
+
+  static void look(lua_State* state, lua_Debug*) {
+    void* work = nullptr;
+    lua_getallocf(state, &work);
+    auto& self = of(work);
+    self.look_at_clock();
+    self.spend(state, static_cast<std::uint64_t>(self.instructions_counted));
+  }
+  void look_at_clock() override {
+    // This clock is the cheaper one, but it also runs while other processes do.
+    if (std::chrono::steady_clock::now() < began_at + time_least) return;
+    const auto taken = std::chrono::microseconds{cpu_time() - cpu_time_at_start};
+    const std::chrono::microseconds allowed{steps_max / steps_per_microsecond};
+    if (taken > time_least && taken > allowed) stop(texts::script_steps(steps_max));
+  }
+
+  void begin() {
+    steps = 0;
+    stopped_by.reset();
+    if (const auto now = std::chrono::steady_clock::now(); now > began_at + reading_shared_for) {
+      began_at = now;
+      cpu_time_at_start = cpu_time();
+    }
+    is_running = true;
+    instructions_counted = 0;
+    look_often_enough();
+  }
+  void look_often_enough() {
+    const auto wanted = static_cast<int>(std::clamp<std::size_t>(
+        bytes_between_looks / (largest_block + 1), 1, instructions_counted_max));
+    if (stopped_by || std::exchange(instructions_counted, wanted) == wanted) return;
+    lua_sethook(lua, look, LUA_MASKCOUNT, wanted);
+  }
+  void end() {
+    is_running = false;
+    commands = nullptr;
+    lua_sethook(lua, nullptr, 0, 0);
+    lua_settop(lua, 0);
+    if (bytes_used <= bytes_floor + garbage_bytes_max) return;
+    lua_gc(lua, LUA_GCCOLLECT, 0);
+    largest_block = std::min(largest_block, bytes_used);  // Constants and arguments survive.
+    bytes_floor = bytes_used;
+  }
+
+  // From now on, every instruction fails. So the script ends even if it catches errors.
+  void on_stop() override { lua_sethook(lua, look, LUA_MASKCOUNT, 1); }
+  std::size_t memory_left() const override {
+    return bytes_floor + memory_max - std::min(bytes_used, bytes_floor + memory_max);
+  }
+
+  // Nearly all clients send names in lower case.
+  auto find(core::BytesView name) {
+    const auto found = scripts.find(name);
+    return found != scripts.end() ? found : scripts.find(in_lower_case(name));
+  }
+  void forget(std::map<std::string, Script, std::less<>>::iterator script) {
+    texts_bytes -= script->second.text.size();
+    luaL_unref(lua, LUA_REGISTRYINDEX, script->second.function);
+    scripts.erase(script);
+  }
+  void make_room() {
+    while (scripts.size() > core::limits::scripts_max ||
+           texts_bytes > core::limits::scripts_bytes_max) {
+      forget(
+          std::ranges::min_element(scripts, {}, [](const auto& each) { return each.second.used; }));
+    }
+  }
+};
+
+ScriptEngine::ScriptEngine(std::uint64_t steps_max, std::size_t memory_max)
+    : inside_{std::make_unique<Inside>(steps_max, memory_max)} {}
+ScriptEngine::~ScriptEngine() = default;
+
+std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text) {
+  auto& self = *inside_;
+  auto name = identity::sha1_in_hex(text);
+  if (has(name)) return name;
+  if (text.size() > core::limits::script_text_bytes_max)
+    return std::unexpected(std::string{texts::script_too_long});
+  Script script{core::Bytes{text}};
+  auto source = text;
+  if (text.starts_with(shebang)) {
+    const auto end = std::min(text.find('\n'), text.size());
+    const auto only_reads = parse_shebang(text.substr(0, end));
+    if (!only_reads) return std::unexpected(only_reads.error());
+    script.only_reads = *only_reads;
+    source = text.substr(end);  // Its line end stays, so that the other lines keep their numbers.
+  }
+  struct Task {
+    core::BytesView source;
+    int* function;
+  } task{source, &script.function};
+  self.begin();
+  const auto failed = lua_cpcall(
+      self.lua,
+      [](lua_State* lua) {
+        const auto& [code, function] = *static_cast<const Task*>(lua_touserdata(lua, 1));
+        if (!compile_script(lua, code)) return lua_error(lua);
+        *function = luaL_ref(lua, LUA_REGISTRYINDEX);
+        return 0;
+      },
+      &task);
+  std::string complaint;
+  if (self.stopped_by) {
+    complaint = *self.stopped_by;
+  } else if (failed != 0) {
+    complaint = "ERR Error compiling script (new function): " + message_of(self.lua);
+  }
+  self.end();
+  if (!complaint.empty()) return std::unexpected(complaint);
+  script.used = ++self.uses;
+  self.texts_bytes += text.size();
+  self.scripts.emplace(name, std::move(script));
+  self.make_room();
+  return name;
+}
+
+bool ScriptEngine::has(core::BytesView name) const {
+  return inside_->find(name) != inside_->scripts.end();
+}
+
+bool ScriptEngine::only_reads(core::BytesView name) const {
+  return inside_->find(name)->second.only_reads;
+}
+
+void ScriptEngine::forget_all() {
+  while (!inside_->scripts.empty()) inside_->forget(inside_->scripts.begin());
+}
+
+std::size_t ScriptEngine::size() const { return inside_->scripts.size(); }
+
+std::uint64_t ScriptEngine::steps() const { return inside_->steps; }
+
+ScriptEngine::End ScriptEngine::run(core::BytesView called, std::span<const core::Bytes> keys,
+                                    std::span<const core::Bytes> arguments, std::uint64_t seed,
+                                    ScriptCommands& commands, Reply& reply) {
+  auto& self = *inside_;
+  const auto found = self.find(called);
+  STARLING_ASSERT(found != self.scripts.end());
+  auto& [name, script] = *found;
+  script.used = ++self.uses;
+  struct Task {
+    const std::string& name;
+    int function;
+    std::span<const core::Bytes> keys;
+    std::span<const core::Bytes> arguments;
+    Reply& reply;
+    ScriptWork& work;
+  } task{name, script.function, keys, arguments, reply, self};
+  const auto before = reply.size();
+  self.commands = &commands;
+  self.protocol = Protocol::resp2;
+  self.random = core::Prng{seed};
+  self.begin();
+  const auto failed = lua_cpcall(
+      self.lua,
+      [](lua_State* lua) {
+        const auto& one = *static_cast<const Task*>(lua_touserdata(lua, 1));
+        set_script_input(lua, one.keys, one.arguments);
+        lua_rawgeti(lua, LUA_REGISTRYINDEX, one.function);
+        if (lua_pcall(lua, 0, 1, 0) != 0) {
+          one.reply.error(text_of_error(lua, one.name));
+        } else {
+          write_script_result(lua, one.work, one.reply);
+        }
+        return 0;
+      },
+      &task);
+  const auto stopped_by = std::exchange(self.stopped_by, std::nullopt);
+  if (stopped_by || failed != 0) {
+    reply.cut_back(before);
+    // Without a reason, the result itself could not be written, for instance for its depth.
+    if (!stopped_by) reply.error("ERR " + message_of(self.lua));
+    if (stopped_by && !stopped_by->empty()) reply.error(*stopped_by);
+  }
+  self.end();
+  if (self.has_set_json) {
+    const auto is_renewed = lua_cpcall(self.lua, renew_json, nullptr);
+    STARLING_ASSERT(is_renewed == 0);
+  }
+  return stopped_by ? End::stopped : End::answered;
+}
+
+}

@@ -1,0 +1,63 @@
+#pragma once
+// Runs the scripts of clients in Lua 5.1. A script sees its keys, its arguments and the functions
+// that Redis offers. It can leave nothing behind for the next script, and is stopped when it takes
+// too many steps or too much memory.
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "core/bytes.h"
+#include "resp/protocol/reply.h"
+#include "resp/protocol/resp_parser.h"
+
+namespace starling::resp {
+
+// Runs the commands of a script.
+class ScriptCommands {
+ public:
+  virtual ~ScriptCommands() = default;
+  // Appends the reply, and adds the work to `steps`. A text: the script must end, whatever it
+  // tries. The client gets this error, or nothing if it is empty.
+  virtual std::optional<std::string> run(Arguments arguments, Reply& reply,
+                                         std::uint64_t& steps) = 0;
+};
+
+class ScriptEngine {
+ public:
+  // Both limits are for one run. A step is an instruction of Lua, or other work of some 8
+  // nanoseconds.
+  ScriptEngine(std::uint64_t steps_max, std::size_t memory_max);
+  ~ScriptEngine();
+
+  // Keeps a script. Returns its name, the SHA-1 of its text in hex; the error says what is wrong
+  // with the text. The scripts that were not used for the longest time are forgotten first.
+  std::expected<std::string, std::string> load(core::BytesView text);
+  // Names count in any case.
+  bool has(core::BytesView name) const;
+  // The first line of the script declares that it writes nothing ("#!lua flags=no-writes").
+  bool only_reads(core::BytesView name) const;
+  void forget_all();
+  std::size_t size() const;
+
+  enum class End : std::uint8_t {
+    answered,  // Perhaps with an error of the script. What it has changed counts.
+    stopped,   // Nothing that it has changed may count. The reply is an error, or empty.
+  };
+  // Requires has(name). Appends the reply. `seed`: of its random numbers.
+  End run(core::BytesView name, std::span<const core::Bytes> keys,
+          std::span<const core::Bytes> arguments, std::uint64_t seed, ScriptCommands& commands,
+          Reply& reply);
+  // What the last run has taken, its commands included.
+  std::uint64_t steps() const;
+
+ private:
+  struct Inside;
+  std::unique_ptr<Inside> inside_;
+};
+
+}

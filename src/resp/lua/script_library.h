@@ -1,0 +1,56 @@
+#pragma once
+// The functions that scripts may call. Include it in sources only: it needs Lua.
+//
+// Some functions of Lua can run for hours or take any amount of memory within one instruction. Such
+// functions are replaced, or their work is counted first.
+
+#include <cstddef>
+#include <cstdint>
+#include <lua5.1/lua.hpp>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "core/bytes.h"
+#include "core/prng.h"
+#include "resp/lua/script_engine.h"
+#include "resp/protocol/reply.h"
+
+namespace starling::resp {
+
+// The running script, as its functions see it. It is the user data of Lua's allocator.
+struct ScriptWork {
+  ScriptCommands* commands = nullptr;
+  Protocol protocol = Protocol::resp2;  // In which commands answer the script.
+  std::uint64_t steps = 0;
+  std::uint64_t steps_max = 0;
+  std::size_t memory_max = 0;
+  bool is_running = false;
+  bool has_set_json = false;              // It has changed how JSON is read or written.
+  bool must_get_memory = false;           // A library is running that cannot be refused any.
+  std::optional<std::string> stopped_by;  // The error for the client; empty: no reply at all.
+  core::Prng random{0};                   // The same in each run of one call.
+
+  virtual ~ScriptWork() = default;
+  virtual void on_stop() = 0;
+  virtual std::size_t memory_left() const = 0;
+  // Steps are an estimate. This stops the script if they were wrong.
+  virtual void look_at_clock() = 0;
+  void stop(std::string why);
+  // False: these were too many, and the script is stopped.
+  bool has_spent(std::uint64_t count);
+  // The same, but raises an error in Lua.
+  void spend(lua_State* lua, std::uint64_t count);
+};
+
+// These run under lua_cpcall.
+int open_script_library(lua_State* lua);
+int renew_json(lua_State* lua);
+// Leaves a function on the stack, or an error text and returns false.
+bool compile_script(lua_State* lua, core::BytesView source);
+void set_script_input(lua_State* lua, std::span<const core::Bytes> keys,
+                      std::span<const core::Bytes> arguments);
+// Appends the value on top of the stack, as Redis translates it.
+void write_script_result(lua_State* lua, ScriptWork& work, Reply& reply);
+
+}

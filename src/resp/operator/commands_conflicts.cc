@@ -1,0 +1,340 @@
+// STARLING CONFLICTS: the journal of writes that lost against a write which had not seen them.
+//
+//   LIST [PREFIX p] [SINCE ms] [COUNT n] [AFTER cursor]   the newest first
+//   SHOW key [ELEMENT name] [AFTER cursor]                with their values
+//   RESTORE key [ELEMENT name] [VALUE v]                  writes the newest one again, or that
+//   value TEST precedent [AFTER cursor]                         those that it would have decided
+//   differently
+//
+// A key stands for its elements, too. A precedent is written as figures::precedent_text gives it.
+// The reply is an array: JSON texts, the summary, and the cursor after which the journal continues,
+// which is empty at its end.
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "core/limits.h"
+#include "figures/combine.h"
+#include "figures/json.h"
+#include "figures/precedent_json.h"
+#include "replica/rewrite.h"
+#include "resp/dispatch/commands.h"
+#include "resp/dispatch/operations.h"
+#include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+struct ConflictOptions {
+  core::Range range = core::all_keys();
+  std::optional<core::Bytes> element;  // Only the field or member with this name.
+  core::Hlc since{};                   // Found at this time or later.
+  core::Bytes after;
+  std::size_t shown_max = core::limits::diff_entries_default;
+  ports::Want want = ports::Want::heads;
+  bool restores = false;
+  std::optional<core::Bytes> value;              // Written instead of the lost one.
+  std::optional<policy::Precedent> precedent{};  // To be tested.
+};
+
+// The record of the element with `value`, as a user has typed it. None: it takes no such value.
+std::optional<core::Record> element_with(const ports::Conflict& lost, core::BytesView name,
+                                         core::BytesView value) {
+  const auto key = core::split_element(lost.key);
+  if (key.is_share || key.kind == core::Kind::member) return std::nullopt;
+  core::Bytes payload{value};
+  if (key.kind == core::Kind::scored) {
+    const auto score = parse_double(value);
+    if (!score) return std::nullopt;
+    payload = types::encode_score(*score);
+  }
+  return core::Record{{.stamp = lost.loser.head.stamp}, types::element_value(name, payload)};
+}
+
+// Returns why the element was not written; empty: it was.
+core::Bytes restore_element(node::RecordAccess& records, const ports::Conflict& lost) {
+  const auto root = core::key_for_users(lost.key);
+  std::optional<core::Record> string;
+  if (const auto* found = core::is_share(lost.key) ? records.get(root) : nullptr) string = *found;
+  switch (replica::rewrite(records.collection(root), lost.key, lost.loser,
+                           string ? &*string : nullptr)) {
+    case replica::Rewritten::other_type:
+      return "the key has another type now; delete it first";
+    case replica::Rewritten::no_number:
+      return "the increments cannot be added to the present value; write a number first";
+    case replica::Rewritten::done:
+      break;
+  }
+  return {};
+}
+
+class ConflictsOperation final : public AskingOperation {
+ public:
+  ConflictsOperation(Caller caller, ConflictOptions options)
+      : AskingOperation{caller},
+        ack_{caller.session.ack},
+        options_{std::move(options)},
+        names_{figures::names_of(service_.world.status())},
+        rules_{policy::rules_of(service_.world.book().precedents, figures::combine, now().ms())},
+        from_{options_.after} {
+    const auto kept_ms = std::chrono::milliseconds{core::limits::conflicts_kept_for}.count();
+    const auto oldest_ms = now().ms() - std::min(now().ms(), static_cast<std::uint64_t>(kept_ms));
+    since_ = std::max(options_.since, core::Hlc::from_ms(oldest_ms));
+  }
+
+  void ask() override {
+    if (lost_) return core::is_element(lost_->key) ? restore_of_element() : restore();
+    // With a filter a few more than wanted may be shown, so that a step need not stop at a single
+    // row.
+    constexpr std::size_t rows_min = 256;
+    const bool is_filtered = options_.range != core::all_keys() || options_.since != core::Hlc{};
+    const auto left = std::max(options_.shown_max - lines_.size(), is_filtered ? rows_min : 1);
+    service_.world.submit(node::LocalConflicts{asker_, from_, left, options_.want});
+  }
+
+  std::size_t held_bytes() const override { return bytes_; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    if (const auto* written = std::get_if<node::Answer>(&answer)) {
+      summary_.trouble = written->bytes;
+      summary_.is_restored = summary_.trouble.empty();
+      if (!decision_) return finish(reply);
+      summary_.rules = decision_->rules;
+      service_.world.specify([](const node::LocalReply&) {}, policy::Order::decide,
+                             figures::decision_text(*decision_));
+      return finish(reply);
+    }
+    auto* listing = std::get_if<node::ConflictListing>(&answer);
+    if (listing == nullptr) return fail(reply, trouble_of(answer));
+    for (auto& conflict : listing->conflicts) {
+      if (!is_meant(conflict.key) || conflict.found < since_) continue;
+      if (options_.precedent && !would_change(conflict)) continue;
+      lines_.push_back(figures::conflict_json(conflict, names_, clocks()));
+      bytes_ += lines_.back().size();
+      if (bytes_ > service_.settings.reply_bytes_max()) {
+        return fail(reply, texts::reply_too_large);
+      }
+      if (!options_.restores) continue;
+      lost_ = std::move(conflict);
+      return may_restore() ? Step::ask : finish(reply);
+    }
+    from_ = std::move(listing->rest);
+    const bool is_enough =
+        lines_.size() >= options_.shown_max || 2 * bytes_ >= service_.settings.reply_bytes_max();
+    return from_.empty() || is_enough ? finish(reply) : Step::ask;
+  }
+
+ private:
+  bool is_meant(core::BytesView key) const {
+    if (!core::is_element(key)) return !options_.element && options_.range.contains(key);
+    const auto found = core::split_element(key);
+    if (options_.precedent || !options_.range.contains(found.root)) return false;
+    return !options_.element ||
+           found.element == types::element_key(found.root, found.kind, *options_.element);
+  }
+
+  // Whether the key would have read differently under the precedent.
+  bool would_change(const ports::Conflict& conflict) {
+    if (conflict.winner.is_bare || conflict.loser.is_bare) {
+      ++summary_.unknown;
+      return false;
+    }
+    ++summary_.tested;
+    const core::Record* const writes[] = {&conflict.winner, &conflict.loser};
+    const auto* const rule = rules_.rule_for(conflict.key);
+    const auto read = [&](const core::ConflictRule& one) {
+      if (one.kind == core::ConflictRule::Kind::latest) {
+        const auto& winner = conflict.winner;
+        return winner.head.tombstone ? std::nullopt : std::optional{winner.value};
+      }
+      const auto record = rules_.read(one, writes, conflict.found.ms());
+      return record ? std::optional{record->value} : std::nullopt;
+    };
+    return read(rule == nullptr ? core::ConflictRule{} : *rule) != read(options_.precedent->rule);
+  }
+
+  bool may_restore() {
+    if (options_.value) return !core::is_element(lost_->key) || take_value_of_element();
+    const auto& loser = lost_->loser;
+    if (loser.is_bare) summary_.trouble = "the lost value could not be read when it was lost";
+    if (!loser.head.tombstone && loser.head.is_expired(now().ms())) {
+      summary_.trouble = "the lost value has expired";
+    }
+    if (summary_.trouble.empty() && !is_loser_well_formed()) {
+      summary_.trouble = "the lost value is damaged";
+    }
+    return summary_.trouble.empty();
+  }
+
+  bool is_loser_well_formed() const {
+    return !core::is_element(lost_->key) ||
+           types::is_well_formed(core::split_element(lost_->key), lost_->loser);
+  }
+
+  bool take_value_of_element() {
+    const auto name = options_.element.value_or(
+        types::name_of(core::split_element(lost_->key), lost_->loser.value));
+    const auto record = element_with(*lost_, name, *options_.value);
+    if (record) lost_->loser = *record;
+    if (record && is_loser_well_formed()) return true;
+    summary_.trouble = "only a field takes another value, and a member of a sorted set a score";
+    return false;
+  }
+
+  node::LocalCall call_for(core::BytesView root, ports::Want want) const {
+    node::LocalCall call;
+    call.asker = asker_;
+    call.is_write = true;
+    call.may_run_again = true;
+    call.ack = ack_;
+    call.keys = {core::Bytes{root}};
+    call.want = want;
+    return call;
+  }
+
+  void restore_of_element() {
+    auto call = call_for(core::key_for_users(lost_->key), ports::Want::values);
+    call.body = [lost = *std::move(lost_)](node::RecordAccess& records) {
+      return restore_element(records, lost);
+    };
+    service_.world.submit(std::move(call));
+  }
+
+  void restore() {
+    auto& loser = lost_->loser;
+    auto chosen = options_.value;
+    if (!chosen && !loser.head.tombstone) chosen = loser.value;
+    decision_ = figures::decision_on(*lost_, chosen);
+    if (loser.head.tombstone) loser.head.expiry_ms = 0;  // That of the key's elements.
+    loser.head.tombstone = !chosen;
+    loser.value = chosen.value_or(core::Bytes{});
+    auto call = call_for(lost_->key, ports::Want::heads);
+    call.body = [lost = *std::move(lost_)](node::RecordAccess& records) {
+      const auto& [head, value, is_bare, context] = lost.loser;
+      if (head.tombstone) {
+        records.erase(lost.key);
+      } else {
+        records.put(lost.key, value, head.expiry_ms);
+      }
+      return core::Bytes{};
+    };
+    service_.world.submit(std::move(call));
+  }
+
+  Step finish(Reply& reply) {
+    summary_.shown = lines_.size();
+    summary_.has_more = !from_.empty();
+    reply.array(lines_.size() + 2);
+    for (const auto& line : lines_) reply.bulk(line);
+    reply.bulk(figures::conflict_summary_json(summary_));
+    reply.bulk(from_);
+    return Step::done;
+  }
+
+  const node::Ack ack_;
+  const ConflictOptions options_;
+  const figures::MemberNames names_;
+  const core::ConflictRules rules_;
+  figures::ConflictSummary summary_;
+  std::vector<std::string> lines_;
+  std::size_t bytes_ = 0;
+  core::Bytes from_;
+  core::Hlc since_;
+  std::optional<ports::Conflict> lost_;       // To be written again.
+  std::optional<policy::Decision> decision_;  // None for an element: rules are for strings.
+};
+
+// Reads [PREFIX p] [SINCE ms] [COUNT n] [AFTER cursor]. Returns an error text, or nothing.
+std::string_view read_list(const Request& request, ConflictOptions& options) {
+  const auto& words = request.arguments;
+  for (std::size_t at = 3; at < words.size(); at += 2) {
+    if (at + 1 == words.size()) return texts::syntax;
+    const auto& value = words[at + 1];
+    if (core::equals_ignoring_case(words[at], "prefix")) {
+      if (value.size() > core::limits::key_bytes_max) return texts::key_too_large;
+      options.range = core::range_of_prefix(value, request.database);
+      continue;
+    }
+    if (core::equals_ignoring_case(words[at], "after")) {
+      options.after = value;
+      continue;
+    }
+    const auto number = parse_unsigned(value);
+    if (core::equals_ignoring_case(words[at], "since")) {
+      if (!number || *number > core::Hlc::ms_max) return texts::not_an_integer;
+      options.since = core::Hlc::from_ms(*number);
+    } else if (core::equals_ignoring_case(words[at], "count")) {
+      if (!number || *number == 0) return texts::not_an_integer;
+      options.shown_max = std::min<std::size_t>(*number, core::limits::diff_entries_max);
+    } else {
+      return texts::syntax;
+    }
+  }
+  return {};
+}
+
+std::string_view read_precedent(const Request& request, ConflictOptions& options) {
+  const auto& words = request.arguments;
+  options.precedent = figures::parse_precedent(words[3]);
+  const bool has_cursor = words.size() == 6 && core::equals_ignoring_case(words[4], "after");
+  if (!options.precedent || (words.size() != 4 && !has_cursor)) return texts::syntax;
+  if (has_cursor) options.after = words[5];
+  options.range = core::range_of_prefix(options.precedent->prefix, options.precedent->database);
+  options.want = ports::Want::values;
+  return {};
+}
+
+std::string_view read_key(const Request& request, ConflictOptions& options) {
+  const auto& words = request.arguments;
+  if (words.size() % 2 != 0) return texts::syntax;
+  for (std::size_t at = 4; at < words.size(); at += 2) {
+    if (core::equals_ignoring_case(words[at], "after")) {
+      options.after = words[at + 1];
+    } else if (core::equals_ignoring_case(words[at], "element")) {
+      options.element = words[at + 1];
+    } else if (options.restores && core::equals_ignoring_case(words[at], "value")) {
+      options.value = words[at + 1];
+    } else {
+      return texts::syntax;
+    }
+  }
+  if (words[3].size() > core::limits::key_bytes_max) return texts::key_too_large;
+  const auto key = request.key(3);
+  options.range = {key, key + '\0'};
+  options.want = ports::Want::values;
+  return {};
+}
+
+}
+
+std::unique_ptr<Operation> starling_conflicts(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  ConflictOptions options;
+  std::string_view wrong = texts::syntax;
+  if (words.size() > 3 && core::equals_ignoring_case(words[2], "test")) {
+    wrong = read_precedent(request, options);
+  } else if (core::equals_ignoring_case(words[2], "list")) {
+    wrong = read_list(request, options);
+  } else if (core::equals_ignoring_case(words[2], "show")) {
+    wrong = read_key(request, options);
+  } else if (core::equals_ignoring_case(words[2], "restore")) {
+    options.restores = true;
+    wrong = read_key(request, options);
+  }
+  if (!wrong.empty()) return refuse(reply, wrong);
+  return std::make_unique<ConflictsOperation>(caller, std::move(options));
+}
+
+Rows conflicts_rows() {
+  return {
+      {"starling|conflicts", -3, flag_admin | flags_steps, no_keys, "starling", "0.1.0",
+       "Writes lost to concurrent writes: LIST [PREFIX p] [SINCE ms] [COUNT n] [AFTER c], SHOW "
+       "key [ELEMENT e], RESTORE key [ELEMENT e] [VALUE v], TEST precedent.",
+       starling_conflicts},
+  };
+}
+
+}

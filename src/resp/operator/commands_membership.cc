@@ -1,0 +1,281 @@
+// STARLING FORGET, INVITE, JOIN, REUNITE, SPECIFY, PRECEDENT, REPORT and BACKUP: an operator's
+// commands, which reply with a text.
+
+#include <algorithm>
+#include <chrono>
+#include <expected>
+#include <iterator>
+#include <string>
+#include <utility>
+
+#include "core/clock.h"
+#include "core/limits.h"
+#include "figures/precedent_json.h"
+#include "identity/invitation.h"
+#include "resp/dispatch/commands.h"
+#include "resp/dispatch/operations.h"
+#include "resp/protocol/numbers.h"
+
+namespace starling::resp::commands {
+namespace {
+
+// Submits one event and replies with the text that answers it.
+class OrderOperation final : public AskingOperation {
+ public:
+  using Submit = std::function<void(const World&, node::Asker)>;
+  OrderOperation(Caller caller, Submit submit)
+      : AskingOperation{caller}, submit_{std::move(submit)} {}
+
+  void ask() override { submit_(service_.world, asker_); }
+
+  std::size_t held_bytes() const override { return sizeof *this; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    const auto* said = std::get_if<node::Said>(&answer);
+    if (said == nullptr) {
+      reply.error(trouble_of(answer));
+    } else if (said->is_done) {
+      reply.bulk(said->text);
+    } else {
+      reply.error("ERR " + said->text);
+    }
+    return Step::done;
+  }
+
+ private:
+  Submit submit_;
+};
+
+constexpr auto precedent_usage =
+    "ERR usage: STARLING PRECEDENT DRAFT|ADD RULE PREFIX p [PREFER member]... [AFTER key] "
+    "[UNTIL ms], or REVOKE id";
+
+// RULE PREFIX p [PREFER member]... [AFTER key] [UNTIL ms]. The error is a sentence.
+std::expected<policy::Precedent, std::string> precedent_of(const Request& request,
+                                                           const node::Status& status) {
+  const auto& words = request.arguments;
+  const auto kind = core::conflict_rule_named(words[3]);
+  if (!kind) {
+    return std::unexpected("there is no rule " + words[3] +
+                           "; the rules are latest, max, min, union, merge-json and prefer");
+  }
+  policy::Precedent precedent{.database = request.database, .prefix = {}, .rule = {*kind, {}}};
+  bool has_prefix = false;
+  for (std::size_t at = 4; at < words.size(); at += 2) {
+    if (at + 1 == words.size()) return std::unexpected("a value is missing after " + words[at]);
+    const auto& value = words[at + 1];
+    if (core::equals_ignoring_case(words[at], "prefix")) {
+      precedent.prefix = value;
+      has_prefix = true;
+    } else if (core::equals_ignoring_case(words[at], "after")) {
+      precedent.after = value;
+    } else if (core::equals_ignoring_case(words[at], "prefer")) {
+      const auto member = std::ranges::find_if(status.members, [&](const auto& one) {
+        return one.name == value || core::to_text(one.id) == value;
+      });
+      if (member == status.members.end()) {
+        return std::unexpected("there is no member " + value + ": see starling members");
+      }
+      precedent.rule.preferred.push_back(member->id);
+    } else if (const auto ms = parse_unsigned(value);
+               ms && core::equals_ignoring_case(words[at], "until")) {
+      precedent.until_ms = *ms;
+    } else {
+      return std::unexpected("unknown option " + words[at]);
+    }
+  }
+  if (!has_prefix) return std::unexpected("PREFIX is missing; an empty one means all keys");
+  const bool is_too_long = precedent.prefix.size() > core::limits::key_bytes_max ||
+                           precedent.after.size() > core::limits::key_bytes_max;
+  if (is_too_long) return std::unexpected("a key is at most 4 KiB long");
+  if ((*kind == core::ConflictRule::Kind::prefer) == precedent.rule.preferred.empty()) {
+    return std::unexpected("PREFER names members for the rule prefer, and for no other");
+  }
+  return precedent;
+}
+
+}
+
+std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const bool is_expulsion = words.size() == 4 && core::equals_ignoring_case(words[3], "expel");
+  if (words.size() > 3 && !is_expulsion) {
+    return refuse(reply, "ERR usage: STARLING FORGET NODE [EXPEL]");
+  }
+  return std::make_unique<OrderOperation>(
+      caller, [member = words[2], is_expulsion](const World& world, node::Asker asker) {
+        world.submit(node::LocalForget{std::move(asker), member, is_expulsion});
+      });
+}
+
+void starling_invite(Caller caller, const Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  constexpr std::uint64_t seconds_max = 30 * 24 * 60 * 60;
+  std::uint64_t uses = 1;
+  std::uint64_t seconds = 60 * 60;
+  for (std::size_t at = 2; at < words.size(); at += 2) {
+    const auto number = at + 1 < words.size() ? parse_unsigned(words[at + 1]) : std::nullopt;
+    if (number && core::equals_ignoring_case(words[at], "uses") && *number > 0 &&
+        *number <= identity::passes_uses_max) {
+      uses = *number;
+    } else if (number && core::equals_ignoring_case(words[at], "seconds") && *number > 0 &&
+               *number <= seconds_max) {
+      seconds = *number;
+    } else {
+      return reply.error("ERR usage: STARLING INVITE [USES 1 to 4096] [SECONDS 1 to 2592000]");
+    }
+  }
+  const auto line =
+      caller.service.world.invite(static_cast<std::uint16_t>(uses), std::chrono::seconds{seconds});
+  if (!line) return reply.error("ERR " + line.error().detail);
+  reply.bulk(*line);
+}
+
+std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const bool keeps_data = words.size() == 4 && core::equals_ignoring_case(words[3], "keepdata");
+  auto invitation = identity::parse_invitation(words[2]);
+  if (!invitation || (words.size() > 3 && !keeps_data)) {
+    return refuse(reply, "ERR " + (invitation ? "usage: STARLING JOIN INVITATION [KEEPDATA]"
+                                              : invitation.error().detail));
+  }
+  return std::make_unique<OrderOperation>(caller, [keeps_data, invitation = *std::move(invitation)](
+                                                      const World& world, node::Asker asker) {
+    world.join(std::move(asker), invitation, keeps_data);
+  });
+}
+
+std::unique_ptr<Operation> starling_rotatekey(Caller caller, Request&, Reply&) {
+  return std::make_unique<OrderOperation>(
+      caller, [](const World& world, node::Asker asker) { world.rotate_key(std::move(asker)); });
+}
+
+void starling_precedents(Caller caller, const Request&, Reply& reply) {
+  const auto& world = caller.service.world;
+  const auto now_ms = core::hlc_of(world.now().wall).ms();
+  reply.bulk(figures::precedents_json(world.book(), world.status(), now_ms));
+}
+
+std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const auto& world = caller.service.world;
+  const bool drafts = core::equals_ignoring_case(words[2], "draft");
+  auto order = policy::Order::approve;
+  auto text = words[3];
+  if (drafts || core::equals_ignoring_case(words[2], "add")) {
+    const auto precedent = precedent_of(request, world.status());
+    if (!precedent) return refuse(reply, "ERR " + precedent.error());
+    text = figures::precedent_text(*precedent);
+    if (drafts) {
+      reply.bulk(text);
+      return nullptr;
+    }
+  } else if (core::equals_ignoring_case(words[2], "revoke") && words.size() == 4) {
+    order = policy::Order::revoke;
+  } else {
+    return refuse(reply, precedent_usage);
+  }
+  return std::make_unique<OrderOperation>(
+      caller, [order, text = std::move(text)](const World& to, const node::Asker& asker) {
+        to.specify(asker.answer, order, text);
+      });
+}
+
+std::unique_ptr<Operation> starling_specify(Caller caller, Request& request, Reply& reply) {
+  constexpr std::pair<std::string_view, policy::Order> orders[] = {
+      {"test", policy::Order::test},
+      {"apply", policy::Order::apply},
+      {"remove", policy::Order::remove}};
+  const auto* const order = std::ranges::find_if(orders, [&](const auto& one) {
+    return core::equals_ignoring_case(request.arguments[2], one.first);
+  });
+  if (order == std::end(orders)) {
+    return refuse(reply, "ERR usage: STARLING SPECIFY TEST|APPLY DOCUMENT, or REMOVE ID");
+  }
+  return std::make_unique<OrderOperation>(
+      caller, [act = order->second, text = request.arguments[3]](const World& world,
+                                                                 const node::Asker& asker) {
+        world.specify(asker.answer, act, text);
+      });
+}
+
+std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Reply& reply) {
+  constexpr std::uint64_t day = 24 * 60;
+  const auto& words = request.arguments;
+  const auto minutes = words.size() == 2   ? std::optional{day}
+                       : words.size() == 3 ? parse_unsigned(words[2])
+                                           : std::nullopt;
+  if (!minutes || *minutes == 0 || *minutes > day) {
+    return refuse(reply, "ERR usage: STARLING REPORT [MINUTES, 1 to 1440]");
+  }
+  return std::make_unique<OrderOperation>(
+      caller, [minutes = *minutes](const World& world, const node::Asker& asker) {
+        world.report(asker.answer, minutes);
+      });
+}
+
+std::unique_ptr<Operation> starling_reunite(Caller caller, Request& request, Reply& reply) {
+  const auto& address = request.arguments[2];
+  if (address.size() > core::limits::address_bytes_max || !address.contains(':')) {
+    return refuse(reply,
+                  "ERR invalid address: give HOST:PORT, where the other node listens for peers");
+  }
+  return std::make_unique<OrderOperation>(caller, [address](const World& world, node::Asker asker) {
+    world.submit(node::LocalReunite{std::move(asker), address, {}});
+  });
+}
+
+std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Reply& reply) {
+  // Without a directory, the caller copies the backup itself.
+  const auto folder = request.arguments.size() > 2 ? request.arguments[2] : core::Bytes{};
+  if (request.arguments.size() > 3 || (!folder.empty() && !folder.starts_with('/'))) {
+    return refuse(reply,
+                  "ERR a backup needs an absolute path of a directory that does not exist yet");
+  }
+  return std::make_unique<OrderOperation>(caller,
+                                          [folder](const World& world, const node::Asker& asker) {
+                                            world.back_up(asker.answer, folder);
+                                          });
+}
+
+Rows membership_rows() {
+  return {
+      {"starling|specify", 4, flag_admin | flag_operator | flags_steps, no_keys, "starling",
+       "0.1.0", "TEST or APPLY a document with rules for the fleet, or REMOVE the one with an id.",
+       starling_specify},
+      {"starling|report", -2, flag_readonly | flags_steps, no_keys, "starling", "0.1.0",
+       "Returns what this node has seen in the last MINUTES (default: a day), signed by it.",
+       starling_report},
+      {"starling|precedents", 2, flags_tells, no_keys, "starling", "0.1.0",
+       "Returns the conflict rules of the fleet with their history, and what is advised, as JSON.",
+       starling_precedents},
+      {"starling|precedent", -4, flag_admin | flag_operator | flags_steps, no_keys, "starling",
+       "0.1.0",
+       "DRAFT or ADD rule PREFIX p [PREFER member]... [AFTER key] [UNTIL ms], or REVOKE id.",
+       starling_precedent},
+      {"starling|forget", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
+       "0.1.0",
+       "NODE [EXPEL]: removes a member from the cluster for good, with EXPEL also if it is alive.",
+       starling_forget},
+      {"starling|invite", -2, flag_admin | flag_operator, no_keys, "starling", "0.1.0",
+       "[USES n] [SECONDS s]: returns an invitation with which hosts can join this cluster.",
+       starling_invite},
+      {"starling|join", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
+       "INVITATION [KEEPDATA]: joins the cluster of the member that made the invitation.",
+       starling_join},
+      {"starling|rotatekey", 2, flag_admin | flag_operator | flags_steps, no_keys, "starling",
+       "0.1.0", "Changes the key with which this node proves its id to others.",
+       starling_rotatekey},
+      {"starling|reunite", 3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
+       "0.1.0",
+       "HOST:PORT: connects to the node at this address, and joins its roster if it has another.",
+       starling_reunite},
+      {"starling|backup", -2, flag_admin | flag_operator | flags_steps, no_keys, "starling",
+       "0.1.0",
+       "[DIRECTORY]: copies the store into a new directory, or into one that the caller copies and "
+       "removes; returns its path.",
+       starling_backup},
+  };
+}
+
+}

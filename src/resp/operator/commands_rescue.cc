@@ -1,0 +1,200 @@
+// STARLING RESCUE LIST [AFTER next] [COUNT n] | LIST KEYS key … | APPLY (ALL | key …) | DISCARD
+// (ALL | key …): the records on the rescue list. The node handles a bounded chunk per call, so a
+// command may need several calls.
+//
+// As with DIFF: after STREAM ON each record is a reply of its own, the summary last. Otherwise the
+// reply is one array. LIST shows COUNT records in it, APPLY and DISCARD show the first hundred.
+
+#include <algorithm>
+#include <deque>
+#include <utility>
+
+#include "core/limits.h"
+#include "core/range.h"
+#include "figures/rescue_json.h"
+#include "resp/dispatch/commands.h"
+#include "resp/dispatch/operations.h"
+#include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+using Act = node::LocalRescue::Act;
+
+struct RescueOptions {
+  Act act = Act::list;
+  std::string name;  // The name of `act`.
+  std::deque<core::Range>
+      ranges;  // One range with all keys, or two for each named key: its root, then its elements.
+  bool names_keys = false;
+  std::size_t shown_max = core::limits::diff_entries_default;
+  std::size_t records_max = SIZE_MAX;  // LIST stops after so many records.
+};
+
+class RescueOperation final : public AskingOperation {
+ public:
+  RescueOperation(Caller caller, RescueOptions options)
+      : AskingOperation{caller},
+        options_{std::move(options)},
+        streams_{caller.session.streams},
+        names_{figures::names_of(service_.world.status())} {
+    summary_.act = options_.name;
+  }
+
+  void ask() override {
+    const auto left = options_.records_max - std::min(options_.records_max, looked_at_);
+    service_.world.submit(node::LocalRescue{asker_, options_.act, options_.ranges.front(), left});
+  }
+
+  std::size_t held_bytes() const override { return bytes_; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    auto* chunk = std::get_if<node::RescueChunk>(&answer);
+    if (chunk == nullptr) {
+      if (looked_at_ == 0 && !streams_) return fail(reply, trouble_of(answer));
+      summary_.trouble = trouble_of(answer);  // Earlier chunks are done; the summary counts them.
+      return finish(reply);
+    }
+    take(*chunk, reply);
+    const bool is_enough =
+        looked_at_ >= options_.records_max || (is_full() && options_.act == Act::list);
+    if (!chunk->rest.is_empty() && !is_enough) {
+      options_.ranges.front() = chunk->rest;
+      return Step::ask;
+    }
+    if (options_.act == Act::list && !chunk->rest.is_empty()) summary_.next = last_key_;
+    options_.ranges.pop_front();
+    return options_.ranges.empty() ? finish(reply) : Step::ask;
+  }
+
+ private:
+  // The reply should not grow further.
+  bool is_full() const { return 2 * bytes_ >= service_.settings.reply_bytes_max(); }
+
+  void take(const node::RescueChunk& chunk, Reply& reply) {
+    for (const auto& entry : chunk.entries) {
+      ++looked_at_;
+      last_key_ = std::max(last_key_, entry.key);
+      summary_.count(entry.outcome);
+      keep(figures::rescue_entry_json(entry, names_, clocks().common), reply);
+    }
+    if (options_.names_keys) note_if_not_listed(chunk, reply);
+    summary_.left = chunk.left;
+  }
+
+  void note_if_not_listed(const node::RescueChunk& chunk, Reply& reply) {
+    const auto& begin = options_.ranges.front().begin;
+    if (!core::is_element(begin)) unlisted_ = begin;
+    if (!chunk.entries.empty()) unlisted_.clear();
+    if (unlisted_.empty() || !core::is_element(begin) || !chunk.rest.is_empty()) return;
+    ++looked_at_;
+    ++summary_.not_listed;
+    keep(figures::not_rescued_json(unlisted_), reply);
+  }
+
+  void keep(std::string line, Reply& reply) {
+    if (streams_) return reply.bulk(line);
+    if (kept_.size() >= options_.shown_max || (is_full() && options_.act != Act::list)) return;
+    bytes_ += line.size() + sizeof(line);
+    kept_.push_back(std::move(line));
+  }
+
+  Step finish(Reply& reply) {
+    if (!streams_) {
+      reply.array(kept_.size() + 1);
+      for (const auto& line : kept_) reply.bulk(line);
+    }
+    reply.bulk(figures::rescue_summary_json(summary_));
+    return Step::done;
+  }
+
+  RescueOptions options_;
+  const bool streams_;
+  const figures::MemberNames names_;
+  figures::RescueSummary summary_;
+  std::vector<std::string> kept_;
+  std::size_t bytes_ = 0;  // Of these.
+  std::size_t looked_at_ = 0;
+  core::Bytes last_key_;
+  core::Bytes unlisted_;  // The present named key, while none of its records was found.
+};
+
+bool is_too_long(const std::string& key) { return key.size() > core::limits::key_bytes_max; }
+
+// Reads ALL, or keys, from the words at `first` and later. Returns an error text, or nothing.
+std::string_view read_keys(const Request& request, std::size_t first, RescueOptions& options) {
+  const auto& words = request.arguments;
+  if (words.size() == first) return texts::syntax;
+  if (first == 3 && words.size() == 4 && core::equals_ignoring_case(words[3], "all")) {
+    options.ranges = {core::all_keys()};
+    return {};
+  }
+  options.names_keys = true;
+  for (std::size_t at = first; at < words.size(); ++at) {
+    if (is_too_long(words[at])) return texts::key_too_large;
+    const auto key = request.key(at);
+    options.ranges.push_back({key, key + '\0'});
+    options.ranges.push_back(core::range_beginning(core::begin_of_elements(key)));
+  }
+  return {};
+}
+
+// Reads [AFTER next] [COUNT n], or KEYS key … Returns an error text, or nothing.
+std::string_view read_list(const Request& request, RescueOptions& options) {
+  const auto& words = request.arguments;
+  if (words.size() > 3 && core::equals_ignoring_case(words[3], "keys")) {
+    return read_keys(request, 4, options);
+  }
+  auto range = core::all_keys();
+  options.records_max = core::limits::diff_entries_default;
+  for (std::size_t at = 3; at < words.size(); at += 2) {
+    if (at + 1 == words.size()) return texts::syntax;
+    const auto& value = words[at + 1];
+    if (core::equals_ignoring_case(words[at], "after")) {
+      if (!core::is_encoded_key(value)) return texts::invalid_cursor;
+      range.begin = value + '\0';
+    } else if (core::equals_ignoring_case(words[at], "count")) {
+      const auto count = parse_unsigned(value);
+      if (!count || *count == 0) return texts::not_an_integer;
+      options.records_max = std::min<std::size_t>(*count, core::limits::diff_entries_max);
+    } else {
+      return texts::syntax;
+    }
+  }
+  options.shown_max = options.records_max;
+  options.ranges = {range};
+  return {};
+}
+
+}
+
+std::unique_ptr<Operation> starling_rescue(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  RescueOptions options;
+  std::string_view wrong = texts::syntax;
+  if (core::equals_ignoring_case(words[2], "list")) {
+    options.name = "list";
+    wrong = read_list(request, options);
+  } else if (core::equals_ignoring_case(words[2], "apply")) {
+    options.act = Act::apply;
+    options.name = "apply";
+    wrong = read_keys(request, 3, options);
+  } else if (core::equals_ignoring_case(words[2], "discard")) {
+    options.act = Act::discard;
+    options.name = "discard";
+    wrong = read_keys(request, 3, options);
+  }
+  if (!wrong.empty()) return refuse(reply, wrong);
+  return std::make_unique<RescueOperation>(caller, std::move(options));
+}
+
+Rows rescue_rows() {
+  return {
+      {"starling|rescue", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
+       "0.1.0", "Records set aside: LIST [AFTER next] [COUNT n], APPLY or DISCARD (ALL | keys).",
+       starling_rescue},
+  };
+}
+
+}

@@ -1,0 +1,313 @@
+// STARLING: commands that Redis does not have. The program `starling` uses them, and any Redis
+// client can.
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/limits.h"
+#include "figures/json.h"
+#include "figures/rules_json.h"
+#include "resp/dispatch/commands.h"
+#include "resp/dispatch/operations.h"
+#include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+struct Topic {
+  std::string_view name;
+  std::vector<std::string_view> lines;
+};
+
+const std::vector<Topic>& topics() {
+  static const std::vector<Topic> all = {
+      {"counters",
+       {"Increments of all nodes add up, also after a cut: INCR, HINCRBY, ZINCRBY and their kin.",
+        "SET, DEL and other writes of the number replace the increments that their node has seen.",
+        "So GETSET hits 0 on one node collects each increment exactly once. The reply of an",
+        "increment is the sum that this node knows: it is no unique number among nodes."}},
+      {"types",
+       {"The types are string, hash, set and sorted set. Each field or member is merged by itself:",
+        "of two concurrent writes the one with the larger stamp is kept. Lists, streams, bitmaps",
+        "and HyperLogLogs are not supported, because they need merge rules of their own."}}};
+  return all;
+}
+
+struct CompareOptions {
+  std::string from;  // Empty: this node.
+  std::string peer;
+  core::Range range = core::all_keys();  // The present one.
+  std::size_t entries_max = core::limits::diff_entries_default;
+};
+
+void add_figures(node::CompareSummary& sum, const node::CompareSummary& earlier) {
+  sum.ranges_compared += earlier.ranges_compared;
+  sum.leaves_differ += earlier.leaves_differ;
+  sum.keys_differ += earlier.keys_differ;
+  sum.in_flight += earlier.in_flight;
+  sum.bytes_sent += earlier.bytes_sent;
+  sum.bytes_received += earlier.bytes_received;
+  sum.round_trips += earlier.round_trips;
+  sum.took += earlier.took;
+}
+
+// When the session streams, each entry is a reply of its own. Otherwise the reply is one array with
+// at most `entries_max` entries and the summary. The elements of a range of keys lie in another
+// range, which is compared next.
+class CompareOperation final : public AskingOperation {
+ public:
+  CompareOperation(Caller caller, CompareOptions options)
+      : AskingOperation{caller}, options_{std::move(options)}, streams_{caller.session.streams} {
+    names_ = figures::names_of(service_.world.status());
+  }
+
+  void ask() override {
+    service_.world.submit(node::LocalCompare{asker_, options_.peer, options_.range, options_.from});
+  }
+
+  std::size_t held_bytes() const override { return bytes_; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    if (const auto* entry = std::get_if<node::CompareEntry>(&answer)) {
+      if (entries_++ < options_.entries_max) keep(*entry, reply);
+      return Step::wait;
+    }
+    auto* summary = std::get_if<node::CompareSummary>(&answer);
+    if (summary == nullptr) return fail(reply, trouble_of(answer));
+    if (of_roots_) {
+      add_figures(*summary, *of_roots_);
+    } else if (summary->trouble.empty() && options_.range != core::all_keys()) {
+      of_roots_ = *summary;
+      options_.range = core::elements_of(options_.range);
+      return Step::ask;
+    }
+    if (bytes_ > service_.settings.reply_bytes_max()) return fail(reply, texts::reply_too_large);
+    if (!streams_) {
+      reply.array(kept_.size() + 1);
+      for (const auto& line : kept_) reply.bulk(line);
+    }
+    reply.bulk(figures::compare_summary_json(*summary));
+    return Step::done;
+  }
+
+ private:
+  void keep(const node::CompareEntry& entry, Reply& reply) {
+    auto line = figures::compare_entry_json(entry, names_, clocks().common);
+    if (streams_) return reply.bulk(line);
+    // Beyond the limit the reply will be an error, so the entries are not needed.
+    if (bytes_ > service_.settings.reply_bytes_max()) return kept_.clear();
+    bytes_ += line.size() + sizeof(line);
+    kept_.push_back(std::move(line));
+  }
+
+  CompareOptions options_;
+  std::optional<node::CompareSummary> of_roots_;
+  const bool streams_;
+  figures::MemberNames names_;
+  std::vector<std::string> kept_;
+  std::size_t bytes_ = 0;  // Of these.
+  std::size_t entries_ = 0;
+};
+
+class AdminOperation final : public AskingOperation {
+ public:
+  AdminOperation(Caller caller, node::LocalAdmin::Act act) : AskingOperation{caller}, act_{act} {}
+
+  void ask() override { service_.world.submit(node::LocalAdmin{asker_, act_}); }
+
+  std::size_t held_bytes() const override { return sizeof *this; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    if (const auto* adopted = std::get_if<node::Adopted>(&answer)) {
+      reply.bulk(figures::adopted_json(*adopted));
+    } else if (std::holds_alternative<node::Done>(answer)) {
+      reply.ok();
+    } else {
+      return fail(reply, trouble_of(answer));
+    }
+    return Step::done;
+  }
+
+ private:
+  const node::LocalAdmin::Act act_;
+};
+
+// Reads one or two names of members, and options, in any order. None: an error has been written.
+std::optional<CompareOptions> parse_compare(const Caller& caller, const Arguments& words,
+                                            Reply& reply) {
+  CompareOptions options;
+  if (caller.session.streams) options.entries_max = SIZE_MAX;
+  std::vector<std::string> sides;
+  for (std::size_t at = 2; at < words.size(); ++at) {
+    const bool has_value = at + 1 < words.size();
+    if (has_value && core::equals_ignoring_case(words[at], "prefix")) {
+      const auto& prefix = words[++at];
+      if (prefix.size() > core::limits::key_bytes_max) {
+        reply.error(texts::key_too_large);
+        return std::nullopt;
+      }
+      options.range = core::range_of_prefix(prefix, caller.session.database);
+    } else if (has_value && core::equals_ignoring_case(words[at], "limit")) {
+      const auto limit = parse_unsigned(words[++at]);
+      if (!limit) {
+        reply.error(texts::not_an_integer);
+        return std::nullopt;
+      }
+      options.entries_max = caller.session.streams
+                                ? *limit
+                                : std::min<std::size_t>(*limit, core::limits::diff_entries_max);
+    } else if (has_value && core::equals_ignoring_case(words[at], "from")) {
+      options.from = words[++at];
+    } else {
+      sides.push_back(words[at]);
+    }
+  }
+  if (options.from.empty() && sides.size() == 2) {
+    options.from = std::move(sides.front());
+    sides.erase(sides.begin());
+  }
+  if (sides.size() != 1) {
+    reply.error(texts::syntax);
+    return std::nullopt;
+  }
+  options.peer = sides.back();
+  return options;
+}
+
+}
+
+void starling_help(Caller caller, const Request& request, Reply& reply) {
+  if (request.arguments.size() == 2) return container_help(caller, request, reply);
+  for (const auto& topic : topics()) {
+    if (!core::equals_ignoring_case(request.arguments[2], topic.name)) continue;
+    reply.array(topic.lines.size());
+    for (const auto line : topic.lines) reply.simple(line);
+    return;
+  }
+  reply.error("ERR unknown help topic; the topics are: counters, types");
+}
+
+void starling_status(Caller caller, const Request&, Reply& reply) {
+  reply.bulk(figures::status_json(caller.service.world.measure()));
+}
+
+void starling_monitor(Caller caller, const Request&, Reply& reply) {
+  reply.bulk(caller.service.world.monitor());
+}
+
+void starling_history(Caller caller, const Request&, Reply& reply) {
+  reply.bulk(caller.service.world.history());
+}
+
+void starling_spec(Caller caller, const Request& request, Reply& reply) {
+  const auto& what = request.arguments[2];
+  if (core::equals_ignoring_case(what, "list")) return reply.bulk(caller.service.world.rules());
+  if (core::equals_ignoring_case(what, "checks")) return reply.bulk(figures::checks_json());
+  reply.error(texts::syntax);
+}
+
+void starling_figures(Caller caller, const Request&, Reply& reply) {
+  reply.bulk(figures::figures_json(caller.service.world.measure()));
+}
+
+void starling_members(Caller caller, const Request&, Reply& reply) {
+  reply.bulk(figures::members_json(caller.service.world.status()));
+}
+
+void starling_check(Caller caller, const Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const bool is_for_any = words.size() == 3 && core::equals_ignoring_case(words[2], "any");
+  if (words.size() > 2 && !is_for_any) return reply.error(texts::syntax);
+  const auto status = caller.service.world.status();
+  // A client asks again until all members are equal. In a large cluster that keeps every member
+  // busy. So a client that needs only one equal member says ANY.
+  if (!is_for_any || !status.is_large) caller.service.world.submit(node::AwaitEquality{});
+  reply.bulk(figures::check_json(status));
+}
+
+void starling_ack(Caller caller, const Request& request, Reply& reply) {
+  const bool is_durable = core::equals_ignoring_case(request.arguments[2], "durable");
+  if (!is_durable && !core::equals_ignoring_case(request.arguments[2], "fast")) {
+    return reply.error(texts::syntax);
+  }
+  caller.session.ack = is_durable ? node::Ack::durable : node::Ack::fast;
+  reply.ok();
+}
+
+void starling_stream(Caller caller, const Request& request, Reply& reply) {
+  const bool is_on = core::equals_ignoring_case(request.arguments[2], "on");
+  if (!is_on && !core::equals_ignoring_case(request.arguments[2], "off")) {
+    return reply.error(texts::syntax);
+  }
+  caller.session.streams = is_on;
+  reply.ok();
+}
+
+std::unique_ptr<Operation> starling_diff(Caller caller, Request& request, Reply& reply) {
+  auto options = parse_compare(caller, request.arguments, reply);
+  if (!options) return nullptr;
+  return std::make_unique<CompareOperation>(caller, *std::move(options));
+}
+
+std::unique_ptr<Operation> starling_freeze(Caller caller, Request&, Reply&) {
+  return std::make_unique<AdminOperation>(caller, node::LocalAdmin::Act::freeze);
+}
+
+std::unique_ptr<Operation> starling_thaw(Caller caller, Request&, Reply&) {
+  return std::make_unique<AdminOperation>(caller, node::LocalAdmin::Act::thaw);
+}
+
+// Requires the word YES, so that nobody declares a node complete by mistake.
+std::unique_ptr<Operation> starling_adopt(Caller caller, Request& request, Reply& reply) {
+  if (!core::equals_ignoring_case(request.arguments[2], "yes")) return refuse(reply, texts::syntax);
+  return std::make_unique<AdminOperation>(caller, node::LocalAdmin::Act::adopt);
+}
+
+Rows starling_rows() {
+  return {
+      {"starling", -2, flag_container, no_keys, "starling", "0.1.0",
+       "Commands about this node and its peers."},
+      {"starling|help", -2, flags_anytime, no_keys, "starling", "0.1.0",
+       "Lists the subcommands, or explains a topic: counters, types.", starling_help},
+      {"starling|status", 2, flags_tells, no_keys, "starling", "0.1.0",
+       "Returns the state of this node, as JSON.", starling_status},
+      {"starling|figures", 2, flags_tells, no_keys, "starling", "0.1.0",
+       "Returns every figure that this node measures, as JSON, with its unit and meaning.",
+       starling_figures},
+      {"starling|monitor", 2, flags_tells, no_keys, "starling", "0.1.0",
+       "Returns what starling top shows: figures, members that need attention, differences, as "
+       "JSON.",
+       starling_monitor},
+      {"starling|history", 2, flags_tells, no_keys, "starling", "0.1.0",
+       "Returns some figures of each minute of the last 24 hours, as JSON.", starling_history},
+      {"starling|spec", 3, flags_tells, no_keys, "starling", "0.1.0",
+       "LIST: the rules of the fleet and which members keep them, as JSON. CHECKS: all checks.",
+       starling_spec},
+      {"starling|members", 2, flags_tells, no_keys, "starling", "0.1.0",
+       "Returns the members, as JSON.", starling_members},
+      {"starling|check", -2, flags_tells, no_keys, "starling", "0.1.0",
+       "[ANY]: whether all members hold equal data, as JSON. ANY: asks only neighbours.",
+       starling_check},
+      {"starling|ack", 3, flags_anytime, no_keys, "starling", "0.1.0",
+       "Sets when writes of this connection are answered: FAST or DURABLE (after a sync).",
+       starling_ack},
+      {"starling|stream", 3, flags_anytime | flag_no_multi, no_keys, "starling", "0.1.0",
+       "ON: DIFF and RESCUE send one reply per entry, the last of type summary. OFF: one array.",
+       starling_stream},
+      {"starling|diff", -3, flag_readonly | flags_steps, no_keys, "starling", "0.1.0",
+       "Compares node A (default: this one) with B: [FROM A] [PREFIX p] [LIMIT n] B.",
+       starling_diff},
+      {"starling|adopt", 3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
+       "YES: declares the data of this node complete, when no complete member is left.",
+       starling_adopt},
+      {"starling|freeze", 2, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
+       "Stops replication on this node (repair and rumours) until THAW.", starling_freeze},
+      {"starling|thaw", 2, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
+       "Resumes replication after FREEZE.", starling_thaw},
+  };
+}
+
+}

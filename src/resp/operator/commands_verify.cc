@@ -1,0 +1,91 @@
+// STARLING VERIFY cursor [PREFIX p] [REPAIR]: reads and checks the stored records, in steps like
+// SCAN. The reply is one JSON object; its cursor is 0 at the end. Each step takes the same PREFIX.
+
+#include <utility>
+
+#include "core/limits.h"
+#include "figures/json.h"
+#include "resp/dispatch/commands.h"
+#include "resp/dispatch/operations.h"
+#include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+class VerifyOperation final : public AskingOperation {
+ public:
+  // `keys`: what the whole check is about. `range`: what is left of its present stage.
+  VerifyOperation(Caller caller, core::Range keys, core::Range range, bool repairs)
+      : AskingOperation{caller},
+        keys_{std::move(keys)},
+        range_{std::move(range)},
+        repairs_{repairs} {}
+
+  void ask() override { service_.world.submit(node::LocalVerify{asker_, range_, repairs_}); }
+
+  std::size_t held_bytes() const override { return sizeof *this; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    const auto* found = std::get_if<node::Verified>(&answer);
+    if (found == nullptr) return fail(reply, trouble_of(answer));
+    const auto rest = found->rest.is_empty() ? next_stage() : found->rest;
+    const auto cursor = rest.is_empty() ? 0 : service_.cursors.remember(rest);
+    reply.bulk(figures::verified_json(*found, cursor));
+    return Step::done;
+  }
+
+ private:
+  // After the roots of the keys come their elements, then their entries of the directory.
+  core::Range next_stage() const {
+    const auto status = service_.world.status();
+    const bool has_elements = status.live_records[core::elements] + status.directory_entries > 0;
+    if (!has_elements || core::is_derived(range_.begin)) return {};
+    if (keys_ == core::all_keys()) return core::directory_of(core::all_databases());
+    return range_.end == keys_.end ? core::elements_of(keys_) : core::directory_of(keys_);
+  }
+
+  const core::Range keys_;
+  const core::Range range_;
+  const bool repairs_;
+};
+
+}
+
+std::unique_ptr<Operation> starling_verify(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  auto range = core::all_keys();
+  bool repairs = false;
+  std::string_view wrong;
+  for (std::size_t at = 3; at < words.size() && wrong.empty(); ++at) {
+    if (core::equals_ignoring_case(words[at], "repair")) {
+      repairs = true;
+    } else if (core::equals_ignoring_case(words[at], "prefix") && at + 1 < words.size()) {
+      const auto& prefix = words[++at];
+      if (prefix.size() > core::limits::key_bytes_max) wrong = texts::key_too_large;
+      range = core::range_of_prefix(prefix, request.database);
+    } else {
+      wrong = texts::syntax;
+    }
+  }
+  auto keys = range;
+  const auto cursor = parse_unsigned(words[2]);
+  if (wrong.empty() && !cursor) wrong = texts::invalid_cursor;
+  if (wrong.empty() && *cursor != 0) {
+    const auto rest = caller.service.cursors.find(*cursor);
+    if (!rest) wrong = texts::invalid_cursor;
+    if (rest) range = *rest;
+  }
+  if (!wrong.empty()) return refuse(reply, wrong);
+  return std::make_unique<VerifyOperation>(caller, std::move(keys), std::move(range), repairs);
+}
+
+Rows verify_rows() {
+  return {
+      {"starling|verify", -3, flag_admin | flags_steps, no_keys, "starling", "0.1.0",
+       "Reads and checks the stored records, in steps: CURSOR [PREFIX p] [REPAIR].",
+       starling_verify},
+  };
+}
+
+}

@@ -1,0 +1,81 @@
+// Questions to all members. STARLING WHY key [type element] shows what each holds for one key, or
+// for one of its fields or members. STARLING SURVEY shows some figures of each.
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "figures/json.h"
+#include "resp/dispatch/commands.h"
+#include "resp/dispatch/operations.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+class WhyOperation final : public AskingOperation {
+ public:
+  WhyOperation(Caller caller, core::Bytes key) : AskingOperation{caller}, key_{std::move(key)} {}
+
+  void ask() override { service_.world.submit(node::LocalWhy{asker_, key_}); }
+
+  std::size_t held_bytes() const override { return sizeof *this; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    const auto* report = std::get_if<node::WhyReport>(&answer);
+    if (report == nullptr) return fail(reply, trouble_of(answer));
+    reply.bulk(figures::why_json(*report, figures::names_of(service_.world.status()), clocks()));
+    return Step::done;
+  }
+
+ private:
+  const core::Bytes key_;  // Encoded.
+};
+
+class SurveyOperation final : public AskingOperation {
+ public:
+  explicit SurveyOperation(Caller caller) : AskingOperation{caller} {}
+
+  void ask() override { service_.world.submit(node::LocalSurvey{asker_}); }
+
+  std::size_t held_bytes() const override { return sizeof *this; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    const auto* report = std::get_if<node::FiguresReport>(&answer);
+    if (report == nullptr) return fail(reply, trouble_of(answer));
+    reply.bulk(figures::survey_json(*report, figures::names_of(service_.world.status())));
+    return Step::done;
+  }
+};
+
+std::unique_ptr<Operation> starling_survey(Caller caller, Request&, Reply&) {
+  return std::make_unique<SurveyOperation>(caller);
+}
+
+}
+
+std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& reply) {
+  const auto& key = request.arguments[2];
+  if (key.size() > core::limits::key_bytes_max) return refuse(reply, texts::key_too_large);
+  const auto& words = request.arguments;
+  if (words.size() == 3) return std::make_unique<WhyOperation>(caller, request.key(2));
+  for (const auto type : {types::Type::hash, types::Type::set, types::Type::zset}) {
+    if (words.size() != 5 || !core::equals_ignoring_case(words[3], types::name_of(type))) continue;
+    return std::make_unique<WhyOperation>(
+        caller, types::element_key(request.key(2), types::kind_of(type), words[4]));
+  }
+  return refuse(reply, texts::syntax);
+}
+
+Rows why_rows() {
+  return {
+      {"starling|why", -3, flag_readonly | flags_steps, after_subcommand, "starling", "0.1.0",
+       "Returns what every member holds, which record wins and why, as JSON: key [type element].",
+       starling_why},
+      {"starling|survey", 2, flag_readonly | flags_steps, no_keys, "starling", "0.1.0",
+       "Asks every member for its keys, tombstones, conflicts, disk, lag and uptime, as JSON.",
+       starling_survey},
+  };
+}
+
+}

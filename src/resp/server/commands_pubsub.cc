@@ -1,0 +1,183 @@
+// Messages between applications: SUBSCRIBE, PUBLISH and their kin. A message reaches the
+// subscribers of this node, and of all members that are linked now
+// (node/replication/publications.h).
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "core/limits.h"
+#include "resp/dispatch/commands.h"
+#include "resp/protocol/glob.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+using Kind = Subscriptions::Kind;
+
+struct Words {
+  Kind kind;
+  std::string_view subscribed;
+  std::string_view unsubscribed;
+};
+constexpr Words words_of_kinds[] = {{Kind::channel, "subscribe", "unsubscribe"},
+                                    {Kind::pattern, "psubscribe", "punsubscribe"},
+                                    {Kind::shard_channel, "ssubscribe", "sunsubscribe"}};
+
+const Words& words_of(const Request& request) {
+  const auto is_meant = [&](const Words& words) {
+    return words.subscribed == request.command->name || words.unsubscribed == request.command->name;
+  };
+  return *std::ranges::find_if(words_of_kinds, is_meant);
+}
+
+void tell_count(Caller caller, Reply& reply, std::string_view what, const core::Bytes* name,
+                Kind kind) {
+  reply.push(3);
+  reply.bulk(what);
+  name == nullptr ? reply.null() : reply.bulk(*name);
+  const auto& session = caller.session;
+  reply.integer(static_cast<std::int64_t>(caller.service.subscriptions.count(session.id, kind)));
+}
+
+void note_subscriptions(Caller caller) {
+  const auto& subscriptions = caller.service.subscriptions;
+  const auto id = caller.session.id;
+  caller.session.subscriptions =
+      subscriptions.count(id, Kind::channel) + subscriptions.count(id, Kind::shard_channel);
+  caller.service.tell_interest();
+}
+
+std::span<const core::Bytes> names_in(const Request& request, std::size_t first) {
+  return std::span{request.arguments}.subspan(first);
+}
+
+}
+
+void subscribe(Caller caller, const Request& request, Reply& reply) {
+  const auto& [kind, subscribed, unsubscribed] = words_of(request);
+  auto& subscriptions = caller.service.subscriptions;
+  for (const auto& name : names_in(request, 1)) {
+    const auto bytes_max =
+        kind == Kind::pattern ? core::limits::pattern_bytes_max : core::limits::key_bytes_max;
+    if (name.size() > bytes_max) {
+      reply.error("ERR the name is too long: it may have " + std::to_string(bytes_max) + " bytes");
+    } else if (!subscriptions.names_of(caller.session.id, kind).contains(name) &&
+               !subscriptions.has_room(caller.session.id, kind)) {
+      reply.error("ERR too many subscriptions");
+    } else {
+      subscriptions.add(caller.session.id, kind, name);
+      tell_count(caller, reply, subscribed, &name, kind);
+    }
+  }
+  note_subscriptions(caller);
+}
+
+void unsubscribe(Caller caller, const Request& request, Reply& reply) {
+  const auto& [kind, subscribed, unsubscribed] = words_of(request);
+  auto& subscriptions = caller.service.subscriptions;
+  const auto& all = subscriptions.names_of(caller.session.id, kind);
+  std::vector<core::Bytes> names{all.begin(), all.end()};
+  if (request.arguments.size() > 1) {
+    const auto named = names_in(request, 1);
+    names.assign(named.begin(), named.end());
+  }
+  for (const auto& name : names) {
+    subscriptions.remove(caller.session.id, kind, name);
+    tell_count(caller, reply, unsubscribed, &name, kind);
+  }
+  if (names.empty()) tell_count(caller, reply, unsubscribed, nullptr, kind);
+  note_subscriptions(caller);
+}
+
+void publish(DataCall& call) {
+  const auto& channel = call.argument(1);
+  const auto& text = call.argument(2);
+  if (channel.size() + text.size() > core::limits::publication_bytes_max) {
+    return call.reply.error("ERR the message is too large: with its channel it may have " +
+                            std::to_string(core::limits::publication_bytes_max) + " bytes");
+  }
+  const bool is_shard = call.request.command->name == "spublish";
+  const auto heard = call.service.subscriptions.hold(is_shard ? Kind::shard_channel : Kind::channel,
+                                                     channel, text);
+  if (!heard) return call.reply.error(texts::too_many_messages);
+  call.reply.integer(static_cast<std::int64_t>(*heard));
+}
+
+void pubsub_channels(Caller caller, const Request& request, Reply& reply) {
+  if (request.arguments.size() > 3) return reply.error(texts::wrong_arity(request.command->name));
+  const core::Bytes all = "*";
+  const auto& pattern = request.arguments.size() == 3 ? request.arguments[2] : all;
+  if (pattern.size() > core::limits::pattern_bytes_max) {
+    return reply.error(texts::pattern_too_long);
+  }
+  const bool is_shard = request.command->name == "pubsub|shardchannels";
+  const auto& listeners =
+      caller.service.subscriptions.listeners(is_shard ? Kind::shard_channel : Kind::channel);
+  const auto steps = pattern.size() + core::limits::match_steps_max / (listeners.size() + 1);
+  std::vector<core::BytesView> names;
+  for (const auto& [name, audience] : listeners) {
+    const auto is_match = matches_glob_within(pattern, name, steps + 2 * name.size());
+    if (!is_match) return reply.error("ERR the pattern takes too long to compare");
+    if (*is_match) names.push_back(name);
+  }
+  reply.array(names.size());
+  for (const auto name : names) reply.bulk(name);
+}
+
+void pubsub_numsub(Caller caller, const Request& request, Reply& reply) {
+  const bool is_shard = request.command->name == "pubsub|shardnumsub";
+  const auto& listeners =
+      caller.service.subscriptions.listeners(is_shard ? Kind::shard_channel : Kind::channel);
+  const auto names = names_in(request, 2);
+  reply.array(2 * names.size());
+  for (const auto& name : names) {
+    const auto found = listeners.find(name);
+    reply.bulk(name);
+    reply.integer(found == listeners.end() ? 0 : std::ssize(found->second->clients));
+  }
+}
+
+void pubsub_numpat(Caller caller, const Request&, Reply& reply) {
+  reply.integer(std::ssize(caller.service.subscriptions.listeners(Kind::pattern)));
+}
+
+Rows pubsub_rows() {
+  return {
+      {"subscribe", -2, flags_listens, no_keys, "pubsub", "2.0.0",
+       "Listens to messages on channels.", subscribe},
+      {"psubscribe", -2, flags_listens, no_keys, "pubsub", "2.0.0",
+       "Listens to messages on all channels that match a pattern.", subscribe},
+      {"ssubscribe", -2, flags_listens, no_keys, "pubsub", "7.0.0",
+       "Listens to messages of SPUBLISH.", subscribe},
+      {"unsubscribe", -1, flags_listens, no_keys, "pubsub", "2.0.0",
+       "Listens no more to these channels, or to any.", unsubscribe},
+      {"punsubscribe", -1, flags_listens, no_keys, "pubsub", "2.0.0",
+       "Listens no more to these patterns, or to any.", unsubscribe},
+      {"sunsubscribe", -1, flags_listens, no_keys, "pubsub", "7.0.0",
+       "Listens no more to these channels of SPUBLISH, or to any.", unsubscribe},
+      {"publish", 3, flags_publishes, no_keys, "pubsub", "2.0.0",
+       "Sends a message to the subscribers of all linked members; returns those of this node.",
+       publish},
+      {"spublish", 3, flags_publishes, no_keys, "pubsub", "7.0.0",
+       "The same, for subscribers of SSUBSCRIBE.", publish},
+      {"pubsub", -2, flag_container, no_keys, "pubsub", "2.8.0",
+       "What the clients of this node listen to."},
+      {"pubsub|channels", -2, flags_anytime, no_keys, "pubsub", "2.8.0",
+       "Returns the channels that have subscribers, and match a pattern.", pubsub_channels},
+      {"pubsub|numsub", -2, flags_anytime, no_keys, "pubsub", "2.8.0",
+       "Returns the number of subscribers of each channel.", pubsub_numsub},
+      {"pubsub|numpat", 2, flags_anytime, no_keys, "pubsub", "2.8.0",
+       "Returns the number of patterns.", pubsub_numpat},
+      {"pubsub|shardchannels", -2, flags_anytime, no_keys, "pubsub", "7.0.0",
+       "As CHANNELS, for SSUBSCRIBE.", pubsub_channels},
+      {"pubsub|shardnumsub", -2, flags_anytime, no_keys, "pubsub", "7.0.0",
+       "As NUMSUB, for SSUBSCRIBE.", pubsub_numsub},
+      {"pubsub|help", 2, flags_anytime, no_keys, "pubsub", "6.2.0", "Lists the subcommands.",
+       container_help},
+  };
+}
+
+}

@@ -1,0 +1,225 @@
+// EVAL and its kin. A script calls the same handlers as clients do, on the records of one call to
+// the node. So it is atomic on this node, and what it writes replicates as records.
+
+#include <algorithm>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "core/limits.h"
+#include "resp/dispatch/command_table.h"
+#include "resp/dispatch/commands.h"
+#include "resp/dispatch/operations.h"
+#include "resp/dispatch/run.h"
+#include "resp/lua/script_engine.h"
+#include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+// Of a script, for a command and for each of its keys: a microsecond.
+constexpr std::uint64_t steps_of_command = 100;
+constexpr std::uint64_t steps_of_row = 8;  // For each element that a command uses.
+
+constexpr std::string_view no_script = "NOSCRIPT No matching script. Please use EVAL.";
+
+// Commands that a script may call although they do not work on records. They get a session of their
+// own, because the client may have disconnected.
+constexpr std::string_view callable[] = {"ping", "echo", "select", "time"};
+
+class CommandsOfScript final : public ScriptCommands {
+ public:
+  CommandsOfScript(DataCall& call, bool may_write)
+      : call_{call}, may_write_{may_write}, seeds_{~call.seed()} {
+    session_.database = call.request.database;
+  }
+
+  std::optional<std::string> run(Arguments arguments, Reply& reply, std::uint64_t& steps) override {
+    steps += steps_of_command;
+    const auto* command = find_command(arguments[0]);
+    if (command != nullptr && command->has(flag_container) && arguments.size() > 1) {
+      command = find_command(std::string{command->name} + "|" + arguments[1]);
+    }
+    session_.protocol = reply.protocol();
+    Request request{command,           std::move(arguments),
+                    reply.protocol(),  call_.request.value_bytes_max,
+                    session_.database, seeds_.next() | 1};
+    if (const auto complaint = complaint_about_call(request); !complaint.empty()) {
+      reply.error(complaint);
+      return std::nullopt;
+    }
+    if (command->name == "wait") {  // No peer can have what a script writes before it has ended.
+      reply.integer(0);
+      return std::nullopt;
+    }
+    if (const auto* const immediate = std::get_if<ImmediateHandler>(&command->handler)) {
+      (*immediate)(Caller{call_.service, session_}, request, reply);
+      return std::nullopt;
+    }
+    std::vector<core::Bytes> keys;
+    add_keys(request, keys);
+    steps += steps_of_command * keys.size();
+    if (!add_all(keys)) return "";
+    const auto rows = call_.records.rows_used();
+    const bool fits = resp::run(request, call_.records, call_.service, reply);
+    steps += steps_of_row * (call_.records.rows_used() - rows);
+    if (call_.records.lacks_records()) return "";
+    if (!fits) return why_stopped(reply.view());
+    const auto bytes_max = call_.service.settings.call_bytes_max();
+    if (call_.records.bytes_to_write() <= bytes_max) return std::nullopt;
+    return texts::script_writes_too_much(bytes_max);
+  }
+
+  // False: some must be read first.
+  bool add_all(std::span<const core::Bytes> keys) {
+    for (const auto& key : keys) call_.records.add_key(key);
+    return !call_.records.lacks_records();
+  }
+
+ private:
+  std::string complaint_about_call(const Request& request) const {
+    const auto* const command = request.command;
+    if (command == nullptr) {
+      return refusal_or(request, "ERR Unknown Redis command called from script");
+    }
+    if (!command->takes(request.arguments.size())) {
+      return "ERR Wrong number of args calling Redis command from script";
+    }
+    if (command->name == "wait") return {};
+    const auto* const immediate = std::get_if<ImmediateHandler>(&command->handler);
+    const bool is_callable = immediate != nullptr
+                                 ? std::ranges::contains(callable, command->name)
+                                 : std::holds_alternative<DataHandler>(command->handler);
+    if (!is_callable || command->has(flag_script)) {
+      return "ERR This Redis command is not allowed from script";
+    }
+    if (auto too_large = size_complaint(request); !too_large.empty()) return too_large;
+    if (command->has(flag_readonly) || immediate != nullptr) return {};
+    if (!may_write_) return "ERR Write commands are not allowed from read-only scripts.";
+    if (!command->has(flag_write)) return {};  // PUBLISH.
+    const auto refused = call_.records.refusal(command->needs_room());
+    return refused ? text_of(*refused) : std::string{};
+  }
+
+  // `error`: the encoded reply of a command that has reached a limit.
+  std::string why_stopped(core::BytesView error) const {
+    const auto text = error.substr(1, error.find('\r') - 1);
+    if (!text.starts_with(texts::reply_too_large)) return std::string{text};
+    return texts::script_memory(call_.service.settings.script_bytes_max());
+  }
+
+  // Why Starling has no such command, if it is one of Redis.
+  static std::string refusal_or(const Request& request, std::string text) {
+    auto complaint = complaint_about(request.arguments);
+    return complaint.starts_with("ERR unknown command") ? std::move(text) : std::move(complaint);
+  }
+
+  DataCall& call_;
+  bool may_write_;
+  core::Prng seeds_;  // For the commands.
+  Session session_;
+};
+
+// The number of keys in a call; none: an error has been written.
+std::optional<std::size_t> parse_key_count(DataCall& call) {
+  const auto count = parse_integer(call.argument(2));
+  const auto behind = static_cast<std::int64_t>(call.arguments()) - 3;
+  if (!count) {
+    call.reply.error(texts::not_an_integer);
+  } else if (*count > behind) {
+    call.reply.error(texts::numkeys_too_large);
+  } else if (*count < 0) {
+    call.reply.error("ERR Number of keys can't be negative");
+  } else {
+    return static_cast<std::size_t>(*count);
+  }
+  return std::nullopt;
+}
+
+void run_script(DataCall& call, core::BytesView name, std::size_t key_count) {
+  auto& engine = call.service.scripts();
+  if (!engine.has(name)) return call.reply.error(no_script);
+  const std::span behind{call.request.arguments.begin() + 3, call.request.arguments.end()};
+  const auto keys = behind.first(key_count);
+  CommandsOfScript commands{call,
+                            call.request.command->has(flag_write) && !engine.only_reads(name)};
+  // Records on disk are read at the same time, not one after the other.
+  std::vector<core::Bytes> encoded;
+  for (const auto& key : keys.first(std::min(keys.size(), core::limits::slice_keys))) {
+    if (key.size() > core::limits::key_bytes_max) continue;
+    encoded.push_back(core::encode_key(key, call.request.database));
+  }
+  if (!commands.add_all(encoded)) return;
+  const auto end =
+      engine.run(name, keys, behind.subspan(keys.size()), call.seed(), commands, call.reply);
+  call.service.script_steps += engine.steps();
+  call.is_stopped = end == ScriptEngine::End::stopped && !call.records.lacks_records();
+}
+
+}
+
+void eval(DataCall& call) {
+  const auto key_count = parse_key_count(call);
+  if (!key_count) return;
+  const auto name = call.service.scripts().load(call.argument(1));
+  if (!name) return call.reply.error(name.error());
+  run_script(call, *name, *key_count);
+}
+
+void evalsha(DataCall& call) {
+  if (const auto key_count = parse_key_count(call)) run_script(call, call.argument(1), *key_count);
+}
+
+void script_load(Caller caller, const Request& request, Reply& reply) {
+  const auto name = caller.service.scripts().load(request.arguments[2]);
+  name ? reply.bulk(*name) : reply.error(name.error());
+}
+
+void script_exists(Caller caller, const Request& request, Reply& reply) {
+  const std::span names{request.arguments.begin() + 2, request.arguments.end()};
+  reply.array(names.size());
+  for (const auto& name : names) reply.integer(caller.service.scripts().has(name) ? 1 : 0);
+}
+
+void script_flush(Caller caller, const Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const bool is_known =
+      words.size() == 2 || (words.size() == 3 && (core::equals_ignoring_case(words[2], "sync") ||
+                                                  core::equals_ignoring_case(words[2], "async")));
+  if (!is_known) return reply.error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+  caller.service.scripts().forget_all();
+  reply.ok();
+}
+
+void script_kill(Caller, const Request&, Reply& reply) {
+  reply.error("NOTBUSY No scripts in execution right now.");
+}
+
+Rows script_rows() {
+  return {
+      {"eval", -3, flag_write | flags_scripts, no_keys, "scripting", "2.6.0",
+       "Runs a script in Lua, atomically on this node: SCRIPT NUMKEYS KEY... ARGUMENT...", eval},
+      {"evalsha", -3, flag_write | flags_scripts, no_keys, "scripting", "2.6.0",
+       "Runs a script that this node knows by its SHA-1.", evalsha},
+      {"eval_ro", -3, flag_readonly | flag_script, no_keys, "scripting", "7.0.0",
+       "Runs a script that does not write.", eval},
+      {"evalsha_ro", -3, flag_readonly | flag_script, no_keys, "scripting", "7.0.0",
+       "Runs a script that does not write, by its SHA-1.", evalsha},
+      {"script", -2, flag_container, no_keys, "scripting", "2.6.0", "Commands about scripts."},
+      {"script|load", 3, 0, no_keys, "scripting", "2.6.0",
+       "Keeps a script on this node until it restarts, and returns its SHA-1.", script_load},
+      {"script|exists", -3, 0, no_keys, "scripting", "2.6.0",
+       "Returns for each SHA-1 whether this node knows the script.", script_exists},
+      {"script|flush", -2, 0, no_keys, "scripting", "2.6.0", "Forgets all scripts.", script_flush},
+      {"script|kill", 2, flags_anytime, no_keys, "scripting", "2.6.0",
+       "Fails: a script that runs for too long ends by itself.", script_kill},
+      {"script|help", 2, flags_anytime, no_keys, "scripting", "5.0.0", "Lists the subcommands.",
+       container_help},
+  };
+}
+
+}

@@ -1,0 +1,170 @@
+// Commands about the server: INFO, CONFIG, TIME, and some that tools send when they connect.
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "resp/dispatch/commands.h"
+#include "resp/protocol/glob.h"
+#include "resp/protocol/texts.h"
+#include "resp/server/info.h"
+
+namespace starling::resp::commands {
+namespace {
+
+using Setting = std::pair<std::string_view, std::string>;
+
+// The settings of Redis that have an equivalent here. Some clients read them.
+std::vector<Setting> settings_of(const Service& service) {
+  const auto& settings = service.settings;
+  const bool is_durable = settings.ack == node::Ack::durable;
+  return {{"appendfsync", is_durable ? "always" : "everysec"},
+          {"appendonly", "yes"},
+          {"databases", std::to_string(core::databases)},
+          {"maxclients", std::to_string(settings.clients_max)},
+          {"maxmemory", std::to_string(settings.memory_bytes)},
+          {"maxmemory-policy", "noeviction"},
+          {"notify-keyspace-events", service.key_events.chosen()},
+          {"port", std::to_string(settings.tcp_port)},
+          {"proto-max-bulk-len", std::to_string(settings.value_bytes_max)},
+          {"save", ""},
+          {"timeout", "0"}};
+}
+
+}
+
+void info(Caller caller, const Request& request, Reply& reply) {
+  reply.verbatim(info_text(caller.service, std::span{request.arguments}.subspan(1)));
+}
+
+void config_get(Caller caller, const Request& request, Reply& reply) {
+  Arguments patterns{request.arguments.begin() + 2, request.arguments.end()};
+  std::size_t bytes = 0;
+  for (auto& pattern : patterns) {
+    bytes += pattern.size();
+    std::ranges::transform(pattern, pattern.begin(), core::to_lower);
+    // Several stars in a row match the same as one.
+    const auto is_repeated = [](char left, char right) { return left == '*' && right == '*'; };
+    const auto rest = std::ranges::unique(pattern, is_repeated);
+    pattern.erase(rest.begin(), rest.end());
+  }
+  if (bytes > core::limits::pattern_bytes_max) return reply.error(texts::pattern_too_long);
+  auto settings = settings_of(caller.service);
+  std::erase_if(settings, [&](const Setting& setting) {
+    return std::ranges::none_of(
+        patterns, [&](const core::Bytes& pattern) { return matches_glob(pattern, setting.first); });
+  });
+  reply.map(settings.size());
+  for (const auto& [name, value] : settings) {
+    reply.bulk(name);
+    reply.bulk(value);
+  }
+}
+
+void config_set(Caller caller, const Request& request, Reply& reply) {
+  const auto pairs = std::span{request.arguments}.subspan(2);
+  if (pairs.size() % 2 != 0) return reply.error(texts::wrong_arity("config|set"));
+  for (std::size_t at = 0; at < pairs.size(); at += 2) {
+    if (core::equals_ignoring_case(pairs[at], "notify-keyspace-events")) continue;
+    return reply.error(
+        "ERR '" + pairs[at].substr(0, 64) +
+        "' cannot be set: settings are read from starling.toml when the node starts");
+  }
+  const std::string failure =
+      "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - ";
+  if (pairs.size() > 2) return reply.error(failure + "duplicate parameter");
+  if (!caller.service.key_events.choose(pairs[1])) {
+    return reply.error(failure + "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+  }
+  caller.service.tell_interest();
+  reply.ok();
+}
+
+void config_resetstat(Caller caller, const Request&, Reply& reply) {
+  auto& service = caller.service;
+  service.clients = {};
+  std::ranges::fill(service.commands, CommandStatistics{});
+  service.rates = {};
+  reply.ok();
+}
+
+void time(Caller caller, const Request&, Reply& reply) {
+  const auto ms = std::max<std::int64_t>(caller.service.world.now().wall.ms, 0);
+  reply.array(2);
+  reply.bulk(std::to_string(ms / 1000));
+  reply.bulk(std::to_string(ms % 1000 * 1000));
+}
+
+void dbsize(DataCall& call) {
+  const auto records = call.records.live_records(call.request.database);
+  call.reply.integer(static_cast<std::int64_t>(records));
+}
+
+void always_ok(Caller, const Request&, Reply& reply) { reply.ok(); }
+
+void always_zero(Caller, const Request&, Reply& reply) { reply.integer(0); }
+
+void always_empty_list(Caller, const Request&, Reply& reply) { reply.array(0); }
+
+void always_empty_map(Caller, const Request&, Reply& reply) { reply.map(0); }
+
+Rows server_rows() {
+  return {
+      {"function", -2, flag_container, no_keys, "scripting", "7.0.0", "There are no functions."},
+      {"function|list", -2, flags_anytime, no_keys, "scripting", "7.0.0", "Returns an empty list.",
+       always_empty_list},
+      {"function|flush", -2, flags_anytime, no_keys, "scripting", "7.0.0", "Has no effect.",
+       always_ok},
+      {"function|help", 2, flags_anytime, no_keys, "scripting", "7.0.0", "Lists the subcommands.",
+       container_help},
+      {"info", -1, flags_tells, no_keys, "server", "1.0.0",
+       "Returns information about the server, by section.", info},
+      {"dbsize", 1, flags_reads | flag_loading, no_keys, "server", "1.0.0",
+       "Returns the number of keys of this database.", dbsize},
+      {"time", 1, flags_anytime, no_keys, "server", "2.6.0", "Returns the time of this host.",
+       time},
+      {"config", -2, flag_container, no_keys, "server", "2.0.0",
+       "The configuration, under the names of Redis."},
+      {"config|get", -3, flag_admin | flag_loading, no_keys, "server", "2.0.0",
+       "Returns the settings that match a pattern.", config_get},
+      {"config|set", -4, flag_admin | flag_loading, no_keys, "server", "2.0.0",
+       "Chooses notify-keyspace-events until the node restarts. Other settings are in "
+       "starling.toml.",
+       config_set},
+      {"config|resetstat", 2, flag_admin | flag_loading, no_keys, "server", "2.0.0",
+       "Resets the statistics.", config_resetstat},
+      {"config|help", 2, flags_anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
+       container_help},
+      {"slowlog", -2, flag_container, no_keys, "server", "2.2.12",
+       "Slow commands are not recorded; INFO commandstats has the time by command."},
+      {"slowlog|get", -2, flag_admin | flag_loading, no_keys, "server", "2.2.12",
+       "Returns an empty list.", always_empty_list},
+      {"slowlog|len", 2, flag_admin | flag_loading, no_keys, "server", "2.2.12", "Returns 0.",
+       always_zero},
+      {"slowlog|reset", 2, flag_admin | flag_loading, no_keys, "server", "2.2.12", "Has no effect.",
+       always_ok},
+      {"slowlog|help", 2, flags_anytime, no_keys, "server", "6.2.0", "Lists the subcommands.",
+       container_help},
+      {"latency", -2, flag_container, no_keys, "server", "2.8.13",
+       "Latency events are not recorded; the metrics page has the longest turn of the loop."},
+      {"latency|latest", 2, flag_admin | flag_loading, no_keys, "server", "2.8.13",
+       "Returns an empty list.", always_empty_list},
+      {"latency|history", 3, flag_admin | flag_loading, no_keys, "server", "2.8.13",
+       "Returns an empty list.", always_empty_list},
+      {"latency|histogram", -2, flag_admin | flag_loading, no_keys, "server", "7.0.0",
+       "Returns an empty map.", always_empty_map},
+      {"latency|reset", -2, flag_admin | flag_loading, no_keys, "server", "2.8.13", "Returns 0.",
+       always_zero},
+      {"latency|help", 2, flags_anytime, no_keys, "server", "2.8.13", "Lists the subcommands.",
+       container_help},
+      {"module", -2, flag_container, no_keys, "server", "4.0.0", "Modules are not supported."},
+      {"module|list", 2, flag_admin, no_keys, "server", "4.0.0", "Returns an empty list.",
+       always_empty_list},
+      {"module|help", 2, flags_anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
+       container_help},
+  };
+}
+
+}

@@ -1,0 +1,247 @@
+// MULTI … EXEC: commands are queued and then run as one call. So they are atomic on this node, and
+// all their changes are in one batch. Other nodes may receive the changed keys one by one.
+
+#include <algorithm>
+#include <expected>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "core/limits.h"
+#include "resp/dispatch/commands.h"
+#include "resp/dispatch/run.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+// A queued command. `made` is its reply if it does not access records: then EXEC runs it at once.
+struct QueuedCommand {
+  Request request;
+  core::Bytes made;
+};
+
+// Texts such as that of INFO take much longer to compose than to send, and nobody else is served
+// while a transaction runs. So many bytes of them take some 30 ms.
+constexpr std::size_t composed_bytes_max = 512 * 1024;
+
+// What PING and ECHO repeat is not composed.
+std::size_t composed_bytes(const Request& request, core::BytesView reply) {
+  std::size_t repeated = 0;
+  for (const auto& argument : request.arguments) repeated += argument.size();
+  return reply.size() - std::min(reply.size(), repeated);
+}
+
+bool touches_records(const Request& request) {
+  return std::holds_alternative<DataHandler>(request.command->handler);
+}
+
+// The reply. A command that fails does not keep the others from taking effect. But if all together
+// exceed a limit, nothing must: the error says which. Empty if records are lacking.
+std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& steps,
+                                                Protocol protocol, node::RecordAccess& records,
+                                                Service& service) {
+  const auto reply_bytes_max = service.settings.reply_bytes_max();
+  const auto call_bytes_max = service.settings.call_bytes_max();
+  Reply reply{protocol, reply_bytes_max};
+  reply.array(steps.size());
+  const auto script_steps_max = service.script_steps + service.settings.script_steps;
+  const bool runs_once = records.runs_once();
+  for (auto& [request, made] : steps) {
+    const auto before = reply.size();
+    const bool fits = !touches_records(request) || run(request, records, service, reply);
+    // The other commands go on, so that one run finds most of what they lack.
+    if (records.lacks_records() && request.command->has(flag_script)) break;
+    if (records.lacks_records()) {
+      reply.cut_back(before);
+      continue;
+    }
+    const auto answer = reply.view().substr(before);
+    if (!fits && (request.command->has(flag_script) || !answer.contains(texts::reply_too_large))) {
+      return std::unexpected(texts::exec_stopped(answer));
+    }
+    if (service.script_steps > script_steps_max) {
+      return std::unexpected(texts::exec_scripts_too_long(service.settings.script_steps));
+    }
+    reply.raw(made);
+    if (!fits || reply.size() > reply_bytes_max) {
+      return std::unexpected(texts::exec_reply_too_large(reply_bytes_max));
+    }
+    if (records.bytes_to_write() > call_bytes_max) {
+      return std::unexpected(texts::exec_writes_too_much(call_bytes_max));
+    }
+    count_answer(service, *request.command, reply.view().substr(before));
+    if (runs_once) Arguments{}.swap(request.arguments);  // The changes take memory, too.
+  }
+  return reply.take();
+}
+
+}
+
+void multi(Caller caller, const Request&, Reply& reply) {
+  if (caller.session.transaction) return reply.error("ERR MULTI calls can not be nested");
+  caller.session.transaction.emplace();
+  reply.ok();
+}
+
+void discard(Caller caller, const Request&, Reply& reply) {
+  if (!caller.session.transaction) return reply.error("ERR DISCARD without MULTI");
+  caller.session.transaction.reset();
+  caller.session.watched.reset();
+  reply.ok();
+}
+
+void unwatch(Caller caller, const Request&, Reply& reply) {
+  caller.session.watched.reset();
+  reply.ok();
+}
+
+std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
+  auto& service = caller.service;
+  auto& session = caller.session;
+  if (!session.transaction) {
+    reply.error("ERR EXEC without MULTI");
+    return std::nullopt;
+  }
+  auto transaction = *std::exchange(session.transaction, std::nullopt);
+  const auto watched = std::exchange(session.watched, nullptr);
+  if (transaction.is_doomed || (watched && watched->is_incomplete)) {
+    reply.error(texts::exec_abort);
+    return std::nullopt;
+  }
+
+  const Choices before = session;
+  node::LocalCall call;
+  call.ack = session.ack;
+  call.needs_room = false;
+  std::vector<QueuedCommand> steps;
+  steps.reserve(transaction.queue.size());
+  std::size_t made_bytes = 0;
+  std::size_t composed = 0;
+  bool needs_values = false;
+  bool has_script = false;
+  bool has_other_write = false;
+  for (auto& request : transaction.queue) {
+    core::Bytes made;
+    request.protocol = session.protocol;
+    request.database = session.database;  // A queued SELECT holds for the commands behind it.
+    if (touches_records(request)) {
+      add_keys(request, call.keys);
+      const bool is_script = request.command->has(flag_script);
+      call.is_write |= request.command->has(flag_write);
+      has_script |= is_script;
+      call.may_run_again |= is_script || request.command->has(flag_elements);
+      has_other_write |= request.command->has(flag_write) && !is_script;
+      call.needs_room |= request.command->needs_room();
+      needs_values |= want_of(request) == ports::Want::values;
+    } else {
+      Reply part{session.protocol};
+      std::get<ImmediateHandler>(request.command->handler)(caller, request, part);
+      made = part.take();
+      made_bytes += made.size();
+      const auto bytes = composed_bytes(request, made);
+      composed += bytes;
+      service.turn_shares.charge_for_text(bytes);
+      Arguments{}.swap(request.arguments);
+    }
+    const bool is_too_long = composed > composed_bytes_max;
+    if (is_too_long || made_bytes > service.settings.reply_bytes_max()) {
+      static_cast<Choices&>(session) = before;
+      reply.error(is_too_long ? std::string{texts::exec_composes_too_much}
+                              : texts::exec_reply_too_large(service.settings.reply_bytes_max()));
+      return std::nullopt;
+    }
+    steps.push_back({std::move(request), std::move(made)});
+  }
+  if (watched) {
+    for (const auto& [key, stamp] : watched->stamps) call.keys.push_back(key);
+  }
+  call.may_hold = room_of(service, session.id, make_unique(call.keys) + 1);
+  if (!needs_values) call.want = ports::Want::heads;
+  call.asks_first = has_script && !has_other_write;
+  call.body = [&service, client = session.id, watched, may_run_again = call.may_run_again,
+               steps = std::move(steps),
+               chosen = std::exchange(static_cast<Choices&>(session), before)](
+                  node::RecordAccess& records) mutable {
+    const auto is_same = [&](const auto& seen) {
+      return records.last_change(seen.first) == seen.second;
+    };
+    Reply aborted{chosen.protocol};
+    if (watched && !std::ranges::all_of(watched->stamps, is_same)) {
+      aborted.null_array();
+      return aborted.take();
+    }
+    // If one command lacks records, all of them run again.
+    const auto messages = service.subscriptions.held();
+    auto answers = run_all(steps, chosen.protocol, records, service);
+    if (!answers || records.lacks_records()) service.subscriptions.drop(messages);
+    if (records.lacks_records()) return core::Bytes{};
+    if (!answers) {
+      records.drop();
+      aborted.error(answers.error());
+      return aborted.take();
+    }
+    const bool has_published = service.subscriptions.held() > messages;
+    if ((!may_run_again || has_published) && !service.holds_answer(client, answers->size())) {
+      records.drop();
+      service.subscriptions.drop(messages);
+      aborted.error(texts::out_of_memory);
+      return aborted.take();
+    }
+    // What queued commands such as SELECT chose holds from now on, if the client is still there.
+    const auto at = service.sessions.find(client);
+    if (at != service.sessions.end()) static_cast<Choices&>(*at->second) = std::move(chosen);
+    return *std::move(answers);
+  };
+  return call;
+}
+
+std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& reply) {
+  auto& session = caller.session;
+  if (session.transaction) {
+    reply.error("ERR WATCH inside MULTI is not allowed");
+    return std::nullopt;
+  }
+  if (!session.watched) session.watched = std::make_shared<WatchedKeys>();
+  node::LocalCall call;
+  call.want = ports::Want::heads;
+  add_keys(request, call.keys);
+  // Watched keys stay in memory for as long as the client likes, so they leave half of it to
+  // others.
+  std::size_t bytes = 0;
+  for (const auto& key : call.keys) bytes += key.size() + core::limits::watched_key_bytes;
+  if (session.watched->bytes + bytes > core::limits::client_free_bytes &&
+      !caller.service.has_room(bytes + caller.service.settings.buffer_bytes_max / 2)) {
+    session.watched->is_incomplete = true;
+    reply.error(texts::out_of_memory);
+    return std::nullopt;
+  }
+  call.body = [watched = session.watched, keys = call.keys](node::RecordAccess& records) {
+    for (const auto& key : keys) records.last_change(key);
+    if (records.lacks_records()) return core::Bytes{};
+    for (const auto& key : keys) {
+      const auto [at, is_new] = watched->stamps.try_emplace(key);
+      if (!is_new) continue;
+      at->second = records.last_change(key);
+      watched->bytes += key.size() + core::limits::watched_key_bytes;
+    }
+    return core::Bytes{"+OK\r\n"};
+  };
+  return call;
+}
+
+Rows transaction_rows() {
+  return {
+      {"multi", 1, flags_frames, no_keys, "transactions", "1.2.0", "Starts a transaction.", multi},
+      {"exec", 1, flag_at_once, no_keys, "transactions", "1.2.0",
+       "Runs the queued commands, atomically on this node.", exec},
+      {"discard", 1, flags_frames, no_keys, "transactions", "2.0.0", "Discards the transaction.",
+       discard},
+      {"watch", -2, flag_fast | flag_at_once | flag_heads, only_keys, "transactions", "2.2.0",
+       "Lets EXEC fail if a key changes, also by a write on another node.", watch},
+      {"unwatch", 1, flags_anytime, no_keys, "transactions", "2.2.0",
+       "Ends the watching of all keys.", unwatch},
+  };
+}
+
+}
