@@ -17,6 +17,7 @@
 #include "app/driver.h"
 #include "app/fleet_policy.h"
 #include "app/identity.h"
+#include "app/limits.h"
 #include "app/memory_split.h"
 #include "app/monitor.h"
 #include "app/process.h"
@@ -600,7 +601,7 @@ Outlets Assembly::Inside::outlets() {
   outlets.keys_changed = [this](node::KeysChanged&& effect) { clients->on_keys_changed(effect); };
   outlets.notice = [this](core::Notice&& effect) { notice(std::move(effect)); };
   outlets.turn_ended = [this] {
-    store->allow_cached_reads(core::limits::cached_reads_per_turn);
+    store->allow_cached_reads(limits::cached_reads_per_turn);
     keep_to_memory();
   };
   outlets.give_up = [this](const core::Error& error) { give_up(error); };

@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "app/identity.h"
+#include "app/limits.h"
 #include "config/text_file.h"
-#include "core/limits.h"
 #include "core/little_endian.h"
 #include "node/api/options.h"
 #include "store/durable_files.h"
@@ -195,7 +195,7 @@ core::Result<Credentials> prepare_rotation(const std::string& data_dir,
   if (!fresh) return std::unexpected(fresh.error());
   auto vouchers = identity::make_voucher(present.key, present.id, fresh->hash());
   if (!vouchers) return std::unexpected(vouchers.error());
-  constexpr auto bytes_max = core::limits::vouchers_max * identity::voucher_bytes;
+  constexpr auto bytes_max = limits::vouchers_max * identity::voucher_bytes;
   *vouchers += present.vouchers;
   if (vouchers->size() > bytes_max) vouchers->resize(bytes_max);
   return Credentials{present.id, *fresh, present.secret, *std::move(vouchers)};

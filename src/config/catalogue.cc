@@ -5,6 +5,7 @@
 #include <cctype>
 #include <chrono>
 
+#include "config/limits.h"
 #include "config/nearest.h"
 #include "config/values.h"
 #include "core/limits.h"
@@ -13,7 +14,6 @@
 namespace starling::config {
 namespace {
 
-namespace limits = core::limits;
 using core::Severity;
 
 constexpr std::size_t path_bytes_max = 4096;
@@ -105,9 +105,9 @@ constexpr std::array table{
             "loss takes more",
             [](const Written& value, Settings& to) {
               std::size_t ms = 0;
-              const bool is_valid =
-                  put_between(parse_milliseconds(value.text), ms_of(limits::sync_delay_default),
-                              ms_of(limits::sync_delay_max), ms);
+              const bool is_valid = put_between(parse_milliseconds(value.text),
+                                                ms_of(core::limits::sync_delay_default),
+                                                ms_of(core::limits::sync_delay_max), ms);
               to.sync = std::chrono::milliseconds{ms};
               return is_valid;
             }},
@@ -152,7 +152,7 @@ constexpr std::array table{
     Setting{"resp", "value_max", Shape::text, "1MiB", "a size from 1KiB to 16MiB, such as \"1MiB\"",
             "Largest value that a client may write",
             [](const Written& value, Settings& to) {
-              return put_between(parse_size(value.text), KiB, limits::value_bytes_max,
+              return put_between(parse_size(value.text), KiB, core::limits::value_bytes_max,
                                  to.resp.value_bytes_max);
             },
             true},
@@ -251,7 +251,7 @@ constexpr std::array table{
         "Place of this host; in a large cluster, two of its links go to members of the same site",
         [](const Written& value, Settings& to) {
           to.peers.site = value.text;
-          return value.text.size() <= limits::site_bytes_max &&
+          return value.text.size() <= core::limits::site_bytes_max &&
                  std::ranges::all_of(value.text,
                                      [](char byte) { return byte >= ' ' && byte <= '~'; });
         }},
@@ -271,7 +271,7 @@ constexpr std::array table{
         [](const Written& value, Settings& to) {
           const auto cells = parse_number(value.text);
           const auto least = cells == std::uint64_t{0} ? 0 : limits::sketch_cells_least;
-          return put_between(cells, least, limits::sketch_cells_max, to.peers.sketch_cells);
+          return put_between(cells, least, core::limits::sketch_cells_max, to.peers.sketch_cells);
         }},
 
     Setting{"log", "level", Shape::text, "info", "\"debug\", \"info\", \"warning\" or \"alarm\"",

@@ -30,7 +30,7 @@ std::string name_in(const MemberNames& names, core::NodeId id);
 void put_bytes(Json& json, const std::string& name, core::BytesView bytes);
 // Adds the decoded form of `encoded` as `key`, or as `key_b64` when it is not UTF-8. Of an element
 // or share it adds `key_type`, its name as `element`, and the node of a share as `share_of`.
-// Without the record's `value`, a name is cut after limits::short_name_bytes_max.
+// Without the record's `value`, a name is cut after core::limits::short_name_bytes_max.
 void put_key(Json& json, core::BytesView encoded, const MemberNames& names = {},
              core::BytesView value = {});
 // One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its life

@@ -9,8 +9,8 @@
 
 #include <optional>
 
-#include "core/limits.h"
 #include "core/time.h"
+#include "gossip/limits.h"
 
 namespace starling::gossip {
 
@@ -24,12 +24,12 @@ class CatchUp {
     first_ = last_ = now;
   }
   bool is_on(core::Instant now) const {
-    return !is_quiet(now) && now - *first_ < core::limits::catch_up_max;
+    return !is_quiet(now) && now - *first_ < limits::catch_up_max;
   }
 
  private:
   bool is_quiet(core::Instant now) const {
-    return !last_ || now - *last_ >= core::limits::catch_up_quiet;
+    return !last_ || now - *last_ >= limits::catch_up_quiet;
   }
 
   std::optional<core::Instant> first_;  // The first sign after a quiet time.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/limits.h"
+#include "gossip/limits.h"
 #include "gossip/rumours.h"
 
 namespace starling::gossip {
@@ -15,7 +16,7 @@ std::size_t ForwardLog::add(Rumours message, std::vector<core::NodeId> receivers
   waiting_.push_back({std::move(message), bytes, std::move(receivers)});
   std::size_t dropped = 0;
   // The newest message always stays, whatever its size.
-  while (waiting_.size() > 1 && bytes_ > core::limits::rumour_log_bytes_max) {
+  while (waiting_.size() > 1 && bytes_ > limits::rumour_log_bytes_max) {
     if (!waiting_.front().receivers.empty()) dropped += waiting_.front().message.records->size();
     drop_front();
   }

@@ -1,6 +1,6 @@
 #include "gossip/rumour_intake.h"
 
-#include "core/limits.h"
+#include "gossip/limits.h"
 
 namespace starling::gossip {
 
@@ -16,7 +16,7 @@ core::Result<RumourIntake::Arrival> RumourIntake::on_rumours(core::NodeId peer,
   const auto found = links_.find(peer);
   if (found == links_.end()) return core::fail(core::Errc::unexpected, "rumours without a link");
   auto& link = found->second;
-  if (link.waiting.size() >= core::limits::rumour_receipts_max) {
+  if (link.waiting.size() >= limits::rumour_receipts_max) {
     return core::fail(core::Errc::over_limit, "more rumours than a window can hold");
   }
   // The first message of a link may start at any sequence.

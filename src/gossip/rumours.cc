@@ -5,11 +5,10 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "gossip/limits.h"
 
 namespace starling::gossip {
 namespace {
-
-namespace limits = core::limits;
 
 std::size_t size_of(const ports::KeyedRecord& record) {
   return record.key.size() + record.record.value.size() + core::record_header_bytes_max;
@@ -101,7 +100,7 @@ bool RumourLog::supersede(ports::KeyedRecord& record) {
   }
   const auto freed = size_of(older);
   const auto bytes = size_of(record);
-  const bool fits = chunk.bytes - freed + bytes <= limits::rumour_message_bytes;
+  const bool fits = chunk.bytes - freed + bytes <= core::limits::rumour_message_bytes;
   if (!fits && chunk.records->size() > 1) return false;
   chunk.records.replace(place->second, std::move(record));
   chunk.newest = stamp;
@@ -114,8 +113,8 @@ void RumourLog::append(ports::KeyedRecord record) {
   const auto stamp = record.record.head.made().hlc;
   const auto bytes = size_of(record);
   const bool fits = !chunks_.empty() && !chunks_.back().is_closed &&
-                    chunks_.back().bytes + bytes <= limits::rumour_message_bytes &&
-                    chunks_.back().records->size() < limits::batch_records_max;
+                    chunks_.back().bytes + bytes <= core::limits::rumour_message_bytes &&
+                    chunks_.back().records->size() < core::limits::batch_records_max;
   if (!fits) {
     if (!chunks_.empty()) chunks_.back().close();
     chunks_.push_back({.first = end_, .oldest = stamp, .newest = stamp});
@@ -203,7 +202,7 @@ std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::I
   const auto chunk = chunk_at(peer.next);
   if (chunk == chunks_.end() || chunk->newest >= bound) return std::nullopt;
   // A message larger than the window is sent alone.
-  const bool has_room = peer.bytes_on_its_way + chunk->bytes <= limits::rumour_window_bytes;
+  const bool has_room = peer.bytes_on_its_way + chunk->bytes <= core::limits::rumour_window_bytes;
   if (!has_room && !peer.on_its_way.empty()) return std::nullopt;
 
   const auto count = chunk->records->size();

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "core/limits.h"
+#include "identity/limits.h"
 
 namespace starling::identity {
 namespace {
@@ -109,7 +109,7 @@ void SecureStream::on_step(HandshakeStep& step) {
   }
   if (!tls_->is_established()) {
     handshake_bytes_ += step.size;
-    if (handshake_bytes_ > core::limits::handshake_bytes_max) {
+    if (handshake_bytes_ > limits::handshake_bytes_max) {
       end("the handshake is too long");
     }
     return;

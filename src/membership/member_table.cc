@@ -9,8 +9,6 @@
 
 namespace starling::membership {
 
-namespace limits = core::limits;
-
 const char* name_of(MemberState state) {
   switch (state) {
     case MemberState::alive:
@@ -38,13 +36,13 @@ core::Result<void> check(const MemberUpdate& update) {
   if (!update.id) return core::fail(core::Errc::malformed, "a claim without a member id");
   if (update.state > MemberState::left) return core::fail(core::Errc::malformed, "unknown state");
   if (update.address.empty()) return core::fail(core::Errc::malformed, "a member without address");
-  if (update.address.size() > limits::address_bytes_max ||
-      update.name.size() > limits::node_name_bytes_max ||
-      std::max(update.site.size(), update.release.size()) > limits::site_bytes_max) {
+  if (update.address.size() > core::limits::address_bytes_max ||
+      update.name.size() > core::limits::node_name_bytes_max ||
+      std::max(update.site.size(), update.release.size()) > core::limits::site_bytes_max) {
     return core::fail(core::Errc::over_limit, "a text in a claim is too long");
   }
   // A larger number would keep all members from comparing their data.
-  if (std::chrono::milliseconds{update.sync_later_ms} > limits::sync_delay_max) {
+  if (std::chrono::milliseconds{update.sync_later_ms} > core::limits::sync_delay_max) {
     return core::fail(core::Errc::over_limit, "a member that syncs too late");
   }
   return {};
@@ -102,7 +100,7 @@ bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
 // The row of a dead member is kept as long as there is room: without it an older claim that the
 // member is alive would bring it back. The row that has been dead or left longest is dropped first.
 bool MemberTable::make_room() {
-  if (rows_.size() < limits::roster_members_max) return true;
+  if (rows_.size() < core::limits::roster_members_max) return true;
   const auto& gone_longest = *std::ranges::min_element(rows_, {}, [](const auto& row) {
                                 return std::pair{!row.second->is_gone(), row.second->since};
                               })->second;

@@ -7,11 +7,11 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "membership/limits.h"
 
 namespace starling::membership {
 namespace {
 
-namespace limits = core::limits;
 using namespace std::chrono_literals;
 
 constexpr auto correction_pause = 1min;
@@ -46,7 +46,7 @@ void add_claim(const MemberUpdate& claim, Effects& effects) {
 
 core::Result<void> check_part(const Part& part, core::NodeId sender) {
   if (!sender) return core::fail(core::Errc::malformed, "a datagram without a sender id");
-  if (part.updates.size() > limits::part_updates_max) {
+  if (part.updates.size() > core::limits::part_updates_max) {
     return core::fail(core::Errc::over_limit, "too many claims in one datagram");
   }
   for (const auto& update : part.updates) {
@@ -54,7 +54,7 @@ core::Result<void> check_part(const Part& part, core::NodeId sender) {
   }
   const auto* request = std::get_if<PingRequest>(&part.question);
   if (request != nullptr && (!request->target || request->target_address.empty() ||
-                             request->target_address.size() > limits::address_bytes_max)) {
+                             request->target_address.size() > core::limits::address_bytes_max)) {
     return core::fail(core::Errc::malformed, "a ping request without a target");
   }
   return {};
@@ -104,7 +104,7 @@ void Membership::leave(Effects& effects) {
   spread_.offer(self_);
   probe_.end();
   if (neighbours_) return;
-  for (const auto id : order_.pick(table_, limits::small_cluster_peers_max, {})) {
+  for (const auto id : order_.pick(table_, core::limits::small_cluster_peers_max, {})) {
     spread_.offer(self_);  // Offered again, because sending may have dropped it.
     send(id, table_.find(id)->address, {}, effects);
   }

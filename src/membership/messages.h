@@ -54,7 +54,7 @@ struct MemberUpdate {
   // for alive and left. Without it, one accusation received twice would look like two witnesses.
   core::NodeId accuser;
   // By how many milliseconds the member's writes reach others later than usual, because it syncs
-  // them later. At most limits::sync_delay_max.
+  // them later. At most core::limits::sync_delay_max.
   std::uint16_t sync_later_ms = 0;
   Condition condition = 0;
   std::string site{};     // The setting of that name; empty: none.

@@ -2,12 +2,12 @@
 
 #include <utility>
 
-#include "core/limits.h"
+#include "membership/limits.h"
 
 namespace starling::membership {
 
 bool Relays::add(std::uint32_t sequence, Relay relay) {
-  if (open_.size() >= core::limits::probe_relays_max) return false;
+  if (open_.size() >= limits::probe_relays_max) return false;
   open_.insert_or_assign(sequence, std::move(relay));
   return true;
 }

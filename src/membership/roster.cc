@@ -17,22 +17,20 @@
 namespace starling::membership {
 namespace {
 
-namespace limits = core::limits;
-
 constexpr char format = 6;
 constexpr char format_without_expulsions = 5;
 constexpr std::size_t number_bytes = 8;
-static_assert(limits::node_name_bytes_max <= 0xFF);
-static_assert(limits::address_bytes_max <= 0xFFFF);
-static_assert(limits::roster_members_max <= 0xFFFF);
+static_assert(core::limits::node_name_bytes_max <= 0xFF);
+static_assert(core::limits::address_bytes_max <= 0xFFFF);
+static_assert(core::limits::roster_members_max <= 0xFFFF);
 static_assert(forgotten_held_max <= 0xFFFF);
-static_assert(limits::key_changes_max <= 0xFF);
-constexpr std::size_t entry_bytes_max = 4 * number_bytes + 5 + limits::node_name_bytes_max +
-                                        limits::address_bytes_max + limits::key_hash_bytes +
-                                        limits::key_changes_max * 2 * number_bytes;
-static_assert(limits::roster_members_max * entry_bytes_max +
-                  forgotten_held_max * (4 * number_bytes + 1) + limits::hello_bytes_max <
-              limits::welcome_bytes_max);
+static_assert(core::limits::key_changes_max <= 0xFF);
+constexpr std::size_t entry_bytes_max =
+    4 * number_bytes + 5 + core::limits::node_name_bytes_max + core::limits::address_bytes_max +
+    core::limits::key_hash_bytes + core::limits::key_changes_max * 2 * number_bytes;
+static_assert(core::limits::roster_members_max * entry_bytes_max +
+                  forgotten_held_max * (4 * number_bytes + 1) + core::limits::hello_bytes_max <
+              core::limits::welcome_bytes_max);
 
 // Reads fields from the front. After the first field that is cut short, all others are empty.
 class Reader {
@@ -91,10 +89,10 @@ core::Result<void> check_size(const stability::MembershipHistory& membership_his
   const auto intervals = membership_history.intervals();
   const auto members = static_cast<std::size_t>(
       std::ranges::count_if(intervals, &stability::MembershipInterval::is_member));
-  if (members > limits::roster_members_max) {
+  if (members > core::limits::roster_members_max) {
     return core::fail(
         core::Errc::over_limit,
-        "a cluster has room for " + std::to_string(limits::roster_members_max) +
+        "a cluster has room for " + std::to_string(core::limits::roster_members_max) +
             " members: to make room, type starling forget NODE for hosts that are gone");
   }
   if (intervals.size() - members > forgotten_held_max) {
@@ -104,14 +102,14 @@ core::Result<void> check_size(const stability::MembershipHistory& membership_his
 }
 
 core::Result<void> check_entry(const RosterEntry& entry) {
-  if (entry.name.size() > limits::node_name_bytes_max ||
-      entry.address.size() > limits::address_bytes_max) {
+  if (entry.name.size() > core::limits::node_name_bytes_max ||
+      entry.address.size() > core::limits::address_bytes_max) {
     return core::fail(core::Errc::over_limit, "name or address too long");
   }
-  if (!entry.key.empty() && entry.key.size() != limits::key_hash_bytes) {
+  if (!entry.key.empty() && entry.key.size() != core::limits::key_hash_bytes) {
     return core::fail(core::Errc::malformed, "a key hash of another length");
   }
-  if (entry.key_changes.size() > limits::key_changes_max) {
+  if (entry.key_changes.size() > core::limits::key_changes_max) {
     return core::fail(core::Errc::over_limit, "too many changes of a key");
   }
   return {};

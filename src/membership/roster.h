@@ -14,8 +14,8 @@
 
 #include "core/bytes.h"
 #include "core/id_map.h"
-#include "core/limits.h"
 #include "core/result.h"
+#include "membership/limits.h"
 #include "membership/messages.h"
 #include "stability/membership_history.h"
 
@@ -26,7 +26,7 @@ std::string called(const Contact& member);
 
 // An operator can forget so many members. Two sides of a cut that did so apart must still be able
 // to unite, so a roster holds twice as many.
-inline constexpr std::size_t forgotten_max = core::limits::roster_forgotten_max;
+inline constexpr std::size_t forgotten_max = limits::roster_forgotten_max;
 inline constexpr std::size_t forgotten_held_max = 2 * forgotten_max;
 
 class Roster {

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "core/limits.h"
+#include "merkle/limits.h"
 
 namespace starling::merkle {
 namespace {
@@ -11,7 +12,7 @@ using Thresholds = std::array<std::uint64_t, core::limits::tree_levels>;
 
 constexpr Thresholds make_thresholds() {
   Thresholds thresholds{};
-  auto records_mean = static_cast<unsigned __int128>(core::limits::leaf_records_mean);
+  auto records_mean = static_cast<unsigned __int128>(limits::leaf_records_mean);
   for (auto& threshold : thresholds) {
     threshold =
         static_cast<std::uint64_t>((static_cast<unsigned __int128>(1) << 64) / records_mean);

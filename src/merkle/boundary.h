@@ -11,7 +11,7 @@ namespace starling::merkle {
 inline constexpr int no_boundary = -1;
 
 // The highest level at which a key with this hash is a boundary: 0 for a leaf, up to
-// limits::tree_levels - 1. For most keys: no_boundary.
+// core::limits::tree_levels - 1. For most keys: no_boundary.
 int boundary_level(std::uint64_t key_hash);
 
 }

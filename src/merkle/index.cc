@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "core/limits.h"
 #include "merkle/index_inside.h"
 
 namespace starling::merkle {

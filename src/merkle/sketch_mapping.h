@@ -25,7 +25,7 @@ class SketchMapping {
 
   // Starts at 0.
   std::uint32_t cell() const { return cell_; }
-  // Requires a cell below limits::sketch_cells_max.
+  // Requires a cell below core::limits::sketch_cells_max.
   void advance() {
     state_ *= multiplier;
     const auto draw = (state_ >> 32) * halves_of_reach_;

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "core/limits.h"
+#include "merkle/limits.h"
 
 namespace starling::merkle {
 namespace {
@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t boundaries_per_flight_max = 128;
 constexpr std::size_t flights_max = 4;
 // Searching so many changes takes some microseconds; a listing takes tens.
-constexpr std::uint64_t known_records_max = 4 * core::limits::leaf_records_mean;
+constexpr std::uint64_t known_records_max = 4 * limits::leaf_records_mean;
 
 }
 

@@ -9,8 +9,8 @@
 
 #include "core/assert.h"
 #include "core/bytes.h"
-#include "core/limits.h"
 #include "core/record.h"
+#include "merkle/limits.h"
 
 namespace starling::merkle {
 
@@ -38,7 +38,7 @@ class Watch {
 
  private:
   static bool is_too_much(const Changes& changes) {
-    return changes.size() > core::limits::watched_changes_max;
+    return changes.size() > limits::watched_changes_max;
   }
 
   std::optional<Changes> changes_;

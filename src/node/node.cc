@@ -5,6 +5,7 @@
 
 #include "core/limits.h"
 #include "core/little_endian.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
@@ -139,7 +140,7 @@ std::optional<core::Instant> Node::next_deadline() const {
   core::take_earlier(earliest, rumours_.next_deadline());
   core::take_earlier(earliest, key_reports_.next_deadline());
   core::take_earlier(earliest, local_calls_.next_deadline());
-  const auto judged_at = started_at_ + core::limits::clock_patience;
+  const auto judged_at = started_at_ + limits::clock_patience;
   if (replica_.is_clock_unjudged() && replica_.present().instant < judged_at) {
     core::take_earlier(earliest, std::optional{judged_at});
   }
@@ -549,7 +550,7 @@ void Node::judge_clock() {
   // A restarted member may have booted with a wrong clock. Its first write waits for a peer that
   // can tell, but not for long: all others may be away.
   const bool is_unjudged = !clock_watch_.has_met_peer() && joining_.roster().size() > 1 &&
-                           now.instant < started_at_ + core::limits::clock_patience;
+                           now.instant < started_at_ + limits::clock_patience;
   replica_.set_clock_unjudged(is_unjudged || follows_soon);
   if (after.has_value() != before.has_value()) {
     // Not after_written: the node may write nothing now.
@@ -763,7 +764,7 @@ membership::Condition Node::condition() const {
 
 void Node::tell_condition() {
   const auto now = replica_.present().instant;
-  if (condition_told_at_ && now < *condition_told_at_ + core::limits::condition_pause) return;
+  if (condition_told_at_ && now < *condition_told_at_ + limits::condition_pause) return;
   const auto present = neighbours_.is_large() ? condition() : membership::Condition{};
   if (present == members_.self().condition) return;
   condition_told_at_ = now;

@@ -12,6 +12,7 @@
 
 #include <optional>
 
+#include "core/limits.h"
 #include "core/prng.h"
 #include "gossip/heartbeats.h"
 #include "membership/membership.h"

@@ -4,6 +4,7 @@
 #include <span>
 #include <string>
 
+#include "core/limits.h"
 #include "node/node.h"
 
 namespace starling::node {

@@ -5,11 +5,10 @@
 
 #include "core/guards.h"
 #include "core/limits.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 namespace {
-
-namespace limits = core::limits;
 
 // Cells are useless until all have arrived, whereas a walk repairs a part in each short contact.
 constexpr std::size_t sessions_in_vain_max = 2;
@@ -41,7 +40,7 @@ Reconcile::Reconcile(ReconcileOptions options, const merkle::Index& index, core:
       opening_{prng.fork("opening")},
       answerer_{index, local_state_, giving_} {
   if (options.repair_bytes_per_second == 0) return;
-  const auto burst = limits::session_credit * limits::batch_bytes_max;
+  const auto burst = limits::session_credit * core::limits::batch_bytes_max;
   pace_.emplace(pacing::BucketOptions{options.repair_bytes_per_second, burst}, core::Instant{});
 }
 

@@ -8,6 +8,7 @@
 
 #include "core/limits.h"
 #include "merkle/hash.h"
+#include "replica/limits.h"
 #include "replica/replica.h"
 #include "replica/transaction.h"
 #include "types/other_horizon.h"
@@ -548,7 +549,7 @@ bool Collection::is_covered(const core::ElementKey& key, const core::RecordHead&
 
 void Collection::journal(core::BytesView key, core::Record loser, core::Record winner) {
   const auto bytes = loser.value.size();
-  if (winner.value.size() > core::limits::conflict_winner_bytes_max) {
+  if (winner.value.size() > limits::conflict_winner_bytes_max) {
     winner = {winner.head, {}, true};
   }
   transaction_.journal(

@@ -118,8 +118,8 @@ class Collection {
   void foresee(core::BytesView key, const core::Record& record);
 
   // ---- sweeps (collection_sweep.cc) -------------------------------------------------------------
-  // Does the next part of what the entry needs, at most limits::run_rows elements. True: all is
-  // done.
+  // Does the next part of what the entry needs, at most core::limits::run_rows elements. True: all
+  // is done.
   bool sweep(SweepProgress& progress);
   const types::DirectoryEntry& entry() const { return entry_; }
 

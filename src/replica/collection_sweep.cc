@@ -5,6 +5,7 @@
 
 #include "core/limits.h"
 #include "replica/collection.h"
+#include "replica/limits.h"
 #include "replica/replica.h"
 #include "replica/transaction.h"
 
@@ -14,9 +15,7 @@ namespace {
 // Ends a part when it has enough rows, or enough bytes.
 class Part {
  public:
-  bool is_full() const {
-    return rows_ >= core::limits::run_rows || bytes_ >= core::limits::run_bytes;
-  }
+  bool is_full() const { return rows_ >= core::limits::run_rows || bytes_ >= limits::run_bytes; }
   void add(std::size_t bytes) {
     ++rows_;
     bytes_ += bytes;

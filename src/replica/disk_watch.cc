@@ -4,11 +4,9 @@
 #include <limits>
 #include <utility>
 
-#include "core/limits.h"
+#include "replica/limits.h"
 
 namespace starling::replica {
-
-namespace limits = core::limits;
 
 DiskWatch::Bounds DiskWatch::bounds_for(const DiskMeasured& measured) const {
   const auto percent = measured.total_bytes / 100;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "core/limits.h"
+#include "replica/limits.h"
 #include "replica/replica.h"
 #include "types/share.h"
 
@@ -105,7 +105,7 @@ void ExpiryWatch::end_turn(std::uint64_t since) {
   if (!next_ || *next_ > up_to || now < may_list_at_ || !replica_.may_list_purgeable()) return;
   may_list_at_ = now + pause;
   next_.reset();
-  replica_.list_purgeable(*told_, up_to, core::limits::horizon_part_entries,
+  replica_.list_purgeable(*told_, up_to, limits::horizon_part_entries,
                           [this, up_to](ports::PurgeListing listing) {
                             on_listed(core::PurgePoint::end_of(up_to), std::move(listing));
                           });

@@ -3,7 +3,7 @@
 #include <iterator>
 #include <utility>
 
-#include "core/limits.h"
+#include "replica/limits.h"
 
 namespace starling::replica {
 namespace {
@@ -22,8 +22,8 @@ void FutureRecords::add(ports::KeyedRecord record) {
   bytes_ += size_of(record);
   const auto stamp = record.record.head.made();
   records_.emplace(stamp, std::move(record));
-  while (records_.size() > core::limits::future_records_max ||
-         bytes_ > core::limits::future_records_bytes_max) {
+  while (records_.size() > limits::future_records_max ||
+         bytes_ > limits::future_records_bytes_max) {
     const auto furthest = std::prev(records_.end());
     bytes_ -= size_of(furthest->second);
     records_.erase(furthest);

@@ -8,6 +8,7 @@
 
 #include "core/key.h"
 #include "core/limits.h"
+#include "replica/limits.h"
 #include "replica/replica.h"
 
 namespace starling::replica {
@@ -92,7 +93,7 @@ void LifeLimits::end_turn() {
     if (!may_list) return;
     is_busy_ = true;
     return replica_.list_purgeable(std::max(database.removed, replica_.index.passed()),
-                                   database.bound, core::limits::horizon_part_entries,
+                                   database.bound, limits::horizon_part_entries,
                                    [this, space, up_to = database.bound](auto listing) {
                                      on_aged_listed(space, up_to, std::move(listing));
                                    });
@@ -176,8 +177,7 @@ void LifeLimits::begin_walk() {
 
 void LifeLimits::walk_on() {
   is_busy_ = true;
-  replica_.list(to_walk_.back(),
-                {ports::Want::heads, core::limits::purge_batch_records_max, SIZE_MAX},
+  replica_.list(to_walk_.back(), {ports::Want::heads, limits::purge_batch_records_max, SIZE_MAX},
                 [this](const ports::Listing& listing) { on_walked(listing); });
 }
 

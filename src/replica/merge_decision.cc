@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/limits.h"
+#include "replica/limits.h"
 
 namespace starling::replica {
 namespace {
@@ -62,7 +62,7 @@ MergeDecision decide_merge(const MergeFacts& facts) {
   const bool keeps = is_found && is_new && !facts.has_passed(loser.head) &&
                      !core::is_reserved(loser.head.stamp.origin) &&
                      core::stays_as_sibling(winner, loser, facts.siblings);
-  const bool fits_journal = stored.value_bytes() <= core::limits::conflict_winner_bytes_max;
+  const bool fits_journal = stored.value_bytes() <= limits::conflict_winner_bytes_max;
   return {.wins = wins,
           .journals_loser = journals,
           .keeps_loser = keeps,

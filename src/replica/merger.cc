@@ -11,6 +11,7 @@
 #include "core/limits.h"
 #include "core/siblings.h"
 #include "merkle/hash.h"
+#include "replica/limits.h"
 #include "replica/merge_decision.h"
 #include "replica/replica.h"
 #include "stability/rules.h"
@@ -69,12 +70,12 @@ void Merger::merge(std::vector<ports::KeyedRecord> records,
   const auto sifted = sift(records);
   Work work{.records = {}, .terms = terms, .done = std::move(done), .merged = {.refused = sifted}};
   work.later = std::move(records);
-  if (work.later.size() <= core::limits::merge_slice_records) return merge_slice(std::move(work));
+  if (work.later.size() <= limits::merge_slice_records) return merge_slice(std::move(work));
   sliced_.push_back(std::move(work));
 }
 
 void Merger::merge_slice(Work work) {
-  const auto end = std::min(work.next + core::limits::merge_slice_records, work.later.size());
+  const auto end = std::min(work.next + limits::merge_slice_records, work.later.size());
   for (; work.next < end; ++work.next) {
     work.records.push_back(std::move(work.later[work.next]));
   }
@@ -313,8 +314,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored
   if (journals_loser) {
     ports::Conflict conflict{key, loser, winner, replica_.life_time(), loser.value.size()};
     if (!is_found) conflict.loser.is_bare = true;
-    if ((wins ? record.value.size() : stored.value_bytes()) >
-        core::limits::conflict_winner_bytes_max) {
+    if ((wins ? record.value.size() : stored.value_bytes()) > limits::conflict_winner_bytes_max) {
       conflict.winner.value = {};
       conflict.winner.is_bare = true;
     }
@@ -492,7 +492,7 @@ void Merger::keep_context(const core::Bytes& key, const core::Record& ours) {
   if (ours.context.empty()) return;
   take_lost_context(key);
   lost_context_bytes_ += cost_of(*lost_contexts_.emplace(key, ours.context).first);
-  while (lost_context_bytes_ > core::limits::lost_contexts_bytes_max) {
+  while (lost_context_bytes_ > limits::lost_contexts_bytes_max) {
     // Evicts any entry but the new one.
     const auto other = lost_contexts_.upper_bound(key);
     const auto victim = other == lost_contexts_.end() ? lost_contexts_.begin() : other;

@@ -17,6 +17,7 @@
 #include "ports/store.h"
 #include "replica/directory.h"
 #include "replica/disk_watch.h"
+#include "replica/limits.h"
 #include "replica/sibling_places.h"
 #include "types/directory_entry.h"
 
@@ -25,8 +26,8 @@ namespace starling::replica {
 struct Options {
   core::NodeId id;             // The origin in all stamps that this node issues.
   core::Bytes cluster_secret;  // The key of digests and of leaf boundaries; never empty.
-  std::uint64_t clock_ahead_ms_max = core::limits::clock_ahead_ms_default;
-  std::size_t cut_sums_bytes_max = core::limits::cut_sums_bytes_max;
+  std::uint64_t clock_ahead_ms_max = limits::clock_ahead_ms_default;
+  std::size_t cut_sums_bytes_max = limits::cut_sums_bytes_max;
   std::size_t recent_records_bytes = 0;  // Size of the record cache; 0: no cache.
   std::size_t sketch_cells = 0;  // Size of the sketch that is kept beside the tree; 0: no sketch.
   // The horizon moves in steps of this much HLC time.

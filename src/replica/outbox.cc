@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "core/limits.h"
+#include "replica/limits.h"
 
 namespace starling::replica {
 
@@ -84,12 +84,12 @@ std::optional<core::Instant> Outbox::next_deadline() const {
 }
 
 bool Outbox::is_congested(core::Instant now) const {
-  return unsynced_bytes() > core::limits::unsynced_bytes_max ||
-         (unsynced_since_ && now - *unsynced_since_ > sync_delay_ + core::limits::sync_patience);
+  return unsynced_bytes() > limits::unsynced_bytes_max ||
+         (unsynced_since_ && now - *unsynced_since_ > sync_delay_ + limits::sync_patience);
 }
 
 bool Outbox::is_stalled(core::Instant now) const {
-  return is_writing() && now - writing_since_ > core::limits::write_patience;
+  return is_writing() && now - writing_since_ > limits::write_patience;
 }
 
 void Outbox::release(std::deque<Waiting>& queue, std::uint64_t reached) {
@@ -105,7 +105,7 @@ bool Outbox::is_sync_due(core::Instant now) const {
   const bool has_waiting_step = !for_synced_.empty() && for_synced_.front().batch <= written_;
   const bool is_old = unsynced_since_ && now >= *unsynced_since_ + sync_delay_;
   // Writers pause at twice as much.
-  const bool is_much = unsynced_bytes_ > core::limits::unsynced_bytes_max / 2;
+  const bool is_much = unsynced_bytes_ > limits::unsynced_bytes_max / 2;
   return has_waiting_step || is_old || is_much || sync_soon_ > synced_;
 }
 

@@ -5,6 +5,7 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "replica/limits.h"
 
 namespace starling::replica {
 
@@ -95,8 +96,7 @@ std::vector<core::Bytes> PendingReads::settle(std::vector<core::Bytes> keys) {
 }
 
 bool PendingReads::is_full() const {
-  return operations_ >= core::limits::pending_operations_max ||
-         bytes_ >= core::limits::pending_bytes_max;
+  return operations_ >= core::limits::pending_operations_max || bytes_ >= limits::pending_bytes_max;
 }
 
 }

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "core/limits.h"
+#include "replica/limits.h"
 #include "replica/replica.h"
 
 namespace starling::replica {
@@ -76,7 +76,7 @@ bool Purger::must_wait() const {
 // ---- the tree -----------------------------------------------------------------------------------
 
 void Purger::ask_for_step() {
-  replica_.list_purgeable(replica_.index.passed(), horizon(), core::limits::horizon_part_entries,
+  replica_.list_purgeable(replica_.index.passed(), horizon(), limits::horizon_part_entries,
                           [this, up_to = horizon()](ports::PurgeListing listing) {
                             on_step_listed(up_to, std::move(listing));
                           });
@@ -102,14 +102,14 @@ void Purger::on_step_listed(core::Hlc up_to, ports::PurgeListing listing) {
 void Purger::renew_quota() {
   const auto now = replica_.present().instant;
   if (quota_ > 0 || next_pass_ > now) return;
-  quota_ = std::max(core::limits::purge_pass_records_min, replica_.records.size() / 100);
+  quota_ = std::max(limits::purge_pass_records_min, replica_.records.size() / 100);
   // Everything, if the disk needs the space.
   if (replica_.disk.is_tight()) quota_ = std::max(quota_, replica_.records.size());
   next_pass_ = now + pass_interval;
 }
 
 void Purger::ask_for_purge() {
-  const auto entries = std::min<std::uint64_t>(quota_, core::limits::purge_batch_records_max);
+  const auto entries = std::min<std::uint64_t>(quota_, limits::purge_batch_records_max);
   replica_.list_purgeable(
       purge_after_, purge_bound_, entries,
       [this, after = purge_after_, up_to = purge_bound_](ports::PurgeListing listing) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "replica/limits.h"
 #include "replica/replica.h"
 
 namespace starling::replica {
@@ -17,7 +18,7 @@ constexpr std::size_t doublings_max = 5;  // Of a listing: 4,096 records, 2 MiB.
 void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held,
                        Continuation done) {
   if (ranges.empty()) return done();
-  if (held->bytes > core::limits::held_rows_bytes_free && !take_room(held)) {
+  if (held->bytes > limits::held_rows_bytes_free && !take_room(held)) {
     return wait_for_room(std::move(held), std::move(done));
   }
   waiting_.push_back({std::move(ranges), std::move(held), std::move(done)});
@@ -47,7 +48,7 @@ void RangeLoader::on_time() {
 }
 
 std::size_t RangeLoader::held_bytes_max() const {
-  return std::max(core::limits::held_rows_bytes_least, replica_.options.recent_records_bytes / 2);
+  return std::max(limits::held_rows_bytes_least, replica_.options.recent_records_bytes / 2);
 }
 
 void RangeLoader::end_turn() {
@@ -63,8 +64,8 @@ void RangeLoader::start(Load started) {
   const auto doublings = std::min(load->held->listings++, doublings_max);
   const bool is_large = large_.lock() == load->held;
   for (const auto& [range, direction, needs_rows] : load->ranges) {
-    const auto bytes_max = (core::limits::run_bytes << (is_large || !needs_rows ? doublings : 0)) /
-                           load->ranges.size();
+    const auto bytes_max =
+        (limits::run_bytes << (is_large || !needs_rows ? doublings : 0)) / load->ranges.size();
     const ports::ListOptions options{ports::Want::values, core::limits::run_rows << doublings,
                                      bytes_max, direction, true};
     const auto watch = replica_.records.watch_range(range);

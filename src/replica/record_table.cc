@@ -7,6 +7,7 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "replica/limits.h"
 #include "types/share.h"
 
 namespace starling::replica {
@@ -370,7 +371,7 @@ RangeCache::Changes RecordTable::unwritten_in(const core::Range& range) const {
 
 RangeCache::Runs RecordTable::list_now(const core::Range& gap, core::Direction direction) {
   const auto listing = store_.list_in_memory(
-      gap, {ports::Want::values, core::limits::run_rows, core::limits::run_bytes, direction, true});
+      gap, {ports::Want::values, core::limits::run_rows, limits::run_bytes, direction, true});
   if (!listing || is_missing_in(listing->covered)) return {};
   return ranges_.fill(*listing, unwritten_in(listing->covered));
 }

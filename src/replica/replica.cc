@@ -11,6 +11,7 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "merkle/hash.h"
+#include "replica/limits.h"
 #include "stability/rules.h"
 
 namespace starling::replica {
@@ -30,7 +31,7 @@ Replica::Replica(const Options& options_, const Persisted& persisted, const port
       range_loader{*this},
       sweeper{*this, persisted.needs_sweeps},
       life_limits{*this, persisted.life_max_seconds},
-      clock_{{options.clock_ahead_ms_max, core::limits::clock_lease_ms}, persisted.clock_lease},
+      clock_{{options.clock_ahead_ms_max, limits::clock_lease_ms}, persisted.clock_lease},
       on_written_here_{std::move(seams.on_written_here)},
       on_changed_{std::move(seams.on_changed)},
       pending_reads_{records},
@@ -117,7 +118,7 @@ void Replica::limit_cache() {
   const auto tree_bytes = index.tree_bytes() / 2 * 3;
   const auto for_tree = tree_bytes - std::min(tree_bytes, bytes / 3);
 
-  if (now_.instant > large_call_at_ + core::limits::large_call_remembered) large_call_bytes_ = 0;
+  if (now_.instant > large_call_at_ + limits::large_call_remembered) large_call_bytes_ = 0;
   // A request or reply is in memory about three times while its call runs. The changes of a call
   // are there twice: here and in the store.
   const auto wanted = std::max(3 * clients_bytes_, 2 * large_call_bytes_);
@@ -164,7 +165,7 @@ void Replica::on(Written answer) {
 // The index takes a large batch over in several turns, so that clients are served in between. Until
 // then the batch counts as being written: listings and the next batch wait.
 void Replica::settle_written() {
-  if (!records.on_written(written_->batch, core::limits::index_changes_per_turn)) return;
+  if (!records.on_written(written_->batch, limits::index_changes_per_turn)) return;
   auto answer = *std::exchange(written_, std::nullopt);
   oldest_in_flight_.reset();
   for (auto& change : answer.records) {
@@ -320,7 +321,7 @@ std::uint64_t Replica::amount_of(Refusal why) const {
 // A batch counts only keys and values, but one command can change thousands of small elements.
 bool Replica::must_pause() const {
   const auto bytes_max =
-      outbox.is_writing() ? core::limits::next_batch_bytes_max : core::limits::turn_bytes_max;
+      outbox.is_writing() ? limits::next_batch_bytes_max : limits::turn_bytes_max;
   return is_clock_unjudged_ || index.is_tight() || outbox.is_stalled(now_.instant) ||
          outbox.is_congested(now_.instant) || records.batch_bytes() >= bytes_max ||
          is_disk_used_up() || sweeper.is_busy() ||
@@ -345,7 +346,7 @@ bool Replica::on(const DiskMeasured& measured) {
     bytes_before_allowance_ = records.bytes_written();
   }
   const auto step = disk.is_tight() ? std::min(options.horizon_step_seconds,
-                                               core::limits::horizon_step_seconds_if_tight)
+                                               limits::horizon_step_seconds_if_tight)
                                     : options.horizon_step_seconds;
   stability.set_step(step);
   return has_changed;
@@ -357,7 +358,7 @@ bool Replica::can_be_overwritten(const core::RecordHead& stored) const {
 
 core::Hlc Replica::context_bound(core::NodeId origin) const {
   const auto held_ms = stability.held_by_all(options.id, origin).ms();
-  return core::Hlc::from_ms(held_ms - std::min(held_ms, core::limits::context_margin_ms));
+  return core::Hlc::from_ms(held_ms - std::min(held_ms, limits::context_margin_ms));
 }
 
 bool Replica::has_written(const core::Stamp& stamp) const {

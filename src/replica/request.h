@@ -29,8 +29,8 @@ struct WriteBatch {
 struct SyncStore {
   std::uint64_t sync;
 };
-// On a worker. Of many keys, values are read up to limits::fetch_bytes_max; of the others only the
-// heads: see ReadResult::bytes_left_out.
+// On a worker. Of many keys, values are read up to store::limits::fetch_bytes_max; of the others
+// only the heads: see ReadResult::bytes_left_out.
 struct FetchRecords {
   using Found = std::vector<std::pair<core::Bytes, ports::ReadResult>>;
 

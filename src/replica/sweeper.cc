@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "replica/limits.h"
 #include "replica/replica.h"
 
 namespace starling::replica {
@@ -25,7 +26,7 @@ Sweeper::Jobs::iterator Sweeper::add(core::BytesView root) {
 }
 
 void Sweeper::visit(core::BytesView root, bool has_passed) {
-  if (jobs_.size() >= core::limits::sweeps_max && !jobs_.contains(root)) {
+  if (jobs_.size() >= limits::sweeps_max && !jobs_.contains(root)) {
     must_search_ = true;
     return;
   }
@@ -48,7 +49,7 @@ void Sweeper::set_overdue(Job& job, bool is_overdue) {
   if (std::exchange(job.is_overdue, is_overdue) != is_overdue) is_overdue ? ++overdue_ : --overdue_;
 }
 
-bool Sweeper::is_busy() const { return jobs_.size() >= core::limits::sweeps_max / 2; }
+bool Sweeper::is_busy() const { return jobs_.size() >= limits::sweeps_max / 2; }
 
 // Removals take space on the disk, as those of the purger do.
 bool Sweeper::must_wait() const {
@@ -73,7 +74,7 @@ std::optional<core::Instant> Sweeper::next_deadline() const {
 void Sweeper::on_time() {
   if (replica_.is_renewing()) return;
   if (may_search()) search();
-  for (std::uint64_t rows = 0; rows < core::limits::sweep_rows_per_turn;) {
+  for (std::uint64_t rows = 0; rows < limits::sweep_rows_per_turn;) {
     if (queue_.empty() || must_wait()) return;
     const auto at = queue_.front();
     queue_.pop_front();
@@ -105,7 +106,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   }
   const auto& entry = collection.entry();
   const bool is_late = entry.dead.highest() <= replica_.stability.horizon() ||
-                       replica_.present().instant - job.since > core::limits::sweep_patience;
+                       replica_.present().instant - job.since > limits::sweep_patience;
   set_overdue(job, entry.is_removing && is_late);
   if (!entry.is_removing) job.since = replica_.present().instant;
   auto waiting =

@@ -8,6 +8,7 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "replica/limits.h"
 #include "replica/replica.h"
 
 namespace starling::replica {
@@ -41,7 +42,7 @@ void Transaction::begin(Role role) {
   now_ms_ = replica_.life_time().ms();
   has_read_unwritten_ = false;
   rows_used_ = listed_ = 0;
-  rows_to_clear_ = core::limits::cleared_at_once_max;
+  rows_to_clear_ = limits::cleared_at_once_max;
   being_cleared_.clear();
 }
 
@@ -72,7 +73,7 @@ void Transaction::lack(core::BytesView key) {
 }
 
 std::size_t Transaction::memory_max() const {
-  return std::max(3 * core::limits::held_rows_bytes_least, replica_.options.recent_records_bytes);
+  return std::max(3 * limits::held_rows_bytes_least, replica_.options.recent_records_bytes);
 }
 
 void Transaction::refuse(Refusal why) {
@@ -178,7 +179,7 @@ RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool
   if (run != nullptr && (run->rows || !needs_rows)) return run;
   if (run != nullptr) ranges.forget(run->range.begin);
   auto gap = ranges.gap({core::Bytes{rest.begin}, core::Bytes{rest.end}}, direction);
-  if (listed_ < core::limits::listed_at_once_max) {
+  if (listed_ < limits::listed_at_once_max) {
     const auto runs = records_.list_now(gap, direction);
     listed_ += 8;
     for (const auto& listed : runs) listed_ += std::max(listed->count, listed->bytes / 64);
@@ -225,7 +226,7 @@ class Transaction::Walk {
  private:
   bool charge(std::uint64_t rows) {
     transaction_.rows_used_ += rows;
-    if (transaction_.rows_used_ <= core::limits::call_rows_max) return true;
+    if (transaction_.rows_used_ <= limits::call_rows_max) return true;
     transaction_.refuse(Refusal::too_many_elements);
     return false;
   }
@@ -487,7 +488,7 @@ void Transaction::clear() {
     conflicts_.clear();
     collections_.clear();
   }
-  if (element_memory_ > core::limits::large_call_bytes) replica_.on_large_call(element_memory_);
+  if (element_memory_ > limits::large_call_bytes) replica_.on_large_call(element_memory_);
   element_slots_ = element_memory_ = bytes_ = 0;
   roots_added_ = {};
 }

@@ -15,6 +15,7 @@
 #include "resp/dispatch/operations.h"
 #include "resp/dispatch/run.h"
 #include "resp/dispatch/slices.h"
+#include "resp/limits.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp {
@@ -64,8 +65,8 @@ std::size_t bytes_of(const Arguments& arguments) {
 std::size_t memory_to_run(const Command& command, std::size_t arguments, std::size_t at_once) {
   // What a call writes is in memory twice: for later reads, and for the store.
   return (command.has(flag_denyoom) ? 2 : 1) * arguments +
-         at_once * (command.has(flag_write) ? core::limits::written_key_bytes
-                                            : core::limits::read_key_bytes);
+         at_once *
+             (command.has(flag_write) ? limits::written_key_bytes : core::limits::read_key_bytes);
 }
 
 core::Bytes encoded_error(core::BytesView text) {
@@ -208,20 +209,20 @@ bool Connection::can_execute() const {
   if (session_.is_closing || blocked_by_ != 0 || !service_.turn_shares.may_run(used_)) return false;
   if (awaits_subscribers()) return false;
   const auto waiting = output_bytes();
-  return waiting < core::limits::output_soft_bytes &&
-         (waiting <= core::limits::client_free_bytes || service_.has_room());
+  return waiting < limits::output_soft_bytes &&
+         (waiting <= limits::client_free_bytes || service_.has_room());
 }
 
 bool Connection::is_held_up() const {
   return lacks_room() || lacks_room_to_ask() ||
-         (output_bytes() > core::limits::client_free_bytes && !service_.has_room());
+         (output_bytes() > limits::client_free_bytes && !service_.has_room());
 }
 
 std::size_t Connection::output_bytes() const { return output_.size() + filled_ + undelivered_; }
 
 ParserLimits Connection::parser_limits() const {
   const auto memory_bytes_max = service_.settings.buffer_bytes_max / 4 * 3;
-  return {.arguments_max = core::limits::arguments_max,
+  return {.arguments_max = limits::arguments_max,
           .argument_bytes_max = service_.settings.value_bytes_max,
           // A command that takes nearly all memory of clients would wait for ever.
           .command_bytes_max = std::min(service_.settings.command_bytes_max(), memory_bytes_max),
@@ -272,7 +273,7 @@ void Connection::execute(Arguments arguments) {
   if (is_queued || has_many_keys) {
     bytes = memory_to_run(*command, bytes, is_sliced ? core::limits::slice_keys : keys);
   }
-  if (has_many_keys && bytes > core::limits::client_free_bytes) {
+  if (has_many_keys && bytes > limits::client_free_bytes) {
     // Many arguments have arrived in several parts, and count already.
     const auto counted = std::min(std::max(arguments_bytes, std::min(bytes, reservation_.bytes())),
                                   session_.held_bytes);
@@ -415,7 +416,7 @@ std::size_t Connection::take_work_cost() {
 std::size_t Connection::reply_bytes_now() const {
   const auto bytes_max = service_.settings.buffer_bytes_max;
   const auto room = bytes_max - std::min(service_.buffered_bytes, bytes_max);
-  return std::clamp(room / 2, core::limits::client_free_bytes, service_.settings.reply_bytes_max());
+  return std::clamp(room / 2, limits::client_free_bytes, service_.settings.reply_bytes_max());
 }
 
 bool Connection::must_wait_for_memory(ports::Want want) const {
@@ -537,7 +538,7 @@ void Connection::begin(std::unique_ptr<Operation> operation, std::uint64_t ticke
 bool Connection::lacks_room_to_ask() const {
   if (!operation_ || has_asked_) return false;
   const auto bytes = operation_->held_bytes();
-  return bytes > core::limits::client_free_bytes && !service_.has_room_for_answer(bytes);
+  return bytes > limits::client_free_bytes && !service_.has_room_for_answer(bytes);
 }
 
 void Connection::ask() {
@@ -654,7 +655,7 @@ void Connection::set_undelivered(std::size_t bytes) {
 }
 
 bool Connection::is_overflowing() const {
-  return output_bytes() > core::limits::output_soft_bytes + service_.settings.buffer_bytes_max;
+  return output_bytes() > limits::output_soft_bytes + service_.settings.buffer_bytes_max;
 }
 
 bool Connection::has_calls_out() const {

@@ -16,10 +16,10 @@
 #include <memory>
 #include <string>
 
-#include "core/limits.h"
 #include "resp/dispatch/command.h"
 #include "resp/dispatch/service.h"
 #include "resp/dispatch/session.h"
+#include "resp/limits.h"
 #include "resp/protocol/resp_parser.h"
 
 namespace starling::resp {
@@ -51,7 +51,7 @@ class Connection {
            output_bytes() > 0 || (has_calls_out() && !lacks_room_to_ask());
   }
   // A large argument is on its way, or waits for memory.
-  bool awaits_argument() const { return parser_.bytes_to_come() > core::limits::client_free_bytes; }
+  bool awaits_argument() const { return parser_.bytes_to_come() > limits::client_free_bytes; }
   // Call it each second.
   void on_tick();
   // The replies that are ready to be sent.
@@ -67,7 +67,7 @@ class Connection {
   // Adds a message that answers no command, behind the replies to all commands so far.
   void push(core::BytesView message);
   // All subscribers wait until this client has read more.
-  bool holds_up_messages() const { return output_bytes() > core::limits::publications_unread_max; }
+  bool holds_up_messages() const { return output_bytes() > limits::publications_unread_max; }
   // This client has published, and too many messages wait for their subscribers.
   bool awaits_subscribers() const {
     const auto* const last = session_.last_command;

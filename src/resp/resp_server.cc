@@ -14,6 +14,7 @@
 #include "net/byte_stream.h"
 #include "net/watches.h"
 #include "resp/connection.h"
+#include "resp/limits.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp {
@@ -25,7 +26,7 @@ constexpr auto farewell_patience = 5s;
 // Refused clients that are still being sent the error. Further ones are closed without it.
 constexpr std::size_t refusals_max = 64;
 constexpr auto tick = 1s;
-constexpr net::StreamLimits stream_limits{.queue_bytes_max = core::limits::output_soft_bytes};
+constexpr net::StreamLimits stream_limits{.queue_bytes_max = limits::output_soft_bytes};
 
 struct Client {
   Client(Service& service, Via via, std::unique_ptr<identity::SecureStream> from, std::string local)
@@ -90,7 +91,7 @@ struct RespServer::Inside {
   net::Acceptor acceptor(Via via, std::string local, std::optional<Encryption> encryption) {
     return
         [this, via, local = std::move(local), encryption](std::unique_ptr<net::ByteStream> stream) {
-          const auto reserve = via == Via::unix_socket ? core::limits::operators_max : 0;
+          const auto reserve = via == Via::unix_socket ? limits::operators_max : 0;
           // An address such as 0.0.0.0 also takes the programs of this host.
           const auto peer = encryption ? net::SocketAddress::parse(stream->peer()) : std::nullopt;
           const bool is_encrypted = encryption && !(peer && peer->is_loopback());
@@ -229,7 +230,7 @@ struct RespServer::Inside {
   // The client holds replies, and has taken none of them for a while.
   bool is_silent(const Client& client) const {
     return client.queued_bytes() > 0 &&
-           loop.now().instant - client.moved_at >= core::limits::silence_when_short_max;
+           loop.now().instant - client.moved_at >= limits::silence_when_short_max;
   }
 
   // When the buffers of all clients exceed their common budget, closes those that hold the most.
@@ -356,11 +357,11 @@ struct RespServer::Inside {
       if (client == nullptr) return true;
       client->connection.set_undelivered(client->queued_bytes());
       if (!client->connection.holds_up_messages()) return true;
-      if (now - reader.second < core::limits::publications_unread_patience) return false;
+      if (now - reader.second < limits::publications_unread_patience) return false;
       close(*client, "messages");
       return true;
     });
-    if (!readers.empty()) reading.arm(now + core::limits::publications_unread_patience);
+    if (!readers.empty()) reading.arm(now + limits::publications_unread_patience);
     return !readers.empty();
   }
 
@@ -382,7 +383,7 @@ struct RespServer::Inside {
       if (!is_same) client->blocked_at = now;
       const bool is_stuck = blocked_by != 0 && is_same &&
                             (client->connection.may_block_for_long() ||
-                             now - client->blocked_at > core::limits::half_closed_patience);
+                             now - client->blocked_at > limits::half_closed_patience);
       if (is_stuck && client->stream->stream().has_peer_closed()) {
         left.push_back(id);
         continue;
@@ -395,12 +396,12 @@ struct RespServer::Inside {
       if (client->stream->is_ready() && (queued == 0 || has_moved)) client->moved_at = now;
       const bool is_greeting = !client->stream->is_ready();
       const auto patience =
-          is_greeting ? core::limits::link_handshake_patience : core::limits::output_patience;
+          is_greeting ? core::limits::link_handshake_patience : limits::output_patience;
       const auto& session = client->connection.session();
       const bool is_unproven =
-          !session.is_authenticated && now - session.unproven_since > core::limits::proof_patience;
-      const bool is_stalled = client->connection.awaits_argument() &&
-                              now - session.active_at > core::limits::proof_patience;
+          !session.is_authenticated && now - session.unproven_since > limits::proof_patience;
+      const bool is_stalled =
+          client->connection.awaits_argument() && now - session.active_at > limits::proof_patience;
       if (now - client->moved_at > patience || is_unproven || is_stalled) {
         stuck.push_back(client.get());
       }

@@ -9,9 +9,9 @@
 #include <bit>
 #include <cstdint>
 
-#include "core/limits.h"
 #include "core/record.h"
 #include "core/stamp.h"
+#include "stability/limits.h"
 
 namespace starling::stability {
 
@@ -39,15 +39,15 @@ struct LifeMax {
 
   // Records that are purgeable at or below this reading are aged at `cut`.
   constexpr core::Hlc aged_at(core::Cut cut) const {
-    const auto age = seconds + core::limits::life_margin_seconds;
+    const auto age = seconds + limits::life_margin_seconds;
     return core::end_of({cut.second - std::min(cut.second, age)});
   }
 
   // The cut at which records have aged last. Steps are powers of two, so that databases with
   // different limits take theirs together.
   constexpr core::Cut step_below(core::Cut cut) const {
-    const auto step = std::bit_floor(std::clamp(seconds, core::limits::life_step_seconds_min,
-                                                core::limits::life_step_seconds_max));
+    const auto step = std::bit_floor(
+        std::clamp(seconds, limits::life_step_seconds_min, limits::life_step_seconds_max));
     return {cut.second / step * step};
   }
 };

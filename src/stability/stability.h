@@ -23,6 +23,7 @@
 #include "core/ids.h"
 #include "core/limits.h"
 #include "core/stamp.h"
+#include "stability/limits.h"
 #include "stability/membership_history.h"
 
 namespace starling::stability {
@@ -96,7 +97,7 @@ class Stability {
   // The horizon moves in steps of this length, which grows with the roster.
   std::uint64_t step_seconds() const {
     return step_seconds_ *
-           std::max<std::size_t>(1, members_.size() / core::limits::members_per_horizon_step);
+           std::max<std::size_t>(1, members_.size() / limits::members_per_horizon_step);
   }
   std::size_t member_count() const { return members_.size(); }
   // Rounds a reading down to a cut at which a horizon may stand.

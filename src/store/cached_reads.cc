@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "core/limits.h"
+#include "store/limits.h"
 
 namespace starling::store {
 namespace {
@@ -62,7 +62,7 @@ class ReadableFile final : public rocksdb::FSRandomAccessFile {
  private:
   bool read_cached(std::uint64_t offset, iovec into) const {
     auto& left = *restriction.reads_left;
-    if (left == 0 || into.iov_len > core::limits::cached_read_bytes_max) return false;
+    if (left == 0 || into.iov_len > limits::cached_read_bytes_max) return false;
     --left;
     const auto size = preadv2(descriptor_, &into, 1, static_cast<off_t>(offset), RWF_NOWAIT);
     return std::cmp_equal(size, into.iov_len);

@@ -1,5 +1,7 @@
 #include "store/fetch_many.h"
 
+#include "core/limits.h"
+
 namespace starling::store {
 
 core::Result<std::vector<std::pair<core::Bytes, ports::ReadResult>>> fetch_many(

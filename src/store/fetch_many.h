@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "core/limits.h"
 #include "ports/store.h"
+#include "store/limits.h"
 
 namespace starling::store {
 
@@ -14,6 +14,6 @@ namespace starling::store {
 // the heads (ReadResult::bytes_left_out). Few keys are read completely.
 core::Result<std::vector<std::pair<core::Bytes, ports::ReadResult>>> fetch_many(
     const ports::Store& store, const std::vector<core::Bytes>& keys, ports::Want want,
-    std::size_t bytes_max = core::limits::fetch_bytes_max);
+    std::size_t bytes_max = limits::fetch_bytes_max);
 
 }

@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <limits>
 
-#include "core/limits.h"
+#include "store/limits.h"
 #include "store/rocks_store.h"
 #include "store/stored_record.h"
 
@@ -140,7 +140,7 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
   if (family == conflicts) {
     // Drops whole files, the oldest first.
     options.compaction_style = rocksdb::kCompactionStyleFIFO;
-    options.compaction_options_fifo.max_table_files_size = core::limits::conflicts_bytes_max;
+    options.compaction_options_fifo.max_table_files_size = limits::conflicts_bytes_max;
     options.compaction_options_fifo.allow_compaction = true;
   }
   return options;

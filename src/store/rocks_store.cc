@@ -23,10 +23,10 @@
 
 #include "core/assert.h"
 #include "core/key.h"
-#include "core/limits.h"
 #include "store/cached_reads.h"
 #include "store/conflict_row.h"
 #include "store/key_layout.h"
+#include "store/limits.h"
 #include "store/log_files.h"
 #include "store/reclaim.h"
 #include "store/rocks_options.h"
@@ -239,7 +239,7 @@ ports::ReadResult RocksStore::read(core::BytesView key, ports::Want want) const 
     // RocksDB may have done without a filter. Then a worker must load it for the next reads.
     if (reads.has_refused()) return {ports::Presence::not_in_memory, {}};
     // A small block may be a large value, compressed. The callers of fetch() account for those.
-    if (found && found->value_bytes() > core::limits::cached_read_bytes_max) {
+    if (found && found->value_bytes() > limits::cached_read_bytes_max) {
       inside_->cached_reads_left = 0;
       return {ports::Presence::not_in_memory, {}};
     }
@@ -477,7 +477,7 @@ std::uint64_t Inside::needed_bytes() const {
   };
   std::uint64_t blob_bytes = 0;
   db->GetIntProperty(families[values], rocksdb::DB::Properties::kTotalBlobFileSize, &blob_bytes);
-  return 2 * memory.memtable_bytes_max + core::limits::disk_to_delete_bytes +
+  return 2 * memory.memtable_bytes_max + limits::disk_to_delete_bytes +
          std::min(size_of(rocksdb::DB::Properties::kTotalSstFilesSize),
                   compaction_bytes(file_bytes)) +
          std::min(blob_bytes, 2 * blob_file_bytes(file_bytes));

@@ -19,15 +19,16 @@
 #include "net/name_lookup.h"
 #include "net/watches.h"
 #include "pacing/backoff.h"
+#include "transport/limits.h"
 
 namespace starling::transport {
 
 struct DialOptions {
-  pacing::BackoffOptions retry{core::limits::link_retry_least, core::limits::link_retry_most};
-  core::Duration spacing = core::limits::link_try_spacing;  // Between the starts of two tries.
+  pacing::BackoffOptions retry{limits::link_retry_least, limits::link_retry_most};
+  core::Duration spacing = limits::link_try_spacing;  // Between the starts of two tries.
   core::Duration patience = core::limits::link_handshake_patience;
-  net::StreamLimits limits{.queue_bytes_max = core::limits::connection_queue_bytes_max,
-                           .segment_bytes_max = core::limits::segment_bytes_max};
+  net::StreamLimits limits{.queue_bytes_max = limits::connection_queue_bytes_max,
+                           .segment_bytes_max = limits::segment_bytes_max};
   net::SocketAddress from{};  // The local host to connect from; any: the system's choice.
 };
 

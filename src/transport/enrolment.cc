@@ -3,6 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "core/limits.h"
+
 namespace starling::transport {
 namespace {
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "core/limits.h"
 #include "core/prng.h"
 #include "core/result.h"
 #include "identity/invitation.h"

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/limits.h"
 #include "core/little_endian.h"
 
 namespace starling::transport {

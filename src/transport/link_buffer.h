@@ -19,15 +19,15 @@
 #include <set>
 
 #include "core/bytes.h"
-#include "core/limits.h"
 #include "core/result.h"
 #include "transport/framing.h"
+#include "transport/limits.h"
 
 namespace starling::transport {
 
 struct LinkQueueLimits {
-  std::size_t bytes_max = core::limits::link_queue_bytes_max;
-  std::size_t messages_max = core::limits::link_queue_messages_max;
+  std::size_t bytes_max = limits::link_queue_bytes_max;
+  std::size_t messages_max = limits::link_queue_messages_max;
 };
 
 class LinkBuffer {

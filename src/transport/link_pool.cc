@@ -8,15 +8,17 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "core/limits.h"
 #include "net/listener.h"
 #include "pacing/token_bucket.h"
+#include "transport/limits.h"
 #include "wire/codec.h"
 
 namespace starling::transport {
 namespace {
 
-constexpr pacing::BucketOptions half_of_handshakes{core::limits::handshakes_per_second_max / 2,
-                                                   core::limits::handshakes_at_once_max / 2};
+constexpr pacing::BucketOptions half_of_handshakes{limits::handshakes_per_second_max / 2,
+                                                   limits::handshakes_at_once_max / 2};
 // What all links that are asleep may hold, a sixth of the usual memory. The newest one may hold
 // more. Looked at once a second.
 constexpr std::size_t asleep_bytes_max = 16 * 1024 * 1024;
@@ -132,7 +134,7 @@ struct LinkPool::Inside final : LinkOwner {
               options.queue},
         prng{seeded.fork("dial")},
         sink{std::move(told)},
-        handshakes{{core::limits::handshakes_per_second_max, core::limits::handshakes_at_once_max},
+        handshakes{{limits::handshakes_per_second_max, limits::handshakes_at_once_max},
                    on.now().instant},
         of_strangers{half_of_handshakes, on.now().instant},
         free_closed{on, [this] { closed.clear(); }},
@@ -164,7 +166,7 @@ struct LinkPool::Inside final : LinkOwner {
       const auto other = host_of(link->stream().peer());
       if (other == host || (is_stranger && !is_host_of_member(other))) ++alike;
     }
-    constexpr auto half_open_max = core::limits::links_half_open_max;
+    constexpr auto half_open_max = limits::links_half_open_max;
     return half_open < half_open_max && alike < half_open_max / 2;
   }
 
@@ -174,9 +176,9 @@ struct LinkPool::Inside final : LinkOwner {
       return note_host_of_member(host).take(1, now) && handshakes.take(1, now);
     }
     // The table may be cleared: their common allowance still holds.
-    if (strangers.size() >= core::limits::stranger_hosts_max) strangers.clear();
-    constexpr pacing::BucketOptions allowance{core::limits::stranger_handshakes_per_second_max,
-                                              core::limits::stranger_handshakes_at_once_max};
+    if (strangers.size() >= limits::stranger_hosts_max) strangers.clear();
+    constexpr pacing::BucketOptions allowance{limits::stranger_handshakes_per_second_max,
+                                              limits::stranger_handshakes_at_once_max};
     return strangers.try_emplace(host, allowance, now).first->second.take(1, now) &&
            of_strangers.take(1, now) && handshakes.take(1, now);
   }
@@ -244,7 +246,7 @@ struct LinkPool::Inside final : LinkOwner {
       return other->side() == PeerLink::Side::accepted && other->began_at() < since;
     });
     return is_host_of_member(host_of(link.stream().peer())) &&
-           static_cast<std::size_t>(slow) < core::limits::links_slow_greeting_max;
+           static_cast<std::size_t>(slow) < limits::links_slow_greeting_max;
   }
 
   void on_member(const PeerLink& link) override {

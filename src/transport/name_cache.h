@@ -8,18 +8,18 @@
 #include <optional>
 #include <string>
 
-#include "core/limits.h"
 #include "core/time.h"
 #include "net/address.h"
 #include "net/event_loop.h"
 #include "net/name_lookup.h"
+#include "transport/limits.h"
 
 namespace starling::transport {
 
 struct NameCacheOptions {
-  std::size_t names_max = core::limits::names_resolved_max;
-  core::Duration fresh_for = core::limits::name_fresh_for;
-  core::Duration retry_after = core::limits::link_try_spacing;  // Of a name without an address.
+  std::size_t names_max = limits::names_resolved_max;
+  core::Duration fresh_for = limits::name_fresh_for;
+  core::Duration retry_after = limits::link_try_spacing;  // Of a name without an address.
   bool ipv4_only = false;  // The socket that will use the address has no IPv6.
 };
 

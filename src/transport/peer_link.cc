@@ -7,6 +7,7 @@
 #include "core/assert.h"
 #include "core/little_endian.h"
 #include "identity/invitation.h"
+#include "transport/limits.h"
 
 namespace starling::transport {
 namespace {
@@ -125,8 +126,8 @@ void PeerLink::look_at_network() {
 
 // An eighth of a second of what the network carries.
 std::size_t PeerLink::part_bytes() {
-  constexpr auto least = core::limits::link_part_bytes_least;
-  constexpr auto most = core::limits::link_part_bytes_max - 64;  // One TLS record, with headers.
+  constexpr auto least = limits::link_part_bytes_least;
+  constexpr auto most = limits::link_part_bytes_max - 64;  // One TLS record, with headers.
   if (buffer_->unsent_bytes() <= least) return least;
   const auto rate = stream().bytes_per_second();
   // The kernel needs a reserve: this process may be busy for some milliseconds.
@@ -269,8 +270,8 @@ core::Result<void> PeerLink::on_frame(core::BytesView payload) {
   if (!good || !buffer_ || state_ != State::up) return good;
   const auto unconfirmed = buffer_->unconfirmed_bytes();
   const bool is_due =
-      unconfirmed >= core::limits::link_part_bytes_least && now >= confirmed_at_ + confirm_interval;
-  if (is_due || unconfirmed >= core::limits::link_confirm_bytes) confirm_frames();
+      unconfirmed >= limits::link_part_bytes_least && now >= confirmed_at_ + confirm_interval;
+  if (is_due || unconfirmed >= limits::link_confirm_bytes) confirm_frames();
   return {};
 }
 
@@ -471,7 +472,7 @@ void PeerLink::become_up() {
     const auto number = side_ == Side::dialled ? link_number_ : peer_.link;
     buffer_ = std::make_unique<LinkBuffer>(number, terms_.queue);
   }
-  reader_.limit_payload(core::limits::link_part_bytes_max);
+  reader_.limit_payload(limits::link_part_bytes_max);
   was_full_ = buffer_->is_full();
   state_ = State::up;
   began_at_ = loop_.now().instant;

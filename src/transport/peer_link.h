@@ -38,6 +38,7 @@
 #include "node/api/greeting.h"
 #include "transport/counters.h"
 #include "transport/framing.h"
+#include "transport/limits.h"
 #include "transport/link_buffer.h"
 #include "transport/security.h"
 #include "wire/codec.h"
@@ -46,11 +47,11 @@ namespace starling::transport {
 
 struct LinkTimes {
   core::Duration handshake_patience = core::limits::link_handshake_patience;
-  core::Duration handshake_longest = core::limits::link_handshake_longest;
-  core::Duration ping_interval = core::limits::link_ping_interval;
+  core::Duration handshake_longest = limits::link_handshake_longest;
+  core::Duration ping_interval = limits::link_ping_interval;
   core::Duration silence_max = core::limits::link_silence_max;
-  core::Duration dial_silence = core::limits::link_dial_silence;
-  core::Duration resume_patience = core::limits::link_resume_patience;
+  core::Duration dial_silence = limits::link_dial_silence;
+  core::Duration resume_patience = limits::link_resume_patience;
 };
 
 // Shared by all links of one pool; outlives them.

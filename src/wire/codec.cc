@@ -10,6 +10,7 @@
 #include "core/limits.h"
 #include "wire/common_fields.h"
 #include "wire/gossip_fields.h"
+#include "wire/limits.h"
 #include "wire/membership_fields.h"
 #include "wire/message.h"
 #include "wire/node_fields.h"
@@ -19,7 +20,6 @@
 namespace starling::wire {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 using core::fail;
 
@@ -119,7 +119,7 @@ core::Result<core::Bytes> within_limit(core::Bytes datagram) {
 }
 
 constexpr std::size_t datagram_words_max = limits::datagram_bytes_max / word_bytes + 1;
-constexpr std::size_t short_frame_words = limits::link_urgent_bytes_max / word_bytes;
+constexpr std::size_t short_frame_words = core::limits::link_urgent_bytes_max / word_bytes;
 
 }
 
@@ -160,7 +160,7 @@ core::Bytes encode_frame(const node::Frame& frame, core::ClusterId cluster) {
   return encode<schema::Frame>(frame, {cluster});
 }
 core::Result<node::Frame> decode_frame(core::BytesView bytes, core::ClusterId cluster) {
-  return decode<schema::Frame, node::Frame>(bytes, limits::frame_bytes_max, {cluster});
+  return decode<schema::Frame, node::Frame>(bytes, core::limits::frame_bytes_max, {cluster});
 }
 
 core::Bytes encode_link_frame(const node::Frame& frame, core::ClusterId cluster,
@@ -169,7 +169,7 @@ core::Bytes encode_link_frame(const node::Frame& frame, core::ClusterId cluster,
 }
 core::Result<node::Frame> decode_link_frame(core::BytesView bytes, core::ClusterId cluster,
                                             std::uint16_t version) {
-  return decode<schema::Frame, node::Frame, short_frame_words>(bytes, limits::frame_bytes_max,
+  return decode<schema::Frame, node::Frame, short_frame_words>(bytes, core::limits::frame_bytes_max,
                                                                {cluster, {version, 0}});
 }
 
@@ -177,12 +177,12 @@ core::Bytes encode_hello(const Hello& hello, core::ClusterId cluster) {
   return encode<schema::Hello>(hello, {cluster});
 }
 core::Result<Hello> decode_hello(core::BytesView bytes, core::ClusterId cluster, Versions spoken) {
-  return decode<schema::Hello, Hello>(bytes, limits::hello_bytes_max, {cluster, spoken});
+  return decode<schema::Hello, Hello>(bytes, core::limits::hello_bytes_max, {cluster, spoken});
 }
 
 core::Bytes encode_welcome(const Welcome& welcome) { return encode<schema::Welcome>(welcome, {}); }
 core::Result<Welcome> decode_welcome(core::BytesView bytes) {
-  return decode<schema::Welcome, Welcome>(bytes, limits::welcome_bytes_max, {});
+  return decode<schema::Welcome, Welcome>(bytes, core::limits::welcome_bytes_max, {});
 }
 
 }

@@ -7,13 +7,14 @@
 #include "merkle/summary.h"
 #include "ports/store.h"
 #include "wire/description.h"
+#include "wire/limits.h"
 
 namespace starling::wire {
 
 inline constexpr AtMost batch_of_records{core::limits::batch_records_max, "records"};
 
 void fields(auto& pass, Is<core::Range> auto& range) {
-  constexpr Blob range_end{core::limits::range_end_bytes_max, "range end"};
+  constexpr Blob range_end{limits::range_end_bytes_max, "range end"};
   pass(FIELD(Begin), range.begin, range_end);
   pass(FIELD(End), range.end, range_end);
   pass.require(core::keys_begin <= range.begin && range.end <= core::keys_end,

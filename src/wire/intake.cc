@@ -8,7 +8,6 @@
 namespace starling::wire {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 
 // Allowance for small messages, which may take a little more.
@@ -68,19 +67,19 @@ std::string Intake::text(std::string_view from, std::size_t max, std::string_vie
 }
 
 std::string Intake::address(std::string_view from) {
-  require(std::ranges::all_of(from.substr(0, limits::address_bytes_max), is_graphic_ascii),
+  require(std::ranges::all_of(from.substr(0, core::limits::address_bytes_max), is_graphic_ascii),
           "an address with a character that is not printable");
-  return bytes(from, limits::address_bytes_max, "address");
+  return bytes(from, core::limits::address_bytes_max, "address");
 }
 
 core::Bytes Intake::key(core::BytesView from) {
-  auto key = bytes(from, limits::encoded_key_bytes_max, "key");
+  auto key = bytes(from, core::limits::encoded_key_bytes_max, "key");
   if (!refusal_) require(core::is_encoded_key(key), "not an encoded key");
   return key;
 }
 
 void Intake::check(const core::RecordHead& head) {
-  require(head.expiry_ms <= limits::expiry_ms_max, "expiry out of range");
+  require(head.expiry_ms <= core::limits::expiry_ms_max, "expiry out of range");
   require(bool{head.stamp.origin}, "a stamp without an origin");
 }
 
@@ -90,7 +89,8 @@ core::Record Intake::record(core::BytesView from) {
     refuse(Errc::malformed, record.error().detail);
     return {};
   }
-  if (record->value.size() > limits::value_bytes_max) refuse(Errc::over_limit, "value too long");
+  if (record->value.size() > core::limits::value_bytes_max)
+    refuse(Errc::over_limit, "value too long");
   check(record->head);
   if (!keep_string(record->value.size())) return {};
   return *std::move(record);

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "core/key.h"
+#include "core/limits.h"
 #include "merkle/boundary.h"
 #include "support/reconcile_pair.h"
 

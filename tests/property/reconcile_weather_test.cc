@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 
 #include "core/key.h"
+#include "core/limits.h"
 #include "support/reconcile_pair.h"
 
 namespace starling::reconcile_weather_test {

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "config/limits.h"
 #include "core/limits.h"
 #include "core/prng.h"
 #include "reconcile/common/estimate.h"
@@ -111,7 +112,7 @@ TEST_CASE("the default sketch decodes 50,000 differences, and more of them can b
   CHECK(decoder.state() == State::decoded);
   CHECK(sorted(decoder.found()) == planted.differences);
 
-  const Planted many{100'000, core::limits::sketch_cells_least, 8};
+  const Planted many{100'000, config::limits::sketch_cells_least, 8};
   const auto estimate = estimate_differences(difference_of(many.theirs, many.ours).tallies);
   CHECK(estimate > 50'000);  // The standard deviation is an eighth; the bounds are four of them.
   CHECK(estimate < 150'000);

@@ -9,6 +9,7 @@
 #include "core/little_endian.h"
 #include "replica/life_limits.h"
 #include "sim/checkers.h"
+#include "transport/limits.h"
 #include "transport/link_pool.h"
 #include "wire/codec.h"
 
@@ -32,7 +33,7 @@ Knobs knobs_of_fleet(const FleetOptions& options) {
   knobs.delay_min = 5ms;
   knobs.distance_spread = 75ms;
   knobs.delay_spread = 2ms;
-  knobs.link_queue_bytes_max = core::limits::link_queue_bytes_max;
+  knobs.link_queue_bytes_max = transport::limits::link_queue_bytes_max;
   knobs.work_spread = 2ms;
   return knobs;
 }

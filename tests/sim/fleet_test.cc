@@ -9,6 +9,7 @@
 #include <ranges>
 
 #include "core/key.h"
+#include "core/limits.h"
 #include "sim/scenes.h"
 
 namespace starling::sim::fleet_test {

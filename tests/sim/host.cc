@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "app/identity.h"
+#include "config/limits.h"
 #include "core/assert.h"
 #include "core/guards.h"
 #include "core/key.h"
@@ -92,7 +93,7 @@ void Host::start() {
   node_options.address = address();
   node_options.site = options_.site;
   // Small, so that thousands of hosts fit into memory.
-  node_options.sketch_cells = core::limits::sketch_cells_least;
+  node_options.sketch_cells = config::limits::sketch_cells_least;
   node_options.horizon_step_seconds = knobs_.horizon_step_seconds;
   node_options.recent_records_bytes = knobs_.recent_records_bytes;
   ++lives_;

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "core/limits.h"
+#include "transport/limits.h"
 
 namespace starling::sim {
 
@@ -453,7 +453,7 @@ void Network::heal() {
   knobs_.delay_min = std::min<core::Duration>(knobs_.delay_min, 10ms);
   knobs_.delay_spread = std::min<core::Duration>(knobs_.delay_spread, 10ms);
   // In the daemon, rumours and repairs never fill it (core/limits.h).
-  knobs_.link_queue_bytes_max = core::limits::link_queue_bytes_max;
+  knobs_.link_queue_bytes_max = transport::limits::link_queue_bytes_max;
 }
 
 }

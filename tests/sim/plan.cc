@@ -5,8 +5,9 @@
 #include <chrono>
 #include <format>
 
-#include "core/limits.h"
 #include "core/prng.h"
+#include "node/limits.h"
+#include "transport/limits.h"
 
 namespace starling::sim {
 namespace {
@@ -42,7 +43,7 @@ Knobs calm_knobs(core::Prng& prng) {
   Knobs knobs;
   knobs.delay_min = between(prng, 200us, 20ms);
   knobs.delay_spread = between(prng, 0us, 30ms);
-  knobs.link_queue_bytes_max = core::limits::link_queue_bytes_max;
+  knobs.link_queue_bytes_max = transport::limits::link_queue_bytes_max;
   knobs.misses_per_1000 = often_zero(prng, 200);
   knobs.work_spread = between(prng, 1ms, 8ms);
   knobs.skew_ms = static_cast<std::int64_t>(often_zero(prng, 100));
@@ -321,7 +322,7 @@ Plan make_plan(const PlanOptions& options) {
   }
   plan.changes_keys = !prng.chance(1, 8);
   // A new key ends the links of its host, and what it was forwarding then needs a repair.
-  if (plan.is_calm && plan.hosts > core::limits::small_cluster_members_max)
+  if (plan.is_calm && plan.hosts > node::limits::small_cluster_members_max)
     plan.changes_keys = false;
   const auto faults = plan.is_calm ? 0 : prng.below(10);
   for (std::uint64_t i = 0; i < faults; ++i) plan.faults.push_back(make_fault(prng, plan));

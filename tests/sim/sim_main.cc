@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "core/guards.h"
+#include "core/limits.h"
 #include "sim/scenes.h"
 #include "sim/world.h"
 

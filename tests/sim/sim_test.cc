@@ -10,8 +10,8 @@
 #include <thread>
 #include <vector>
 
-#include "core/limits.h"
 #include "sim/world.h"
+#include "transport/limits.h"
 
 namespace starling::sim::sim_test {
 namespace {
@@ -138,7 +138,7 @@ TEST_CASE("what its writer had seen adds at most 40 bytes to a record that five 
   plan.is_calm = true;
   plan.faults.clear();
   plan.knobs = {.delay_min = std::chrono::milliseconds{5},
-                .link_queue_bytes_max = core::limits::link_queue_bytes_max,
+                .link_queue_bytes_max = transport::limits::link_queue_bytes_max,
                 .work_spread = std::chrono::milliseconds{1},
                 .think_time = std::chrono::milliseconds{100},
                 .clients_per_host = 2,  // 13 writes a second on each host.
@@ -159,7 +159,7 @@ TEST_CASE("a healthy cluster corrects nothing in a day") {
   plan.changes_keys = false;  // They would change 12,000 times.
   plan.faults.clear();
   plan.knobs = {.delay_min = std::chrono::milliseconds{5},
-                .link_queue_bytes_max = core::limits::link_queue_bytes_max,
+                .link_queue_bytes_max = transport::limits::link_queue_bytes_max,
                 .work_spread = std::chrono::milliseconds{1},
                 .think_time = std::chrono::minutes{10},
                 .clients_per_host = 1,

@@ -5,6 +5,8 @@
 #include <format>
 
 #include "core/limits.h"
+#include "gossip/limits.h"
+#include "node/limits.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -14,7 +16,7 @@ using namespace std::chrono_literals;
 
 // Longest time until all hosts are equal. It covers the after-effects of faults: blocked links,
 // records held back because of a clock 8 s ahead, backoffs of 15 s.
-constexpr core::Duration equal_within = 30s + core::limits::catch_up_max;
+constexpr core::Duration equal_within = 30s + gossip::limits::catch_up_max;
 constexpr core::Duration quiet_for = 12s;
 // Equal hosts can differ for a moment: some apply a cut earlier than others, and a step of the
 // horizon suspends the exchange of roots until it has reached all members.
@@ -51,7 +53,7 @@ std::optional<std::string> World::what_differs() {
   return sim::what_differs(standings, members_, apart_);
 }
 
-bool World::is_large() const { return members_ > core::limits::small_cluster_members_max; }
+bool World::is_large() const { return members_ > node::limits::small_cluster_members_max; }
 
 bool World::is_equal_soon() {
   const auto patience = timeline_.time() + (is_large() ? round_if_large : equal_again_within);

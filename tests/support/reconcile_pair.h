@@ -14,11 +14,11 @@
 #include <utility>
 #include <vector>
 
-#include "core/limits.h"
 #include "core/prng.h"
 #include "merkle/index.h"
 #include "reconcile/common/size.h"
 #include "reconcile/reconcile.h"
+#include "replica/limits.h"
 #include "stability/rules.h"
 
 namespace starling::testing {
@@ -53,7 +53,7 @@ class Side {
        std::uint64_t bytes_per_second, core::Hlc horizon = {}, std::size_t sketch_cells = 0)
       : id{self},
         store{records},
-        index{pair_key(), core::limits::cut_sums_bytes_max, {.cells = sketch_cells}},
+        index{pair_key(), replica::limits::cut_sums_bytes_max, {.cells = sketch_cells}},
         reconcile{{self, bytes_per_second}, index, core::Prng{seed}} {
     index.start_after(core::PurgePoint::end_of(horizon));
     for (const auto& [key, record] : store) index.load({key, record.head});

@@ -9,6 +9,7 @@
 #include "core/prng.h"
 #include "measures.h"
 #include "merkle/index.h"
+#include "replica/limits.h"
 
 namespace {
 
@@ -46,7 +47,7 @@ struct Bench {
 
   std::vector<core::Bytes> keys;
   std::vector<core::RecordHead> heads;
-  merkle::Index index{merkle::DigestKey{"bench"}, core::limits::cut_sums_bytes_max};
+  merkle::Index index{merkle::DigestKey{"bench"}, replica::limits::cut_sums_bytes_max};
   core::Prng prng{1};
   std::uint64_t changes = 0;
   double load_ns;

@@ -18,10 +18,10 @@
 #include <vector>
 
 #include "core/key.h"
-#include "core/limits.h"
 #include "core/prng.h"
 #include "measures.h"
 #include "merkle/index.h"
+#include "replica/limits.h"
 #include "store/rocks_store.h"
 #include "support/records.h"
 #include "support/temporary_directory.h"
@@ -71,7 +71,7 @@ class Subject {
     mode_ = mode;
     index_.reset();
     if (mode != Mode::indexed) return;
-    index_.emplace(merkle::DigestKey{"bench"}, core::limits::cut_sums_bytes_max,
+    index_.emplace(merkle::DigestKey{"bench"}, replica::limits::cut_sums_bytes_max,
                    merkle::SketchOptions{.cells = sketch_cells});
     const auto everything = list(core::all_keys());
     for (const auto& record : everything) index_->load(record);

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "core/key.h"
+#include "core/limits.h"
 #include "support/reconcile_pair.h"
 
 namespace starling {

@@ -15,6 +15,7 @@
 #include "merkle/sketch.h"
 #include "reconcile/common/estimate.h"
 #include "reconcile/initiator/sketch_decoder.h"
+#include "replica/limits.h"
 
 namespace {
 
@@ -41,7 +42,7 @@ void measure_moves() {
 // Overwrites random keys, one every 20 microseconds of HLC time, with a sketch of this many cells.
 struct Overwriting {
   Overwriting(std::size_t records, std::size_t cells)
-      : index{digests, core::limits::cut_sums_bytes_max, {.cells = cells}} {
+      : index{digests, replica::limits::cut_sums_bytes_max, {.cells = cells}} {
     for (std::size_t i = 0; i < records; ++i) {
       keys.push_back(core::encode_key("customer/" + std::to_string(1'000'000'000 + i)));
       heads.push_back(head_at(start_ms - 60'000, i % 60'000));

@@ -6,6 +6,7 @@
 
 #include "core/guards.h"
 #include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
@@ -76,7 +77,7 @@ bool Greetings::has_overlap(const Greeting& theirs, core::Instant now) {
     runs.erase(known);
   }
   runs.push_back(present);
-  if (runs.size() > core::limits::runs_remembered_max) runs.erase(runs.begin());
+  if (runs.size() > limits::runs_remembered_max) runs.erase(runs.begin());
   return std::ranges::any_of(runs, [&](const Run& other) {
     const bool overlaps =
         present.seen_by < other.alive_after && other.seen_by < present.alive_after;

@@ -30,7 +30,8 @@ struct KeyFinding {
   bool is_rescued = false;  // The node's rescue list has a version of the key.
   bool is_frozen = false;
   bool is_current = true;  // False: the node is behind and sends no records from below the horizon.
-  // The live elements and shares of the key, up to limits::key_report_elements_max, and their hash.
+  // The live elements and shares of the key, up to core::limits::key_report_elements_max, and their
+  // hash.
   std::uint64_t elements = 0;
   std::uint64_t elements_hash = 0;
   friend bool operator==(const KeyFinding&, const KeyFinding&) = default;

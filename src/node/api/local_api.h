@@ -281,7 +281,7 @@ struct LocalSurvey {
 struct LocalConflicts {
   Asker asker;
   core::Bytes from;                    // Empty, or the `rest` of the answer before.
-  std::size_t records_max = SIZE_MAX;  // Never more than limits::scan_records_max.
+  std::size_t records_max = SIZE_MAX;  // Never more than core::limits::scan_records_max.
   ports::Want want = ports::Want::heads;
 };
 

@@ -52,7 +52,7 @@ struct CompareCancel {
 // running. The reply with the summary is the last one.
 struct CompareReply {
   std::uint64_t number = 0;
-  std::vector<CompareEntry> entries{};  // At most about limits::listing_bytes_max.
+  std::vector<CompareEntry> entries{};  // At most about core::limits::listing_bytes_max.
   std::optional<CompareSummary> summary{};
   friend bool operator==(const CompareReply&, const CompareReply&) = default;
 };

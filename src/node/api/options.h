@@ -11,11 +11,11 @@
 
 #include "core/bytes.h"
 #include "core/ids.h"
-#include "core/limits.h"
 #include "core/stamp.h"
 #include "core/time.h"
 #include "membership/messages.h"
 #include "membership/roster.h"
+#include "node/limits.h"
 #include "ports/store.h"
 #include "replica/options.h"
 
@@ -26,12 +26,12 @@ struct NodeOptions : replica::Options {
   membership::Address address;  // Where peers reach this node.
   core::Bytes key;              // The hash of its key.
   core::NodeId inviter;         // The member that vouched for this node; zero: none.
-  std::uint64_t repair_bytes_per_second = core::limits::repair_rate_start;
+  std::uint64_t repair_bytes_per_second = limits::repair_rate_start;
   bool is_repair_rate_auto = false;  // It follows LoadMeasured.
   // The operator is told of so many conflicts in an hour; 0: never.
-  std::uint64_t conflict_alarm = core::limits::conflict_alarm_default;
+  std::uint64_t conflict_alarm = limits::conflict_alarm_default;
   // The number of links that a node chooses in a large cluster. Even; 0: all members.
-  std::size_t links = core::limits::links_default;
+  std::size_t links = limits::links_default;
   std::string site;     // See membership::MemberUpdate.
   std::string release;  // Likewise.
   // A node with a new id waits this long for a member that it knows, then starts a roster of its

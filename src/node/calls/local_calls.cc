@@ -6,6 +6,7 @@
 
 #include "core/key.h"
 #include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
@@ -81,7 +82,7 @@ bool LocalCalls::hold_keys(const LocalCall& call) {
       return false;
     }
     value_bytes += stored->record.value.size();
-    return value_bytes <= core::limits::values_at_once_max || call.keys.size() == 1;
+    return value_bytes <= limits::values_at_once_max || call.keys.size() == 1;
   });
 }
 
@@ -202,7 +203,7 @@ void LocalCalls::run_when_readable(LocalCall call, std::size_t value_bytes) {
 }
 
 bool LocalCalls::may_read(const LocalCall& call, std::size_t bytes) const {
-  const bool fits = value_bytes_ == 0 || value_bytes_ + bytes <= core::limits::values_read_max;
+  const bool fits = value_bytes_ == 0 || value_bytes_ + bytes <= limits::values_read_max;
   return fits && (!call.may_hold || call.may_hold(bytes));
 }
 
@@ -324,7 +325,7 @@ std::optional<core::Instant> LocalCalls::next_deadline() const {
 }
 
 void LocalCalls::on_conflicts(LocalConflicts call) {
-  if (scans_ >= core::limits::pending_scans_max) {
+  if (scans_ >= limits::pending_scans_max) {
     return shared_.refuse(call.asker, Refusal::overloaded);
   }
   ++scans_;

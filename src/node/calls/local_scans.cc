@@ -5,6 +5,7 @@
 
 #include "core/limits.h"
 #include "node/calls/local_calls.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
@@ -17,7 +18,7 @@ constexpr ports::ListOptions scan_limits(ports::Want want) {
 }
 
 void LocalCalls::on_scan(LocalScan scan) {
-  if (scans_ >= core::limits::pending_scans_max) {
+  if (scans_ >= limits::pending_scans_max) {
     return shared_.refuse(scan.asker, Refusal::overloaded);
   }
   ++scans_;

@@ -4,6 +4,7 @@
 
 #include "core/clock.h"
 #include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
@@ -105,7 +106,7 @@ std::optional<std::int64_t> ClockWatch::wall_off_by(core::Hlc ours, core::Now no
     return std::nullopt;
   }
   if (!walls_differ_since_) walls_differ_since_ = now.instant;
-  const bool is_certain = now.instant - *walls_differ_since_ > core::limits::clocks_differ_patience;
+  const bool is_certain = now.instant - *walls_differ_since_ > limits::clocks_differ_patience;
   return is_certain ? off_by : std::nullopt;
 }
 
@@ -135,11 +136,10 @@ std::uint64_t ClockWatch::lead_ms_max(core::Instant now) const {
 
 stability::ClockVerdict ClockWatch::vote(const Ours& ours, core::Now now) {
   using Kind = stability::ClockVerdict::Kind;
-  namespace limits = core::limits;
   const auto [instant, wall] = now;
   if (!started_at_) started_at_ = instant;
   const auto ahead_ms = ours.stamped.ms() - std::min(ours.stamped.ms(), ours.common.ms());
-  if (ahead_ms <= limits::clock_wait_ms_max) {
+  if (ahead_ms <= core::limits::clock_wait_ms_max) {
     ahead_since_.reset();
     was_right_ = true;
   } else if (!ahead_since_) {

@@ -1,11 +1,10 @@
 #include "node/horizon/horizon_watch.h"
 
 #include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
-
-namespace limits = core::limits;
 
 bool is_late(core::Cut known, const HorizonWatch::Observation& observation) {
   return known.second + observation.usual_lag < observation.newest.second;
@@ -44,7 +43,7 @@ void HorizonWatch::look(const Observation& observation, core::Instant now) {
 }
 
 bool HorizonWatch::take_due(core::Instant now) {
-  if (!held_ || now < held_->since + limits::horizon_held_first_told) return false;
+  if (!held_ || now < held_->since + core::limits::horizon_held_first_told) return false;
   if (told_at_ && now < *told_at_ + limits::horizon_held_told_again) return false;
   told_at_ = now;
   return true;

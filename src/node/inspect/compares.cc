@@ -6,11 +6,10 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
-
-namespace limits = core::limits;
 
 // Size of an entry on the wire, without its key.
 constexpr std::size_t entry_bytes = 128;
@@ -173,15 +172,15 @@ void Compares::tell(const Asker& asker, CompareStep step) {
 
 void Compares::gather(Walk& walk, CompareEntry entry) {
   const auto bytes = entry.key.size() + entry_bytes;
-  if (walk.gathered_bytes + bytes > limits::listing_bytes_max) send_gathered(walk, {});
+  if (walk.gathered_bytes + bytes > core::limits::listing_bytes_max) send_gathered(walk, {});
   walk.gathered_bytes += bytes;
   walk.gathered.push_back(std::move(entry));
 }
 
 void Compares::send_gathered(Walk& walk, std::optional<CompareSummary> summary) {
   const auto& peer = std::get<Peer>(walk.asker);
-  if (summary && summary->trouble.size() > limits::reason_bytes_max) {
-    summary->trouble.resize(limits::reason_bytes_max);
+  if (summary && summary->trouble.size() > core::limits::reason_bytes_max) {
+    summary->trouble.resize(core::limits::reason_bytes_max);
   }
   walk.gathered_bytes = 0;
   walk.told_at = replica_.present().instant;

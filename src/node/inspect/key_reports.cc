@@ -7,11 +7,11 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
 
-namespace limits = core::limits;
 using Contact = WhyRow::Contact;
 
 bool is_complete(const WhyReport& report) {
@@ -248,12 +248,12 @@ void KeyReports::add_elements(core::Range range, KeyFinding finding,
     for (const auto& [key, head] : heads) {
       if (!head.is_live(now_ms) || floors.ends(core::is_share(key), head.stamp)) continue;
       finding.elements_hash += replica_.index.digest_key().item(key, head).low;
-      if (++finding.elements == limits::key_report_elements_max) return done(finding);
+      if (++finding.elements == core::limits::key_report_elements_max) return done(finding);
     }
     if (covered_end >= end) return done(finding);
     add_elements({core::Bytes{covered_end}, std::move(end)}, finding, std::move(done));
   };
-  replica_.list_heads(range, limits::scan_records_max, std::move(on_listed));
+  replica_.list_heads(range, core::limits::scan_records_max, std::move(on_listed));
 }
 
 KeyFinding KeyReports::finding_of(const ports::ReadResult& stored) const {

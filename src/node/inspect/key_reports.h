@@ -15,7 +15,6 @@
 #include <map>
 #include <optional>
 
-#include "core/limits.h"
 #include "membership/membership.h"
 #include "node/api/event.h"
 #include "node/api/key_report.h"
@@ -23,6 +22,7 @@
 #include "node/inspect/questions.h"
 #include "node/inspect/rescue.h"
 #include "node/inspect/surveys.h"
+#include "node/limits.h"
 #include "node/roster/joining.h"
 
 namespace starling::node {
@@ -103,7 +103,7 @@ class KeyReports {
   std::map<std::uint64_t, KeyReport> reports_;
   std::deque<std::uint64_t> to_survey_;  // Of these. The survey of the first is open.
   std::map<std::uint64_t, Request> requests_;
-  Questions<Purpose> questions_{core::limits::key_report_patience};
+  Questions<Purpose> questions_{limits::key_report_patience};
 };
 
 }

@@ -5,12 +5,11 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "node/limits.h"
 #include "replica/rewrite.h"
 
 namespace starling::node {
 namespace {
-
-namespace limits = core::limits;
 
 core::Range range_of_key(const core::Bytes& key) { return {key, key + '\0'}; }
 
@@ -49,7 +48,7 @@ void Rescue::begin(LocalRescue call) {
   const bool needs_values = call.act == LocalRescue::Act::apply;
   const ports::ListOptions options{needs_values ? ports::Want::values : ports::Want::heads,
                                    std::min(call.records_max, limits::rescue_chunk_records),
-                                   limits::batch_bytes_max};
+                                   core::limits::batch_bytes_max};
   const auto number = ++jobs_begun_;
   const auto range = call.range;
   jobs_.emplace(number, Job{std::move(call), version()});
@@ -243,7 +242,7 @@ void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)
   ++looks_;
   out_.after_written([this, range = range_of_key(key), done = std::move(done)]() mutable {
     out_.at_once(ListRescued{range,
-                             {ports::Want::heads, 1, limits::listing_bytes_max},
+                             {ports::Want::heads, 1, core::limits::listing_bytes_max},
                              [this, done = std::move(done)](const ports::Listing& listing) mutable {
                                --looks_;
                                done(!listing.records.empty() || !listing.corrupt.empty());

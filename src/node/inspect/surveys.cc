@@ -7,6 +7,7 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
@@ -40,7 +41,7 @@ void Surveys::on_local(LocalSurvey call) {
   if (!shared_.replica.has_begun()) return shared_.refuse(call.asker, Refusal::loading);
   if (instant() < figures_kept_until_)
     return shared_.out.at_once(Reply{call.asker.answer, figures_});
-  if (figures_wanted_.size() >= core::limits::key_reports_max) {
+  if (figures_wanted_.size() >= limits::key_reports_max) {
     return shared_.refuse(call.asker, Refusal::overloaded);
   }
   figures_wanted_.push_back(std::move(call.asker.answer));
@@ -48,7 +49,7 @@ void Surveys::on_local(LocalSurvey call) {
   ask({.asker = shared_.options.id, .topic = Topic::figures}, [this](auto roster, auto found) {
     figures_ = {std::move(roster), std::move(found.figures)};
     // A result with few answers is not reused: just after a start the links may be missing.
-    if (figures_.answers.size() > core::limits::small_cluster_members_max) {
+    if (figures_.answers.size() > limits::small_cluster_members_max) {
       figures_kept_until_ = instant() + figures_kept_for;
     }
     for (auto& to : std::exchange(figures_wanted_, {})) shared_.out.at_once(Reply{to, figures_});
@@ -59,7 +60,7 @@ void Surveys::ask(Survey survey, OnAnswers done) {
   STARLING_ASSERT(!awaited_.contains(survey.topic));
   const auto& stability = shared_.replica.stability;
   awaited_[survey.topic] = {stability.membership_history().members(),
-                            instant() + core::limits::survey_patience, std::move(done)};
+                            instant() + limits::survey_patience, std::move(done)};
   survey.number = neighbours_.next_number();
   survey.heartbeat.roster_hash = stability.roster_hash();
   open({}, survey);
@@ -87,14 +88,13 @@ void Surveys::on_survey(core::NodeId from, const Survey& survey) {
     return one.second.parent && instant() >= one.second.until;
   });
   const auto alike = std::ranges::count(std::views::keys(open_), survey.topic, &Series::second);
-  if (std::cmp_greater_equal(alike, core::limits::surveys_max) && !open_.contains(series)) return;
+  if (std::cmp_greater_equal(alike, limits::surveys_max) && !open_.contains(series)) return;
   open(from, survey);
   answer(survey);
 }
 
 void Surveys::open(core::NodeId parent, const Survey& survey) {
-  const auto lasts =
-      survey.topic == Topic::root ? root_survey_lasts : core::limits::survey_patience;
+  const auto lasts = survey.topic == Topic::root ? root_survey_lasts : limits::survey_patience;
   open_[{survey.asker, survey.topic}] = {
       parent, survey.heartbeat, instant() + lasts, {survey.asker, survey.number}};
   pass_on(survey, parent);
@@ -127,7 +127,7 @@ void Surveys::answer(const Survey& survey) {
       ours.figures.emplace_back(seams_.measure()).place = place;
       return on_reply(ours);
     case Topic::key:
-      if (looking_up_ >= core::limits::surveys_max) return;
+      if (looking_up_ >= limits::surveys_max) return;
       ++looking_up_;
       return seams_.look_up(survey.key, [this, ours, self](KeyFinding finding) mutable {
         --looking_up_;

@@ -5,12 +5,11 @@
 #include <ranges>
 #include <utility>
 
-#include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
 
-namespace limits = core::limits;
 using namespace std::chrono_literals;
 
 // A neighbour whose link is lost is probed this long, and by then suspected if it does not answer.

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <ranges>
 
-#include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
@@ -80,7 +80,7 @@ void RefusedPeers::make_room(bool is_dialled) {
     return entry.second.was_dialled == is_dialled;
   };
   if (static_cast<std::size_t>(std::ranges::count_if(peers_, is_alike)) <
-      core::limits::refused_peers_max) {
+      limits::refused_peers_max) {
     return;
   }
   auto alike = peers_ | std::views::filter(is_alike);

@@ -5,6 +5,7 @@
 
 #include "core/limits.h"
 #include "gossip/rumours.h"
+#include "node/limits.h"
 
 namespace starling::node {
 
@@ -12,7 +13,7 @@ using gossip::Route;
 
 core::Hlc Forwarding::oldest_forwarded() const {
   const auto now_ms = shared_.replica.hlc().ms();
-  return core::Hlc::from_ms(now_ms - std::min(now_ms, core::limits::forwarded_age_ms_max));
+  return core::Hlc::from_ms(now_ms - std::min(now_ms, limits::forwarded_age_ms_max));
 }
 
 void Forwarding::on_link_ended(core::NodeId peer) {
@@ -59,7 +60,7 @@ gossip::SharedRecords Forwarding::recent_of(const std::vector<ports::KeyedRecord
     const auto& made = one.record.head.made();
     if (made.hlc < oldest_forwarded()) continue;
     trees_.on_missed(made.origin);
-    if (repaired_ == core::limits::repaired_forwarded_max) continue;
+    if (repaired_ == limits::repaired_forwarded_max) continue;
     if (one.record.value.size() > core::limits::rumour_message_bytes) continue;
     ++repaired_;
     recent.push_back(one);
@@ -104,7 +105,7 @@ void Forwarding::on_cut(core::Cut newest) {
   for (const auto& [peer, waiting] : std::exchange(unacknowledged_, {})) {
     acknowledge(peer, waiting.through);
   }
-  log_.give_up_silent(instant() - core::limits::rumour_answer_patience);
+  log_.give_up_silent(instant() - limits::rumour_answer_patience);
 }
 
 // Wishes go first. A wish may say that this node has lost its parent, and a message of the same

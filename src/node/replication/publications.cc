@@ -3,14 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/limits.h"
+
 namespace starling::node {
 namespace {
 
 // The receiver tells what it has taken at each quarter. So less than that is no sign of a queue.
-constexpr auto untold_max = core::limits::publications_waiting_bytes_max / 4;
+constexpr auto untold_max = limits::publications_waiting_bytes_max / 4;
 
 std::uint64_t bytes_of(const Publication& message) {
-  return message.channel.size() + message.text.size() + core::limits::publication_overhead_bytes;
+  return message.channel.size() + message.text.size() + limits::publication_overhead_bytes;
 }
 
 }
@@ -21,7 +23,7 @@ void Publications::publish(Publish message) {
   Publication publication{std::move(message.channel), std::move(message.text), message.is_sharded};
   const auto bytes = bytes_of(publication);
   // The disk may hang.
-  if (held_bytes_ > 0 && held_bytes_ + bytes > core::limits::publications_waiting_bytes_max) {
+  if (held_bytes_ > 0 && held_bytes_ + bytes > limits::publications_waiting_bytes_max) {
     shared_.counters.publications_dropped +=
         static_cast<std::uint64_t>(std::ranges::count_if(peers_, has_subscribers));
     return;
@@ -53,7 +55,7 @@ void Publications::send(const Publication& publication, core::NodeId to) {
   auto& peer = found->second;
   const auto bytes = bytes_of(publication);
   const auto waiting = peer.bytes_sent - peer.bytes_taken;
-  if (waiting >= untold_max && waiting + bytes > core::limits::publications_waiting_bytes_max) {
+  if (waiting >= untold_max && waiting + bytes > limits::publications_waiting_bytes_max) {
     ++shared_.counters.publications_dropped;
     return;
   }
@@ -103,7 +105,7 @@ void Publications::on_publication(core::NodeId id, Publication message) {
   if (message.number != 0 && !forward(id, message)) return on_taken(id, bytes_of(message));
   ++shared_.counters.publications_heard;
   // A peer that sends more than it should cannot make this node keep it.
-  if (arriving_bytes_ > 4 * core::limits::publications_waiting_bytes_max) {
+  if (arriving_bytes_ > 4 * limits::publications_waiting_bytes_max) {
     return deliver(id, std::move(message));
   }
   arriving_bytes_ += bytes_of(message);

@@ -6,7 +6,7 @@
 #include <variant>
 
 #include "core/guards.h"
-#include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 
@@ -28,8 +28,8 @@ Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& f
       heartbeats_{heartbeats},
       forwarding_{forwarding},
       reconcile_{{options_.id, options_.repair_bytes_per_second}, replica_.index, prng},
-      rate_{core::limits::repair_rate_least, options_.repair_bytes_per_second,
-            core::limits::repair_rate_most} {}
+      rate_{limits::repair_rate_least, options_.repair_bytes_per_second, limits::repair_rate_most} {
+}
 
 void Sessions::on_load(const LoadMeasured& load) {
   if (!options_.is_repair_rate_auto) return;
@@ -60,7 +60,7 @@ void Sessions::update_local_state(bool is_ready) {
       .is_current = stability.is_current(),
       .self = options_.id,
       .membership_history = &stability.membership_history(),
-      .is_large = stability.member_count() > core::limits::small_cluster_members_max};
+      .is_large = stability.member_count() > limits::small_cluster_members_max};
   if (local_state == reconcile_.local_state()) return;
   reconcile::Effects effects;
   reconcile_.set_local_state(local_state, replica_.present().instant, effects);

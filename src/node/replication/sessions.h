@@ -8,10 +8,10 @@
 #include <optional>
 #include <string>
 
-#include "core/limits.h"
 #include "gossip/heartbeats.h"
 #include "node/api/event.h"
 #include "node/context/shared.h"
+#include "node/limits.h"
 #include "node/replication/forwarding.h"
 #include "pacing/auto_rate.h"
 #include "reconcile/reconcile.h"
@@ -46,9 +46,7 @@ class Sessions {
   void cancel_compare(std::uint64_t number);
 
   // The most that repairs which this node has opened may transfer, in bytes a second.
-  std::uint64_t rate() const {
-    return is_slow_ ? core::limits::repair_rate_least : rate_.per_second();
-  }
+  std::uint64_t rate() const { return is_slow_ ? limits::repair_rate_least : rate_.per_second(); }
   void on_load(const LoadMeasured& load);
   // Leaves link and disk to applications as far as possible.
   void slow_down(bool is_slow);

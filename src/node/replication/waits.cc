@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node {
 
 void Waits::on_wait(LocalWait wait) {
   if (is_over(wait)) return answer(wait);
-  if (waits_.size() >= core::limits::waits_max) {
+  if (waits_.size() >= limits::waits_max) {
     return shared_.refuse(wait.asker, Refusal::overloaded);
   }
   waits_.push_back(std::move(wait));

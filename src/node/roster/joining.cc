@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "core/guards.h"
-#include "core/limits.h"
 #include "core/little_endian.h"
 #include "membership/key_line.h"
+#include "node/limits.h"
 #include "node/overlay/refused_peers.h"
 
 namespace starling::node {
@@ -120,7 +120,7 @@ std::vector<membership::Address> Joining::some_undialled(std::vector<membership:
 void Joining::look_for_home() {
   look_further_at_.reset();
   std::vector<membership::Address> homes{rejoin_addresses_.begin(), rejoin_addresses_.end()};
-  if (introducers_.size() > core::limits::small_cluster_members_max) {
+  if (introducers_.size() > limits::small_cluster_members_max) {
     homes = some_undialled(std::move(homes));
     // Most members may be behind routers. So this node also dials where it has met members, but
     // not in the first round: a thousand new hosts would all link to their inviter.
@@ -214,7 +214,7 @@ core::Bytes Joining::places_met() const {
 void Joining::save_places_met() {
   save_places_at_.reset();
   // look_for_home() needs the stored places until this node has joined.
-  if (introducers_.size() > core::limits::small_cluster_members_max) return;
+  if (introducers_.size() > limits::small_cluster_members_max) return;
   auto places = places_met();
   if (replica_.is_renewing() || places == places_met_) return;
   places_met_ = places;
@@ -356,7 +356,7 @@ bool Joining::expects_host() const {
 // A delete that this node purges alone would not meet what that host has written before it.
 void Joining::on_host_let_in() {
   if (replica_.is_renewing() || has_past()) return;
-  host_expected_ = core::Hlc::from_ms(replica_.hlc().ms() + core::limits::host_expected_ms);
+  host_expected_ = core::Hlc::from_ms(replica_.hlc().ms() + limits::host_expected_ms);
   replica_.records.write_meta(ports::Meta::host_expected,
                               core::little_endian(host_expected_.value));
 }
@@ -643,7 +643,7 @@ void Joining::take_members(membership::Roster next) {
   tell_vouched_for(next);
   // The peer has met these members there, which need not be where they say that they are. In a
   // large cluster this node will dial only a few of them.
-  if (next.size() <= core::limits::small_cluster_members_max) {
+  if (next.size() <= limits::small_cluster_members_max) {
     for (const auto& [member, contact] : next.contacts()) {
       const bool is_new = member != id && !next_roster_.contains(member);
       if (is_new && !contact.address.empty() && links_.met_at(member).empty()) {
@@ -669,9 +669,9 @@ void Joining::start_over(core::Hlc horizon) {
 }
 
 void Joining::put_in_force_soon() {
-  const bool is_too_soon = put_in_force_at_ && replica_.present().instant <
-                                                   *put_in_force_at_ + core::limits::roster_pause;
-  if (roster_.size() < core::limits::roster_together_from || !is_too_soon) return put_in_force();
+  const bool is_too_soon =
+      put_in_force_at_ && replica_.present().instant < *put_in_force_at_ + limits::roster_pause;
+  if (roster_.size() < limits::roster_together_from || !is_too_soon) return put_in_force();
   drop_old_keys();
   is_change_waiting_ = true;
 }
@@ -798,7 +798,7 @@ void Joining::on_time() {
   }
   if (save_places_at_ && now >= *save_places_at_) save_places_met();
   if (look_further_at_ && now >= *look_further_at_) look_for_home();
-  const bool is_due = is_change_waiting_ && now >= *put_in_force_at_ + core::limits::roster_pause;
+  const bool is_due = is_change_waiting_ && now >= *put_in_force_at_ + limits::roster_pause;
   if (is_due && !replica_.is_renewing()) put_in_force();
 }
 

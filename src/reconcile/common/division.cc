@@ -8,8 +8,6 @@
 namespace starling::reconcile {
 namespace {
 
-namespace limits = core::limits;
-
 // Merged pieces stay few enough that their next cut fits into a message beside others.
 constexpr std::size_t run_pieces_max = 16;
 
@@ -62,7 +60,7 @@ core::Result<void> check(const Division& division) {
     return core::fail(core::Errc::malformed,
                       "a division needs one more fingerprint than boundaries");
   }
-  if (division.level >= limits::tree_levels) {
+  if (division.level >= core::limits::tree_levels) {
     return core::fail(core::Errc::malformed, "a division at a level above the root");
   }
   return {};
@@ -71,7 +69,7 @@ core::Result<void> check(const Division& division) {
 std::optional<Division> divide(const merkle::Index& index, const Piece& piece, const Basis& basis) {
   if (piece.level == list_level) return std::nullopt;
   const auto pieces =
-      index.cut_range(piece.range, piece.level, basis.cut, limits::ranges_per_message_max);
+      index.cut_range(piece.range, piece.level, basis.cut, core::limits::ranges_per_message_max);
   if (!pieces || pieces->size() < 2) return std::nullopt;
   return division_of(piece.range, piece.level, *pieces, basis.salt);
 }
@@ -81,7 +79,7 @@ std::optional<Division> opening_division(const merkle::Index& index, const Basis
   const auto top = index.top_level(whole);
   if (!top) return std::nullopt;
   for (int level = 0; level <= *top; ++level) {
-    const auto pieces = index.cut_range(whole, level, basis.cut, limits::opening_entries_max);
+    const auto pieces = index.cut_range(whole, level, basis.cut, core::limits::opening_entries_max);
     if (!pieces) continue;
     auto division = division_of(whole, level, *pieces, basis.salt);
     for (auto& fingerprint : division.fingerprints) {

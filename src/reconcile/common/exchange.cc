@@ -11,7 +11,6 @@
 namespace starling::reconcile {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 using core::fail;
 
@@ -32,10 +31,10 @@ std::optional<Pull> Pulls::take_question(const Basis& basis, std::uint32_t reque
                                          ports::Want want) {
   if (wishes_.empty()) return std::nullopt;
   Question question{.want = want};
-  auto room = want == ports::Want::heads ? limits::batch_records_max : keys_per_question();
+  auto room = want == ports::Want::heads ? core::limits::batch_records_max : keys_per_question();
   std::size_t bytes = 0;
-  while (room > 0 && !wishes_.empty() && bytes < limits::batch_bytes_max &&
-         question.wishes.size() < limits::ranges_per_message_max) {
+  while (room > 0 && !wishes_.empty() && bytes < core::limits::batch_bytes_max &&
+         question.wishes.size() < core::limits::ranges_per_message_max) {
     const auto count = wishes_.front().wanted.keys.size();
     // A wish is never split: two parts of it in one question would overlap.
     if (count > room && !question.wishes.empty()) break;
@@ -49,7 +48,7 @@ std::optional<Pull> Pulls::take_question(const Basis& basis, std::uint32_t reque
   }
   std::ranges::sort(question.wishes, {}, [](const Wish& wish) { return wish.wanted.range.begin; });
   Pull pull{.basis = basis, .request = request, .want = want};
-  if (want == ports::Want::values && batch_bytes_ < limits::batch_bytes_max) {
+  if (want == ports::Want::values && batch_bytes_ < core::limits::batch_bytes_max) {
     pull.bytes_max = static_cast<std::uint32_t>(batch_bytes_);
   }
   for (const auto& wish : question.wishes) pull.wanted.push_back(wish.wanted);
@@ -58,7 +57,7 @@ std::optional<Pull> Pulls::take_question(const Basis& basis, std::uint32_t reque
 }
 
 std::size_t Pulls::keys_per_question() const {
-  return std::clamp(batch_bytes_ / record_bytes_, std::size_t{1}, limits::batch_records_max);
+  return std::clamp(batch_bytes_ / record_bytes_, std::size_t{1}, core::limits::batch_records_max);
 }
 
 std::uint64_t Pulls::expected_bytes() const {
@@ -152,7 +151,7 @@ Pushes::Extent Pushes::next_batch() const {
   Extent batch;
   for (const auto& offer : offers_) {
     const auto bytes = offer.key.size() + offer.bytes;
-    const bool is_full = batch.records == limits::batch_records_max ||
+    const bool is_full = batch.records == core::limits::batch_records_max ||
                          (batch.records > 0 && batch.bytes + bytes > batch_bytes_);
     if (is_full) break;
     ++batch.records;
@@ -167,7 +166,7 @@ std::vector<ports::KeyedRecord> Pushes::fit(std::vector<ports::KeyedRecord> reco
   std::size_t count = 0;
   while (count < records.size()) {
     bytes += size_of(records[count]);
-    if (count > 0 && bytes > 2 * limits::batch_bytes_max) break;
+    if (count > 0 && bytes > 2 * core::limits::batch_bytes_max) break;
     ++count;
   }
   for (auto i = count; i < records.size(); ++i) {

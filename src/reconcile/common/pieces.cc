@@ -3,12 +3,13 @@
 #include <algorithm>
 
 #include "core/limits.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 
 std::optional<Pieces> Pieces::of(const merkle::Index& index, int level, core::Cut cut) {
   if (level >= core::limits::tree_levels) return std::nullopt;
-  auto segments = index.cut_range(core::all_keys(), level, cut, core::limits::sketched_pieces_max);
+  auto segments = index.cut_range(core::all_keys(), level, cut, limits::sketched_pieces_max);
   if (!segments) return std::nullopt;
   return Pieces{*std::move(segments)};
 }

@@ -5,11 +5,10 @@
 #include "core/limits.h"
 #include "reconcile/common/estimate.h"
 #include "reconcile/common/pieces.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 namespace {
-
-namespace limits = core::limits;
 
 // With fewer records for each difference, their list is not much longer than the cells, and it
 // needs no search.
@@ -41,7 +40,8 @@ std::size_t cells_for(std::uint64_t differences) {
 }
 
 std::size_t cells_to_tell_dense(const SketchOpening& plan) {
-  return std::min(plan.expected / differences_of_dense_piece(plan) + 8, limits::piece_cells_max);
+  return std::min(plan.expected / differences_of_dense_piece(plan) + 8,
+                  core::limits::piece_cells_max);
 }
 
 bool is_dense(const SketchOpening& plan, std::size_t pieces_that_differ) {
@@ -58,7 +58,7 @@ std::optional<SketchOpening> plan_for(const RepairSize& size) {
                      .sketch_cells = static_cast<std::uint32_t>(sketch_cells)};
   // Half of the limit, because the peer may have more leaves.
   auto pieces = std::max<std::uint64_t>(leaves, 1);
-  for (; pieces > limits::sketched_pieces_max / 2; pieces /= limits::branch_fanout_mean) {
+  for (; pieces > limits::sketched_pieces_max / 2; pieces /= core::limits::branch_fanout_mean) {
     ++plan.level;
   }
   // A key is more likely to lie in a long piece: its piece has twice the mean length.

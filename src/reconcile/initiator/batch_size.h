@@ -9,6 +9,7 @@
 
 #include "core/limits.h"
 #include "core/time.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 
@@ -25,7 +26,7 @@ class BatchSize {
     const auto took = std::max<core::Duration>(now - since_, std::chrono::microseconds{1});
     since_ = now;
     // Several batches may arrive together, so a single time says little.
-    const auto least = std::max(bytes_ / 2, core::limits::batch_bytes_least);
+    const auto least = std::max(bytes_ / 2, limits::batch_bytes_least);
     const auto most = std::min(bytes_ * 2, core::limits::batch_bytes_max);
     constexpr core::Duration second = std::chrono::seconds{1};
     const auto in_a_second =
@@ -34,7 +35,7 @@ class BatchSize {
   }
 
  private:
-  std::size_t bytes_ = 4 * core::limits::batch_bytes_least;
+  std::size_t bytes_ = 4 * limits::batch_bytes_least;
   std::size_t in_flight_ = 0;
   core::Instant since_{};  // The last batch arrived, or the first one was sent.
 };

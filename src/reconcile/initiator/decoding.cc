@@ -5,11 +5,11 @@
 
 #include "core/limits.h"
 #include "reconcile/common/planner.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 using core::fail;
 using Peeled = SketchDecoder::State;
@@ -46,10 +46,11 @@ CellSpan Decoding::Part::next(std::size_t expected_cells, std::size_t cells_max)
 }
 
 core::Result<void> Decoding::check(const SketchOpening& opening) {
-  if (opening.level >= limits::tree_levels) return fail(Errc::malformed, "pieces above the root");
+  if (opening.level >= core::limits::tree_levels)
+    return fail(Errc::malformed, "pieces above the root");
   if (opening.expected > limits::sketch_differences_max ||
-      opening.cells.of_keys.size() > limits::cells_per_message_max ||
-      opening.cells.of_pieces.size() > limits::piece_cells_max) {
+      opening.cells.of_keys.size() > core::limits::cells_per_message_max ||
+      opening.cells.of_pieces.size() > core::limits::piece_cells_max) {
     return fail(Errc::over_limit, "a sketch for too many differences");
   }
   return {};
@@ -102,13 +103,14 @@ std::optional<MoreCells> Decoding::take_question(core::Cut cut, std::uint32_t re
   const auto expected_cells = cells_for(plan_.expected);
   const auto telling_cells = cells_to_tell_dense(plan_);
   if (keys_.decoder.cells() == 0 && pieces_.decoder.cells() < telling_cells) {
-    more.of_pieces = pieces_.next(telling_cells, limits::piece_cells_max);
+    more.of_pieces = pieces_.next(telling_cells, core::limits::piece_cells_max);
   }
   // The cells of keys are asked for once the differences are known not to be dense.
   if (more.of_pieces == CellSpan{}) {
     more.of_keys = keys_.next(expected_cells,
                               std::min<std::size_t>(plan_.sketch_cells, index_.sketch_cells()));
-    if (plan_.needs_pieces) more.of_pieces = pieces_.next(expected_cells, limits::piece_cells_max);
+    if (plan_.needs_pieces)
+      more.of_pieces = pieces_.next(expected_cells, core::limits::piece_cells_max);
   }
   has_failed_ =
       !open(more.of_keys, more.of_pieces, cut) || keys_.missing() + pieces_.missing() == 0;

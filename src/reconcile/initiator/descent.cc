@@ -5,17 +5,17 @@
 
 #include "core/limits.h"
 #include "reconcile/common/size.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 using core::fail;
 
 // Every fingerprint of a question may lead to a range of its own in the answer, which has room for
 // this many.
-constexpr std::size_t fingerprints_per_question = limits::ranges_per_message_max;
+constexpr std::size_t fingerprints_per_question = core::limits::ranges_per_message_max;
 constexpr std::size_t lists_per_question = 256;
 
 bool overlap(const core::Range& a, const core::Range& b) {
@@ -98,7 +98,7 @@ std::optional<Descend> Descent::take_question(const Basis& basis, std::uint32_t 
   question.basis = basis;
   std::size_t fingerprints = 0;
   std::size_t bytes = 0;
-  while (!to_cut_.empty() && bytes < limits::batch_bytes_max) {
+  while (!to_cut_.empty() && bytes < core::limits::batch_bytes_max) {
     auto division = divide(index_, to_cut_.back().piece, basis);
     if (division) {
       fingerprints += division->fingerprints.size();
@@ -113,7 +113,7 @@ std::optional<Descend> Descent::take_question(const Basis& basis, std::uint32_t 
     }
     to_cut_.pop_back();
   }
-  while (may_list && !to_list_.empty() && bytes < limits::batch_bytes_max &&
+  while (may_list && !to_list_.empty() && bytes < core::limits::batch_bytes_max &&
          descend.to_list.size() < lists_per_question) {
     bytes += size_of(to_list_.back().piece.range);
     question.round = std::max(question.round, to_list_.back().round + 1);

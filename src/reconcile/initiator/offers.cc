@@ -4,11 +4,10 @@
 #include <functional>
 #include <utility>
 
-#include "core/limits.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 
-namespace limits = core::limits;
 using core::Errc;
 using core::fail;
 

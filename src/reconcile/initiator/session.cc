@@ -7,19 +7,19 @@
 #include "core/limits.h"
 #include "reconcile/common/planner.h"
 #include "reconcile/common/size.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 namespace {
 
-namespace limits = core::limits;
 using namespace std::chrono_literals;
 using core::Errc;
 using core::fail;
 
 constexpr auto cut_poll = 50ms;    // How often to check for our own next cut.
 constexpr auto cut_retry = 300ms;  // Between two probes for a cut that the peer lacks.
-// A cut is applied at most 2.5 s after any moment before it, and limits::sync_delay_max later if a
-// member syncs late.
+// A cut is applied at most 2.5 s after any moment before it, and core::limits::sync_delay_max later
+// if a member syncs late.
 constexpr auto cut_patience = 4s;
 // While the horizon moves, roots cannot be compared. A client that waits for a comparison prefers a
 // delay to a refusal.
@@ -327,7 +327,7 @@ void Session::on_time(core::Instant now, Effects& effects) {
   if (state_ == State::finished) return;
   if (now >= moved_at_ + limits::session_deadline) {
     end(Outcome::failed, "the session exceeded its time limit", TellPeer::yes, now, effects);
-  } else if (awaits_answer() && now >= heard_at_ + limits::session_patience) {
+  } else if (awaits_answer() && now >= heard_at_ + core::limits::session_patience) {
     was_unreachable_ = true;
     end(Outcome::failed, "the peer does not answer", TellPeer::yes, now, effects);
   } else if (state_ == State::waiting && now >= wake_at_) {
@@ -340,7 +340,7 @@ void Session::on_time(core::Instant now, Effects& effects) {
 std::optional<core::Instant> Session::next_deadline() const {
   if (state_ == State::finished) return std::nullopt;
   auto next = moved_at_ + limits::session_deadline;
-  if (awaits_answer()) next = std::min(next, heard_at_ + limits::session_patience);
+  if (awaits_answer()) next = std::min(next, heard_at_ + core::limits::session_patience);
   if (state_ == State::waiting) next = std::min(next, wake_at_);
   if (paced_until_) next = std::min(next, *paced_until_);
   return next;

@@ -10,6 +10,7 @@
 #include "reconcile/common/planner.h"
 #include "reconcile/common/size.h"
 #include "reconcile/initiator/session.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 
@@ -106,7 +107,7 @@ void Session::on_searched(core::Instant now, Effects& effects) {
 }
 
 void Session::ask_sought(core::Instant now, Effects& effects) {
-  while (seeking_->in_flight() + merging_ < core::limits::session_credit) {
+  while (seeking_->in_flight() + merging_ < limits::session_credit) {
     // The peer drops a session that is silent while we search a large store.
     const bool is_silent = seeking_->is_reading() && awaited_ == 0 &&
                            now >= heard_at_ + core::limits::session_patience / 4;

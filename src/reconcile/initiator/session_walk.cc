@@ -4,16 +4,15 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/limits.h"
 #include "reconcile/common/division.h"
 #include "reconcile/common/size.h"
 #include "reconcile/initiator/comparison.h"
 #include "reconcile/initiator/session.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 using core::fail;
 

@@ -37,8 +37,8 @@ class SketchDecoder {
     friend auto operator<=>(const Difference&, const Difference&) = default;
   };
 
-  // Adds the next cells of merkle::difference_of(theirs, ours), at most limits::sketch_cells_max in
-  // all. Then peels.
+  // Adds the next cells of merkle::difference_of(theirs, ours), at most
+  // core::limits::sketch_cells_max in all. Then peels.
   void add(std::span<const merkle::SketchCell> difference, std::size_t keys_max = SIZE_MAX);
   // Stops when it has found `keys_max` further keys.
   void peel(std::size_t keys_max);

@@ -11,11 +11,11 @@
 #include "reconcile/common/options.h"
 #include "reconcile/common/pieces.h"
 #include "reconcile/common/planner.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 using core::fail;
 
@@ -216,7 +216,7 @@ void Answerer::close_repairs(Effects& effects) {
 void Answerer::on_time(core::Instant now) {
   const auto askers = askers_;
   for (const auto& one : askers) {
-    if (!one.is_paused && now >= one.heard_at + limits::session_patience) {
+    if (!one.is_paused && now >= one.heard_at + core::limits::session_patience) {
       remove(one.peer, one.session);
     }
   }
@@ -225,7 +225,7 @@ void Answerer::on_time(core::Instant now) {
 std::optional<core::Instant> Answerer::next_deadline() const {
   std::optional<core::Instant> next;
   for (const auto& one : askers_) {
-    const auto at = one.heard_at + limits::session_patience;
+    const auto at = one.heard_at + core::limits::session_patience;
     if (!one.is_paused && (!next || at < *next)) next = at;
   }
   return next;
@@ -332,7 +332,8 @@ core::Result<void> Answerer::on(const PeerSession& asker, Offer offer, Effects& 
 
 core::Result<void> Answerer::on(const PeerSession& asker, const MoreCells& more, Effects& effects) {
   if (!asker.has_sketch) return fail(Errc::unexpected, "cells in a session without a sketch");
-  if (more.of_keys.to > limits::sketch_cells_max || more.of_pieces.to > limits::piece_cells_max) {
+  if (more.of_keys.to > core::limits::sketch_cells_max ||
+      more.of_pieces.to > core::limits::piece_cells_max) {
     return fail(Errc::over_limit, "more cells than a sketch can have");
   }
   auto cells = cells_of(index_, more);
@@ -343,7 +344,7 @@ core::Result<void> Answerer::on(const PeerSession& asker, const MoreCells& more,
     left = cells->of_keys;
   }
   do {
-    const auto part = left.first(std::min(left.size(), limits::cells_per_message_max));
+    const auto part = left.first(std::min(left.size(), core::limits::cells_per_message_max));
     left = left.subspan(part.size());
     reply.cells.of_keys.assign(part.begin(), part.end());
     effects.push_back(Send{asker.peer, reply});

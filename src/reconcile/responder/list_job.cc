@@ -6,18 +6,19 @@
 #include "core/limits.h"
 #include "reconcile/common/division.h"
 #include "reconcile/common/size.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 using core::fail;
 
 // Limits of one answer. When they are reached, further pieces are named but not cut, and lists are
 // left out; the peer asks again.
-constexpr std::size_t reply_bytes_max = 2 * limits::batch_bytes_max;
-constexpr std::size_t items_max = limits::entries_per_message_max - limits::batch_records_max;
+constexpr std::size_t reply_bytes_max = 2 * core::limits::batch_bytes_max;
+constexpr std::size_t items_max =
+    core::limits::entries_per_message_max - core::limits::batch_records_max;
 
 // Tells the peer that the range differs but was not cut.
 Division name_only(core::Range range) {
@@ -39,7 +40,7 @@ core::Result<void> ListJob::check(const Descend& descend) {
       return fail(Errc::malformed, "a range outside the tree");
     }
   }
-  if (descend.divisions.size() + descend.to_list.size() > limits::ranges_per_message_max) {
+  if (descend.divisions.size() + descend.to_list.size() > core::limits::ranges_per_message_max) {
     return fail(Errc::over_limit, "too many ranges in one question");
   }
   return {};
@@ -59,7 +60,7 @@ ListJob::ListJob(const merkle::Index& index, const Descend& descend, core::Insta
 // Every range of the question needs at least one entry in the answer.
 bool ListJob::has_room(std::size_t still_to_come) const {
   return reply_.divisions.size() + listings_.size() + still_to_come + 1 <
-             limits::ranges_per_message_max &&
+             core::limits::ranges_per_message_max &&
          bytes_ < reply_bytes_max;
 }
 
@@ -114,7 +115,7 @@ void ListJob::take_chunk(Listings::Chunk chunk, core::Instant now) {
   if (chunk.is_whole) were_asked_.pop_front();
   const bool is_full = items_ >= items_max || chunks_left_ == 0 || now >= late_at_ ||
                        reply_.divisions.size() + reply_.lists.size() + listings_.size() >=
-                           limits::ranges_per_message_max;
+                           core::limits::ranges_per_message_max;
   if (is_full) stop_listing();
 }
 

@@ -4,11 +4,10 @@
 #include <utility>
 
 #include "core/key.h"
-#include "core/limits.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 
-namespace limits = core::limits;
 using core::Errc;
 using core::fail;
 

@@ -6,13 +6,13 @@
 #include "core/limits.h"
 #include "reconcile/common/division.h"
 #include "reconcile/common/size.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
-namespace limits = core::limits;
 
 core::Result<void> PullJob::check(const Pull& pull) {
   const auto tree = core::all_keys();
-  if (pull.wanted.size() > limits::ranges_per_message_max) {
+  if (pull.wanted.size() > core::limits::ranges_per_message_max) {
     return core::fail(core::Errc::over_limit, "too many ranges in one question");
   }
   for (const auto& [range, keys] : pull.wanted) {
@@ -32,8 +32,8 @@ PullJob::PullJob(const merkle::Index& index, Pull pull, const stability::RepairT
       chunks_left_{2 * pull_.wanted.size() + limits::answer_spare_chunks},
       late_at_{now + limits::answer_time},
       bytes_max_{pull_.bytes_max == 0
-                     ? limits::batch_bytes_max
-                     : std::min<std::size_t>(pull_.bytes_max, limits::batch_bytes_max)},
+                     ? core::limits::batch_bytes_max
+                     : std::min<std::size_t>(pull_.bytes_max, core::limits::batch_bytes_max)},
       is_listed_{pull_.wanted.empty()},
       is_done_{pull_.wanted.empty()},
       reply_{.session = pull_.session, .request = pull_.request} {
@@ -115,7 +115,7 @@ void PullJob::pick(core::Bytes key, const core::RecordHead& head, std::uint64_t 
   ports::KeyedRecord record{std::move(key), {.head = head, .value = {}}};
   const auto weight = size_of(record) + (is_values ? value_bytes : 0);
   const auto picked = std::max(to_fetch_.size(), reply_.records.size());
-  if (picked > 0 && (bytes_ + weight > bytes_max_ || picked >= limits::batch_records_max)) {
+  if (picked > 0 && (bytes_ + weight > bytes_max_ || picked >= core::limits::batch_records_max)) {
     stop(false);
     return;
   }
@@ -144,7 +144,7 @@ void PullJob::on_fetched(Fetch::Records records) {
     ports::KeyedRecord record{std::move(to_fetch_[i]), std::move(*records[i])};
     bytes += size_of(record);
     // Values may have grown since they were listed.
-    if (!reply_.records.empty() && bytes > 2 * limits::batch_bytes_max) {
+    if (!reply_.records.empty() && bytes > 2 * core::limits::batch_bytes_max) {
       reply_.is_complete = false;
       break;
     }

@@ -5,11 +5,11 @@
 
 #include "core/limits.h"
 #include "reconcile/common/pieces.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 using core::fail;
 
@@ -24,7 +24,8 @@ std::vector<core::Range> ranges_to_search(const merkle::Index& index, const Seek
 }
 
 core::Result<void> SeekJob::check(const Seek& seek) {
-  if (seek.keys.size() > limits::sketch_cells_max || seek.pieces.size() > limits::piece_cells_max) {
+  if (seek.keys.size() > core::limits::sketch_cells_max ||
+      seek.pieces.size() > core::limits::piece_cells_max) {
     return fail(Errc::over_limit, "a search for more than a sketch can tell");
   }
   return {};
@@ -52,8 +53,8 @@ core::Result<void> SeekJob::on_question(const Seek& seek, core::Instant now) {
 
 void SeekJob::begin_answer() {
   const auto bytes = questions_.front().bytes_max;
-  found_.set_batch_bytes(bytes == 0 ? limits::batch_bytes_max
-                                    : std::min(bytes, limits::batch_bytes_max));
+  found_.set_batch_bytes(bytes == 0 ? core::limits::batch_bytes_max
+                                    : std::min(bytes, core::limits::batch_bytes_max));
   late_at_ = now_ + limits::answer_time;
 }
 

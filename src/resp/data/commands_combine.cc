@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
-#include "core/limits.h"
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/dispatch/commands.h"
+#include "resp/limits.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -60,7 +60,7 @@ void filter_members(DataCall& call, const Combination& combination, node::Collec
   first.collection->each(first.state.type, {}, 0, [&](const Element& member) {
     auto score = zero_if_nan(first.weighted(member));
     for (const auto& other : std::span{combination.operands}.subspan(1)) {
-      if (++lookups > core::limits::call_lookups_max) {
+      if (++lookups > limits::call_lookups_max) {
         stop_call(call, texts::looks_up_too_many);
         return false;
       }

@@ -11,6 +11,7 @@
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/dispatch/commands.h"
+#include "resp/limits.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/numbers.h"
 
@@ -46,7 +47,7 @@ std::optional<ElementScan> parse_element_scan(DataCall& call, Type type) {
       return complain(call, texts::syntax);
     }
   }
-  if (options.pattern.size() <= core::limits::pattern_bytes_max) return options;
+  if (options.pattern.size() <= limits::pattern_bytes_max) return options;
   return complain(call, texts::pattern_too_long);
 }
 
@@ -61,22 +62,21 @@ std::optional<core::Bytes> scan_step(DataCall& call, node::Collection& collectio
   std::size_t looked_at = 0;
   std::size_t bytes = 0;
   std::size_t steps = 0;
-  static_assert(core::limits::pattern_bytes_max <= core::limits::short_name_bytes_max);
+  static_assert(limits::pattern_bytes_max <= core::limits::short_name_bytes_max);
   collection.each(type, std::max<core::BytesView>(from, prefix), 0, [&](const Element& element) {
     if (!element.name.starts_with(prefix)) return false;
     bytes += element.name.size() + element.value.size();
     steps += options.pattern.size() * element.name.size();
     const bool is_enough = looked_at == options.count || bytes > core::limits::scan_bytes_max ||
-                           steps > core::limits::match_steps_max;
+                           steps > limits::match_steps_max;
     if (is_enough && looked_at > 0) {
       next = types::sub_key_of(element.name);
       return false;
     }
     ++looked_at;
-    const auto matches =
-        options.pattern == "*"
-            ? true
-            : matches_glob_within(options.pattern, element.name, 4 * core::limits::match_steps_max);
+    const auto matches = options.pattern == "*" ? true
+                                                : matches_glob_within(options.pattern, element.name,
+                                                                      4 * limits::match_steps_max);
     if (matches) return !*matches || writer.add(element);
     call.reply.cut_back(begin);
     stop_call(call, "ERR the pattern takes too long on a name of this key; use a simpler one");
@@ -92,8 +92,8 @@ void scan_elements(DataCall& call, Type type) {
   auto* collection = call.open(1, type);
   auto options = collection != nullptr ? parse_element_scan(call, type) : std::nullopt;
   if (!options) return;
-  if (collection->state().size <= core::limits::scan_whole_elements_max) {
-    options->count = core::limits::scan_whole_elements_max;
+  if (collection->state().size <= limits::scan_whole_elements_max) {
+    options->count = limits::scan_whole_elements_max;
   }
   auto& cursors = call.service.cursors;
   const auto key = core::begin_of_elements(call.request.key(1));

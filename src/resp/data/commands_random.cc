@@ -13,6 +13,7 @@
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/dispatch/commands.h"
+#include "resp/limits.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -116,7 +117,7 @@ void reply_random_elements(DataCall& call, Type type, Shape shape, std::int64_t 
   const auto wanted = static_cast<std::uint64_t>(std::abs(count));
   if (size == 0 || wanted == 0) return call.reply.array(0);
   if (count > 0 && wanted >= size) return reply_all(call, type, shape);
-  if (wanted > core::limits::call_lookups_max) return stop_call(call, texts::looks_up_too_many);
+  if (wanted > limits::call_lookups_max) return stop_call(call, texts::looks_up_too_many);
   Sampler sampler{call, *collection, type};
   if (count > 0) {
     if (sampler.choose(wanted)) reply_elements(call, type, shape, sampler.chosen());

@@ -8,6 +8,7 @@
 #include "core/limits.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
+#include "resp/limits.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
@@ -29,7 +30,7 @@ std::vector<core::Bytes> matching(node::Scanned& scanned, core::BytesView patter
   std::vector<core::Bytes> keys;
   std::size_t steps = 0;
   for (const auto& [encoded, type] : scanned.live) {
-    if (steps > core::limits::match_steps_max) {
+    if (steps > limits::match_steps_max) {
       scanned.rest.begin = encoded;
       was_slow = true;
       break;
@@ -70,8 +71,8 @@ class ScanOperation final : public AskingOperation {
     // Other nodes can go on only at the begin of a leaf. One leaf may cover many deleted records
     // that are not purged yet.
     const bool is_enough = keys_.size() >= options_.count || bytes_ >= scan_step_bytes ||
-                           looked_at_ >= core::limits::scan_looked_at_max;
-    const bool may_stop = scanned->cursor != 0 || looked_at_ >= core::limits::scan_in_leaf_max;
+                           looked_at_ >= limits::scan_looked_at_max;
+    const bool may_stop = scanned->cursor != 0 || looked_at_ >= limits::scan_in_leaf_max;
     if (!rest.is_empty() && !was_slow && !(is_enough && may_stop)) {
       options_.range = std::move(rest);
       return Step::ask;
@@ -116,8 +117,7 @@ class KeysOperation final : public AskingOperation {
       bytes_ += key.size() + sizeof(key);
       keys_.push_back(std::move(key));
     }
-    if (looked_at_ > core::limits::keys_looked_at_max ||
-        bytes_ > service_.settings.reply_bytes_max()) {
+    if (looked_at_ > limits::keys_looked_at_max || bytes_ > service_.settings.reply_bytes_max()) {
       return fail(reply, "ERR there are too many keys for KEYS; use SCAN");
     }
     rest_ = std::move(scanned->rest);
@@ -240,7 +240,7 @@ bool parse_scan_option(const Arguments& words, std::size_t at, ScanOptions& opti
   const auto& value = words[at + 1];
   if (core::equals_ignoring_case(words[at], "match")) {
     options.pattern = value;
-    if (value.size() <= core::limits::pattern_bytes_max) return true;
+    if (value.size() <= limits::pattern_bytes_max) return true;
     reply.error(texts::pattern_too_long);
   } else if (core::equals_ignoring_case(words[at], "count")) {
     const auto count = parse_integer(value);
@@ -286,7 +286,7 @@ std::unique_ptr<Operation> scan(Caller caller, Request& request, Reply& reply) {
 }
 
 std::unique_ptr<Operation> keys(Caller caller, Request& request, Reply& reply) {
-  if (request.arguments[1].size() > core::limits::pattern_bytes_max) {
+  if (request.arguments[1].size() > limits::pattern_bytes_max) {
     return refuse(reply, texts::pattern_too_long);
   }
   return std::make_unique<KeysOperation>(caller, std::move(request.arguments[1]));

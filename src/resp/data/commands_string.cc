@@ -5,7 +5,6 @@
 #include <optional>
 #include <utility>
 
-#include "core/limits.h"
 #include "resp/data/expiry.h"
 #include "resp/dispatch/commands.h"
 #include "resp/protocol/numbers.h"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/limits.h"
 #include "merkle/hash.h"
+#include "resp/limits.h"
 
 namespace starling::resp {
 namespace {
@@ -22,8 +22,8 @@ void Cursors::remember(std::uint64_t cursor, core::Range rest) {
   if (!is_new) bytes_ -= cost_of(at->second);
   at->second = std::move(rest);
   bytes_ += bytes;
-  while (order_.size() > core::limits::cursors_max ||
-         (bytes_ > core::limits::cursor_bytes_max && order_.size() > 1)) {
+  while (order_.size() > limits::cursors_max ||
+         (bytes_ > limits::cursor_bytes_max && order_.size() > 1)) {
     const auto oldest = ranges_.find(order_.front());
     bytes_ -= cost_of(oldest->second);
     ranges_.erase(oldest);

@@ -13,7 +13,7 @@
 #include <deque>
 #include <utility>
 
-#include "core/limits.h"
+#include "resp/limits.h"
 
 namespace starling::resp {
 
@@ -59,10 +59,10 @@ class Reservation {
     if (state_ == State::taken) {
       if (is_running) ++queue_.progress;
       ticks_ = is_running ? 0 : ticks_ + 1;
-      if (ticks_ == core::limits::reservation_sending_seconds) become(State::exempt);
+      if (ticks_ == limits::reservation_sending_seconds) become(State::exempt);
     } else if (state_ == State::waits) {
       ticks_ = std::exchange(progress_, queue_.progress) != queue_.progress ? 0 : ticks_ + 1;
-      if (ticks_ == core::limits::reservation_waiting_seconds) become(State::exempt);
+      if (ticks_ == limits::reservation_waiting_seconds) become(State::exempt);
     }
   }
 

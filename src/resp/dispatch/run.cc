@@ -5,6 +5,7 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -23,7 +24,7 @@ bool has_too_large_element(const Arguments& arguments) {
   for (std::size_t at = 2; at < arguments.size(); ++at) {
     if (arguments[at].size() <= core::limits::short_name_bytes_max) continue;
     const auto next = at + 1 < arguments.size() ? arguments[at + 1].size() : 0;
-    if (arguments[at].size() + next > core::limits::element_bytes_max) return true;
+    if (arguments[at].size() + next > limits::element_bytes_max) return true;
   }
   return false;
 }

@@ -7,6 +7,7 @@
 #include "identity/node_key.h"
 #include "resp/dispatch/command.h"
 #include "resp/dispatch/command_table.h"
+#include "resp/limits.h"
 #include "resp/lua/script_engine.h"
 
 namespace starling::resp {
@@ -51,7 +52,7 @@ bool Service::reserve_answer(node::ClientId client, std::size_t bytes) {
 bool Service::holds_answer(node::ClientId client, std::size_t bytes) {
   const auto at = sessions.find(client);
   const auto held = at == sessions.end() ? bytes : at->second->held_bytes;
-  return bytes <= held + core::limits::output_soft_bytes || reserve_answer(client, bytes);
+  return bytes <= held + limits::output_soft_bytes || reserve_answer(client, bytes);
 }
 
 ScriptEngine& Service::scripts() {

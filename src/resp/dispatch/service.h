@@ -15,7 +15,6 @@
 #include <utility>
 #include <vector>
 
-#include "core/limits.h"
 #include "core/prng.h"
 #include "core/result.h"
 #include "core/time.h"
@@ -31,19 +30,20 @@
 #include "resp/dispatch/session.h"
 #include "resp/dispatch/subscriptions.h"
 #include "resp/dispatch/turn_shares.h"
+#include "resp/limits.h"
 
 namespace starling::resp {
 
 class ScriptEngine;
 
 struct RespSettings {
-  std::size_t value_bytes_max = core::limits::value_bytes_default;
+  std::size_t value_bytes_max = limits::value_bytes_default;
   std::size_t memory_bytes = 96 * 1024 * 1024;  // The whole budget; INFO shows it as maxmemory.
   std::vector<std::pair<std::string, std::uint64_t>> memory_parts;  // Its parts by name, for INFO.
   std::size_t buffer_bytes_max = 24 * 1024 * 1024;  // The part for the buffers of all clients.
   std::size_t clients_max = 1000;
   std::size_t sockets_max = 65'536;  // Of clients, those that are being refused included.
-  std::uint64_t script_steps = core::limits::script_steps_default;
+  std::uint64_t script_steps = limits::script_steps_default;
   node::Ack ack = node::Ack::fast;
   std::optional<std::string> password;
   bool allow_flush = false;
@@ -60,7 +60,7 @@ struct RespSettings {
   // until the store has it.
   std::size_t call_bytes_max() const { return std::max(command_bytes_max(), buffer_bytes_max / 3); }
   std::size_t script_bytes_max() const {
-    return std::min(core::limits::script_memory_bytes_max, memory_bytes / 6);
+    return std::min(limits::script_memory_bytes_max, memory_bytes / 6);
   }
   // What one command may answer: at least one value. It must fit into the buffers of all clients,
   // or the connection would be closed.

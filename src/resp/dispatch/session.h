@@ -13,10 +13,10 @@
 
 #include "core/bytes.h"
 #include "core/key.h"
-#include "core/limits.h"
 #include "core/stamp.h"
 #include "core/time.h"
 #include "node/api/local_api.h"
+#include "resp/limits.h"
 #include "resp/protocol/reply.h"
 #include "resp/protocol/resp_parser.h"
 
@@ -57,7 +57,7 @@ struct WatchedKeys {
 
 // Whether `text` may be the name of a client or of its library: printable, without spaces, short.
 inline bool is_client_word(core::BytesView text) {
-  return text.size() <= core::limits::client_name_bytes_max &&
+  return text.size() <= limits::client_name_bytes_max &&
          std::ranges::all_of(text, [](char byte) { return byte >= '!' && byte <= '~'; });
 }
 

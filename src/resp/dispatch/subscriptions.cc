@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "resp/limits.h"
 #include "resp/protocol/glob.h"
 
 namespace starling::resp {
@@ -50,12 +51,12 @@ void Subscriptions::remove_all(node::ClientId client) {
 }
 
 bool Subscriptions::has_room(node::ClientId client, Kind kind) const {
-  const bool fits = count(client, Kind::channel) + count(client, Kind::shard_channel) <
-                    core::limits::subscriptions_max;
+  const bool fits =
+      count(client, Kind::channel) + count(client, Kind::shard_channel) < limits::subscriptions_max;
   if (!fits || kind != Kind::pattern) return fits;
   // Some room is left for the first pattern of each client, so that one client cannot take all.
   const bool is_first = names_of(client, kind).empty();
-  return listeners(kind).size() < core::limits::patterns_max * (is_first ? 2 : 1);
+  return listeners(kind).size() < limits::patterns_max * (is_first ? 2 : 1);
 }
 
 const Subscriptions::Names& Subscriptions::names_of(node::ClientId client, Kind kind) const {
@@ -108,10 +109,10 @@ Subscriptions::Audiences Subscriptions::audiences_of(Kind kind, core::BytesView 
   // A longer name could take long to compare with a thousand patterns.
   const bool has_patterns =
       kind == Kind::channel &&
-      channel.size() <= core::limits::client_name_bytes_max + core::limits::key_bytes_max;
+      channel.size() <= limits::client_name_bytes_max + core::limits::key_bytes_max;
   const auto steps =
       2 * channel.size() +
-      core::limits::match_steps_max / std::max<std::size_t>(listeners(Kind::pattern).size(), 1);
+      limits::match_steps_max / std::max<std::size_t>(listeners(Kind::pattern).size(), 1);
   for (const auto& [pattern, audience] : listeners(Kind::pattern)) {
     if (!has_patterns) break;
     if (only_by_name && !pattern.starts_with(event_prefix)) continue;
@@ -174,7 +175,7 @@ void Subscriptions::miss_events() {
 }
 
 bool Subscriptions::has_room_for_message() const {
-  return waiting_bytes_ <= core::limits::publications_queued_max;
+  return waiting_bytes_ <= limits::publications_queued_max;
 }
 
 void Subscriptions::enqueue(Message message) {
@@ -227,9 +228,9 @@ void Subscriptions::begin_round() {
     }
   }
   // Few deliveries need no groups. Otherwise a group has so many clients that the turn stays short.
-  constexpr auto clients_max = core::limits::subscribers_per_turn;
-  const auto share = clients_.size() * core::limits::delivered_bytes_per_turn;
-  group_clients_ = deliveries <= clients_max && bytes <= core::limits::delivered_bytes_per_turn
+  constexpr auto clients_max = limits::subscribers_per_turn;
+  const auto share = clients_.size() * limits::delivered_bytes_per_turn;
+  group_clients_ = deliveries <= clients_max && bytes <= limits::delivered_bytes_per_turn
                        ? clients_.size()
                        : std::clamp<std::size_t>(share / bytes, 1, clients_max);
 }

@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "core/bytes.h"
-#include "core/limits.h"
 #include "node/api/event.h"
 #include "node/api/local_api.h"
+#include "resp/limits.h"
 #include "resp/protocol/reply.h"
 
 namespace starling::resp {
@@ -75,7 +75,7 @@ class Subscriptions {
   std::size_t waiting_bytes() const { return waiting_bytes_; }
   bool has_messages() const { return !waiting_.empty() || !held_.empty() || !missing_.empty(); }
   // Publishers should wait.
-  bool is_full() const { return waiting_bytes_ > core::limits::publications_queued_soft; }
+  bool is_full() const { return waiting_bytes_ > limits::publications_queued_soft; }
 
   // Hands out a part of the round: `push` gets an encoded message, `lose` a client that has missed
   // one. Both may remove subscriptions.

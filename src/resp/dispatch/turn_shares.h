@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "core/limits.h"
+#include "resp/limits.h"
 
 namespace starling::resp {
 
@@ -19,7 +19,7 @@ class TurnShares {
     std::size_t granted = 0;  // What it may use of that turn, whatever others do.
   };
   // Nobody knows what its commands cost, so it counts as one that did much.
-  Used of_newcomer() const { return {turn_ - 1, core::limits::turn_cost_least}; }
+  Used of_newcomer() const { return {turn_ - 1, limits::turn_cost_least}; }
 
   // Nobody has run anything in this turn yet.
   bool is_unused() const { return cost_ == 0; }
@@ -27,21 +27,21 @@ class TurnShares {
   void begin_turn(std::size_t busy) {
     ++turn_;
     cost_ = 0;
-    share_ = core::limits::turn_cost_max / std::max<std::size_t>(busy, 1);
+    share_ = limits::turn_cost_max / std::max<std::size_t>(busy, 1);
   }
   // Each client may run a few commands, and more up to its share, until all clients together have
   // used up the turn. After that, only those may run one or two that did little the last time, or
   // that have waited for many turns.
   bool may_run(const Used& used) const {
-    const bool has_room = cost_ < core::limits::turn_cost_max;
+    const bool has_room = cost_ < limits::turn_cost_max;
     if (used.turn == turn_) return used.cost < used.granted || (has_room && used.cost < share_);
-    return has_room || used.cost < core::limits::turn_cost_least ||
-           used.turn + core::limits::turns_waited_max < turn_;
+    return has_room || used.cost < limits::turn_cost_least ||
+           used.turn + limits::turns_waited_max < turn_;
   }
   void charge(Used& used, std::size_t cost) {
-    const bool has_room = cost_ < core::limits::turn_cost_max;
+    const bool has_room = cost_ < limits::turn_cost_max;
     if (used.turn != turn_) {
-      used = {turn_, 0, has_room ? core::limits::turn_cost_least : core::limits::turn_cost_late};
+      used = {turn_, 0, has_room ? limits::turn_cost_least : limits::turn_cost_late};
     }
     used.cost += cost;
     cost_ += cost;
@@ -54,7 +54,7 @@ class TurnShares {
  private:
   std::uint64_t turn_ = 1;
   std::size_t cost_ = 0;
-  std::size_t share_ = core::limits::turn_cost_max;
+  std::size_t share_ = limits::turn_cost_max;
 };
 
 }

@@ -14,6 +14,7 @@
 
 #include "core/assert.h"
 #include "identity/node_key.h"
+#include "resp/limits.h"
 #include "resp/lua/script_library.h"
 #include "resp/protocol/texts.h"
 
@@ -221,8 +222,7 @@ struct ScriptEngine::Inside final : ScriptWork {
     scripts.erase(script);
   }
   void make_room() {
-    while (scripts.size() > core::limits::scripts_max ||
-           texts_bytes > core::limits::scripts_bytes_max) {
+    while (scripts.size() > limits::scripts_max || texts_bytes > limits::scripts_bytes_max) {
       forget(
           std::ranges::min_element(scripts, {}, [](const auto& each) { return each.second.used; }));
     }
@@ -237,7 +237,7 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
   auto& self = *inside_;
   auto name = identity::sha1_in_hex(text);
   if (has(name)) return name;
-  if (text.size() > core::limits::script_text_bytes_max)
+  if (text.size() > limits::script_text_bytes_max)
     return std::unexpected(std::string{texts::script_too_long});
   Script script{core::Bytes{text}};
   auto source = text;

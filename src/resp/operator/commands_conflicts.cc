@@ -22,6 +22,7 @@
 #include "replica/rewrite.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
+#include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -33,7 +34,7 @@ struct ConflictOptions {
   std::optional<core::Bytes> element;  // Only the field or member with this name.
   core::Hlc since{};                   // Found at this time or later.
   core::Bytes after;
-  std::size_t shown_max = core::limits::diff_entries_default;
+  std::size_t shown_max = limits::diff_entries_default;
   ports::Want want = ports::Want::heads;
   bool restores = false;
   std::optional<core::Bytes> value;              // Written instead of the lost one.
@@ -80,7 +81,7 @@ class ConflictsOperation final : public AskingOperation {
         names_{figures::names_of(service_.world.status())},
         rules_{policy::rules_of(service_.world.book().precedents, figures::combine, now().ms())},
         from_{options_.after} {
-    const auto kept_ms = std::chrono::milliseconds{core::limits::conflicts_kept_for}.count();
+    const auto kept_ms = std::chrono::milliseconds{limits::conflicts_kept_for}.count();
     const auto oldest_ms = now().ms() - std::min(now().ms(), static_cast<std::uint64_t>(kept_ms));
     since_ = std::max(options_.since, core::Hlc::from_ms(oldest_ms));
   }
@@ -268,7 +269,7 @@ std::string_view read_list(const Request& request, ConflictOptions& options) {
       options.since = core::Hlc::from_ms(*number);
     } else if (core::equals_ignoring_case(words[at], "count")) {
       if (!number || *number == 0) return texts::not_an_integer;
-      options.shown_max = std::min<std::size_t>(*number, core::limits::diff_entries_max);
+      options.shown_max = std::min<std::size_t>(*number, limits::diff_entries_max);
     } else {
       return texts::syntax;
     }

@@ -14,6 +14,7 @@
 #include "figures/rescue_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
+#include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -28,7 +29,7 @@ struct RescueOptions {
   std::deque<core::Range>
       ranges;  // One range with all keys, or two for each named key: its root, then its elements.
   bool names_keys = false;
-  std::size_t shown_max = core::limits::diff_entries_default;
+  std::size_t shown_max = limits::diff_entries_default;
   std::size_t records_max = SIZE_MAX;  // LIST stops after so many records.
 };
 
@@ -147,7 +148,7 @@ std::string_view read_list(const Request& request, RescueOptions& options) {
     return read_keys(request, 4, options);
   }
   auto range = core::all_keys();
-  options.records_max = core::limits::diff_entries_default;
+  options.records_max = limits::diff_entries_default;
   for (std::size_t at = 3; at < words.size(); at += 2) {
     if (at + 1 == words.size()) return texts::syntax;
     const auto& value = words[at + 1];
@@ -157,7 +158,7 @@ std::string_view read_list(const Request& request, RescueOptions& options) {
     } else if (core::equals_ignoring_case(words[at], "count")) {
       const auto count = parse_unsigned(value);
       if (!count || *count == 0) return texts::not_an_integer;
-      options.records_max = std::min<std::size_t>(*count, core::limits::diff_entries_max);
+      options.records_max = std::min<std::size_t>(*count, limits::diff_entries_max);
     } else {
       return texts::syntax;
     }

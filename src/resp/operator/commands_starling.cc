@@ -11,6 +11,7 @@
 #include "figures/rules_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
+#include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -40,7 +41,7 @@ struct CompareOptions {
   std::string from;  // Empty: this node.
   std::string peer;
   core::Range range = core::all_keys();  // The present one.
-  std::size_t entries_max = core::limits::diff_entries_default;
+  std::size_t entries_max = limits::diff_entries_default;
 };
 
 void add_figures(node::CompareSummary& sum, const node::CompareSummary& earlier) {
@@ -156,9 +157,8 @@ std::optional<CompareOptions> parse_compare(const Caller& caller, const Argument
         reply.error(texts::not_an_integer);
         return std::nullopt;
       }
-      options.entries_max = caller.session.streams
-                                ? *limit
-                                : std::min<std::size_t>(*limit, core::limits::diff_entries_max);
+      options.entries_max =
+          caller.session.streams ? *limit : std::min<std::size_t>(*limit, limits::diff_entries_max);
     } else if (has_value && core::equals_ignoring_case(words[at], "from")) {
       options.from = words[++at];
     } else {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "core/bytes.h"
-#include "core/limits.h"
+#include "resp/limits.h"
 
 namespace starling::resp {
 
@@ -61,7 +61,7 @@ class Reply {
   core::BytesView view() const { return core::BytesView{out_}.substr(begin_); }
   // Frees the memory of large values that were cut, since the reply may wait for a slow client.
   core::Bytes take() {
-    if (out_.capacity() > 2 * out_.size() + core::limits::client_free_bytes) out_.shrink_to_fit();
+    if (out_.capacity() > 2 * out_.size() + limits::client_free_bytes) out_.shrink_to_fit();
     return std::move(out_);
   }
 

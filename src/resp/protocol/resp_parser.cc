@@ -6,6 +6,7 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -155,8 +156,7 @@ RespParser::Outcome RespParser::begin_command(core::BytesView& input, const Pars
   if (!count || *count > static_cast<std::int64_t>(limits.arguments_max)) {
     return fail("invalid multibulk length");
   }
-  if (!limits.is_trusted &&
-      *count > static_cast<std::int64_t>(core::limits::unproven_arguments_max)) {
+  if (!limits.is_trusted && *count > static_cast<std::int64_t>(limits::unproven_arguments_max)) {
     return fail("unauthenticated multibulk length");
   }
   if (*count <= 0) return Outcome::hungry;  // Redis ignores an empty command.
@@ -176,7 +176,7 @@ RespParser::Outcome RespParser::begin_bulk(core::BytesView& input, const ParserL
   const auto length = parse_integer(line.substr(1));
   if (!length || *length < 0) return fail("invalid bulk length");
   const auto bytes = static_cast<std::size_t>(*length);
-  if (!limits.is_trusted && bytes > core::limits::unproven_bulk_bytes_max) {
+  if (!limits.is_trusted && bytes > limits::unproven_bulk_bytes_max) {
     return fail("unauthenticated bulk length");
   }
   if (bytes > skipped_bytes_max) return fail("invalid bulk length");
@@ -231,7 +231,7 @@ bool RespParser::take_line(core::BytesView& input, core::BytesView& line,
                            const char* when_too_long) {
   const auto end = input.find('\n');
   const auto length = partial_line_.size() + std::min(end, input.size());
-  if (length > core::limits::command_line_bytes_max) {
+  if (length > limits::command_line_bytes_max) {
     fail(when_too_long);
     return false;
   }
@@ -284,7 +284,7 @@ std::size_t RespParser::held_bytes() const {
 
 bool RespParser::is_long() const {
   return arguments_left_ > core::limits::few_keys && !arguments_.empty() &&
-         held_bytes() > core::limits::client_free_bytes;
+         held_bytes() > limits::client_free_bytes;
 }
 
 std::pair<std::size_t, std::size_t> RespParser::expected() const {

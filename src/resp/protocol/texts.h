@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "core/limits.h"
+#include "resp/limits.h"
 
 namespace starling::resp::texts {
 
@@ -35,7 +36,7 @@ inline constexpr std::string_view not_in_transaction =
     "ERR Command not allowed inside a transaction";
 inline constexpr std::string_view pattern_too_long =
     "ERR pattern is too long: it may have 1024 bytes";
-static_assert(core::limits::pattern_bytes_max == 1024);
+static_assert(limits::pattern_bytes_max == 1024);
 inline constexpr std::string_view no_database = "ERR DB index is out of range";
 inline constexpr std::string_view invalid_cursor = "ERR invalid cursor";
 inline constexpr std::string_view reply_too_large =
@@ -90,7 +91,7 @@ inline std::string changes_too_many(std::size_t elements) {
 inline constexpr std::string_view looks_up_too_many =
     "ERR the command would look up more than 262144 single elements; work in parts, with HSCAN, "
     "SSCAN or ZSCAN";
-static_assert(core::limits::call_lookups_max == 262144);
+static_assert(limits::call_lookups_max == 262144);
 
 // Refusals of whole transactions: nothing of them takes effect.
 inline std::string transaction_too_large(std::size_t bytes_max, std::size_t commands_max) {
@@ -138,7 +139,7 @@ inline std::string script_writes_too_much(std::size_t bytes_max) {
          " bytes, and has written nothing; let it do less at once";
 }
 inline constexpr std::string_view script_too_long = "ERR the script is too long: it may have 1 MiB";
-static_assert(core::limits::script_text_bytes_max == 1024 * 1024);
+static_assert(limits::script_text_bytes_max == 1024 * 1024);
 
 inline std::string only_listening(std::string_view command) {
   return "ERR Can't execute '" + std::string{command} +

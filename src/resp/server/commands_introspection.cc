@@ -6,6 +6,7 @@
 
 #include "resp/dispatch/command_table.h"
 #include "resp/dispatch/commands.h"
+#include "resp/limits.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/texts.h"
 
@@ -113,7 +114,7 @@ void command_list(Caller, const Request& request, Reply& reply) {
   if (words.size() != 5 || !core::equals_ignoring_case(words[2], "filterby")) {
     return reply.error(texts::syntax);
   }
-  if (words[4].size() > core::limits::pattern_bytes_max) {
+  if (words[4].size() > limits::pattern_bytes_max) {
     return reply.error(texts::pattern_too_long);
   }
   const bool is_module = core::equals_ignoring_case(words[3], "module");

@@ -9,6 +9,7 @@
 
 #include "core/limits.h"
 #include "resp/dispatch/commands.h"
+#include "resp/limits.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/texts.h"
 
@@ -61,7 +62,7 @@ void subscribe(Caller caller, const Request& request, Reply& reply) {
   auto& subscriptions = caller.service.subscriptions;
   for (const auto& name : names_in(request, 1)) {
     const auto bytes_max =
-        kind == Kind::pattern ? core::limits::pattern_bytes_max : core::limits::key_bytes_max;
+        kind == Kind::pattern ? limits::pattern_bytes_max : core::limits::key_bytes_max;
     if (name.size() > bytes_max) {
       reply.error("ERR the name is too long: it may have " + std::to_string(bytes_max) + " bytes");
     } else if (!subscriptions.names_of(caller.session.id, kind).contains(name) &&
@@ -110,13 +111,13 @@ void pubsub_channels(Caller caller, const Request& request, Reply& reply) {
   if (request.arguments.size() > 3) return reply.error(texts::wrong_arity(request.command->name));
   const core::Bytes all = "*";
   const auto& pattern = request.arguments.size() == 3 ? request.arguments[2] : all;
-  if (pattern.size() > core::limits::pattern_bytes_max) {
+  if (pattern.size() > limits::pattern_bytes_max) {
     return reply.error(texts::pattern_too_long);
   }
   const bool is_shard = request.command->name == "pubsub|shardchannels";
   const auto& listeners =
       caller.service.subscriptions.listeners(is_shard ? Kind::shard_channel : Kind::channel);
-  const auto steps = pattern.size() + core::limits::match_steps_max / (listeners.size() + 1);
+  const auto steps = pattern.size() + limits::match_steps_max / (listeners.size() + 1);
   std::vector<core::BytesView> names;
   for (const auto& [name, audience] : listeners) {
     const auto is_match = matches_glob_within(pattern, name, steps + 2 * name.size());

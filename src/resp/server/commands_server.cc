@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "resp/dispatch/commands.h"
+#include "resp/limits.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/texts.h"
 #include "resp/server/info.h"
@@ -50,7 +51,7 @@ void config_get(Caller caller, const Request& request, Reply& reply) {
     const auto rest = std::ranges::unique(pattern, is_repeated);
     pattern.erase(rest.begin(), rest.end());
   }
-  if (bytes > core::limits::pattern_bytes_max) return reply.error(texts::pattern_too_long);
+  if (bytes > limits::pattern_bytes_max) return reply.error(texts::pattern_too_long);
   auto settings = settings_of(caller.service);
   std::erase_if(settings, [&](const Setting& setting) {
     return std::ranges::none_of(

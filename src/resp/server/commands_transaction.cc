@@ -7,9 +7,9 @@
 #include <utility>
 #include <variant>
 
-#include "core/limits.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/run.h"
+#include "resp/limits.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
@@ -209,8 +209,8 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
   // Watched keys stay in memory for as long as the client likes, so they leave half of it to
   // others.
   std::size_t bytes = 0;
-  for (const auto& key : call.keys) bytes += key.size() + core::limits::watched_key_bytes;
-  if (session.watched->bytes + bytes > core::limits::client_free_bytes &&
+  for (const auto& key : call.keys) bytes += key.size() + limits::watched_key_bytes;
+  if (session.watched->bytes + bytes > limits::client_free_bytes &&
       !caller.service.has_room(bytes + caller.service.settings.buffer_bytes_max / 2)) {
     session.watched->is_incomplete = true;
     reply.error(texts::out_of_memory);
@@ -223,7 +223,7 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
       const auto [at, is_new] = watched->stamps.try_emplace(key);
       if (!is_new) continue;
       at->second = records.last_change(key);
-      watched->bytes += key.size() + core::limits::watched_key_bytes;
+      watched->bytes += key.size() + limits::watched_key_bytes;
     }
     return core::Bytes{"+OK\r\n"};
   };

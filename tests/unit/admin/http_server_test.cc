@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "admin/admin_pages.h"
-#include "core/limits.h"
+#include "admin/limits.h"
 #include "unit/net/caller.h"
 
 namespace starling::admin::http_server_test {
@@ -70,7 +70,7 @@ TEST_CASE("health checks that know only HTTP/1.0 are answered") {
 TEST_CASE("the server answers after its most connections have ended together") {
   Fixture fixture;
   std::vector<std::unique_ptr<Caller>> crowd;
-  for (std::size_t i = 0; i < core::limits::http_connections_max; ++i) {
+  for (std::size_t i = 0; i < admin::limits::http_connections_max; ++i) {
     crowd.push_back(std::make_unique<Caller>(fixture.loop, fixture.server->port()));
   }
   const std::string request = "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n";

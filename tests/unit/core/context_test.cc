@@ -51,7 +51,7 @@ TEST_CASE("what all members hold is left out") {
 TEST_CASE("a context keeps the newest entries, in order of origins") {
   Record record = first;
   for (std::uint64_t i = 2; i < 40; ++i) record = write_over(record, i, {100 - i});
-  CHECK(record.context.size() == limits::context_entries_max);
+  CHECK(record.context.size() == core::limits::context_entries_max);
   CHECK(std::ranges::is_sorted(record.context, {}, &Stamp::origin));
   CHECK(has_seen(record, {{38}, {62}}));
   CHECK_FALSE(has_seen(record, {{3}, {97}}));

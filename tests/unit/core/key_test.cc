@@ -75,14 +75,15 @@ TEST_CASE("bytes that encode_key cannot have made are refused") {
 }
 
 TEST_CASE("a user key of 4 KiB is accepted, one more byte is refused") {
-  const auto longest = encode_key(Bytes(limits::key_bytes_max, '\0'));
+  const auto longest = encode_key(Bytes(core::limits::key_bytes_max, '\0'));
   CHECK(is_encoded_key(longest));
   CHECK(is_encoded_key(encode_sibling(longest, {7})));
-  const auto field = encode_element(longest, Kind::field, Bytes(limits::sub_key_bytes_max, '\0'));
+  const auto field =
+      encode_element(longest, Kind::field, Bytes(core::limits::sub_key_bytes_max, '\0'));
   const auto share = encode_share(field, {7}, 1);
-  CHECK(share.size() == limits::encoded_key_bytes_max);
+  CHECK(share.size() == core::limits::encoded_key_bytes_max);
   CHECK(is_encoded_key(share));
-  const auto decoded = decode_key(encode_key(Bytes(limits::key_bytes_max + 1, 'x')));
+  const auto decoded = decode_key(encode_key(Bytes(core::limits::key_bytes_max + 1, 'x')));
   REQUIRE_FALSE(decoded.has_value());
   CHECK(decoded.error().code == Errc::over_limit);
 }

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "core/limits.h"
+#include "gossip/limits.h"
 
 namespace starling::gossip::catch_up_test {
 namespace {
@@ -11,8 +11,8 @@ using namespace std::chrono_literals;
 
 constexpr core::Instant noon{12h};
 
-using core::limits::catch_up_max;
-using core::limits::catch_up_quiet;
+using gossip::limits::catch_up_max;
+using gossip::limits::catch_up_quiet;
 
 TEST_CASE("a sign of late rumours counts until no other came for long enough") {
   CatchUp catch_up;

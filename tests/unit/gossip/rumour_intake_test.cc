@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "core/limits.h"
+#include "gossip/limits.h"
 
 namespace starling::gossip::rumour_intake_test {
 namespace {
@@ -77,7 +77,7 @@ TEST_CASE("messages of an earlier link are not acknowledged on the next one") {
 TEST_CASE("a peer with too many unacknowledged messages is refused") {
   RumourIntake intake;
   intake.on_link_up(peer);
-  for (std::uint64_t i = 0; i < core::limits::rumour_receipts_max; ++i) {
+  for (std::uint64_t i = 0; i < gossip::limits::rumour_receipts_max; ++i) {
     REQUIRE(intake.on_rumours(peer, two_from(1 + 2 * i)));
   }
   CHECK(intake.on_rumours(peer, two_from(1)).error().code == core::Errc::over_limit);

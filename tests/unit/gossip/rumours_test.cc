@@ -3,12 +3,12 @@
 #include <doctest/doctest.h>
 
 #include "core/limits.h"
+#include "gossip/limits.h"
 
 namespace starling::gossip::rumours_test {
 namespace {
 
 using namespace std::chrono_literals;
-namespace limits = core::limits;
 
 constexpr core::NodeId near{8};
 constexpr core::NodeId far{9};
@@ -78,7 +78,7 @@ TEST_CASE(
     record.head.amended = {at(++story.written), {1}};
     story.log.add({key, std::move(record)});
   };
-  story.write(limits::value_resent_max, "small");
+  story.write(gossip::limits::value_resent_max, "small");
   story.write(1'500, "large");
   amend("large", 2, 1'500);
   const auto first = story.take();
@@ -86,11 +86,11 @@ TEST_CASE(
   CHECK(first->records->size() == 2);
   CHECK(first->records->back().record.head.made().hlc == at(3));
   CHECK(first->records->back().record.value.size() == 1'500);
-  amend("small", 1, limits::value_resent_max);
+  amend("small", 1, gossip::limits::value_resent_max);
   amend("large", 2, 1'500);
   const auto second = story.take();
   REQUIRE(second);
-  CHECK(second->records->front().record.value.size() == limits::value_resent_max);
+  CHECK(second->records->front().record.value.size() == gossip::limits::value_resent_max);
   CHECK(second->records->back().record.is_bare);
   CHECK(second->records->back().record.value.empty());
 }
@@ -117,13 +117,13 @@ TEST_CASE("at most a window is sent before an acknowledgement, but always one me
     bytes += rumours->records->front().record.value.size();
     through = rumours->through();
   }
-  CHECK(bytes <= limits::rumour_window_bytes);
-  CHECK(bytes + 2 * 60'000 > limits::rumour_window_bytes);
+  CHECK(bytes <= core::limits::rumour_window_bytes);
+  CHECK(bytes + 2 * 60'000 > core::limits::rumour_window_bytes);
   REQUIRE(story.log.on_ack(near, {through, 0}));
   CHECK(story.take());
 
   Story large;
-  large.write(2 * limits::rumour_window_bytes);
+  large.write(2 * core::limits::rumour_window_bytes);
   CHECK(large.take());
 }
 
@@ -221,8 +221,8 @@ TEST_CASE("a version that is too large for the message begins another one") {
   Story story;
   story.write(1, "hot");
   story.write(1, "other");
-  story.write(limits::listing_bytes_max, "hot");
-  story.write(2 * limits::listing_bytes_max, "hot");
+  story.write(core::limits::listing_bytes_max, "hot");
+  story.write(2 * core::limits::listing_bytes_max, "hot");
   CHECK(stamps_of(story.take()) == std::vector<std::uint64_t>{1, 2});
   CHECK(stamps_of(story.take()) == std::vector<std::uint64_t>{4});
   CHECK_FALSE(story.take());
@@ -280,9 +280,9 @@ TEST_CASE(
 TEST_CASE("records dropped from a full log leave a gap that only an equal root closes") {
   Story story;
   story.log.on_link_down(near);
-  const auto room = limits::rumour_log_bytes_max / 60'000;
+  const auto room = gossip::limits::rumour_log_bytes_max / 60'000;
   for (std::size_t i = 0; i < room + 10; ++i) story.write(60'000);
-  CHECK(story.log.bytes() <= limits::rumour_log_bytes_max);
+  CHECK(story.log.bytes() <= gossip::limits::rumour_log_bytes_max);
   CHECK(story.log.counts().dropped >= 10);
   story.log.on_link_up(near);
   const auto lost = story.take()->first_sequence - 1;
@@ -301,7 +301,7 @@ TEST_CASE("records dropped from a full log leave a gap that only an equal root c
 
 TEST_CASE("the log is also bounded by its number of records") {
   Story story;
-  for (std::size_t i = 0; i < limits::rumour_log_records_max + 10; ++i) story.write(0);
+  for (std::size_t i = 0; i < gossip::limits::rumour_log_records_max + 10; ++i) story.write(0);
   CHECK(story.log.counts().dropped >= 10);
 }
 
@@ -309,14 +309,16 @@ TEST_CASE("records that leave the log in flight can still be acknowledged") {
   Story story;
   story.write(60'000);
   const auto first = story.take();
-  for (std::size_t i = 0; i < limits::rumour_log_bytes_max / 60'000; ++i) story.write(60'000);
+  for (std::size_t i = 0; i < gossip::limits::rumour_log_bytes_max / 60'000; ++i)
+    story.write(60'000);
   REQUIRE(story.log.counts().dropped > 0);
   REQUIRE(story.log.on_ack(near, {first->through(), 0}));
   CHECK(story.log.held_by(at(1)) == 1);
 
   SUBCASE("but not on a later link") {
     const auto next = story.take();
-    for (std::size_t i = 0; i < limits::rumour_log_bytes_max / 60'000 + 1; ++i) story.write(60'000);
+    for (std::size_t i = 0; i < gossip::limits::rumour_log_bytes_max / 60'000 + 1; ++i)
+      story.write(60'000);
     story.log.on_link_up(near);
     CHECK(story.take()->first_sequence > next->first_sequence + 1);
     CHECK(story.log.oldest_not_held() == at(1));  // The first record: `far` was sent nothing.

@@ -7,6 +7,7 @@
 #include "core/limits.h"
 #include "core/prng.h"
 #include "gossip/forward_log.h"
+#include "gossip/limits.h"
 #include "gossip/member_sets.h"
 
 namespace starling::gossip::trees_test {
@@ -122,7 +123,7 @@ TEST_CASE("a neighbour that acknowledges nothing costs no more than the log hold
   for (int i = 0; i < 100; ++i) {
     dropped += log.add(of_size(100'000, 5), {a});
     log.take(noon);
-    CHECK(log.bytes() <= core::limits::rumour_log_bytes_max);
+    CHECK(log.bytes() <= gossip::limits::rumour_log_bytes_max);
   }
   CHECK(dropped > 0);
   CHECK(log.is_behind(a, core::Hlc::from_ms(5)));

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "core/limits.h"
+#include "membership/limits.h"
 #include "unit/membership/group.h"
 
 namespace starling::membership::membership_test {
@@ -233,7 +234,7 @@ TEST_CASE("a part always stays within its size limit and has at most one answer"
     REQUIRE(sent.size() == 1);
     std::size_t bytes = bytes_of(sent[0].part.question);
     for (const auto& update : sent[0].part.updates) bytes += bytes_of(update);
-    CHECK(bytes <= core::limits::membership_part_bytes_max);
+    CHECK(bytes <= membership::limits::membership_part_bytes_max);
   }
   CHECK(alone.node.members().rows().size() <= core::limits::roster_members_max);
 }

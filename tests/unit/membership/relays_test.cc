@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "core/limits.h"
+#include "membership/limits.h"
 #include "unit/membership/group.h"
 
 namespace starling::membership::relays_test {
@@ -24,7 +24,7 @@ TEST_CASE("a relay can be taken once, and not after it has expired") {
 
 TEST_CASE("the number of open relays is limited") {
   Relays relays;
-  for (std::uint32_t i = 0; i < core::limits::probe_relays_max; ++i) {
+  for (std::uint32_t i = 0; i < membership::limits::probe_relays_max; ++i) {
     CHECK(relays.add(i, {id_of(1), address_of(1), i, noon}));
   }
   CHECK_FALSE(relays.add(100'000, {id_of(1), address_of(1), 1, noon}));

@@ -196,7 +196,7 @@ TEST_CASE("the newest cut never goes back") {
   CHECK(set.settling.newest_cut() == core::Cut{10});
 }
 
-TEST_CASE("the number of kept cuts is limits::cuts_kept") {
+TEST_CASE("the number of kept cuts is core::limits::cuts_kept") {
   const AtCut10 set;
   const auto kept = set.settling.newest_cut().second - set.settling.oldest_cut().second + 1;
   CHECK(kept == core::limits::cuts_kept);

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "core/limits.h"
 #include "loaded_index.h"
 
 namespace starling::merkle::index_test {

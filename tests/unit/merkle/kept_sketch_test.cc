@@ -4,7 +4,7 @@
 
 #include <map>
 
-#include "core/limits.h"
+#include "merkle/limits.h"
 #include "support/heads.h"
 
 namespace starling::merkle::kept_sketch_test {
@@ -116,7 +116,7 @@ TEST_CASE("a listing is ignored if too many keys changed meanwhile") {
   KeptSketch sketch{digests, 64};
   const auto one = head_at(1);
   sketch.take_request();
-  for (std::size_t i = 0; i <= core::limits::watched_changes_max; ++i) {
+  for (std::size_t i = 0; i <= merkle::limits::watched_changes_max; ++i) {
     sketch.on_change("u" + std::to_string(i), nullptr, &one);
   }
   sketch.on_listed(core::keys_end, {});

@@ -10,6 +10,7 @@
 
 #include "core/limits.h"
 #include "fake_pair.h"
+#include "replica/limits.h"
 
 namespace starling::node::collections_test {
 namespace {
@@ -345,7 +346,7 @@ TEST_CASE("the cache gives way to calls that change many elements, and grows aga
     return host.node.status(host.now).cached_record_bytes;
   };
   CHECK(put(0, 6000) < cache / 4);
-  host.pass(core::limits::large_call_remembered + 1s);
+  host.pass(replica::limits::large_call_remembered + 1s);
   for (int first = 0; first < 5000; first += 500) put(first, 500);
   CHECK(put(5000, 500) > cache / 2);
 }

@@ -7,6 +7,7 @@
 #include "core/limits.h"
 #include "fake_pair.h"
 #include "fake_trio.h"
+#include "node/limits.h"
 
 namespace starling::node::compares_test {
 namespace {
@@ -243,7 +244,7 @@ TEST_CASE("a node that finds no differences for long sends empty replies") {
   trio.b.frames.clear();
   trio.deaf.insert(&trio.c);
   trio.b.deliver(FrameReceived{{1}, {{}, CompareRequest{1, {3}, core::all_keys()}}});
-  trio.b.pass(core::limits::compare_sign_of_life - 1ms);
+  trio.b.pass(node::limits::compare_sign_of_life - 1ms);
   CHECK(count_sent<CompareReply>(trio.b) == 0);
   CHECK(*trio.b.node.next_deadline() <= trio.b.now.instant + 1ms);
   trio.b.pass(1ms);

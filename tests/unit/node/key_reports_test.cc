@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <tuple>
 
-#include "core/limits.h"
 #include "fake_trio.h"
+#include "node/limits.h"
 
 namespace starling::node::key_reports_test {
 namespace {
@@ -155,8 +155,8 @@ TEST_CASE("a member that does not answer is reported as silent after exactly two
   trio.deaf.insert(&trio.c);
   trio.a.deliver(why(trio.a, "k"));
   trio.carry();
-  CHECK(*trio.a.node.next_deadline() <= trio.a.now.instant + core::limits::key_report_patience);
-  trio.a.pass(core::limits::key_report_patience - 1ns);
+  CHECK(*trio.a.node.next_deadline() <= trio.a.now.instant + node::limits::key_report_patience);
+  trio.a.pass(node::limits::key_report_patience - 1ns);
   CHECK_FALSE(report_of(trio.a, 901));
   trio.a.pass(1ns);
   const auto report = report_of(trio.a, 901);
@@ -205,22 +205,22 @@ TEST_CASE("the number of requests is bounded, for applications and for each peer
   FakeTrio trio;
   start_apart(trio);
   trio.deaf.insert(&trio.b);
-  for (std::uint64_t ticket = 0; ticket <= core::limits::key_reports_max; ++ticket) {
+  for (std::uint64_t ticket = 0; ticket <= node::limits::key_reports_max; ++ticket) {
     trio.a.deliver(why(trio.a, "k", 901 + ticket));
   }
-  const auto last = trio.a.reply_to(901 + core::limits::key_reports_max);
+  const auto last = trio.a.reply_to(901 + node::limits::key_reports_max);
   REQUIRE(last);
   CHECK(std::get<Refused>(*last).why == Refusal::overloaded);
 
   trio.c.frames.clear();
   trio.c.store.evicted.insert(core::encode_key("cold"));
   trio.c.answers_fetches = false;
-  for (std::uint64_t number = 0; number <= core::limits::key_reports_max; ++number) {
+  for (std::uint64_t number = 0; number <= node::limits::key_reports_max; ++number) {
     hear(trio.c, 2, WhyRequest{100 + number, core::encode_key("cold")});
   }
   REQUIRE(answers_of(trio.c).size() == 1);
   CHECK(answers_of(trio.c)[0].finding.holding == Holding::busy);
-  CHECK(answers_of(trio.c)[0].number == 100 + core::limits::key_reports_max);
+  CHECK(answers_of(trio.c)[0].number == 100 + node::limits::key_reports_max);
   hear(trio.c, 2, WhyRequest{100, core::encode_key("cold")});
   CHECK(trio.c.dropped.size() == 1);  // Two requests had the same number.
 

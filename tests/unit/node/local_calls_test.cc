@@ -6,7 +6,10 @@
 #include <set>
 #include <string>
 
+#include "core/limits.h"
 #include "fake_host.h"
+#include "node/limits.h"
+#include "replica/limits.h"
 #include "support/at_once.h"
 #include "support/records.h"
 
@@ -215,7 +218,7 @@ TEST_CASE("more scans than the store may have waiting are refused, until others 
     host.deliver(LocalScan{host.asker(++host.tickets), core::all_keys(), 10});
     return host.reply_to(host.tickets);
   };
-  for (std::size_t i = 0; i < core::limits::pending_scans_max; ++i) REQUIRE_FALSE(scan());
+  for (std::size_t i = 0; i < node::limits::pending_scans_max; ++i) REQUIRE_FALSE(scan());
   CHECK(answer(scan()) == refused(Refusal::overloaded));
   host.answer(host.unlisted_ranges.front(), ports::Listing{});
   host.settle();
@@ -298,7 +301,7 @@ TEST_CASE("while the store takes a batch, further writes share the next one, up 
   const auto key = core::encode_key("k");
   const auto write = [&] {
     const auto body = [&](RecordAccess& records) {
-      records.put(key, std::string(core::limits::next_batch_bytes_max, '3'), 0);
+      records.put(key, std::string(replica::limits::next_batch_bytes_max, '3'), 0);
     };
     return starling::testing::run_at_once(host.node, {&key, 1}, {.is_write = true}, body, host.now)
         .has_value();
@@ -317,7 +320,7 @@ TEST_CASE("writes pause while the store takes much longer than usual, and contin
   host.start();
   host.takes_batches = false;
   host.set("k", "1");
-  host.pass(2 * core::limits::write_patience);
+  host.pass(2 * replica::limits::write_patience);
   host.set("k", "2");
   host.set("k", "3");
   host.takes_batches = true;
@@ -343,7 +346,7 @@ TEST_CASE("a call whose record is on disk runs when the record has been fetched"
 TEST_CASE("answers with large values take turns, also if the values are in memory already") {
   FakeHost host{1};
   host.start();
-  const std::string large(core::limits::values_read_max / 2 + 1, 'x');
+  const std::string large(node::limits::values_read_max / 2 + 1, 'x');
   host.set("a", large);
   host.set("b", large);
   CHECK(answer(host.get("a")) == large);
@@ -417,7 +420,7 @@ TEST_CASE("a member far behind its own lease refuses writes until it knows whose
   FakeHost host{1, {}, persisted};
   host.start();
   CHECK(answer(host.set("k", "v")) == refused(Refusal::clock_behind));
-  host.pass(core::limits::clock_vote_patience);
+  host.pass(node::limits::clock_vote_patience);
   CHECK(answer(host.set("k", "v")) == "OK");
 }
 
@@ -460,7 +463,7 @@ TEST_CASE("while the store takes no batch, reads are answered and pending writes
   host.set("k", "v");
   host.takes_batches = false;
   CHECK(answer(host.set("in vain", "v")) == "(no reply)");
-  host.pass(2 * core::limits::write_patience);
+  host.pass(2 * replica::limits::write_patience);
   CHECK(answer(host.set("paused", "v")) == "(no reply)");
   CHECK(answer(host.get("k")) == "v");
   CHECK(answer(host.get("in vain")) == "(no reply)");
@@ -657,7 +660,7 @@ TEST_CASE("after a restart, a member's first write waits for a peer that can jud
     CHECK(host.has_noticed("clock is 45"));
   }
   SUBCASE("no peer is there") {
-    host.pass(core::limits::clock_patience);
+    host.pass(node::limits::clock_patience);
     CHECK(answer(host.reply_to(ticket)) == "OK");
   }
 }

@@ -4,7 +4,7 @@
 
 #include <chrono>
 
-#include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::node::refused_peers_test {
 namespace {
@@ -68,7 +68,7 @@ TEST_CASE("nodes that dial this one from many addresses fill neither log, memory
   }
   CHECK(told == 1);
   const auto listed = peers.list(noon + 50s);
-  CHECK(listed.size() == core::limits::refused_peers_max + 1);
+  CHECK(listed.size() == node::limits::refused_peers_max + 1);
   CHECK(listed[0].name == "edge-b");
   CHECK(listed[0].was_dialled);
   CHECK_FALSE(listed[1].was_dialled);

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "fake_pair.h"
+#include "node/limits.h"
 #include "support/bare_replica.h"
 
 namespace starling::node::replica_test {
@@ -27,7 +28,7 @@ struct Member : FakeHost {
   Member() : FakeHost{1, {}, in_roster()} {
     start();
     deliver(LinkUp{{2}, "host-2:1", "n2"});
-    pass(core::limits::clock_patience);
+    pass(node::limits::clock_patience);
   }
   static Persisted in_roster() {
     Persisted persisted;
@@ -385,7 +386,7 @@ TEST_CASE("the same after this node has taken a new id, and only for what it wro
   }
   host.start();
   host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-  host.pass(core::limits::clock_patience);
+  host.pass(node::limits::clock_patience);
   for (const auto* name : {"before", "since"}) {
     hear(host, {core::encode_key(name), written(1009, 7, "theirs")});
     CHECK(answer(host.get(name)) == "theirs");

@@ -2,9 +2,9 @@
 
 #include <doctest/doctest.h>
 
-#include "core/limits.h"
 #include "fake_host.h"
 #include "merkle/hash.h"
+#include "node/limits.h"
 
 namespace starling::node::rescue_test {
 namespace {
@@ -183,10 +183,10 @@ TEST_CASE("a long list is handled in chunks") {
   for (int i = 0; i < 100; ++i) records.emplace_back("k" + std::to_string(1000 + i), grave(later));
   Place place{records};
   auto chunk = place.done(Act::apply);
-  CHECK(chunk.entries.size() == core::limits::rescue_chunk_records);
+  CHECK(chunk.entries.size() == node::limits::rescue_chunk_records);
   REQUIRE_FALSE(chunk.rest.is_empty());
   chunk = place.done(Act::apply, chunk.rest);
-  CHECK(chunk.entries.size() == 100 - core::limits::rescue_chunk_records);
+  CHECK(chunk.entries.size() == 100 - node::limits::rescue_chunk_records);
   CHECK(chunk.rest.is_empty());
   CHECK(place.waiting() == 0);
 }
@@ -242,7 +242,7 @@ TEST_CASE("the pending calls of a client that has gone are dropped") {
 TEST_CASE("the number of pending calls is bounded") {
   Place place{{{"a", record(early, "1")}}};
   place.host.answers_rescue_listings = false;
-  for (std::size_t i = 0; i < core::limits::rescue_jobs_max; ++i) CHECK_FALSE(place.ask(Act::list));
+  for (std::size_t i = 0; i < node::limits::rescue_jobs_max; ++i) CHECK_FALSE(place.ask(Act::list));
   const auto reply = place.ask(Act::list);
   REQUIRE(reply);
   CHECK(std::get<Refused>(*reply).why == Refusal::overloaded);

@@ -3,6 +3,8 @@
 #include <doctest/doctest.h>
 
 #include "fake_pair.h"
+#include "gossip/limits.h"
+#include "node/limits.h"
 
 namespace starling::node::rumour_traffic_test {
 namespace {
@@ -190,7 +192,7 @@ TEST_CASE("records that the log has dropped are repaired after the rumours, and 
   for (int i = 0; i < 100; ++i) pair.a.set("k" + std::to_string(i), std::string(60'000, 'v'));
   CHECK(counters(pair.a).rumours_dropped > 0);
   pair.link();
-  pair.pass(core::limits::catch_up_quiet + 4s);  // The cut settles, and a session opens.
+  pair.pass(gossip::limits::catch_up_quiet + 4s);  // The cut settles, and a session opens.
   CHECK(answer(pair.b.get("k0")) != "(none)");
   CHECK(counters(pair.a).sessions_repaired + counters(pair.b).sessions_repaired > 0);
   CHECK(counters(pair.b).exchanged_in == counters(pair.a).rumours_dropped);
@@ -232,7 +234,7 @@ TEST_CASE("the link to a peer that acknowledges nothing for long is dropped") {
   pair.a.set("k", "v");
   pair.a.pass(20ms);  // The write becomes durable and is sent.
   pair.a.frames.clear();
-  pair.a.pass(core::limits::rumour_answer_patience - 1s);
+  pair.a.pass(node::limits::rumour_answer_patience - 1s);
   CHECK(pair.a.dropped.empty());
   pair.a.pass(2s);
   REQUIRE(pair.a.dropped.size() == 1);

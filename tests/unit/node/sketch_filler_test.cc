@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <variant>
 
+#include "core/limits.h"
 #include "fake_host.h"
 #include "support/bare_replica.h"
 

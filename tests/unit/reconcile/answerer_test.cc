@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "config/limits.h"
+#include "core/limits.h"
 #include "unit/reconcile/fixture.h"
 
 namespace starling::reconcile::answerer_test {
@@ -38,7 +40,7 @@ struct Host {
     return answerer.on_message(from, std::move(message), noon, effects);
   }
 
-  Filled filled{testing::numbered_records(3000), core::limits::sketch_cells_least};
+  Filled filled{testing::numbered_records(3000), config::limits::sketch_cells_least};
   LocalState local_state{.is_ready = true};
   Giving giving;
   Answerer answerer{filled.index(), local_state, giving};

@@ -2,6 +2,9 @@
 
 #include <doctest/doctest.h>
 
+#include "core/limits.h"
+#include "reconcile/limits.h"
+
 namespace starling::reconcile::batch_size_test {
 namespace {
 
@@ -26,7 +29,7 @@ TEST_CASE("a batch has what the link carries in a second") {
     size.on_begun(now);
     size.on_done(size.bytes(), now += 1min);
   }
-  CHECK(size.bytes() == core::limits::batch_bytes_least);
+  CHECK(size.bytes() == reconcile::limits::batch_bytes_least);
 }
 
 }

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "core/limits.h"
 #include "unit/reconcile/fixture.h"
 
 namespace starling::reconcile::division_test {

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "core/limits.h"
+#include "reconcile/limits.h"
 #include "unit/reconcile/fixture.h"
 
 namespace starling::reconcile::offer_job_test {
@@ -107,7 +107,7 @@ TEST_CASE("offers that are malformed, out of order or too long are refused") {
   CHECK_FALSE(OfferJob::check({.heads = {next, head}}));
   CHECK_FALSE(OfferJob::check({.heads = {{"no key", head.head}}}));
   CHECK_FALSE(OfferJob::check(
-      {.heads = std::vector<merkle::KeyHead>(core::limits::offer_heads_max + 1, head)}));
+      {.heads = std::vector<merkle::KeyHead>(reconcile::limits::offer_heads_max + 1, head)}));
 }
 
 }

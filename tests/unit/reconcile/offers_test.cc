@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "core/limits.h"
+#include "reconcile/limits.h"
 #include "unit/reconcile/fixture.h"
 
 namespace starling::reconcile::offers_test {
@@ -51,13 +51,13 @@ TEST_CASE("a malformed or unrequested answer changes nothing") {
 TEST_CASE("an offer holds a limited number of heads, the others wait for the next one") {
   Offers offers;
   CHECK_FALSE(offers.take_question(1).has_value());
-  for (std::uint64_t i = 0; i < core::limits::offer_heads_max; ++i) {
+  for (std::uint64_t i = 0; i < reconcile::limits::offer_heads_max; ++i) {
     CHECK_FALSE(offers.has_full_batch());
     offers.offer(head_of(i), 0, false);
   }
   CHECK(offers.has_full_batch());
   offers.offer(head_of(9999), 0, false);
-  CHECK(offers.take_question(1)->heads.size() == core::limits::offer_heads_max);
+  CHECK(offers.take_question(1)->heads.size() == reconcile::limits::offer_heads_max);
   CHECK(offers.waiting() == 1);
 }
 

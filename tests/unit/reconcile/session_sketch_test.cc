@@ -2,7 +2,9 @@
 
 #include <doctest/doctest.h>
 
+#include "core/limits.h"
 #include "reconcile/common/planner.h"
+#include "reconcile/limits.h"
 #include "unit/reconcile/fixture.h"
 
 namespace starling::reconcile::session_sketch_test {
@@ -14,7 +16,6 @@ using testing::noon;
 using testing::numbered_key;
 using testing::only;
 using testing::sent;
-namespace limits = core::limits;
 
 // Side `a` lacks every `step`th of 40,000 records. Nothing is delivered unless the test does it.
 struct Two {
@@ -54,8 +55,8 @@ struct Two {
 TEST_CASE("an opening beyond the limits, or against the answerer's own wishes, is refused") {
   Two two{10'000};
   auto wrong = two.opening;
-  SUBCASE("level") { wrong.sketch->level = limits::tree_levels; }
-  SUBCASE("differences") { wrong.sketch->expected = limits::sketch_differences_max + 1; }
+  SUBCASE("level") { wrong.sketch->level = core::limits::tree_levels; }
+  SUBCASE("differences") { wrong.sketch->expected = reconcile::limits::sketch_differences_max + 1; }
   SUBCASE("gives only") { wrong.gives_only = true; }
   SUBCASE("deletes only") { wrong.takes_deletes_only = true; }
   two.refusal(two.pair.a, wrong);
@@ -104,7 +105,7 @@ TEST_CASE("the answerer gives no more cells than it has, and none outside a sess
   MoreCells more{two.probe.session, two.probe.basis.cut, 1, 0, {0, 4097}, {}};
   REQUIRE(two.to(two.pair.b, more));
   CHECK(sent<CellsReply>(two.effects).at(0).gone);
-  more.of_pieces.to = limits::piece_cells_max + 1;
+  more.of_pieces.to = core::limits::piece_cells_max + 1;
   CHECK(two.refusal(two.pair.b, more) == Errc::over_limit);
 
   two.probe.session = more.session = {1};
@@ -119,7 +120,8 @@ TEST_CASE("a session has one search, with a limited number of open questions") {
   REQUIRE(two.to(two.pair.b, two.seek_of(0)));
   CHECK(two.refusal(two.pair.b, two.seek_of(1)) == Errc::unexpected);
   const Seek next{two.probe.session, 2};
-  for (std::size_t i = 1; i < limits::session_credit; ++i) REQUIRE(two.to(two.pair.b, next));
+  for (std::size_t i = 1; i < reconcile::limits::session_credit; ++i)
+    REQUIRE(two.to(two.pair.b, next));
   CHECK(two.refusal(two.pair.b, next) == Errc::over_limit);
 }
 

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "core/limits.h"
 #include "core/prng.h"
 
 namespace starling::reconcile::sketch_decoder_test {

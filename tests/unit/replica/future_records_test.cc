@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "core/limits.h"
+#include "replica/limits.h"
 
 namespace starling::replica::future_records_test {
 namespace {
@@ -35,10 +35,10 @@ TEST_CASE("a record received twice is held once") {
 
 TEST_CASE("held records are limited in number and in bytes, and the oldest are kept") {
   FutureRecords held;
-  for (std::uint64_t ms = core::limits::future_records_max + 10; ms > 0; --ms) {
+  for (std::uint64_t ms = replica::limits::future_records_max + 10; ms > 0; --ms) {
     held.add(stamped(ms));
   }
-  CHECK(held.records() == core::limits::future_records_max);
+  CHECK(held.records() == replica::limits::future_records_max);
   CHECK(held.oldest() == core::Hlc::from_ms(1));
 
   FutureRecords large;

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "core/limits.h"
+#include "replica/limits.h"
 
 namespace starling::replica::outbox_test {
 namespace {
@@ -170,7 +171,7 @@ TEST_CASE("a longer delay is kept, unless half of what may be unsynced has colle
   CHECK(outbox.take_story() == "SYNC ");
   outbox.on_synced(1, noon + 1s);
 
-  outbox.end_turn(some_batch(core::limits::unsynced_bytes_max / 2 + 1), noon + 2s);
+  outbox.end_turn(some_batch(replica::limits::unsynced_bytes_max / 2 + 1), noon + 2s);
   outbox.on_written(2, noon + 2s);
   CHECK(outbox.take_story() == "WRITE SYNC ");
 }
@@ -179,7 +180,7 @@ TEST_CASE("saved leaves alone are not synced, and nothing waits for them") {
   ports::Batch leaves;
   leaves.leaves.push_back({"a", "bytes"});
   leaves.meta.emplace_back(ports::Meta::tree, "x");
-  leaves.bytes = core::limits::unsynced_bytes_max + 1;
+  leaves.bytes = replica::limits::unsynced_bytes_max + 1;
   TestedOutbox outbox;
   outbox.end_turn(some_batch(), noon);
   outbox.on_written(1, noon);
@@ -228,7 +229,7 @@ TEST_CASE("a write made during a sync is synced ten milliseconds after it was ma
 
 TEST_CASE("the outbox is congested above a limit of unsynced bytes or of their age") {
   TestedOutbox outbox;
-  outbox.end_turn(some_batch(core::limits::unsynced_bytes_max), noon);
+  outbox.end_turn(some_batch(replica::limits::unsynced_bytes_max), noon);
   CHECK_FALSE(outbox.is_congested(noon));
   outbox.on_written(1, noon);
   outbox.end_turn(some_batch(1), noon);
@@ -243,9 +244,9 @@ TEST_CASE("the outbox is congested above a limit of unsynced bytes or of their a
   outbox.end_turn(some_batch(1), noon + 1s);
   outbox.on_written(3, noon + 1s);
   CHECK_FALSE(outbox.is_congested(noon + 1s + core::limits::sync_delay_default +
-                                  core::limits::sync_patience));
+                                  replica::limits::sync_patience));
   CHECK(outbox.is_congested(noon + 1s + core::limits::sync_delay_default +
-                            core::limits::sync_patience + 1ns));
+                            replica::limits::sync_patience + 1ns));
 }
 
 TEST_CASE("the store stalls if it takes much longer than usual for a batch") {
@@ -253,8 +254,8 @@ TEST_CASE("the store stalls if it takes much longer than usual for a batch") {
   CHECK_FALSE(outbox.is_writing());
   outbox.end_turn(some_batch(), noon);
   CHECK(outbox.is_writing());
-  CHECK_FALSE(outbox.is_stalled(noon + core::limits::write_patience));
-  CHECK(outbox.is_stalled(noon + core::limits::write_patience + 1ns));
+  CHECK_FALSE(outbox.is_stalled(noon + replica::limits::write_patience));
+  CHECK(outbox.is_stalled(noon + replica::limits::write_patience + 1ns));
   outbox.on_written(1, noon + 1s);
   CHECK_FALSE(outbox.is_writing());
   CHECK_FALSE(outbox.is_stalled(noon + 1s));

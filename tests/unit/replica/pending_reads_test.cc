@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "core/limits.h"
+#include "replica/limits.h"
 #include "support/fake_store.h"
 
 namespace starling::replica::pending_reads_test {
@@ -99,7 +99,7 @@ TEST_CASE_FIXTURE(Fixture, "a large value is fetched only when an operation need
 
 TEST_CASE_FIXTURE(Fixture, "pending reads are limited in number and in bytes") {
   evict(a);
-  parking.admit({a}, ports::Want::values, core::limits::pending_bytes_max - 1, running("x"));
+  parking.admit({a}, ports::Want::values, replica::limits::pending_bytes_max - 1, running("x"));
   CHECK_FALSE(parking.is_full());
   parking.admit({a}, ports::Want::values, 1, running("y"));
   CHECK(parking.is_full());

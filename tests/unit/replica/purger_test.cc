@@ -8,7 +8,7 @@
 #include <variant>
 
 #include "core/key.h"
-#include "core/limits.h"
+#include "replica/limits.h"
 #include "support/bare_replica.h"
 #include "support/fake_store.h"
 
@@ -199,7 +199,7 @@ TEST_CASE("a large step runs in parts, and a large purge in passes and batches")
   CHECK(host.in_tree() == 0);
   CHECK(host.replica.index.leaves() == 1);
   CHECK(host.store.records.size() == 10'000);
-  CHECK(host.largest_batch == core::limits::purge_batch_records_max);
+  CHECK(host.largest_batch == replica::limits::purge_batch_records_max);
   CHECK(host.purger.next_deadline() == host.now.instant + 1s);
   host.pass(1s);
   CHECK(host.store.records.empty());
@@ -211,7 +211,7 @@ TEST_CASE("on a full disk a purge may use twice what deletes of clients may") {
   Fixture host;
   for (int i = 10'000; i < 15'000; ++i) host.put("k" + std::to_string(i), deleted(100));
   host.settle();
-  constexpr auto part = core::limits::purge_batch_records_max;
+  constexpr auto part = replica::limits::purge_batch_records_max;
   const auto part_bytes = part * core::encode_key("k10000").size();
   const auto free = 16 * part_bytes * 5 / 4;
   host.replica.on(DiskMeasured{free, 1000 * free, false, free + 1});
@@ -246,7 +246,7 @@ TEST_CASE("a record that arrives between those that are being purged is purged l
 
 TEST_CASE("a purge does not wait until its former part is written") {
   Fixture host;
-  const auto part = core::limits::purge_batch_records_max;
+  const auto part = replica::limits::purge_batch_records_max;
   for (std::size_t i = 0; i < part + 10; ++i) host.put("k" + std::to_string(i), deleted(100));
   host.settle();
   host.begin_purge(100);

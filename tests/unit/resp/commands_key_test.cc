@@ -4,7 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "core/limits.h"
 #include "unit/resp/fake_node.h"
 
 namespace starling::resp::commands_key_test {

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "core/key.h"
-#include "core/limits.h"
+#include "resp/limits.h"
 #include "unit/resp/fake_node.h"
 
 namespace starling::resp::commands_pubsub_test {
@@ -132,7 +132,7 @@ TEST_CASE("if too many messages wait, publishers wait, and listeners to events a
            subscriptions.publish(Subscriptions::Kind::channel, "news", text)) {
     }
   };
-  fill(core::limits::publications_queued_max);
+  fill(resp::limits::publications_queued_max);
   server.client->receive(FakeServer::encode({"PUBLISH", "news", "x"}));
   CHECK(server.client->take_output().starts_with("-ERR too many messages wait"));
   const auto delete_key = [&] {
@@ -146,7 +146,7 @@ TEST_CASE("if too many messages wait, publishers wait, and listeners to events a
   CHECK(server.lost == 1);
 
   server.ask("PING");
-  fill(core::limits::publications_queued_soft);
+  fill(resp::limits::publications_queued_soft);
   server.client->receive(FakeServer::encode({"PUBLISH", "news", "x"}) +
                          FakeServer::encode({"ECHO", "later"}));
   CHECK(server.client->take_output() == ":1\r\n");

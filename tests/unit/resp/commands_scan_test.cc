@@ -5,6 +5,7 @@
 
 #include "core/limits.h"
 #include "resp/dispatch/cursors.h"
+#include "resp/limits.h"
 #include "resp/protocol/texts.h"
 #include "unit/resp/fake_node.h"
 
@@ -101,7 +102,7 @@ TEST_CASE(
   read_page(server.ask("SCAN " + cursor), again);
   CHECK(once == again);
   CHECK(server.node.scanned_from == 0);
-  for (std::size_t i = 1; i <= core::limits::cursors_max; ++i) {
+  for (std::size_t i = 1; i <= resp::limits::cursors_max; ++i) {
     server.service.cursors.remember(i, {"a", "b"});
   }
   server.ask("SCAN " + cursor);

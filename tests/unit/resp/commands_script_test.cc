@@ -3,7 +3,6 @@
 #include <string>
 #include <vector>
 
-#include "core/limits.h"
 #include "unit/resp/fake_node.h"
 
 namespace starling::resp::commands_script_test {

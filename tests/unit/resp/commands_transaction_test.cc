@@ -2,7 +2,6 @@
 
 #include <string>
 
-#include "core/limits.h"
 #include "unit/resp/fake_node.h"
 
 namespace starling::resp::commands_transaction_test {

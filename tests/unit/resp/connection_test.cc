@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "core/limits.h"
+#include "resp/limits.h"
 #include "resp/protocol/texts.h"
 #include "unit/resp/fake_node.h"
 
@@ -140,7 +140,7 @@ TEST_CASE("commands of a client that does not read its replies are not executed"
 
 TEST_CASE("output counts until the socket has sent it") {
   FakeServer server;
-  server.client->set_undelivered(core::limits::output_soft_bytes);
+  server.client->set_undelivered(resp::limits::output_soft_bytes);
   CHECK(server.say(FakeServer::encode({"PING"})).empty());
   server.client->set_undelivered(0);
   CHECK(server.hear() == "+PONG\r\n");

@@ -5,7 +5,6 @@
 #include <chrono>
 #include <string>
 
-#include "core/limits.h"
 #include "unit/net/caller.h"
 #include "unit/resp/fake_node.h"
 

@@ -4,14 +4,15 @@
 
 #include <vector>
 
+#include "resp/limits.h"
 #include "unit/resp/fake_node.h"
 
 namespace starling::resp::turn_shares_test {
 namespace {
 
-using core::limits::turn_cost_late;
-using core::limits::turn_cost_least;
-using core::limits::turn_cost_max;
+using resp::limits::turn_cost_late;
+using resp::limits::turn_cost_least;
+using resp::limits::turn_cost_max;
 
 // What the client uses until it must wait for the next turn.
 std::size_t use_up(TurnShares& shares, TurnShares::Used& used) {

@@ -7,8 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/prng.h"
+#include "transport/limits.h"
 
 namespace starling::transport::link_buffer_test {
 namespace {
@@ -25,7 +27,7 @@ struct End {
 
   // Reads a frame that the other end has written.
   void read(core::BytesView frame) {
-    FrameReader reader{core::limits::link_part_bytes_max};
+    FrameReader reader{transport::limits::link_part_bytes_max};
     REQUIRE(reader.read(frame, [&](core::BytesView payload) {
       CHECK(buffer.on_frame(reader.kind(), payload,
                             [&](core::BytesView text) { heard.emplace_back(text); }));
@@ -87,7 +89,7 @@ TEST_CASE("counts that cannot be true are refused") {
 
 TEST_CASE("a message of too many parts is refused") {
   LinkBuffer buffer{1, {}};
-  const std::string part(core::limits::link_part_bytes_max, 'x');
+  const std::string part(transport::limits::link_part_bytes_max, 'x');
   core::Result<void> good;
   std::size_t bytes = 0;
   while ((good = buffer.on_frame(FrameKind::part, part, [](auto) {}))) bytes += part.size();

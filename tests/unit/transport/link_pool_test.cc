@@ -10,6 +10,7 @@
 #include "core/key.h"
 #include "net/listener.h"
 #include "transport/framing.h"
+#include "transport/limits.h"
 #include "unit/net/until.h"
 #include "unit/transport/relay.h"
 #include "unit/transport/talker.h"
@@ -459,7 +460,7 @@ TEST_CASE("connections without a hello are bounded in number and closed in time"
   auto options = options_for(1);
   options.times.handshake_patience = 100ms;
   Node a{loop, options};
-  constexpr auto allowed = core::limits::stranger_handshakes_at_once_max;
+  constexpr auto allowed = transport::limits::stranger_handshakes_at_once_max;
   std::vector<std::unique_ptr<Talker>> silent;
   while (silent.size() < allowed + 5)
     silent.push_back(std::make_unique<Talker>(loop, 9, a.text(), ""));

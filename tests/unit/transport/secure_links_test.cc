@@ -8,6 +8,7 @@
 
 #include "net/connecting.h"
 #include "transport/enrolment.h"
+#include "transport/limits.h"
 #include "transport/link_pool.h"
 #include "unit/net/until.h"
 #include "unit/transport/relay.h"
@@ -322,7 +323,7 @@ TEST_CASE("strangers leave room for the handshakes of members") {
                             .from = net::SocketAddress::parse(from).value()},
         [&](auto outcome) { silent.push_back(std::move(outcome.value())); }));
   }
-  const auto half = core::limits::links_half_open_max / 2;
+  const auto half = transport::limits::links_half_open_max / 2;
   REQUIRE(run_until(loop, [&] { return a.pool.counters().half_open_refused == 200 - half; }));
   b.pool.dial(a.address);
   REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));

@@ -7,7 +7,6 @@
 namespace starling::wire::common_codec_test {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 
 std::optional<Errc> refusal_of(ports::KeyedRecord record) {
@@ -46,13 +45,13 @@ TEST_CASE("a key of zeros, which escaping doubles, may have the full key length"
     return record_with(
         [&](auto& record) { record.key = core::encode_key(core::Bytes(length, '\0')); });
   };
-  CHECK_FALSE(refusal_of(key_of(limits::key_bytes_max)));
-  CHECK(refusal_of(key_of(limits::key_bytes_max + 1)).has_value());
-  CHECK(refusal_of(key_of(limits::encoded_key_bytes_max / 2)) == Errc::over_limit);
+  CHECK_FALSE(refusal_of(key_of(core::limits::key_bytes_max)));
+  CHECK(refusal_of(key_of(core::limits::key_bytes_max + 1)).has_value());
+  CHECK(refusal_of(key_of(core::limits::encoded_key_bytes_max / 2)) == Errc::over_limit);
 }
 
 TEST_CASE("a key without escaped bytes is refused above its own limit") {
-  const auto long_key = core::encode_key(core::Bytes(limits::key_bytes_max + 1, 'k'));
+  const auto long_key = core::encode_key(core::Bytes(core::limits::key_bytes_max + 1, 'k'));
   CHECK(refusal_of(record_with([&](auto& record) { record.key = long_key; })).has_value());
 }
 
@@ -69,8 +68,8 @@ TEST_CASE("an expiry beyond the range of the clock is malformed") {
   const auto expiring_at = [](std::uint64_t ms) {
     return record_with([&](auto& record) { record.record.head.expiry_ms = ms; });
   };
-  CHECK_FALSE(refusal_of(expiring_at(limits::expiry_ms_max)));
-  CHECK(refusal_of(expiring_at(limits::expiry_ms_max + 1)) == Errc::malformed);
+  CHECK_FALSE(refusal_of(expiring_at(core::limits::expiry_ms_max)));
+  CHECK(refusal_of(expiring_at(core::limits::expiry_ms_max + 1)) == Errc::malformed);
 }
 
 TEST_CASE("a range must not be empty and must lie in known key spaces") {
@@ -83,8 +82,8 @@ TEST_CASE("a range must not be empty and must lie in known key spaces") {
 }
 
 TEST_CASE("the end of a range may be one byte longer than the longest key, not more") {
-  const auto root = core::encode_key(core::Bytes(limits::key_bytes_max, '\0'));
-  const core::Bytes name(limits::sub_key_bytes_max, '\0');
+  const auto root = core::encode_key(core::Bytes(core::limits::key_bytes_max, '\0'));
+  const core::Bytes name(core::limits::sub_key_bytes_max, '\0');
   const auto field = core::encode_element(root, core::Kind::field, name);
   const auto longest = core::encode_share(field, {7}, 1);
   CHECK_FALSE(refusal_of(core::Range{longest, longest + '\0'}));

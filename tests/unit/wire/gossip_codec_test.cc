@@ -7,7 +7,6 @@
 namespace starling::wire::gossip_codec_test {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 
 std::optional<Errc> refusal_of(gossip::Rumours rumours) {
@@ -45,8 +44,8 @@ TEST_CASE("a rumours message may hold as many records as a batch, not more") {
   const auto rumours_of = [](std::size_t records) {
     return gossip::Rumours{1, std::vector<ports::KeyedRecord>(records, golden::records().back())};
   };
-  CHECK_FALSE(refusal_of(rumours_of(limits::batch_records_max)));
-  CHECK(refusal_of(rumours_of(limits::batch_records_max + 1)) == Errc::over_limit);
+  CHECK_FALSE(refusal_of(rumours_of(core::limits::batch_records_max)));
+  CHECK(refusal_of(rumours_of(core::limits::batch_records_max + 1)) == Errc::over_limit);
 }
 
 TEST_CASE("a message full of small records is accepted, whatever the length of their keys") {
@@ -58,8 +57,8 @@ TEST_CASE("a message full of small records is accepted, whatever the length of t
       record.key = core::encode_key(std::string(key_bytes, 'k'));
       record.record.value = std::string(value_bytes, 'v');
       record.record.head.expiry_ms = 0;
-      CHECK_FALSE(refusal_of(
-          {1, std::vector<ports::KeyedRecord>(limits::batch_records_max, std::move(record))}));
+      CHECK_FALSE(refusal_of({1, std::vector<ports::KeyedRecord>(core::limits::batch_records_max,
+                                                                 std::move(record))}));
     }
   }
 }

@@ -11,7 +11,6 @@
 #include <string>
 #include <vector>
 
-#include "core/limits.h"
 #include "core/prng.h"
 #include "golden/messages.h"
 #include "wire/codec.h"
@@ -40,7 +39,6 @@ void operator delete(void* memory, std::size_t) noexcept { operator delete(memor
 namespace starling::wire::hostile_test {
 namespace {
 
-namespace limits = core::limits;
 using core::Bytes;
 using core::BytesView;
 using core::Errc;

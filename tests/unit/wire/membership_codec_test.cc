@@ -4,11 +4,11 @@
 #include "golden/messages.h"
 #include "membership/roster.h"
 #include "wire/codec.h"
+#include "wire/limits.h"
 
 namespace starling::wire::membership_codec_test {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 using membership::Introduction;
 using membership::MemberUpdate;
@@ -54,13 +54,13 @@ TEST_CASE("addresses and names may reach their limits, not exceed them") {
   const auto address_of = [](std::size_t length) {
     return update_with([&](auto& update) { update.address = std::string(length, 'a'); });
   };
-  CHECK_FALSE(refusal_of(address_of(limits::address_bytes_max)));
-  CHECK(refusal_of(address_of(limits::address_bytes_max + 1)) == Errc::over_limit);
+  CHECK_FALSE(refusal_of(address_of(core::limits::address_bytes_max)));
+  CHECK(refusal_of(address_of(core::limits::address_bytes_max + 1)) == Errc::over_limit);
   const auto name_of = [](std::size_t length) {
     return update_with([&](auto& update) { update.name = std::string(length, 'n'); });
   };
-  CHECK_FALSE(refusal_of(name_of(limits::node_name_bytes_max)));
-  CHECK(refusal_of(name_of(limits::node_name_bytes_max + 1)) == Errc::over_limit);
+  CHECK_FALSE(refusal_of(name_of(core::limits::node_name_bytes_max)));
+  CHECK(refusal_of(name_of(core::limits::node_name_bytes_max + 1)) == Errc::over_limit);
 }
 
 TEST_CASE("text that could forge a line in a log is malformed") {
@@ -78,10 +78,10 @@ TEST_CASE("a roster may reach its limit, not exceed it") {
   const auto of_size = [&](std::size_t size) {
     return with(std::vector<membership::RosterEntry>(size, {{.id = {1}}}));
   };
-  CHECK_FALSE(refusal_of(of_size(limits::roster_members_max)));
-  CHECK(refusal_of(of_size(limits::roster_members_max + 1)) == Errc::over_limit);
+  CHECK_FALSE(refusal_of(of_size(core::limits::roster_members_max)));
+  CHECK(refusal_of(of_size(core::limits::roster_members_max + 1)) == Errc::over_limit);
   const auto forgotten = [&](std::size_t size) {
-    auto introduction = of_size(limits::roster_members_max);
+    auto introduction = of_size(core::limits::roster_members_max);
     introduction.roster.forgotten.resize(size, {.id = {1}, .until = {1}});
     return introduction;
   };
@@ -96,8 +96,8 @@ TEST_CASE("an introduction may list every member, not more") {
     return Introduction{.self = golden::update(),
                         .members = std::vector<MemberUpdate>(members, golden::update())};
   };
-  CHECK_FALSE(refusal_of(with(limits::roster_members_max)));
-  CHECK(refusal_of(with(limits::roster_members_max + 1)) == Errc::over_limit);
+  CHECK_FALSE(refusal_of(with(core::limits::roster_members_max)));
+  CHECK(refusal_of(with(core::limits::roster_members_max + 1)) == Errc::over_limit);
 }
 
 TEST_CASE("a datagram may be full of updates, and a ping request needs a target") {
@@ -106,7 +106,7 @@ TEST_CASE("a datagram may be full of updates, and a ping request needs a target"
     part.updates.resize(updates, MemberUpdate{.id = {1}, .address = {}, .name = {}, .accuser = {}});
     return part;
   };
-  const auto fits = (limits::datagram_bytes_max - 96 - 24) / 80 - 1;
+  const auto fits = (wire::limits::datagram_bytes_max - 96 - 24) / 80 - 1;
   CHECK_FALSE(refusal_of(part_of(fits)));
   CHECK(refusal_of(membership::Part{membership::PingRequest{1, {}, "h:1"}, {}}) == Errc::malformed);
 }

@@ -8,6 +8,7 @@
 #include "golden/messages.h"
 #include "unit/wire/any_message.h"
 #include "wire/codec.h"
+#include "wire/limits.h"
 
 namespace starling::wire::node_codec_test {
 namespace {
@@ -145,7 +146,7 @@ TEST_CASE("a datagram above the size limit is refused by encoder and decoder") {
   auto datagram = golden::datagrams().front().message;
   datagram.membership.updates.resize(20, golden::update());
   CHECK(encode_datagram(datagram, cluster).error().code == Errc::over_limit);
-  const core::Bytes large(core::limits::datagram_bytes_max + 8, '\0');
+  const core::Bytes large(wire::limits::datagram_bytes_max + 8, '\0');
   CHECK(decode_datagram(large, cluster).error().code == Errc::over_limit);
 }
 

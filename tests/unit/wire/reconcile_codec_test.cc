@@ -7,7 +7,6 @@
 namespace starling::wire::reconcile_codec_test {
 namespace {
 
-namespace limits = core::limits;
 using core::Errc;
 using reconcile::Division;
 using reconcile::ItemList;
@@ -74,15 +73,15 @@ TEST_CASE("a division has one fingerprint for each piece") {
 
 TEST_CASE("a division with a level above the tree is malformed") {
   auto division = division_of(1);
-  division.level = limits::tree_levels;
+  division.level = core::limits::tree_levels;
   CHECK_FALSE(refusal_of(descend({division})));
-  division.level = limits::tree_levels + 1;
+  division.level = core::limits::tree_levels + 1;
   CHECK(refusal_of(descend({division})) == Errc::malformed);
 }
 
 TEST_CASE("a message may reach its limits of divisions and fingerprints, not exceed them") {
-  const auto divisions = limits::ranges_per_message_max;
-  const auto pieces = limits::entries_per_message_max / divisions;
+  const auto divisions = core::limits::ranges_per_message_max;
+  const auto pieces = core::limits::entries_per_message_max / divisions;
   CHECK_FALSE(refusal_of(descend(std::vector<Division>(divisions, division_of(pieces)))));
   CHECK(refusal_of(descend(std::vector<Division>(divisions + 1, division_of(1)))) ==
         Errc::over_limit);
@@ -91,8 +90,9 @@ TEST_CASE("a message may reach its limits of divisions and fingerprints, not exc
 }
 
 TEST_CASE("an opening division may reach its limit of fingerprints, not exceed it") {
-  CHECK_FALSE(refusal_of(reply_with({division_of(limits::opening_entries_max)})));
-  CHECK(refusal_of(reply_with({division_of(limits::opening_entries_max + 1)})) == Errc::over_limit);
+  CHECK_FALSE(refusal_of(reply_with({division_of(core::limits::opening_entries_max)})));
+  CHECK(refusal_of(reply_with({division_of(core::limits::opening_entries_max + 1)})) ==
+        Errc::over_limit);
 }
 
 TEST_CASE("the fingerprints of an opening division are cut to their low 32 bits") {
@@ -123,14 +123,15 @@ TEST_CASE("a descent with low fingerprints is malformed") {
 
 TEST_CASE("a listing may reach its limit of items, not exceed it") {
   const ItemList full{core::all_keys(),
-                      std::vector<reconcile::Item>(limits::entries_per_message_max)};
+                      std::vector<reconcile::Item>(core::limits::entries_per_message_max)};
   const ItemList one{core::all_keys(), std::vector<reconcile::Item>(1)};
   CHECK_FALSE(refusal_of(listed({full})));
   CHECK(refusal_of(listed({full, one})) == Errc::over_limit);
 }
 
 TEST_CASE("a pull may reach its limit of keys, not exceed it") {
-  const Wanted full{core::all_keys(), std::vector<std::uint32_t>(limits::entries_per_message_max)};
+  const Wanted full{core::all_keys(),
+                    std::vector<std::uint32_t>(core::limits::entries_per_message_max)};
   const Wanted one{core::all_keys(), {1}};
   const auto pull = [](std::vector<Wanted> wanted) {
     return reconcile::Pull{.session = {}, .basis = {}, .wanted = std::move(wanted)};
@@ -141,11 +142,12 @@ TEST_CASE("a pull may reach its limit of keys, not exceed it") {
 
 TEST_CASE("the sums of a cell lie below the prime, and cells and tallies have their limits") {
   reconcile::CellsReply reply;
-  reply.cells.of_keys.assign(limits::cells_per_message_max, {{}, {merkle::Mod61::prime - 1}, {}});
+  reply.cells.of_keys.assign(core::limits::cells_per_message_max,
+                             {{}, {merkle::Mod61::prime - 1}, {}});
   CHECK_FALSE(refusal_of(reply));
   ++reply.cells.of_keys.back().by_key.value;
   CHECK(refusal_of(reply) == Errc::malformed);
-  reply.cells.of_keys.assign(limits::cells_per_message_max + 1, {});
+  reply.cells.of_keys.assign(core::limits::cells_per_message_max + 1, {});
   CHECK(refusal_of(reply) == Errc::over_limit);
   CHECK(refusal_of(reconcile::Probe{.tallies = std::vector<std::uint8_t>(129)}) ==
         Errc::over_limit);
@@ -164,8 +166,8 @@ TEST_CASE("a batch may reach its limit of records, not exceed it") {
   const auto push_of = [](std::size_t records) {
     return reconcile::Push{{}, 1, {records, golden::records().back()}};
   };
-  CHECK_FALSE(refusal_of(push_of(limits::batch_records_max)));
-  CHECK(refusal_of(push_of(limits::batch_records_max + 1)) == Errc::over_limit);
+  CHECK_FALSE(refusal_of(push_of(core::limits::batch_records_max)));
+  CHECK(refusal_of(push_of(core::limits::batch_records_max + 1)) == Errc::over_limit);
 }
 
 }

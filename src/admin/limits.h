@@ -1,0 +1,15 @@
+#pragma once
+// The limits that only admin/ uses, each with its reason. Shared limits: core/limits.h.
+
+#include <chrono>
+#include <cstddef>
+
+namespace starling::admin::limits {
+
+using namespace std::chrono_literals;
+
+// Health probes, one or two scrapers, dashboards.
+inline constexpr std::size_t http_connections_max = 64;
+inline constexpr auto http_patience = 10s;
+
+}

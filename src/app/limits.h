@@ -1,0 +1,15 @@
+#pragma once
+// The limits that only app/ uses, each with its reason. Shared limits: core/limits.h.
+
+#include <cstddef>
+
+namespace starling::app::limits {
+
+// Vouchers in one hello, see core::limits::hello_bytes_max.
+inline constexpr std::size_t vouchers_max = 4;
+
+// Blocks of the store that the loop reads from the kernel's page cache in one turn: some
+// milliseconds. Workers read the others, and all that are larger: filters, indexes, large values.
+inline constexpr std::size_t cached_reads_per_turn = 512;
+
+}

@@ -1,0 +1,18 @@
+#pragma once
+// The limits that only membership/ uses, each with its reason. Shared limits: core/limits.h.
+
+#include <cstddef>
+
+namespace starling::membership::limits {
+
+// Ids that were forgotten. They are never dropped: each one keeps a lost or stolen host out. Enough
+// for five years if nine hosts lose their disks every day; 32 bytes each.
+inline constexpr std::size_t roster_forgotten_max = 16 * 1024;
+
+// The share of membership updates in a datagram. The rest is reserved for the header and the
+// heartbeat.
+inline constexpr std::size_t membership_part_bytes_max = 700;
+// Pings that this node relays for other members at the same time.
+inline constexpr std::size_t probe_relays_max = 256;
+
+}

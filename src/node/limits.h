@@ -1,0 +1,126 @@
+#pragma once
+// The limits that only node/ uses, each with its reason. Shared limits: core/limits.h.
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "core/limits.h"
+
+namespace starling::node::limits {
+
+using namespace std::chrono_literals;
+
+// ---- clock ------------------------------------------------------------------------------------
+// A node whose stamps are ahead of its clock listens to the other members for so long before it
+// decides whose clock was wrong. Links are up by then.
+inline constexpr auto clock_vote_patience = 5s;
+// A node that heard no member then goes on by itself. For so long it still gives way to a member
+// that can tell.
+inline constexpr auto clock_vote_trial = 1min;
+// A node with the lower common clock follows a majority within seconds. Only after this does a
+// minority with the higher one give way, because that costs it a new id.
+inline constexpr auto clock_outvoted_patience = 15s;
+// NTP sets the clocks of a site right one after the other. Members accept for so long that their
+// wall clocks differ while their stamps agree.
+inline constexpr auto clocks_differ_patience = 10min;
+
+// ---- cuts and the tree ------------------------------------------------------------------------
+// A node that is alone and has let a host in purges nothing until that host is here, or for so
+// long. Most hosts arrive within seconds; one may be set up in one place and connected in another.
+inline constexpr std::uint64_t host_expected_ms = std::uint64_t{24} * 3600 * 1000;
+// The notice that names the member which holds the horizon back is repeated at this interval.
+inline constexpr auto horizon_held_told_again = 1h;
+
+// ---- sessions ---------------------------------------------------------------------------------
+// Comparisons that this node runs at the same time on request of one peer. Further requests are
+// refused.
+inline constexpr std::size_t compares_for_peer_max = 3;
+// While a comparison finds nothing, the peer is told this often that it still runs. Well below
+// `session_patience`.
+inline constexpr auto compare_sign_of_life = 2s;
+
+// ---- questions about one key ------------------------------------------------------------------
+// Open at the same time, for local clients and for each peer. Each report holds a row for every
+// member, and a person asks for one report at a time.
+inline constexpr std::size_t key_reports_max = 16;
+// A person waits; the report names members that did not answer.
+inline constexpr auto key_report_patience = 2s;
+
+// ---- records set aside ------------------------------------------------------------------------
+// Records looked at in one call. The current record of each key is read as well.
+inline constexpr std::size_t rescue_chunk_records = 64;
+// Jobs at the same time, each on a worker. The same limit holds for look-ups of single keys.
+inline constexpr std::size_t rescue_jobs_max = 64;
+// The first write after a start waits so long for a peer that can judge this node's clock.
+inline constexpr auto clock_patience = 2s;
+// The limits of `repair_rate = "auto"`, in bytes a second.
+inline constexpr std::uint64_t repair_rate_least = 256 * 1024;
+inline constexpr std::uint64_t repair_rate_start = 4 * 1024 * 1024;
+inline constexpr std::uint64_t repair_rate_most = 1024 * 1024 * 1024;
+
+// ---- links ------------------------------------------------------------------------------------
+// Nodes that `starling status` shows although there can be no link: so many that this node has
+// dialled, and so many others.
+inline constexpr std::size_t refused_peers_max = 16;
+// Processes of a member, by which a node notices that its data directory was copied.
+inline constexpr std::size_t runs_remembered_max = 4;
+
+// ---- conflicts ----------------------------------------------------------------------------------
+// From so many conflicts in an hour on, hosts probably write the same keys all the time.
+inline constexpr std::uint64_t conflict_alarm_default = 100;
+
+// ---- messages of applications -------------------------------------------------------------------
+// On one link, until the peer has taken them. Further ones are dropped.
+inline constexpr std::uint64_t publications_waiting_bytes_max = 1024 * 1024;
+// What a message costs besides its bytes.
+inline constexpr std::uint64_t publication_overhead_bytes = 64;
+
+// ---- queues -----------------------------------------------------------------------------------
+// If a peer acknowledges no rumour for this long, and the link carries no data either, the rumours
+// are lost although the link is up. The link is closed and opened again.
+inline constexpr auto rumour_answer_patience = 25s;
+// WAIT commands at the same time: one per connection.
+inline constexpr std::size_t waits_max = 16 * 1024;
+// Scans of applications that wait for the store. The worker pool has room for twice
+// pending_operations_max jobs of all kinds.
+inline constexpr std::size_t pending_scans_max = 2048;
+// In a small cluster, heartbeats and rumours go to every peer.
+inline constexpr std::size_t small_cluster_members_max = core::limits::small_cluster_peers_max + 1;
+
+// ---- large clusters ---------------------------------------------------------------------------
+// The setting `links`. With six, 98 % of the nodes stay connected when half of them fail at once.
+inline constexpr std::size_t links_default = 6;
+// A node skips a chosen member if there is no link after this time.
+inline constexpr auto neighbour_patience = 15s;
+// It tries a skipped member again after this time.
+inline constexpr auto neighbour_skipped_for = 10min;
+// Neighbours whose links were lost are dialled for as long as others are skipped, but only so many.
+inline constexpr std::size_t neighbours_lost_max = 16;
+// A link that neither side wants stays for this time: most members that vanish only restart.
+inline constexpr auto link_unwanted_for = 60s;
+// Claims are collected for this time, so that many changes at once need few messages.
+inline constexpr auto claims_pause = 100ms;
+// A member changes its condition at most this often. Each change travels over all links.
+inline constexpr auto condition_pause = 30s;
+// Each change of a roster writes all of it, and suspends the comparison of roots. So from this size
+// on, new members are put in force together.
+inline constexpr std::size_t roster_together_from = 50;
+inline constexpr auto roster_pause = 5s;
+// A node forwards records up to this age. Its neighbours get older records by repair.
+inline constexpr std::uint64_t forwarded_age_ms_max = 30'000;
+// Of the records that repairs bring, a node forwards this many in a second.
+inline constexpr std::size_t repaired_forwarded_max = 64;
+// Surveys of one topic in which a node takes part at a time. Each holds some sets of members.
+inline constexpr std::size_t surveys_max = 64;
+// A person waits. The replies of 1,250 members take half of this.
+inline constexpr auto survey_patience = 3s;
+
+// ---- clients ----------------------------------------------------------------------------------
+// Values that a call may use in memory at once. One that needs more waits for its turn, see below.
+inline constexpr std::size_t values_at_once_max = 1024 * 1024;
+// Large values that the commands of all clients read from disk at the same time. The others wait in
+// order; one command alone may need more.
+inline constexpr std::size_t values_read_max = 8 * 1024 * 1024;
+
+}

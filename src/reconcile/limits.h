@@ -1,0 +1,38 @@
+#pragma once
+// The limits that only reconcile/ uses, each with its reason. Shared limits: core/limits.h.
+
+#include <chrono>
+#include <cstddef>
+
+namespace starling::reconcile::limits {
+
+using namespace std::chrono_literals;
+
+// A repair that expects more differences walks the tree. The suggested cells decode this many.
+inline constexpr std::size_t sketch_differences_max = 48'000;
+// To get the cells of a cut, the event loop takes back each later change: some milliseconds for
+// this many. A node that is busier walks the tree.
+inline constexpr std::size_t sketch_changes_max = 64 * 1024;
+// The sketch of the pieces of the tree is made for each question, in a millisecond or two.
+inline constexpr std::size_t sketched_pieces_max = 16 * 1024;
+
+// On a slow link a batch has what the link carries in a second, but not less than this. So each
+// short contact brings some records.
+inline constexpr std::size_t batch_bytes_least = 4 * 1024;
+
+inline constexpr std::size_t sessions_out_max = 3;
+inline constexpr std::size_t sessions_in_max = 3;
+inline constexpr std::size_t session_credit = 4;  // Batches in flight each way.
+// Scattered keys cost the answering node one listing each. 512 listings fit well into
+// `session_patience`.
+inline constexpr std::size_t offer_heads_max = 512;
+inline constexpr auto session_deadline = 10min;  // Without a record that moves.
+// The work that one question may cause on the answering node: one second, and this many chunks
+// beyond the ranges that it names. Chunks in which every record is newer than the cut count as
+// well.
+inline constexpr auto answer_time = 1s;
+inline constexpr std::size_t answer_spare_chunks = 64;
+inline constexpr std::size_t session_ranges_max =
+    64 * 1024;  // Bounds our memory, whatever a peer claims.
+
+}

@@ -1,0 +1,107 @@
+#pragma once
+// The limits that only replica/ uses, each with its reason. Shared limits: core/limits.h.
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+namespace starling::replica::limits {
+
+using namespace std::chrono_literals;
+
+// ---- elements ---------------------------------------------------------------------------------
+// A SET or DEL amends the shares among so many records itself. Beyond that, a sweep does.
+inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
+// Elements that one run of a call may look at: some 50 ms.
+inline constexpr std::size_t call_rows_max = 2'000'000;
+// One listing of elements. A call that reads many gets longer ones, see replica/range_loader.h.
+inline constexpr std::size_t run_bytes = 64 * 1024;
+// One run of a call lists so many elements from the memory of the store: some 10 ms. A listing
+// counts as 8 more, and 64 bytes count as one. Then a worker goes on.
+inline constexpr std::size_t listed_at_once_max = 24 * 1024;
+// A call that waits may keep so many bytes of elements in memory. Only one call may keep more.
+inline constexpr std::size_t held_rows_bytes_free = 16 * 1024;
+// That call may keep half of the record cache, but at least this.
+inline constexpr std::size_t held_rows_bytes_least = 4 * 1024 * 1024;
+// Elements that are counted or removed in the background in one turn: some milliseconds.
+inline constexpr std::size_t sweep_rows_per_turn = 512;
+// Keys that wait for that. At half of it clients and purges pause. Beyond it the directory is read
+// again to find them.
+inline constexpr std::size_t sweeps_max = 8 * 1024;
+// The roots of nodes differ until both have removed the elements of a deleted key. If that takes
+// longer than this, a node sends no roots meanwhile: a repair would list all these elements.
+inline constexpr auto sweep_patience = 500ms;
+
+// ---- clock ------------------------------------------------------------------------------------
+// How far a peer's clock may be ahead of ours. Hosts with NTP stay within tens of milliseconds.
+// Half a second tolerates a poor clock and limits the damage of a wrong one.
+inline constexpr std::uint64_t clock_ahead_ms_default = 500;
+// The persisted bound above every issued reading. It is renewed when half of it is used, so a
+// restart skips at most a quarter of a second.
+inline constexpr std::uint64_t clock_lease_ms = 250;
+// Records stamped too far ahead wait in memory. Records that do not fit are dropped and return by
+// repair.
+inline constexpr std::size_t future_records_max = 4096;
+inline constexpr std::size_t future_records_bytes_max = 4 * 1024 * 1024;
+
+// ---- cuts and the tree ------------------------------------------------------------------------
+// While the disk is nearly full, what was deleted must leave it soon. Settling rounds up to a step
+// twice. It also keeps two moves of the horizon some seconds apart, however small the step is.
+inline constexpr std::uint64_t horizon_step_seconds_if_tight = 1;
+// Memory for the changes of the last cuts. 16 MiB hold 34,000 distinct small keys a second for 2.5
+// s. Twice that keeps a benchmark with 100,000 hot keys from pausing clients.
+inline constexpr std::size_t cut_sums_bytes_max = 32 * 1024 * 1024;
+// A step of the horizon removes passed records from the tree in parts of this size, some
+// milliseconds each.
+inline constexpr std::size_t horizon_part_entries = 2 * 1024;
+// The store purges once a second, at most this many records or one percent of all, whichever is
+// more. This leaves time to notice a wrong horizon.
+inline constexpr std::uint64_t purge_pass_records_min = 10'000;
+inline constexpr std::size_t purge_batch_records_max = 512;
+
+// ---- conflicts ----------------------------------------------------------------------------------
+// A context leaves out what every member has held for so long. Until then, the other members have
+// heard that they all hold it.
+inline constexpr std::uint64_t context_margin_ms = 30'000;
+// Contexts of our own writes that were replaced by other nodes, kept in memory.
+inline constexpr std::size_t lost_contexts_bytes_max = 1024 * 1024;
+// The journal keeps the value of the winner, too, if it is not larger than this.
+inline constexpr std::size_t conflict_winner_bytes_max = 16 * 1024;
+
+// ---- queues -----------------------------------------------------------------------------------
+// Memory of the operations that wait for a value to be read.
+inline constexpr std::size_t pending_bytes_max = 16 * 1024 * 1024;
+inline constexpr std::size_t unsynced_bytes_max = 8 * 1024 * 1024;  // Writers pause above this.
+// A sync that takes longer than this makes writers pause.
+inline constexpr auto sync_patience = 1s;
+// Writes of one turn are in memory several times until the store has them. Above this size further
+// writes wait for the next turn.
+inline constexpr std::size_t turn_bytes_max = 2 * 1024 * 1024;
+// The same while the store is still taking the batch before. Some 600 small writes: larger batches
+// make every client wait longer, smaller ones cost throughput.
+inline constexpr std::size_t next_batch_bytes_max = 128 * 1024;
+// Taking a batch is a matter of milliseconds. After this time something is wrong, for instance a
+// full disk, and writers pause.
+inline constexpr auto write_patience = 20ms;
+// Changes of a written batch that the index takes over in one turn: two milliseconds.
+inline constexpr std::size_t index_changes_per_turn = 1'000;
+// Records of one batch from a peer that are merged in one turn: one or two milliseconds, for which
+// clients wait.
+inline constexpr std::size_t merge_slice_records = 128;
+
+// ---- disk -------------------------------------------------------------------------------------
+// When less is free on the disk of the store than it needs to flush, to compact and to delete,
+// applications cannot write. Never more than this share of the disk, and this many bytes.
+inline constexpr std::uint64_t disk_full_percent = 8;
+inline constexpr std::uint64_t disk_full_bytes_max = std::uint64_t{512} * 1024 * 1024;
+// When less than twice as much is free, and less than this share, repair leaves the space to
+// applications.
+inline constexpr std::uint64_t disk_tight_percent = 15;
+
+// ---- clients ----------------------------------------------------------------------------------
+// A call is large if its elements take more memory than this. The caches then shrink to make room.
+inline constexpr std::size_t large_call_bytes = 1024 * 1024;
+// They stay small for this time, because more such calls will probably follow.
+inline constexpr auto large_call_remembered = 3s;
+
+}

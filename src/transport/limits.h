@@ -1,0 +1,61 @@
+#pragma once
+// The limits that only transport/ uses, each with its reason. Shared limits: core/limits.h.
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "core/limits.h"
+
+namespace starling::transport::limits {
+
+using namespace std::chrono_literals;
+
+// ---- messages ---------------------------------------------------------------------------------
+// The headers of TCP and IPv6 have 60 bytes.
+inline constexpr int segment_bytes_max = core::limits::packet_bytes_max - 60;
+
+// ---- links ------------------------------------------------------------------------------------
+// Handshakes that a node accepts in a second, and at once: from each host with an unknown address,
+// then from all hosts. Each takes 3 ms of processor time, during which an application may wait. All
+// unknown hosts together get half of them, and so does each known host.
+inline constexpr std::uint64_t stranger_handshakes_per_second_max = 4;
+inline constexpr std::uint64_t stranger_handshakes_at_once_max = 20;
+inline constexpr std::size_t stranger_hosts_max = 1024;
+inline constexpr std::uint64_t handshakes_per_second_max = 50;
+inline constexpr std::uint64_t handshakes_at_once_max = 100;
+// Accepted connections in their handshake. Half of these places are for members only.
+inline constexpr std::size_t links_half_open_max = 64;
+// On a slow link with short contacts a handshake takes several of them. So it may go on if this
+// node has dialled, or if it comes from the host of a member, for so many at a time.
+inline constexpr auto link_handshake_longest = 5min;
+inline constexpr std::size_t links_slow_greeting_max = links_half_open_max / 4;
+inline constexpr auto link_ping_interval = 5s;  // Sent on an idle link.
+// The connection may still recover by itself, which is cheaper than a new one. After this time the
+// peer is dialled again.
+inline constexpr auto link_dial_silence = 25s;
+// A link that is down keeps its place for so long: the next connection continues it, and nothing is
+// sent twice. Vehicles and ships have contacts of seconds with minutes between them.
+inline constexpr auto link_resume_patience = 5min;
+// Large messages are sent in parts, so that small ones can pass between them. On a slow link a part
+// takes an eighth of a second, but it has at least the second size.
+inline constexpr std::size_t link_part_bytes_max = 16 * 1024;
+inline constexpr std::size_t link_part_bytes_least = 2 * 1024;
+// The receiver confirms after so much, or after a second. The sender keeps what is not confirmed.
+inline constexpr std::size_t link_confirm_bytes = 256 * 1024;
+// Bytes between a link and the kernel. A hello with vouchers must fit.
+inline constexpr std::size_t connection_queue_bytes_max = 256 * 1024;
+// A short outage heals at once. A long one costs four attempts a minute.
+inline constexpr auto link_retry_least = 200ms;
+inline constexpr auto link_retry_most = 15s;
+// Least time between two attempts to connect to one address.
+inline constexpr auto link_try_spacing = 1s;
+inline constexpr std::size_t names_resolved_max = core::limits::roster_members_max;
+inline constexpr auto name_fresh_for = 30s;
+
+// ---- queues -----------------------------------------------------------------------------------
+// Messages that wait on one link. A slow peer must not take more memory than this.
+inline constexpr std::size_t link_queue_bytes_max = 8 * 1024 * 1024;
+inline constexpr std::size_t link_queue_messages_max = 16 * 1024;
+
+}

@@ -1,0 +1,16 @@
+#pragma once
+// The limits that only wire/ uses, each with its reason. Shared limits: core/limits.h.
+
+#include <cstddef>
+
+#include "core/limits.h"
+
+namespace starling::wire::limits {
+
+// The end of a range may be the successor of the longest key, which is one byte longer.
+inline constexpr std::size_t range_end_bytes_max = core::limits::encoded_key_bytes_max + 1;
+
+// Sealing adds 28 bytes, the headers of UDP and IPv6 another 48.
+inline constexpr std::size_t datagram_bytes_max = core::limits::packet_bytes_max - 28 - 48;
+
+}
