@@ -103,12 +103,12 @@ struct HttpServer::Inside {
     const auto address = net::to_native(settings.address, net::family_of(settings.address));
     unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_THREAD_SAFETY | MHD_USE_ERROR_LOG;
     if (!settings.address.is_ipv4()) flags |= MHD_USE_IPv6;
-    const auto patience = std::chrono::seconds{limits::http_patience}.count();
+    const auto timeout = std::chrono::seconds{limits::http_timeout}.count();
     daemon = MHD_start_daemon(flags, settings.address.port(), nullptr, nullptr, &Inside::on_request,
                               this, MHD_OPTION_EXTERNAL_LOGGER, &note_complaint, &complaints,
                               MHD_OPTION_SOCK_ADDR, address.get(), MHD_OPTION_CONNECTION_LIMIT,
                               static_cast<unsigned>(limits::http_connections_max),
-                              MHD_OPTION_CONNECTION_TIMEOUT, static_cast<unsigned>(patience),
+                              MHD_OPTION_CONNECTION_TIMEOUT, static_cast<unsigned>(timeout),
                               MHD_OPTION_CONNECTION_MEMORY_LIMIT, connection_bytes_max,
                               MHD_OPTION_CLIENT_DISCIPLINE_LVL, 1, MHD_OPTION_END);
     if (daemon == nullptr) {

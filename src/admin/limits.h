@@ -10,6 +10,6 @@ using namespace std::chrono_literals;
 
 // Health probes, one or two scrapers, dashboards.
 inline constexpr std::size_t http_connections_max = 64;
-inline constexpr auto http_patience = 10s;
+inline constexpr auto http_timeout = 10s;
 
 }

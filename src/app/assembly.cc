@@ -63,9 +63,9 @@ constexpr std::uint64_t commands_of_clients_min = 10;
 // While the node starts: a restart by systemd is over when the node is reported as ready.
 constexpr core::Duration starting_interval = 50ms;
 // When the store does not answer for so long, the daemon reports itself as not alive.
-constexpr core::Duration probe_patience = 30s;
-constexpr core::Duration stop_patience = 10s;
-constexpr core::Duration anew_patience = 1s;
+constexpr core::Duration probe_timeout = 30s;
+constexpr core::Duration stop_timeout = 10s;
+constexpr core::Duration anew_timeout = 1s;
 constexpr core::Duration join_pause = 2s;  // Before another try to reach the inviting member.
 
 std::string name_of_host() {
@@ -737,7 +737,7 @@ void Assembly::Inside::look_at_certificate() {
 void Assembly::Inside::on_signal() {
   if (is_draining) std::_Exit(EXIT_SUCCESS);  // The second signal. Acknowledged writes are logged.
   is_draining = true;
-  stop_deadline = loop.now().instant + stop_patience;
+  stop_deadline = loop.now().instant + stop_timeout;
   supervisor.stopping();
   notice({core::Severity::info, "stop",
           "stopping after the running commands; a second signal stops at once"});
@@ -754,7 +754,7 @@ void Assembly::Inside::restart_process(const std::string& topic, const std::stri
   must_restart = true;
   has_left = true;
   is_draining = true;
-  stop_deadline = loop.now().instant + anew_patience;
+  stop_deadline = loop.now().instant + anew_timeout;
   clients->drain();
   links->stop_listening();
   housekeeping->arm(loop.now().instant + 10ms);
@@ -847,8 +847,8 @@ bool Assembly::Inside::is_alive() const {
   const auto now = loop.now().instant;
   const auto oldest_job = driver->oldest_job().value_or(now);
   // Writes may wait for space as long as they have to.
-  return now - probed_at < probe_patience &&
-         now - std::max(oldest_job, out_of_room_at) < probe_patience;
+  return now - probed_at < probe_timeout &&
+         now - std::max(oldest_job, out_of_room_at) < probe_timeout;
 }
 
 // Reads from the store on a worker. Also reports the free disk space to the node.

@@ -23,7 +23,7 @@ constexpr auto document_use = "starling/spec/v1";
 constexpr auto precedent_use = "starling/precedent/v1";
 constexpr std::size_t documents_max = 4096;
 constexpr std::size_t documents_bytes_max = 64 * 1024 * 1024;
-constexpr core::Duration trial_patience = 6s;
+constexpr core::Duration trial_timeout = 6s;
 constexpr std::int64_t trial_ms = 60'000;
 // A member that is away for longer than a day has no state any more.
 constexpr std::int64_t state_ms = 24 * 60 * 60 * 1000;
@@ -329,7 +329,7 @@ void FleetPolicy::specify(policy::Order order, const std::string& text, core::No
   }
   const auto hash = core::to_hex(core::from_little_endian(identity::sha256(text).substr(0, 8))) +
                     core::to_text(self_);
-  trials_.push_back({hash, now.instant + trial_patience, std::move(answered)});
+  trials_.push_back({hash, now.instant + trial_timeout, std::move(answered)});
   put(policy::key_of_trial(hash), *std::move(document), expiry(now.wall, trial_ms),
       [](const node::Said&) {});
 }

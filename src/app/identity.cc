@@ -114,7 +114,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.tree = facts.bytes(ports::Meta::tree);
   persisted.leaves = facts.take(store.read_leaves());
   persisted.live_records = core::decode_by_space(facts.bytes(ports::Meta::live_records));
-  persisted.life_max_seconds = core::decode_by_space(facts.bytes(ports::Meta::life_max));
+  persisted.max_ttl_seconds = core::decode_by_space(facts.bytes(ports::Meta::max_ttl));
   persisted.purgeable = facts.take(store.count_purgeable(persisted.horizon, passed_keys_max));
   if (auto done = recall_places(store, persisted); !done) return std::unexpected(done.error());
   persisted.incarnation = facts.number(ports::Meta::incarnation);

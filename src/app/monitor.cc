@@ -16,7 +16,7 @@ constexpr core::Duration pause_min = 1s;
 constexpr core::Duration pause_max = 60s;
 // What all comparisons together may transfer.
 constexpr std::uint64_t bytes_per_second = 64 * 1024;
-constexpr core::Duration comparison_patience = 30s;
+constexpr core::Duration comparison_timeout = 30s;
 // More keys say nothing more on a strip of 64 cells.
 constexpr std::uint64_t keys_max = 20'000;
 constexpr std::size_t sample_max = 5;
@@ -39,7 +39,7 @@ void Monitor::on_time(const figures::Measurements& measured, core::Now now) {
     const auto member = std::ranges::find(status.members, entry.first, &node::MemberStatus::id);
     return member == status.members.end() || member->is_equal();
   });
-  if (comparison_ && now.instant - comparison_->begun_at > comparison_patience) {
+  if (comparison_ && now.instant - comparison_->begun_at > comparison_timeout) {
     seams_.submit(node::LocalCancel{own_id});
     comparison_.reset();
   }

@@ -9,7 +9,7 @@
 //              ╱   │ ╱ wall clock
 //                   ╱
 //
-// Whether it goes on or falls back is decided elsewhere (stability/clock_vote.h). Life times follow
+// Whether it goes on or falls back is decided elsewhere (stability/clock_vote.h). TTLs follow
 // the wall clock, always.
 
 #include <cstdint>

@@ -50,7 +50,7 @@ enum class Guard : std::uint8_t {
   ahead_alone,  // A node goes on from such stamps only if most members have stamped as far ahead.
   ahead_together,   // If they have, no member sets anything aside.
   unexpired_stays,  // The horizon passes no record that the wall clock has not expired.
-  // ---- life times and counters
+  // ---- TTLs and counters
   horizon_settles,  // The horizon waits for what was written without knowledge of what it passes.
   // ---- within one node
   value_hash,  // A record whose value does not match its hash counts as missing.

@@ -53,7 +53,7 @@ inline constexpr std::size_t cuts_kept = 8;
 // Tombstones live longer by up to one step, which does no harm.
 inline constexpr std::uint64_t horizon_step_seconds = 30;
 // Far from any overflow of an expiry.
-inline constexpr std::uint64_t life_max_seconds_max = std::uint64_t{3650} * 24 * 3600;
+inline constexpr std::uint64_t max_ttl_seconds_max = std::uint64_t{3650} * 24 * 3600;
 // A notice names the member that holds the horizon back. The first delay is longer than a reboot
 // takes.
 inline constexpr auto horizon_held_first_told = 10min;
@@ -103,7 +103,7 @@ inline constexpr std::size_t part_updates_max = 32;  // More than fit into the b
 // ---- sessions ---------------------------------------------------------------------------------
 // Silence longer than this abandons the peer. A slow link that still carries data is not silent,
 // and one that is away is noticed before (link_silence_max): then the session waits for it.
-inline constexpr auto session_patience = 20s;
+inline constexpr auto session_timeout = 20s;
 
 // ---- questions about one key ------------------------------------------------------------------
 // Elements of one key that a node hashes for such a report: about a tenth of that time.
@@ -116,7 +116,7 @@ inline constexpr std::size_t welcome_bytes_max = 8 * 1024 * 1024;  // Contains a
 // A head office has a link to every member.
 inline constexpr std::size_t links_max = roster_members_max;
 // A connection is closed if its handshake takes longer, so that strangers cannot hold places.
-inline constexpr auto link_handshake_patience = 5s;
+inline constexpr auto link_handshake_timeout = 5s;
 inline constexpr auto link_silence_max = 15s;  // After three unanswered pings the link is down.
 inline constexpr std::size_t link_urgent_bytes_max = 1024;  // A message that passes large ones.
 

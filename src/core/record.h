@@ -3,7 +3,7 @@
 // The head is everything but the value bytes. Merges, digests and listings use the head alone; its
 // value hash stands for the value.
 //
-// A command that changes only the life time (EXPIRE, PERSIST, GETEX) amends this version: the
+// A command that changes only the TTL (EXPIRE, PERSIST, GETEX) amends this version: the
 // record keeps its stamp and gets a second one, `amended`. So it never takes back a write or delete
 // that its node had not seen.
 
@@ -49,7 +49,7 @@ struct RecordHead {
   // The stamp of the newest change, be it the write or an amendment. It decides the cut.
   constexpr const Stamp& made() const { return is_amended() ? amended : stamp; }
 
-  // An expired record reads as absent. Life times follow the wall clock.
+  // An expired record reads as absent. TTLs follow the wall clock.
   constexpr bool is_expired(std::uint64_t at_ms) const {
     return expiry_ms != 0 && expiry_ms <= at_ms;
   }

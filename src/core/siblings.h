@@ -9,7 +9,7 @@
 //
 // Siblings are ordinary records in a key space of their own (key.h). Each node makes them from the
 // same writes, and repair compares them like all other records. Rumours carry only a change of
-// their life time. Riak calls them siblings, too.
+// their TTL. Riak calls them siblings, too.
 
 #include <span>
 #include <vector>

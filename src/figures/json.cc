@@ -56,7 +56,7 @@ void put_stability(Json& json, const node::Status& status) {
   }
   json["life_max"] = Json::array();
   for (core::Space database = 0; database < core::databases; ++database) {
-    const auto seconds = status.life_max_seconds[database];
+    const auto seconds = status.max_ttl_seconds[database];
     if (seconds > 0) json["life_max"].push_back({{"database", database}, {"seconds", seconds}});
   }
 }

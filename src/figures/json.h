@@ -29,7 +29,7 @@ std::string check_json(const node::Status& status);
 // Every check with its result and, if it failed, the reason; and how many members hold equal data.
 std::string health_json(const node::Status& status, bool is_alive, bool is_draining);
 
-// The time for ages and life times in a report.
+// The time for ages and TTLs in a report.
 struct Clocks {
   core::Hlc wall;
   core::Hlc common;  // That of stamps, see core/common_clock.h.

@@ -66,8 +66,8 @@ void put_key(Json& json, core::BytesView encoded, const MemberNames& names, core
 
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
                  const MemberNames& names, core::Hlc now) {
-  const bool is_life_time = core::is_reserved(head.stamp.origin);
-  const auto& stamp = is_life_time || core::is_share(key) ? head.made() : head.stamp;
+  const bool is_ttl = core::is_reserved(head.stamp.origin);
+  const auto& stamp = is_ttl || core::is_share(key) ? head.made() : head.stamp;
   const auto age = now.ms() > stamp.hlc.ms() ? now.ms() - stamp.hlc.ms() : 0;
   Json side{{"hlc", text_of(stamp.hlc)},
             {"origin", name_in(names, stamp.origin)},
@@ -76,7 +76,7 @@ Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_
             {"tombstone", head.tombstone},
             {"expiry", head.expiry_ms}};
   if (head.is_amended()) side["amended"] = text_of(head.amended.hlc);
-  if (is_life_time) side["life_time_only"] = true;
+  if (is_ttl) side["life_time_only"] = true;
   return side;
 }
 

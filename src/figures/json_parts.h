@@ -33,9 +33,9 @@ void put_bytes(Json& json, const std::string& name, core::BytesView bytes);
 // Without the record's `value`, a name is cut after core::limits::short_name_bytes_max.
 void put_key(Json& json, core::BytesView encoded, const MemberNames& names = {},
              core::BytesView value = {});
-// One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its life
-// time was changed later. Its age is that at `now`. A root that only holds a life time has
-// `life_time_only`. Of such a root and of a share, stamp and age are those of the last change.
+// One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its TTL
+// was changed later. Its age is that at `now`. A root that only holds a TTL has `life_time_only`.
+// Of such a root and of a share, stamp and age are those of the last change.
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
                  const MemberNames& names, core::Hlc now);
 

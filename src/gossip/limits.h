@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 // Records that fall out of the log are left to repair.
 inline constexpr std::size_t rumour_log_bytes_max = 4 * 1024 * 1024;
 inline constexpr std::size_t rumour_log_records_max = 32 * 1024;
-// A change of life time takes a value of up to this size along, so that a peer which has not heard
+// A change of TTL takes a value of up to this size along, so that a peer which has not heard
 // of that value yet can take both. A larger value is not sent again.
 inline constexpr std::size_t value_resent_max = 128;
 // Memory that a message takes beside its records, while it waits to be forwarded.

@@ -9,7 +9,7 @@
 namespace starling::identity {
 namespace {
 
-constexpr core::Duration alert_patience = std::chrono::seconds{1};
+constexpr core::Duration alert_timeout = std::chrono::seconds{1};
 
 }
 
@@ -54,7 +54,7 @@ bool SecureStream::write(core::Bytes plain) {
   return true;
 }
 
-void SecureStream::finish(core::Duration patience) { stream_->finish(patience); }
+void SecureStream::finish(core::Duration timeout) { stream_->finish(timeout); }
 
 void SecureStream::close() { stream_.reset(); }
 
@@ -105,7 +105,7 @@ void SecureStream::on_step(HandshakeStep& step) {
   if (!step.outcome) {
     // The last bytes tell the peer the reason.
     failure_ = step.outcome.error().detail;
-    return stream_->finish(alert_patience);
+    return stream_->finish(alert_timeout);
   }
   if (!tls_->is_established()) {
     handshake_bytes_ += step.size;

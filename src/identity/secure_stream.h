@@ -45,7 +45,7 @@ class SecureStream {
   // False if the queue is full, the handshake is not over, or the stream has ended.
   [[nodiscard]] bool write(core::Bytes plain);
   // As for net::ByteStream.
-  void finish(core::Duration patience);
+  void finish(core::Duration timeout);
   void pause_reading();
   void resume_reading();
   void call_when_below(std::size_t bytes) { stream_->call_when_below(bytes); }

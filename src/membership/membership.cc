@@ -78,7 +78,7 @@ Membership::Membership(MembershipOptions options, Identity self, core::Prng prng
       order_{prng.fork("probe order")},
       sequence_{static_cast<std::uint32_t>(prng_.next())} {
   STARLING_ASSERT(check(self_).has_value());
-  STARLING_ASSERT(options_.ack_patience < options_.period);
+  STARLING_ASSERT(options_.ack_timeout < options_.period);
 }
 
 void Membership::start(core::Instant now, Effects& effects) {
@@ -382,7 +382,7 @@ void Membership::begin_period(core::Instant now, Effects& effects) {
     next_period_ = table_.heard_longest_ago() + silence_allowed() - (period - pause);
   }
   if (target) {
-    probe_.begin({*target, next_sequence(), stretched(options_.ack_patience)}, now);
+    probe_.begin({*target, next_sequence(), stretched(options_.ack_timeout)}, now);
     send(*target, table_.find(*target)->address, Ping{sequence_, *target}, effects);
   }
   if (neighbours_) return;  // The node dials dead members now and then.
@@ -475,7 +475,7 @@ void Membership::conclude_probe(core::Instant now, Effects& effects) {
   accuse(*target, now, effects);
 }
 
-// When no helper gives a sign of life either, the fault is probably ours.
+// When no helper gives a keepalive either, the fault is probably ours.
 bool Membership::were_helpers_silent() const {
   // Neighbours are not asked, but some of them send something in every few seconds.
   const auto since = neighbours_ ? probe_.begun_at() - heard_now : probe_.asked_at();

@@ -15,7 +15,7 @@ struct MembershipOptions {
   core::Duration period = std::chrono::seconds{1};
   // How long to wait for a direct answer. For the rest of the period helpers are asked. Must be
   // above the slowest round trip in the group and below `period`.
-  core::Duration ack_patience = std::chrono::milliseconds{500};
+  core::Duration ack_timeout = std::chrono::milliseconds{500};
   std::size_t helpers = 3;
   // The shortest time that a member is suspected, whatever the size of the group: a process that
   // was stopped for five seconds is slow, not dead.

@@ -22,7 +22,7 @@ void Probe::ask(std::vector<core::NodeId> helpers, core::Instant now) {
 
 std::optional<core::Instant> Probe::next_deadline() const {
   if (state_ != State::direct) return std::nullopt;
-  return begun_at_ + terms_.patience;
+  return begun_at_ + terms_.timeout;
 }
 
 }

@@ -22,7 +22,7 @@ class Probe {
   struct Terms {
     core::NodeId target;
     std::uint32_t sequence = 0;
-    core::Duration patience;  // How long to wait for the direct answer.
+    core::Duration timeout;  // How long to wait for the direct answer.
   };
 
   // Ends the previous probe, answered or not.

@@ -78,7 +78,7 @@ struct ByteStream::Inside final : Polled {
   std::size_t call_below = 0;   // The same, when fewer bytes are queued.
   std::string broken;           // Why writing failed or ended. Reported in a later turn.
   AtTurnEnd flush_at_turn_end;
-  Timer patience;
+  Timer timeout;
 
   Inside(EventLoop& on, Descriptor connected, StreamLimits chosen, std::string name)
       : Polled{on, connected.number()},
@@ -91,7 +91,7 @@ struct ByteStream::Inside final : Polled {
                             flush();
                             update_interest();
                           }},
-        patience{on, [this] { report_closed("closed by this side"); }} {}
+        timeout{on, [this] { report_closed("closed by this side"); }} {}
 
   // None for unix sockets.
   std::optional<KernelView> ask_kernel() const {
@@ -217,14 +217,14 @@ struct ByteStream::Inside final : Polled {
 
   void report_closed(const std::string& reason) {
     if (std::exchange(closed, true)) return;
-    patience.disarm();
+    timeout.disarm();
     update_interest();
     if (handlers.on_closed) handlers.on_closed(reason);
   }
 };
 
 void ByteStream::Close::operator()(Inside* inside) const {
-  inside->patience.disarm();
+  inside->timeout.disarm();
   inside->closed = true;
   Polled::retire(std::unique_ptr<Polled>{inside});
   inside->socket.close();
@@ -271,10 +271,10 @@ void ByteStream::resume_reading() {
   inside_->update_interest();
 }
 
-void ByteStream::finish(core::Duration patience) {
+void ByteStream::finish(core::Duration timeout) {
   if (inside_->closed || std::exchange(inside_->finishing, true)) return;
   inside_->paused = false;  // Needed to notice that the peer closes its end.
-  inside_->patience.arm(inside_->loop.now().instant + patience);
+  inside_->timeout.arm(inside_->loop.now().instant + timeout);
   inside_->flush_at_turn_end.request();
 }
 

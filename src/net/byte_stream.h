@@ -2,7 +2,7 @@
 // A connected TCP or unix socket: bytes in order, in both directions.
 //
 //   open ──finish()──▶ finishing: queued bytes are sent, then our end is closed
-//     │                    │ peer closes, or patience ends
+//     │                    │ peer closes, or timeout ends
 //     └──peer, error──▶ closed: on_closed was called, once
 //
 // A peer may close only its sending side, and still read. With a handler for that (on_ended), the
@@ -69,9 +69,9 @@ class ByteStream {
   void pause_reading();
   void resume_reading();
 
-  // Takes no more writes; on_closed follows after at most `patience`. Bytes that arrive until then
+  // Takes no more writes; on_closed follows after at most `timeout`. Bytes that arrive until then
   // are still delivered.
-  void finish(core::Duration patience);
+  void finish(core::Duration timeout);
 
   // Asks the kernel whether the peer has closed its end, also while reading is paused.
   bool has_peer_closed() const;

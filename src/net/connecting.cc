@@ -16,20 +16,20 @@ Connecting::Connecting(EventLoop& loop, const SocketAddress& address, ConnectOpt
       address_{address},
       options_{options},
       callback_{std::move(callback)},
-      patience_{loop, [this] {
-                  end_with(std::unexpected{
-                      failed(failed_at_once_.empty() ? "timed out" : failed_at_once_)});
-                }} {
+      timeout_{loop, [this] {
+                 end_with(std::unexpected{
+                     failed(failed_at_once_.empty() ? "timed out" : failed_at_once_)});
+               }} {
   auto socket = open_connecting(address, options.from, options.limits.segment_bytes_max);
   if (!socket) {
     failed_at_once_ = socket.error().detail;
-    patience_.arm(loop.now().instant);
+    timeout_.arm(loop.now().instant);
     return;
   }
   socket_ = std::move(*socket);
   watch_ = std::make_unique<DescriptorWatch>(loop, socket_.number(), Ready{.writable = true},
                                              [this](Ready) { on_writable(); });
-  patience_.arm(loop.now().instant + options.patience);
+  timeout_.arm(loop.now().instant + options.timeout);
 }
 
 void Connecting::on_writable() {
@@ -44,7 +44,7 @@ void Connecting::on_writable() {
 }
 
 void Connecting::end_with(Outcome outcome) {
-  patience_.disarm();
+  timeout_.disarm();
   watch_.reset();
   socket_.close();
   // The callback may destroy this object.

@@ -14,9 +14,9 @@
 namespace starling::net {
 
 struct ConnectOptions {
-  core::Duration patience;  // After this time the attempt has failed.
-  StreamLimits limits;      // Of the resulting stream.
-  SocketAddress from{};     // The local host to connect from; any: the system's choice.
+  core::Duration timeout;  // After this time the attempt has failed.
+  StreamLimits limits;     // Of the resulting stream.
+  SocketAddress from{};    // The local host to connect from; any: the system's choice.
 };
 
 class Connecting {
@@ -39,7 +39,7 @@ class Connecting {
   std::string failed_at_once_;
   Descriptor socket_;
   std::unique_ptr<DescriptorWatch> watch_;
-  Timer patience_;
+  Timer timeout_;
 };
 
 }

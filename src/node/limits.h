@@ -14,16 +14,16 @@ using namespace std::chrono_literals;
 // ---- clock ------------------------------------------------------------------------------------
 // A node whose stamps are ahead of its clock listens to the other members for so long before it
 // decides whose clock was wrong. Links are up by then.
-inline constexpr auto clock_vote_patience = 5s;
+inline constexpr auto clock_vote_timeout = 5s;
 // A node that heard no member then goes on by itself. For so long it still gives way to a member
 // that can tell.
 inline constexpr auto clock_vote_trial = 1min;
 // A node with the lower common clock follows a majority within seconds. Only after this does a
 // minority with the higher one give way, because that costs it a new id.
-inline constexpr auto clock_outvoted_patience = 15s;
+inline constexpr auto clock_outvoted_timeout = 15s;
 // NTP sets the clocks of a site right one after the other. Members accept for so long that their
 // wall clocks differ while their stamps agree.
-inline constexpr auto clocks_differ_patience = 10min;
+inline constexpr auto clocks_differ_timeout = 10min;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
 // A node that is alone and has let a host in purges nothing until that host is here, or for so
@@ -37,15 +37,15 @@ inline constexpr auto horizon_held_told_again = 1h;
 // refused.
 inline constexpr std::size_t compares_for_peer_max = 3;
 // While a comparison finds nothing, the peer is told this often that it still runs. Well below
-// `session_patience`.
-inline constexpr auto compare_sign_of_life = 2s;
+// `session_timeout`.
+inline constexpr auto compare_keepalive = 2s;
 
 // ---- questions about one key ------------------------------------------------------------------
 // Open at the same time, for local clients and for each peer. Each report holds a row for every
 // member, and a person asks for one report at a time.
 inline constexpr std::size_t key_reports_max = 16;
 // A person waits; the report names members that did not answer.
-inline constexpr auto key_report_patience = 2s;
+inline constexpr auto key_report_timeout = 2s;
 
 // ---- records set aside ------------------------------------------------------------------------
 // Records looked at in one call. The current record of each key is read as well.
@@ -53,7 +53,7 @@ inline constexpr std::size_t rescue_chunk_records = 64;
 // Jobs at the same time, each on a worker. The same limit holds for look-ups of single keys.
 inline constexpr std::size_t rescue_jobs_max = 64;
 // The first write after a start waits so long for a peer that can judge this node's clock.
-inline constexpr auto clock_patience = 2s;
+inline constexpr auto clock_timeout = 2s;
 // The limits of `repair_rate = "auto"`, in bytes a second.
 inline constexpr std::uint64_t repair_rate_least = 256 * 1024;
 inline constexpr std::uint64_t repair_rate_start = 4 * 1024 * 1024;
@@ -79,7 +79,7 @@ inline constexpr std::uint64_t publication_overhead_bytes = 64;
 // ---- queues -----------------------------------------------------------------------------------
 // If a peer acknowledges no rumour for this long, and the link carries no data either, the rumours
 // are lost although the link is up. The link is closed and opened again.
-inline constexpr auto rumour_answer_patience = 25s;
+inline constexpr auto rumour_answer_timeout = 25s;
 // WAIT commands at the same time: one per connection.
 inline constexpr std::size_t waits_max = 16 * 1024;
 // Scans of applications that wait for the store. The worker pool has room for twice
@@ -92,7 +92,7 @@ inline constexpr std::size_t small_cluster_members_max = core::limits::small_clu
 // The setting `links`. With six, 98 % of the nodes stay connected when half of them fail at once.
 inline constexpr std::size_t links_default = 6;
 // A node skips a chosen member if there is no link after this time.
-inline constexpr auto neighbour_patience = 15s;
+inline constexpr auto neighbour_timeout = 15s;
 // It tries a skipped member again after this time.
 inline constexpr auto neighbour_skipped_for = 10min;
 // Neighbours whose links were lost are dialled for as long as others are skipped, but only so many.
@@ -114,7 +114,7 @@ inline constexpr std::size_t repaired_forwarded_max = 64;
 // Surveys of one topic in which a node takes part at a time. Each holds some sets of members.
 inline constexpr std::size_t surveys_max = 64;
 // A person waits. The replies of 1,250 members take half of this.
-inline constexpr auto survey_patience = 3s;
+inline constexpr auto survey_timeout = 3s;
 
 // ---- clients ----------------------------------------------------------------------------------
 // Values that a call may use in memory at once. One that needs more waits for its turn, see below.

@@ -140,7 +140,7 @@ std::optional<core::Instant> Node::next_deadline() const {
   core::take_earlier(earliest, rumours_.next_deadline());
   core::take_earlier(earliest, key_reports_.next_deadline());
   core::take_earlier(earliest, local_calls_.next_deadline());
-  const auto judged_at = started_at_ + limits::clock_patience;
+  const auto judged_at = started_at_ + limits::clock_timeout;
   if (replica_.is_clock_unjudged() && replica_.present().instant < judged_at) {
     core::take_earlier(earliest, std::optional{judged_at});
   }
@@ -550,7 +550,7 @@ void Node::judge_clock() {
   // A restarted member may have booted with a wrong clock. Its first write waits for a peer that
   // can tell, but not for long: all others may be away.
   const bool is_unjudged = !clock_watch_.has_met_peer() && joining_.roster().size() > 1 &&
-                           now.instant < started_at_ + limits::clock_patience;
+                           now.instant < started_at_ + limits::clock_timeout;
   replica_.set_clock_unjudged(is_unjudged || follows_soon);
   if (after.has_value() != before.has_value()) {
     // Not after_written: the node may write nothing now.

@@ -49,7 +49,7 @@ Status Node::status(core::Now now, Members members) {
   status.name = options_.name;
   status.uptime = now.instant - started_at_;
   const auto refusal = replica_.refusal();
-  status.is_ready = replica_.has_begun() && replica_.life() != replica::Life::stopping;
+  status.is_ready = replica_.has_begun() && replica_.lifecycle() != replica::Lifecycle::stopping;
   status.records_loaded = replica_.records_loaded();
   status.is_frozen = shared_.is_frozen();
   if (refusal) status.refuses_writes = reason_of(*refusal);
@@ -64,7 +64,7 @@ Status Node::status(core::Now now, Members members) {
   status.live_records = replica_.records.live_records();
   status.expiring_records = replica_.records.expiring_records();
   status.keys = replica_.keys();
-  status.life_max_seconds = replica_.life_limits.seconds();
+  status.max_ttl_seconds = replica_.max_ttl_job.seconds();
   status.directory_entries = replica_.records.directory().entries();
   status.pending_sweeps = replica_.sweeper.pending();
   status.cached_record_bytes = replica_.records.cached_bytes();
@@ -169,7 +169,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
   }
   row.is_udp_blocked = paths_.is_blocked(id);
   row.is_tcp_blocked = paths_.has_only_datagrams(id, now);
-  row.offset_ms = clock_watch_.wall_offset_ms(id, replica_.life_time(), now);
+  row.offset_ms = clock_watch_.wall_offset_ms(id, replica_.expiry_now(), now);
   if (const auto* peer = heartbeats_.peer(id)) {
     row.is_frozen = peer->is_frozen;
     row.equal_at = peer->equal_at;

@@ -103,7 +103,7 @@ enum class Meta : std::uint8_t {
   key,               // The hash of the key that belongs to `origin`.
   invitation,        // The hash of the invitation of the configuration that was used.
   places_met,        // Where this node has met each member last.
-  life_max,          // core/by_space.h: the limits, in seconds, that all stored records obey.
+  max_ttl,           // core/by_space.h: the limits, in seconds, that all stored records obey.
   host_expected,     // 8 bytes: until then, a host that was let in may be on its way.
 };
 

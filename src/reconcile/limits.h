@@ -24,7 +24,7 @@ inline constexpr std::size_t sessions_out_max = 3;
 inline constexpr std::size_t sessions_in_max = 3;
 inline constexpr std::size_t session_credit = 4;  // Batches in flight each way.
 // Scattered keys cost the answering node one listing each. 512 listings fit well into
-// `session_patience`.
+// `session_timeout`.
 inline constexpr std::size_t offer_heads_max = 512;
 inline constexpr auto session_deadline = 10min;  // Without a record that moves.
 // The work that one question may cause on the answering node: one second, and this many chunks

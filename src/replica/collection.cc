@@ -306,7 +306,7 @@ core::Hlc Collection::stamps_above() const {
                    root_ ? root_->made().hlc : core::Hlc{}});
 }
 
-// A key that is created anew has no life time. But if nothing shows that the key was emptied, its
+// A key that is created anew has no TTL. But if nothing shows that the key was emptied, its
 // elements may still be on their way here.
 void Collection::before_creating() {
   if (!root_ || root_->expiry_ms == 0 || root_->is_expired(now_ms_)) return;
@@ -524,7 +524,7 @@ void Collection::amend(std::uint64_t expiry_ms) {
     const auto* const amended = transaction_.amend(key_, expiry_ms, stamps_above());
     if (amended != nullptr) root_ = amended->head;
   } else {
-    // Otherwise they would stay for as long as the key is given new life times.
+    // Otherwise they would stay for as long as the key is given new TTLs.
     if (stamp.origin == core::origin_of_expiry && !has_many_shares()) {
       take_shares(range_of_shares(), stamp.hlc);
     }
@@ -553,7 +553,7 @@ void Collection::journal(core::BytesView key, core::Record loser, core::Record w
     winner = {winner.head, {}, true};
   }
   transaction_.journal(
-      {core::Bytes{key}, std::move(loser), std::move(winner), replica_.life_time(), bytes});
+      {core::Bytes{key}, std::move(loser), std::move(winner), replica_.expiry_now(), bytes});
 }
 
 // Bare if its value is not in memory.

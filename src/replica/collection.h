@@ -82,7 +82,7 @@ class Collection {
   bool put(types::Type type, const Element& element);
   // False, and nothing is written, if the element is absent.
   bool erase(types::Type type, core::BytesView name);
-  // Changes only the life time of a field that exists. 0: it has none.
+  // Changes only the TTL of a field that exists. 0: it has none.
   void amend_field(core::BytesView name, std::uint64_t expiry_ms);
 
   // ---- numbers ----------------------------------------------------------------------------------
@@ -100,7 +100,7 @@ class Collection {
   // Replaces the whole key by this string or tombstone, which gets its stamp here. If the key has
   // very many shares, a sweep amends them.
   void replace(core::Record root);
-  // Changes the life time of the key, which exists.
+  // Changes the TTL of the key, which exists.
   void amend(std::uint64_t expiry_ms);
   // Differs after each change of an element, and after the key has expired.
   std::uint64_t version();

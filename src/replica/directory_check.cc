@@ -30,7 +30,7 @@ class DirectoryCheck : public std::enable_shared_from_this<DirectoryCheck> {
   struct Key {
     std::optional<core::Bytes> stored{};  // Its entry in the first listing.
     types::DirectoryEntry entry{};
-    types::DirectoryEntry found{};  // Only the counts. Fields with a life time are in `expiring`.
+    types::DirectoryEntry found{};  // Only the counts. Fields with a TTL are in `expiring`.
     bool is_unreadable = false;
 
     bool is_wrong() const;
@@ -83,7 +83,7 @@ class DirectoryCheck : public std::enable_shared_from_this<DirectoryCheck> {
     element_ = key.element;
     const auto& floors = keys_[core::Bytes{key.root}].entry.counted_above;
     reading_.add(key, {encoded, record.value, record.head.stamp, record.head.expiry_ms}, floors,
-                 replica_.life_time().ms());
+                 replica_.expiry_now().ms());
   }
 
   void end_element() {

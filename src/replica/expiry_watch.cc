@@ -20,9 +20,9 @@ constexpr core::Duration pause_for_each = 50us;
 constexpr std::uint64_t wait_ms_max = 1000;
 constexpr std::size_t listed_late_max = 4 * 1024;
 
-// A tombstone with an expiry holds the life time of a key with elements. The expiry of a share that
-// was taken is no life time.
-bool has_life_time(core::BytesView key, const core::RecordHead& head) {
+// A tombstone with an expiry holds the TTL of a key with elements. The expiry of a share that
+// was taken is no TTL.
+bool has_ttl(core::BytesView key, const core::RecordHead& head) {
   return head.expiry_ms != 0 &&
          !(head.expiry_ms == types::Share::taken_expiry_ms && core::is_share(key));
 }
@@ -41,7 +41,7 @@ void ExpiryWatch::set_on(bool is_on) {
   listed_late_.clear();
   forgotten_.reset();
   if (!is_on) return;
-  told_ = core::PurgePoint::end_of(core::Hlc::from_ms(replica_.life_time().ms()));
+  told_ = core::PurgePoint::end_of(core::Hlc::from_ms(replica_.expiry_now().ms()));
   next_ = core::Hlc{};
 }
 
@@ -50,7 +50,7 @@ bool ExpiryWatch::is_told(const core::Bytes& key, const core::RecordHead& head) 
                                  : !listed_late_.contains({head.expiry_ms, key});
 }
 
-// The life time of a key stays when its last element is removed.
+// The TTL of a key stays when its last element is removed.
 void ExpiryWatch::tell(const core::Bytes& key, const core::RecordHead& head) {
   if (!head.tombstone || replica_.records.directory().may_have(key)) tell_(key);
 }
@@ -59,11 +59,11 @@ void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::R
                              const core::RecordHead& after, std::uint64_t since) {
   const bool was_live = before && before->is_live(since);
   const bool has_ended = before && before->is_expired(since);
-  if (before && has_life_time(key, *before)) {
+  if (before && has_ttl(key, *before)) {
     if (has_ended && !is_told(key, *before)) tell(key, *before);
     listed_late_.erase({before->expiry_ms, key});
   }
-  if (!has_life_time(key, after)) return;
+  if (!has_ttl(key, after)) return;
   if (is_listed_in_time(after) && !told_->has_passed(key, after)) {
     core::take_earlier(next_, core::purgeable_from(after));
   } else if (after.is_expired(since)) {
@@ -84,7 +84,7 @@ std::optional<core::Instant> ExpiryWatch::next_deadline() const {
   }
   if (forgotten_) core::take_earlier(next, std::optional{core::Hlc::from_ms(*forgotten_)});
   if (!next || !replica_.may_list_purgeable()) return std::nullopt;
-  const auto now_ms = replica_.life_time().ms();
+  const auto now_ms = replica_.expiry_now().ms();
   const auto wait_ms = std::min(next->ms() - std::min(next->ms(), now_ms), wait_ms_max);
   return std::max(replica_.present().instant + std::chrono::milliseconds{wait_ms}, may_list_at_);
 }
@@ -120,8 +120,8 @@ void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
   }
   for (const auto& [key, head] : listing.records) {
     // on_changed() has told the end of a record that has changed since.
-    const bool is_news = has_life_time(key, head) && !changed->contains(key) &&
-                         is_listed_in_time(head) && !told_->has_passed(key, head);
+    const bool is_news = has_ttl(key, head) && !changed->contains(key) && is_listed_in_time(head) &&
+                         !told_->has_passed(key, head);
     if (!is_news) continue;
     tell(key, head);
     may_list_at_ += pause_for_each;

@@ -30,7 +30,7 @@ inline constexpr std::size_t sweep_rows_per_turn = 512;
 inline constexpr std::size_t sweeps_max = 8 * 1024;
 // The roots of nodes differ until both have removed the elements of a deleted key. If that takes
 // longer than this, a node sends no roots meanwhile: a repair would list all these elements.
-inline constexpr auto sweep_patience = 500ms;
+inline constexpr auto sweep_timeout = 500ms;
 
 // ---- clock ------------------------------------------------------------------------------------
 // How far a peer's clock may be ahead of ours. Hosts with NTP stay within tens of milliseconds.
@@ -73,7 +73,7 @@ inline constexpr std::size_t conflict_winner_bytes_max = 16 * 1024;
 inline constexpr std::size_t pending_bytes_max = 16 * 1024 * 1024;
 inline constexpr std::size_t unsynced_bytes_max = 8 * 1024 * 1024;  // Writers pause above this.
 // A sync that takes longer than this makes writers pause.
-inline constexpr auto sync_patience = 1s;
+inline constexpr auto sync_timeout = 1s;
 // Writes of one turn are in memory several times until the store has them. Above this size further
 // writes wait for the next turn.
 inline constexpr std::size_t turn_bytes_max = 2 * 1024 * 1024;
@@ -82,7 +82,7 @@ inline constexpr std::size_t turn_bytes_max = 2 * 1024 * 1024;
 inline constexpr std::size_t next_batch_bytes_max = 128 * 1024;
 // Taking a batch is a matter of milliseconds. After this time something is wrong, for instance a
 // full disk, and writers pause.
-inline constexpr auto write_patience = 20ms;
+inline constexpr auto write_timeout = 20ms;
 // Changes of a written batch that the index takes over in one turn: two milliseconds.
 inline constexpr std::size_t index_changes_per_turn = 1'000;
 // Records of one batch from a peer that are merged in one turn: one or two milliseconds, for which

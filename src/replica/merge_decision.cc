@@ -17,7 +17,7 @@ bool holds(core::Writes siblings, const core::Stamp& stamp) {
 bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core::Record& loser,
                  bool is_unseen) {
   const auto& [stamp, value_hash, tombstone, expiry_ms, amended] = loser.head;
-  if (core::is_reserved(stamp.origin)) return false;  // It has only a life time.
+  if (core::is_reserved(stamp.origin)) return false;  // It has only a TTL.
   const auto& stability = facts.stability;
   const bool is_covered = stability.membership_history().covers(stamp.origin, stamp.hlc);
   // The mark of a context covers only what nodes wrote while they were members.

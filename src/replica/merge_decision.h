@@ -19,7 +19,7 @@ struct MergeFacts {
   // Whether the horizon has taken such a record of this key out of the tree.
   std::function<bool(const core::RecordHead&)> has_passed;
   bool has_written_stored;      // This process has issued the stamp of the stored record.
-  std::uint64_t now_ms;         // For life times.
+  std::uint64_t now_ms;         // For TTLs.
   bool is_stored_dead = false;  // It is an element that its root has ended.
 };
 

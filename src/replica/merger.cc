@@ -262,7 +262,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
 bool Merger::take_share(Work& work, ports::KeyedRecord incoming) {
   auto& [key, record] = incoming;
   // A share that has ended is part of a delete, which a full disk takes, too.
-  const core::RecordHead change{.tombstone = record.head.is_expired(replica_.life_time().ms())};
+  const core::RecordHead change{.tombstone = record.head.is_expired(replica_.expiry_now().ms())};
   if (!replica_.has_room_for(change, record.value.size())) {
     ++work.merged.refused;
     return false;
@@ -293,7 +293,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored
        .stability = replica_.stability,
        .has_passed = [&](const auto& head) { return replica_.index.has_passed(key, head); },
        .has_written_stored = replica_.has_written(stored.record.head.stamp),
-       .now_ms = replica_.life_time().ms(),
+       .now_ms = replica_.expiry_now().ms(),
        .is_stored_dead = is_stored_dead});
   const auto& winner = wins ? record : stored.record;
   const auto& loser = wins ? stored.record : record;
@@ -312,7 +312,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored
     keep_context(key, stored.record);
   }
   if (journals_loser) {
-    ports::Conflict conflict{key, loser, winner, replica_.life_time(), loser.value.size()};
+    ports::Conflict conflict{key, loser, winner, replica_.expiry_now(), loser.value.size()};
     if (!is_found) conflict.loser.is_bare = true;
     if ((wins ? record.value.size() : stored.value_bytes()) > limits::conflict_winner_bytes_max) {
       conflict.winner.value = {};
@@ -328,9 +328,9 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored
   if (keeps_loser) keep_as_sibling(key, loser);
   remove_replaced(record, places);
   if (stored.presence == ports::Presence::corrupt) replica_.note_corrupt(key, stored.record.head);
-  // Under a life_max, what had replaced an expired value may have aged before that value does.
+  // Under a max_ttl, what had replaced an expired value may have aged before that value does.
   const bool may_have_aged =
-      replica_.life_limits.of(key) && !record.head.is_live(replica_.life_time().ms());
+      replica_.max_ttl_job.of(key) && !record.head.is_live(replica_.expiry_now().ms());
   const bool is_gain = !may_have_aged && was_lost(work, record.head, stored);
   const auto taken_before = work.merged.taken;
   merge_in(work, key, std::move(record));
@@ -425,7 +425,7 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
                           stored.record.head.stamp == head.stamp;
   const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
   if (record.is_bare && (!amends_ours || is_share)) return false;
-  if (!replica_.life_limits.admits(incoming.key, head)) return false;
+  if (!replica_.max_ttl_job.admits(incoming.key, head)) return false;
   if (stored.presence == ports::Presence::corrupt) {
     // Any member may bring back the very version that is unreadable here. If no member has it any
     // more, a newer one takes its place. That was not deleted: the delete would be here.

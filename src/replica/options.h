@@ -63,7 +63,7 @@ struct Persisted {
   core::Stamp shared_since{};
   Directory directory{};
   bool needs_sweeps = false;
-  core::BySpace life_max_seconds{};  // See Meta::life_max.
+  core::BySpace max_ttl_seconds{};  // See Meta::max_ttl.
 
   // Call it for each entry of the directory, when `horizon` is set.
   void note_entry(core::BytesView key, core::BytesView value) {

@@ -85,11 +85,11 @@ std::optional<core::Instant> Outbox::next_deadline() const {
 
 bool Outbox::is_congested(core::Instant now) const {
   return unsynced_bytes() > limits::unsynced_bytes_max ||
-         (unsynced_since_ && now - *unsynced_since_ > sync_delay_ + limits::sync_patience);
+         (unsynced_since_ && now - *unsynced_since_ > sync_delay_ + limits::sync_timeout);
 }
 
 bool Outbox::is_stalled(core::Instant now) const {
-  return is_writing() && now - writing_since_ > limits::write_patience;
+  return is_writing() && now - writing_since_ > limits::write_timeout;
 }
 
 void Outbox::release(std::deque<Waiting>& queue, std::uint64_t reached) {

@@ -545,7 +545,7 @@ void RecordTable::count(core::BytesView key, const core::RecordHead& head, bool 
     tombstones_ += one;
     tombstone_bytes_ += one * (key.size() + stamp_bytes);
   }
-  if (types::has_life_time(space, head)) expiring_[space] += one;
+  if (types::has_ttl(space, head)) expiring_[space] += one;
   if (index_.has_passed(key, head)) {
     passed_ += one;
   } else if (added) {

@@ -20,16 +20,16 @@ enum class Refusal : std::uint8_t {
   rules,              // The node violates a specification that says so: see policy/.
   too_large,          // The values that the call reads are larger than one call may hold.
   too_many_elements,  // The call reads or changes more elements than one call may.
-  strings_only,       // The call writes an element in a database with a life_max.
+  strings_only,       // The call writes an element in a database with a max_ttl.
   overloaded,         // Too many calls are waiting.
   not_running,        // The node is stopping.
 };
 
-enum class Life : std::uint8_t { starting, serving, renewing, stopping };
+enum class Lifecycle : std::uint8_t { starting, serving, renewing, stopping };
 
 // All that can keep a node from accepting changes.
 struct Hindrances {
-  Life life = Life::serving;
+  Lifecycle lifecycle = Lifecycle::serving;
   bool is_clock_behind = false;  // See Refusal::clock_behind, and so on.
   bool is_clock_off = false;
   bool is_disk_full = false;
@@ -45,9 +45,9 @@ struct Change {
 // None: the change is accepted, now or after a moment (Replica::must_pause). Nothing else decides
 // this.
 constexpr std::optional<Refusal> refusal_of(const Change& change, const Hindrances& hindrances) {
-  if (hindrances.life == Life::stopping) return Refusal::not_running;
-  if (hindrances.life == Life::renewing) return Refusal::new_id;
-  if (hindrances.life == Life::starting) return Refusal::no_roster;
+  if (hindrances.lifecycle == Lifecycle::stopping) return Refusal::not_running;
+  if (hindrances.lifecycle == Lifecycle::renewing) return Refusal::new_id;
+  if (hindrances.lifecycle == Lifecycle::starting) return Refusal::no_roster;
   if (hindrances.is_clock_behind) return Refusal::clock_behind;
   if (hindrances.is_clock_off) return Refusal::clock_off;
   if (hindrances.is_disk_full) {

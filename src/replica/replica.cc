@@ -30,7 +30,7 @@ Replica::Replica(const Options& options_, const Persisted& persisted, const port
       transaction{*this},
       range_loader{*this},
       sweeper{*this, persisted.needs_sweeps},
-      life_limits{*this, persisted.life_max_seconds},
+      max_ttl_job{*this, persisted.max_ttl_seconds},
       clock_{{options.clock_ahead_ms_max, limits::clock_lease_ms}, persisted.clock_lease},
       on_written_here_{std::move(seams.on_written_here)},
       on_changed_{std::move(seams.on_changed)},
@@ -52,7 +52,7 @@ void Replica::set_now(core::Now now) {
   now_ = now;
   common_ = common_clock_.read(now);
   clock_.read(common_);
-  if (!open_since_ms_) open_since_ms_ = life_time().ms();
+  if (!open_since_ms_) open_since_ms_ = expiry_now().ms();
   if (!started_at_) started_at_ = hlc();
 }
 
@@ -69,14 +69,16 @@ bool Replica::observe(core::Hlc theirs) {
 
 void Replica::begin_serving() {
   has_begun_ = true;
-  if (life_ == Life::starting) life_ = Life::serving;
+  if (lifecycle_ == Lifecycle::starting) lifecycle_ = Lifecycle::serving;
 }
 
-bool Replica::begin_renewing() { return std::exchange(life_, Life::renewing) != Life::renewing; }
+bool Replica::begin_renewing() {
+  return std::exchange(lifecycle_, Lifecycle::renewing) != Lifecycle::renewing;
+}
 
 void Replica::begin_stopping(Outbox::Continuation done) {
   // A node that takes a new id restarts anyway.
-  if (!is_renewing()) life_ = Life::stopping;
+  if (!is_renewing()) lifecycle_ = Lifecycle::stopping;
   leaf_saver_.finish(std::move(done));
 }
 
@@ -89,10 +91,10 @@ Requests Replica::end_turn() {
   }
   limit_cache();
   range_loader.end_turn();
-  in_flight_since_ms_ = std::exchange(open_since_ms_, std::nullopt).value_or(life_time().ms());
+  in_flight_since_ms_ = std::exchange(open_since_ms_, std::nullopt).value_or(expiry_now().ms());
   expiry_watch_.end_turn(in_flight_since_ms_);
   purger_.end_turn();
-  life_limits.end_turn();
+  max_ttl_job.end_turn();
   loader_.update();
   loader_.end_turn();
   leaf_saver_.end_turn();
@@ -171,7 +173,7 @@ void Replica::settle_written() {
   for (auto& change : answer.records) {
     stability.on_stored(change.after.head.made());
     if (core::space_of(change.key) == core::documents) {
-      life_limits.on_document(change.key, change.after.head);
+      max_ttl_job.on_document(change.key, change.after.head);
     }
     if (expiry_watch_.is_on()) {
       expiry_watch_.on_changed(change.key, change.before, change.after.head, in_flight_since_ms_);
@@ -197,7 +199,7 @@ std::optional<core::Instant> Replica::next_deadline() const {
   for (const auto& one :
        {outbox.next_deadline(), purger_.next_deadline(), expiry_watch_.next_deadline(),
         merger_.next_deadline(), sweeper.next_deadline(), range_loader.next_deadline(),
-        life_limits.next_deadline()}) {
+        max_ttl_job.next_deadline()}) {
     core::take_earlier(first, one);
   }
   return first;
@@ -299,7 +301,7 @@ void Replica::read(std::vector<core::Bytes> keys, decltype(FetchRecords::done) d
 }
 
 std::optional<Refusal> Replica::refusal(const Change& change) const {
-  return refusal_of(change, {.life = life_,
+  return refusal_of(change, {.lifecycle = lifecycle_,
                              .is_clock_behind = clock_.must_refuse_writes(common_),
                              .is_clock_off = clock_off_by_ms_.has_value(),
                              .is_disk_full = disk.is_full(),
@@ -469,9 +471,9 @@ core::Context Replica::context_of(const RecordTable::Pin& pin,
   return context;
 }
 
-// The key got its life time on a node that was behind, so the root is as old as what that node held
+// The key got its TTL on a node that was behind, so the root is as old as what that node held
 // then. Now a current member has shown that there is no delete which that root had not seen.
-void Replica::keep_life_time(const core::Bytes& key, core::RecordHead root) {
+void Replica::keep_ttl(const core::Bytes& key, core::RecordHead root) {
   root.stamp = types::stamp_without_floor(stability.horizon());
   root.amended = *issue_above(root.amended.hlc);
   store_own(records.pin_of(key), {root}, false);
@@ -485,9 +487,9 @@ void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head
   if (stored.presence != ports::Presence::found || stored.record.head != head) return;
   // Without its value the record cannot go to the rescue list; a later session asks again.
   if (stored.bytes_left_out > 0) return;
-  // A share holds the increments up to its amendment. Some roots have nothing but their life time.
-  const bool is_life_time = core::is_reserved(head.stamp.origin) && head.expiry_ms != 0;
-  const auto& written = core::is_share(key) || is_life_time ? head.made() : head.stamp;
+  // A share holds the increments up to its amendment. Some roots have nothing but their TTL.
+  const bool is_ttl = core::is_reserved(head.stamp.origin) && head.expiry_ms != 0;
+  const auto& written = core::is_share(key) || is_ttl ? head.made() : head.stamp;
   const auto covers = [this](const core::Stamp& stamp) {
     return stability.membership_history().covers(stamp.origin, stamp.hlc);
   };
@@ -499,14 +501,14 @@ void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head
       stability::is_unheard(written, shared_since_.origin, stability.acknowledged());
   const auto fate = stability::fate_of(fence, head.stamp.hlc, is_covered && !is_unheard);
   if (fate == stability::Fate::stays) return;
-  const bool is_new_life_time = head.stamp.origin == core::origin_without_floor &&
-                                head.stamp.hlc <= horizon && head.made().hlc > horizon;
-  if (is_new_life_time && !refusal({.needs_room = false}) && can_be_overwritten(head)) {
-    return keep_life_time(key, head);
+  const bool is_new_ttl = head.stamp.origin == core::origin_without_floor &&
+                          head.stamp.hlc <= horizon && head.made().hlc > horizon;
+  if (is_new_ttl && !refusal({.needs_room = false}) && can_be_overwritten(head)) {
+    return keep_ttl(key, head);
   }
   auto record = stored.record;
   if (!records.remove(key, head)) return;
-  if (core::space_of(key) == core::documents) life_limits.on_document_removed();
+  if (core::space_of(key) == core::documents) max_ttl_job.on_document_removed();
   if (core::space_of(key) != core::siblings) doubt(core::key_for_users(key));
   if (fate != stability::Fate::rescued) return;
   // The rescue list has one record for each key, so a sibling goes into the journal.
@@ -515,7 +517,7 @@ void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head
     records.journal({core::Bytes{core::key_for_users(key)},
                      std::move(record),
                      {head, {}, true},
-                     life_time(),
+                     expiry_now(),
                      bytes});
     return;
   }

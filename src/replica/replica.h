@@ -27,8 +27,8 @@
 #include "replica/disk_watch.h"
 #include "replica/expiry_watch.h"
 #include "replica/leaf_saver.h"
-#include "replica/life_limits.h"
 #include "replica/loader.h"
+#include "replica/max_ttl_job.h"
 #include "replica/merger.h"
 #include "replica/options.h"
 #include "replica/origins_seen.h"
@@ -82,8 +82,8 @@ class Replica {
   std::uint64_t ahead_of_wall_ms() { return hlc().ms() - core::hlc_of(now_.wall).ms(); }
   // How far our readings are ahead of the wall clock because the common clock is; 0: it is not.
   std::uint64_t lead_ms() { return common_ > now_.wall ? ahead_of_wall_ms() : 0; }
-  // The time that life times are compared with, and that people read. It follows the wall clock.
-  core::Hlc life_time() { return {hlc().value - core::Hlc::from_ms(lead_ms()).value}; }
+  // The time that TTLs are compared with, and that people read. It follows the wall clock.
+  core::Hlc expiry_now() { return {hlc().value - core::Hlc::from_ms(lead_ms()).value}; }
   // How far the common clock is behind what it would read if the wall clock had not been set back.
   std::int64_t set_back_by_ms() const { return common_clock_.undisturbed(now_).ms - common_.ms; }
   // Moves the common clock. Backwards is possible, too, but never below the wall clock.
@@ -96,10 +96,10 @@ class Replica {
   void on_time();
   std::optional<core::Instant> next_deadline() const;
 
-  Life life() const { return life_; }
+  Lifecycle lifecycle() const { return lifecycle_; }
   // This node has had a roster in force, or is stopping or renewing.
   bool has_begun() const { return has_begun_; }
-  bool is_renewing() const { return life_ == Life::renewing; }
+  bool is_renewing() const { return lifecycle_ == Lifecycle::renewing; }
   void begin_serving();
   // False, and nothing happens, when this node is renewing already.
   bool begin_renewing();
@@ -292,14 +292,14 @@ class Replica {
   Transaction transaction;
   RangeLoader range_loader;
   Sweeper sweeper;
-  LifeLimits life_limits;
+  MaxTtlJob max_ttl_job;
 
  private:
   void settle_written();
   // `beside`: further writes that the record replaces.
   core::Context context_of(const RecordTable::Pin& pin, std::span<const core::Record* const> seen,
                            const core::Context& beside);
-  void keep_life_time(const core::Bytes& key, core::RecordHead root);
+  void keep_ttl(const core::Bytes& key, core::RecordHead root);
   // All members have held the writes of `origin` up to here for a while, so the contexts of our own
   // writes leave them out.
   core::Hlc context_bound(core::NodeId origin) const;
@@ -317,7 +317,7 @@ class Replica {
   decltype(Seams::on_changed) on_changed_;
   PendingReads pending_reads_;
   core::Now now_;
-  Life life_ = Life::starting;
+  Lifecycle lifecycle_ = Lifecycle::starting;
   bool has_begun_ = false;
   std::optional<std::uint64_t> clock_off_by_ms_;  // None: the clock is right.
   bool is_clock_unjudged_ = false;

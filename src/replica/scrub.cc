@@ -34,7 +34,7 @@ void Scrub::cancel() {
 }
 
 void Scrub::end_turn() {
-  if (!replica_.is_loaded() || replica_.life() == Life::stopping) return;
+  if (!replica_.is_loaded() || replica_.lifecycle() == Lifecycle::stopping) return;
   const bool is_of_directory = order_ && core::is_derived(order_->range.begin);
   if (is_of_directory && !order_->directory_check) begin_directory_check();
   if (!job_) {

@@ -106,7 +106,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   }
   const auto& entry = collection.entry();
   const bool is_late = entry.dead.highest() <= replica_.stability.horizon() ||
-                       replica_.present().instant - job.since > limits::sweep_patience;
+                       replica_.present().instant - job.since > limits::sweep_timeout;
   set_overdue(job, entry.is_removing && is_late);
   if (!entry.is_removing) job.since = replica_.present().instant;
   auto waiting =

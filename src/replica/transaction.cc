@@ -39,7 +39,7 @@ void Transaction::begin(Role role) {
   STARLING_ASSERT(!is_open_);
   is_open_ = true;
   role_ = role;
-  now_ms_ = replica_.life_time().ms();
+  now_ms_ = replica_.expiry_now().ms();
   has_read_unwritten_ = false;
   rows_used_ = listed_ = 0;
   rows_to_clear_ = limits::cleared_at_once_max;
@@ -310,15 +310,15 @@ core::Stamp Transaction::stamp_above(core::Hlc floor) {
   return stamp.value_or(core::Stamp{floor, replica_.options.id});
 }
 
-void Transaction::keep_life_max(core::BytesView key, core::RecordHead& head) {
-  const auto life = replica_.life_limits.of(key);
-  if (!life) return;
+void Transaction::keep_max_ttl(core::BytesView key, core::RecordHead& head) {
+  const auto ttl = replica_.max_ttl_job.of(key);
+  if (!ttl) return;
   if (core::is_element(key)) {
     // A sweep may still end elements from before the limit.
     if (role_ != Role::upkeep || head.is_live(now_ms_)) refuse(Refusal::strings_only);
   } else if (!head.tombstone) {
-    // Stamps may be ahead of the clock that life times follow.
-    head.expiry_ms = life->expiry_for(std::min(head.stamp.hlc.ms(), now_ms_), head.expiry_ms);
+    // Stamps may be ahead of the clock that TTLs follow.
+    head.expiry_ms = ttl->expiry_for(std::min(head.stamp.hlc.ms(), now_ms_), head.expiry_ms);
   }
 }
 
@@ -331,7 +331,7 @@ const core::Record* Transaction::change(Slot& slot, How how, core::Record&& afte
   slot.how = how;
   slot.after.presence = presence;
   slot.after.record = std::move(after);
-  if (is_own(how)) keep_life_max(key, slot.after.record.head);
+  if (is_own(how)) keep_max_ttl(key, slot.after.record.head);
   bytes_ -= std::exchange(slot.bytes, key.size() + slot.after.record.value.size());
   bytes_ += slot.bytes;
   if (core::is_element(key) || how == How::derived) {
@@ -388,7 +388,7 @@ bool Transaction::set_written_expiry(core::BytesView key, std::uint64_t expiry_m
   auto* const slot = find(key);
   if (slot == nullptr || slot->how != How::written) return false;
   slot->after.record.head.expiry_ms = expiry_ms;
-  keep_life_max(key, slot->after.record.head);
+  keep_max_ttl(key, slot->after.record.head);
   return true;
 }
 

@@ -106,7 +106,7 @@ class Transaction {
   // Stamps the record above `floor` and above what it replaces, siblings included. Its context may
   // name further writes that it replaces. Returns it; null: records are lacking.
   const core::Record* write(core::BytesView key, core::Record&& record, core::Hlc floor = {});
-  // Changes the life time of the record, which is there. Returns as write() does.
+  // Changes the TTL of the record, which is there. Returns as write() does.
   const core::Record* amend(core::BytesView key, std::uint64_t expiry_ms, core::Hlc floor = {});
   // Stores a record whose newest stamp is from stamp_above(), as it is.
   void write_stamped(core::BytesView key, core::Record record);
@@ -146,8 +146,8 @@ class Transaction {
   Slot* find(core::BytesView key);
   Slot* pin(core::BytesView key, ports::Want want, Known known = Known::nothing);
   const Slots& slots_by_key();
-  // In a database with a life_max: shortens the life time of a string, and refuses an element.
-  void keep_life_max(core::BytesView key, core::RecordHead& head);
+  // In a database with a max_ttl: shortens the TTL of a string, and refuses an element.
+  void keep_max_ttl(core::BytesView key, core::RecordHead& head);
   const core::Record* change(Slot& slot, How how, core::Record&& after,
                              ports::Presence presence = ports::Presence::found);
   RangeCache::Run* run_at(const Span& rest, core::Direction direction, bool needs_rows);

@@ -21,9 +21,9 @@ inline constexpr auto conflicts_kept_for = std::chrono::days{7};
 
 // ---- messages of applications -------------------------------------------------------------------
 // While a subscriber has left more than this unread, all others wait for it. It is disconnected if
-// that lasts longer than its patience.
+// that lasts longer than its timeout.
 inline constexpr std::size_t publications_unread_max = 1024 * 1024;
-inline constexpr auto publications_unread_patience = 250ms;
+inline constexpr auto publications_unread_timeout = 250ms;
 // Messages that wait for all subscribers. Above the first limit publishers wait, and messages of
 // peers are dropped. The second one leaves room for what cannot wait: the events of a turn.
 inline constexpr std::size_t publications_queued_soft = 1024 * 1024;
@@ -66,7 +66,7 @@ inline constexpr std::size_t client_free_bytes = 16 * 1024;
 inline constexpr int reservation_sending_seconds = 2;
 inline constexpr int reservation_waiting_seconds = 3;
 // A write pauses for seconds under load. A client that has closed its sending side gets this time.
-inline constexpr auto half_closed_patience = 10s;
+inline constexpr auto half_closed_timeout = 10s;
 // Memory for each watched key, besides its bytes.
 inline constexpr std::size_t watched_key_bytes = 128;
 // Above this limit of unsent replies, no further command of that client is read. What one command
@@ -74,11 +74,11 @@ inline constexpr std::size_t watched_key_bytes = 128;
 inline constexpr std::size_t output_soft_bytes = 256 * 1024;
 // A client that must send the password, and does not, is disconnected after this time. Otherwise
 // strangers could take the places of all clients.
-inline constexpr auto proof_patience = 10s;
+inline constexpr auto proof_timeout = 10s;
 // Places for clients of the unix socket beyond `max_clients`, so that an operator can always look.
 inline constexpr std::size_t operators_max = 8;
 // A client that reads nothing for this long is disconnected.
-inline constexpr auto output_patience = 60s;
+inline constexpr auto output_timeout = 60s;
 // The same while others wait for the memory that it holds. A client that is only busy takes
 // something meanwhile.
 inline constexpr auto silence_when_short_max = 3s;

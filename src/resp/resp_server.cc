@@ -22,7 +22,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto farewell_patience = 5s;
+constexpr auto farewell_timeout = 5s;
 // Refused clients that are still being sent the error. Further ones are closed without it.
 constexpr std::size_t refusals_max = 64;
 constexpr auto tick = 1s;
@@ -76,7 +76,7 @@ struct RespServer::Inside {
   net::AtTurnEnd at_turn_end;
   net::Wakeup next_turn;
   net::Timer timer;
-  net::Timer reading;  // The patience with `readers`.
+  net::Timer reading;  // The timeout with `readers`.
 
   Inside(net::EventLoop& on, RespSettings settings, World world)
       : loop{on},
@@ -136,7 +136,7 @@ struct RespServer::Inside {
                    .on_closed = [this, key](const std::string&) { refusals.erase(key); }});
     Reply reply{Protocol::resp2};
     reply.error(texts::too_many_clients);
-    if (stream->write(reply.take())) stream->finish(farewell_patience);
+    if (stream->write(reply.take())) stream->finish(farewell_timeout);
     refusals.emplace(key, std::move(stream));
   }
 
@@ -207,7 +207,7 @@ struct RespServer::Inside {
         return;  // Broken; on_closed follows.
       }
       if (connection.is_finished() && !std::exchange(client.is_finishing, true)) {
-        return client.stream->finish(farewell_patience);
+        return client.stream->finish(farewell_timeout);
       }
     }
     connection.set_undelivered(client.queued_bytes());
@@ -357,11 +357,11 @@ struct RespServer::Inside {
       if (client == nullptr) return true;
       client->connection.set_undelivered(client->queued_bytes());
       if (!client->connection.holds_up_messages()) return true;
-      if (now - reader.second < limits::publications_unread_patience) return false;
+      if (now - reader.second < limits::publications_unread_timeout) return false;
       close(*client, "messages");
       return true;
     });
-    if (!readers.empty()) reading.arm(now + limits::publications_unread_patience);
+    if (!readers.empty()) reading.arm(now + limits::publications_unread_timeout);
     return !readers.empty();
   }
 
@@ -383,7 +383,7 @@ struct RespServer::Inside {
       if (!is_same) client->blocked_at = now;
       const bool is_stuck = blocked_by != 0 && is_same &&
                             (client->connection.may_block_for_long() ||
-                             now - client->blocked_at > limits::half_closed_patience);
+                             now - client->blocked_at > limits::half_closed_timeout);
       if (is_stuck && client->stream->stream().has_peer_closed()) {
         left.push_back(id);
         continue;
@@ -395,14 +395,14 @@ struct RespServer::Inside {
       const bool has_moved = taken != std::exchange(client->bytes_taken, taken);
       if (client->stream->is_ready() && (queued == 0 || has_moved)) client->moved_at = now;
       const bool is_greeting = !client->stream->is_ready();
-      const auto patience =
-          is_greeting ? core::limits::link_handshake_patience : limits::output_patience;
+      const auto timeout =
+          is_greeting ? core::limits::link_handshake_timeout : limits::output_timeout;
       const auto& session = client->connection.session();
       const bool is_unproven =
-          !session.is_authenticated && now - session.unproven_since > limits::proof_patience;
+          !session.is_authenticated && now - session.unproven_since > limits::proof_timeout;
       const bool is_stalled =
-          client->connection.awaits_argument() && now - session.active_at > limits::proof_patience;
-      if (now - client->moved_at > patience || is_unproven || is_stalled) {
+          client->connection.awaits_argument() && now - session.active_at > limits::proof_timeout;
+      if (now - client->moved_at > timeout || is_unproven || is_stalled) {
         stuck.push_back(client.get());
       }
     }

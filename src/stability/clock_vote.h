@@ -55,7 +55,7 @@ ClockVerdict vote(const OwnClock& ours, std::span<const HeardClock> members,
                   std::int64_t tolerance_ms);
 
 // The stamps of most members agree with ours, but their wall clocks do not: by how much ours is
-// off. Life times follow the wall clock, so this matters.
+// off. TTLs follow the wall clock, so this matters.
 std::optional<std::int64_t> wall_off_by(std::span<const HeardClock> members,
                                         std::int64_t tolerance_ms);
 

@@ -6,13 +6,13 @@
 
 namespace starling::stability::limits {
 
-// A database with a life_max keeps dead records this much longer than that. Clocks may differ by
+// A database with a max_ttl keeps dead records this much longer than that. Clocks may differ by
 // twice clock_ahead_ms_default. It is no setting, because all members must purge at the same cut.
-inline constexpr std::uint64_t life_margin_seconds = 1;
-// Such records leave in steps of about life_max. Like a step of the horizon, each one ends open
+inline constexpr std::uint64_t max_ttl_margin_seconds = 1;
+// Such records leave in steps of about max_ttl. Like a step of the horizon, each one ends open
 // sessions and stops roots for two cuts. So steps must leave time for a repair, and be short.
-inline constexpr std::uint64_t life_step_seconds_min = 8;
-inline constexpr std::uint64_t life_step_seconds_max = 64;
+inline constexpr std::uint64_t max_ttl_step_seconds_min = 8;
+inline constexpr std::uint64_t max_ttl_step_seconds_max = 64;
 
 // The step of the horizon grows by its own length for each so many members. The sets of members
 // that a step needs then cost a node the same at every size.

@@ -10,7 +10,7 @@
 //   behind  → behind    does not move                      moves
 //
 // The stamp of a record decides, not that of its amendment: an amended record is as old as its
-// value. But where that very value is held, its new life time is always taken. And where the bytes
+// value. But where that very value is held, its new TTL is always taken. And where the bytes
 // of a record are unreadable, that very version or a newer one is taken from any member.
 
 #include <algorithm>
@@ -88,7 +88,7 @@ constexpr core::Hlc purge_bound(core::Hlc horizon, core::Hlc completeness) {
   return horizon < completeness ? horizon : completeness;
 }
 
-// The reading up to which the horizon may move. Life times follow the wall clock, which may be
+// The reading up to which the horizon may move. TTLs follow the wall clock, which may be
 // behind the common clock of the stamps (core/common_clock.h). A record that has not expired must
 // not be passed: a node that joins later would never get it.
 constexpr core::Hlc passable(core::Hlc reached, core::Hlc wall, bool has_expiring) {

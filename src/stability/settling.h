@@ -1,7 +1,7 @@
 #pragma once
 // Holds the horizon back until it is settled. When all members hold everything up to some reading,
 // each of them may still have written something a moment earlier without knowing of it: it may have
-// prolonged a life time that has ended, or added to a counter that was reset. These writes must
+// prolonged a TTL that has ended, or added to a counter that was reset. These writes must
 // meet the records that they concern. So the horizon moves to that reading only when all members
 // also hold everything up to the moment at which this node learned of it.
 //

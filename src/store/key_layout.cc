@@ -111,7 +111,7 @@ core::BytesView name_of(ports::Meta meta) {
       return "invitation";
     case ports::Meta::places_met:
       return "places_met";
-    case ports::Meta::life_max:
+    case ports::Meta::max_ttl:
       return "life_max";
     case ports::Meta::host_expected:
       return "host_expected";

@@ -96,7 +96,7 @@ void PurgeCounter::add(core::PurgePoint entry, const std::optional<core::RecordH
     count_.tombstone_key_bytes += entry.key.size();
   }
   const auto space = core::space_of(entry.key);
-  if (!head || types::has_life_time(space, *head)) ++count_.expiring[space];
+  if (!head || types::has_ttl(space, *head)) ++count_.expiring[space];
   if (entry.hlc > horizon_) {
     if (!count_.next) count_.next = entry.hlc;
     return;

@@ -105,7 +105,7 @@ struct RocksStore::Inside {
   bool is_short = false;                  // RocksDB does not compact by itself: see mind_room.
   bool has_values_without_stamp = false;  // Of a former format, when the store was opened.
   std::uint64_t file_bytes = 0;           // See file_bytes_on().
-  const core::Duration resume_patience;
+  const core::Duration resume_timeout;
   std::atomic<std::chrono::steady_clock::time_point> resumes_since{};  // Zero: it does not.
   // Null if a test has given its own files.
   const std::unique_ptr<rocksdb::Env> env_of_reads =
@@ -121,7 +121,7 @@ struct RocksStore::Inside {
       : path{options.path},
         env{options.env != nullptr ? options.env : rocksdb::Env::Default()},
         memory{divide(options.memory_bytes, ballast.measure().total_bytes)},
-        resume_patience{options.resume_patience} {}
+        resume_timeout{options.resume_timeout} {}
   ~Inside() {
     for (auto* family : families) db->DestroyColumnFamilyHandle(family);
     if (db) db->Close();
@@ -464,7 +464,7 @@ bool Inside::is_stuck(const DiskUse& use) const {
   const bool has_room = use.total_bytes == 0 || use.free_bytes >= needed;
   const auto since = resumes_since.load();
   return has_room && since != std::chrono::steady_clock::time_point{} &&
-         std::chrono::steady_clock::now() - since > resume_patience;
+         std::chrono::steady_clock::now() - since > resume_timeout;
 }
 
 // Flushes write as much as the memtables hold, and the log takes as much again until then. No

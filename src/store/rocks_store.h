@@ -34,7 +34,7 @@ struct RocksOptions {
   rocksdb::Env* env = nullptr;  // For tests that simulate a failing disk. Outlives the store.
   std::size_t files_max = core::limits::store_files_max;
   // How long RocksDB may need to go on once the disk has space again. See DiskUse::is_stuck.
-  core::Duration resume_patience = std::chrono::seconds{10};
+  core::Duration resume_timeout = std::chrono::seconds{10};
 };
 
 // How RocksOptions::memory_bytes is divided.

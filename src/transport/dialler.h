@@ -26,7 +26,7 @@ namespace starling::transport {
 struct DialOptions {
   pacing::BackoffOptions retry{limits::link_retry_least, limits::link_retry_most};
   core::Duration spacing = limits::link_try_spacing;  // Between the starts of two tries.
-  core::Duration patience = core::limits::link_handshake_patience;
+  core::Duration timeout = core::limits::link_handshake_timeout;
   net::StreamLimits limits{.queue_bytes_max = limits::connection_queue_bytes_max,
                            .segment_bytes_max = limits::segment_bytes_max};
   net::SocketAddress from{};  // The local host to connect from; any: the system's choice.

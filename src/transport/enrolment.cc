@@ -9,9 +9,9 @@ namespace starling::transport {
 namespace {
 
 // For one address. The member signs the voucher meanwhile.
-constexpr core::Duration answer_patience = std::chrono::seconds{10};
+constexpr core::Duration answer_timeout = std::chrono::seconds{10};
 // An operator waits until one of several addresses answers.
-constexpr core::Duration connect_patience = std::chrono::seconds{3};
+constexpr core::Duration connect_timeout = std::chrono::seconds{3};
 
 }
 
@@ -25,7 +25,7 @@ Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::T
       self_{std::move(self)},
       prng_{prng},
       callback_{std::move(callback)},
-      patience_{loop, [this] { on_unreachable("no answer in time"); }},
+      timeout_{loop, [this] { on_unreachable("no answer in time"); }},
       report_{loop, [this] {
                 auto callback_now = std::move(callback_);
                 callback_now(*std::exchange(outcome_, std::nullopt));
@@ -40,11 +40,11 @@ void Enrolment::try_address() {
   has_greeted_ = false;
   reader_ = FrameReader{core::limits::welcome_bytes_max};
   dialler_ = std::make_unique<Dialler>(
-      loop_, address, DialOptions{.patience = connect_patience}, prng_.fork(address),
+      loop_, address, DialOptions{.timeout = connect_timeout}, prng_.fork(address),
       DialHandlers{
           [this](std::unique_ptr<net::ByteStream> stream) { on_connected(std::move(stream)); },
           [this](const std::string& why) { on_unreachable(why); }});
-  patience_.arm(loop_.now().instant + answer_patience);
+  timeout_.arm(loop_.now().instant + answer_timeout);
   dialler_->try_soon();
 }
 
@@ -108,7 +108,7 @@ void Enrolment::on_unreachable(const std::string& why) {
 void Enrolment::end(Outcome outcome) {
   if (outcome_) return;
   outcome_ = std::move(outcome);
-  patience_.disarm();
+  timeout_.disarm();
   dialler_->rest();
   if (stream_) stream_->close();
   report_.arm(loop_.now().instant);

@@ -61,7 +61,7 @@ class Enrolment {
   FrameReader reader_{core::limits::welcome_bytes_max};
   std::unique_ptr<Dialler> dialler_;
   std::unique_ptr<identity::SecureStream> stream_;
-  net::Timer patience_;
+  net::Timer timeout_;
   std::optional<Outcome> outcome_;
   net::Timer report_;  // Reports in a later turn, so that the callback may destroy this.
 };

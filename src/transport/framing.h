@@ -14,7 +14,7 @@ namespace starling::transport {
 inline constexpr std::size_t frame_header_bytes = 4;
 
 enum class FrameKind : unsigned char {
-  whole = 0,  // A message of the handshake, or a sign of life.
+  whole = 0,  // A message of the handshake, or a keepalive.
   // The following belong to links that are up: see link_buffer.h.
   part = 1,      // Of a message; more parts follow.
   end = 2,       // The last part of a message.

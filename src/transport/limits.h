@@ -36,7 +36,7 @@ inline constexpr auto link_ping_interval = 5s;  // Sent on an idle link.
 inline constexpr auto link_dial_silence = 25s;
 // A link that is down keeps its place for so long: the next connection continues it, and nothing is
 // sent twice. Vehicles and ships have contacts of seconds with minutes between them.
-inline constexpr auto link_resume_patience = 5min;
+inline constexpr auto link_resume_timeout = 5min;
 // Large messages are sent in parts, so that small ones can pass between them. On a slow link a part
 // takes an eighth of a second, but it has at least the second size.
 inline constexpr std::size_t link_part_bytes_max = 16 * 1024;

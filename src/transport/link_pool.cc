@@ -236,12 +236,12 @@ struct LinkPool::Inside final : LinkOwner {
   // close its own one.
   bool has_crossed(const PeerLink& link) const {
     return link.side() == PeerLink::Side::dialled && terms.self.node < link.peer().node &&
-           loop.now().instant < link.began_at() + terms.times.handshake_patience;
+           loop.now().instant < link.began_at() + terms.times.handshake_timeout;
   }
 
   bool may_take_longer(const PeerLink& link) override {
     if (link.side() == PeerLink::Side::dialled) return true;
-    const auto since = loop.now().instant - terms.times.handshake_patience;
+    const auto since = loop.now().instant - terms.times.handshake_timeout;
     const auto slow = std::ranges::count_if(greeting, [&](const auto& other) {
       return other->side() == PeerLink::Side::accepted && other->began_at() < since;
     });
@@ -463,7 +463,7 @@ struct LinkPool::Inside final : LinkOwner {
     const bool is_open = link->state() == PeerLink::State::up;
     asleep[peer] = {std::move(link), loop.now().instant};
     if (asleep.size() == 1) {
-      const auto pause = std::min(asleep_looked_at, terms.times.resume_patience);
+      const auto pause = std::min(asleep_looked_at, terms.times.resume_timeout);
       end_asleep.arm(loop.now().instant + pause);
     }
     if (!is_open) dial_beside(peer);
@@ -512,7 +512,7 @@ struct LinkPool::Inside final : LinkOwner {
       const auto* const buffer = asleep.at(peer).link->buffer();
       const auto more = buffer == nullptr ? 0 : buffer->memory(counted);
       const bool has_room = bytes + more <= asleep_bytes_max && kept < core::limits::links_max;
-      const auto at = since + terms.times.resume_patience;
+      const auto at = since + terms.times.resume_timeout;
       if (now >= at || (kept > 0 && !has_room)) {
         late.push_back(peer);
       } else {

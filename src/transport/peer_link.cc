@@ -168,8 +168,8 @@ bool PeerLink::is_stuck_on_sign() {
   if (pause < sign_pause_max) signs_lasted_ += pause;
   // Two repetitions, each with an answer.
   const auto round_trip = stream().round_trip().value_or(core::Duration{});
-  const auto patience = 2 * (repetition_pause + 2 * std::min(round_trip, round_trip_most));
-  return !net::is_repetition_prompt() || signs_lasted_ >= patience;
+  const auto timeout = 2 * (repetition_pause + 2 * std::min(round_trip, round_trip_most));
+  return !net::is_repetition_prompt() || signs_lasted_ >= timeout;
 }
 
 void PeerLink::on_bytes(core::BytesView bytes) {
@@ -247,7 +247,7 @@ core::Result<void> PeerLink::on_frame(core::BytesView payload) {
   switch (reader_.kind()) {
     case FrameKind::whole:
       if (!payload.empty()) return core::fail(core::Errc::unexpected, "a second hello");
-      // Our own sign of life, a little early: the same packet acknowledges theirs.
+      // Our own keepalive, a little early: the same packet acknowledges theirs.
       if (now >= sent_at_ + terms_.times.ping_interval / 2) confirm_frames();
       return {};
     case FrameKind::received: {
@@ -282,7 +282,7 @@ void PeerLink::note_moved() {
   owner_.on_moved(*this);
 }
 
-// Also a sign of life.
+// Also a keepalive.
 void PeerLink::confirm_frames() {
   if (state_ != State::up) return;
   confirmed_at_ = sent_at_ = loop_.now().instant;
@@ -458,13 +458,13 @@ void PeerLink::refuse(LinkRefusal reason) {
   last.refusal = reason;
   write(wire::encode_hello(last, terms_.cluster));
   state_ = State::refusing;
-  stream_.finish(terms_.times.handshake_patience);
+  stream_.finish(terms_.times.handshake_timeout);
 }
 
 void PeerLink::answer(const wire::Welcome& welcome) {
   if (state_ != State::refusing) return;
   write(wire::encode_welcome(welcome));
-  stream_.finish(terms_.times.handshake_patience);
+  stream_.finish(terms_.times.handshake_timeout);
 }
 
 void PeerLink::become_up() {
@@ -492,7 +492,7 @@ void PeerLink::on_time() {
     return fail("handshake timed out");
   }
   if (now >= silent_at()) {
-    // The kernel repeats our last signs of life by itself.
+    // The kernel repeats our last keepalives by itself.
     if (std::exchange(is_silent_, true)) has_told_silence_ = true;
     owner_.on_silent(*this);
     if (state_ != State::up) return;
@@ -511,7 +511,7 @@ core::Instant PeerLink::silent_at() const {
 
 void PeerLink::arm() {
   const auto& times = terms_.times;
-  if (state_ != State::up) return timer_.arm(began_at_ + times.handshake_patience);
+  if (state_ != State::up) return timer_.arm(began_at_ + times.handshake_timeout);
   if (!is_silent_) return timer_.arm(std::min(silent_at(), sent_at_ + times.ping_interval));
   has_told_silence_ ? timer_.disarm() : timer_.arm(silent_at());
 }

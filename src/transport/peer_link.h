@@ -46,12 +46,12 @@
 namespace starling::transport {
 
 struct LinkTimes {
-  core::Duration handshake_patience = core::limits::link_handshake_patience;
+  core::Duration handshake_timeout = core::limits::link_handshake_timeout;
   core::Duration handshake_longest = limits::link_handshake_longest;
   core::Duration ping_interval = limits::link_ping_interval;
   core::Duration silence_max = core::limits::link_silence_max;
   core::Duration dial_silence = limits::link_dial_silence;
-  core::Duration resume_patience = limits::link_resume_patience;
+  core::Duration resume_timeout = limits::link_resume_timeout;
 };
 
 // Shared by all links of one pool; outlives them.
@@ -77,7 +77,7 @@ class LinkOwner {
   virtual void on_member(const PeerLink& link) = 0;
   // There can be no link. `is_by_peer`: the peer, a member, has refused this node.
   virtual void on_refused(const PeerLink& link, node::LinkRefusal reason, bool is_by_peer) = 0;
-  // The handshake has taken handshake_patience. May it go on for a while? Short contacts end before
+  // The handshake has taken handshake_timeout. May it go on for a while? Short contacts end before
   // it does, and the kernel continues it in the next one.
   virtual bool may_take_longer(const PeerLink& link) = 0;
   // The peer is no member and shows an invitation. Its owner replies with answer().

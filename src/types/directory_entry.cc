@@ -130,7 +130,7 @@ void DirectoryEntry::follow(const std::optional<core::RecordHead>& root, std::ui
   root_expiry_ms = root ? root->expiry_ms : 0;
   root_made = root_expiry_ms != 0 ? root->made().hlc : core::Hlc{};
   if (root && root_expiry_ms == 0 && root->stamp.origin == core::origin_of_expiry) {
-    // The old expiry still ends shares. A life time that had ended at once has the same floors.
+    // The old expiry still ends shares. A TTL that had ended at once has the same floors.
     root_expiry_ms = 1;
     root_made = {root->stamp.hlc.value - 1};
   }

@@ -15,7 +15,7 @@ namespace starling::types {
 
 struct DirectoryEntry {
   struct OfType {
-    std::uint64_t count = 0;  // Fields whose own life time is over count until they are reaped.
+    std::uint64_t count = 0;  // Fields whose own TTL is over count until they are reaped.
     core::Stamp newest{};     // No counted element was written or incremented later.
   };
 
@@ -25,7 +25,7 @@ struct DirectoryEntry {
   Floors counted_above{};
   core::Stamp newest_element{};  // Upper bounds for the stamps of counted elements and shares.
   core::Hlc newest_share{};
-  std::uint64_t expiring = 0;        // Counted fields with a life time of their own.
+  std::uint64_t expiring = 0;        // Counted fields with a TTL of their own.
   std::uint64_t last_expiry_ms = 0;  // An upper bound for these.
   core::Context writers{};           // The newest element of each of the last writers.
   core::Hlc removed_at{};            // When an element was removed last.
@@ -72,7 +72,7 @@ struct DirectoryEntry {
   bool may_need_sweep(core::Hlc horizon) const;
   // The type for SCAN, which has no root at hand. None: the root alone decides.
   Type type_at(std::uint64_t now_ms) const;
-  // The life time of the root as it was last seen, as the head of a root without a floor.
+  // The TTL of the root as it was last seen, as the head of a root without a floor.
   core::RecordHead remembered_root() const;
 
   // Follows the root: none if the key has none. May begin a new count or a removal.

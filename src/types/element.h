@@ -65,7 +65,7 @@ struct Row {
 
 // Adds up the record of an element and its shares. It refers to the bytes of the rows.
 struct Reading {
-  // Some part is above the floors, even if its own life time is over.
+  // Some part is above the floors, even if its own TTL is over.
   bool is_counted = false;
   bool is_live = false;
   bool has_dead = false;        // Some part is at or below the floors.

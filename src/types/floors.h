@@ -34,7 +34,7 @@ inline Floors higher(const Floors& a, const Floors& b) {
   return {std::max(a.elements, b.elements), std::max(a.shares, b.shares)};
 }
 
-// What reads as dead at this time. Another host may have prolonged the life time, so these floors
+// What reads as dead at this time. Another host may have prolonged the TTL, so these floors
 // can fall again.
 Floors floors_at(const core::RecordHead& root, std::uint64_t now_ms);
 
@@ -42,7 +42,7 @@ Floors floors_at(const core::RecordHead& root, std::uint64_t now_ms);
 // horizon has passed the root. Until then a SET may replace the root, and must find the share.
 Floors final_floors(const core::RecordHead& root, core::Hlc horizon);
 
-// The stamp of the root that a change of the life time amends. If it is not that of `root`, the new
+// The stamp of the root that a change of the TTL amends. If it is not that of `root`, the new
 // root is a tombstone. `held`: the node holds everything up to there, and the horizon has passed
 // it.
 core::Stamp stamp_to_amend(const std::optional<core::RecordHead>& root, std::uint64_t now_ms,

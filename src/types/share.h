@@ -44,7 +44,7 @@ struct Share {
 };
 
 // The record has an expiry that depends on the wall clock. That of a share without gain does not.
-inline bool has_life_time(core::Space space, const core::RecordHead& head) {
+inline bool has_ttl(core::Space space, const core::RecordHead& head) {
   return head.expiry_ms > (space == core::elements ? Share::taken_expiry_ms : 0);
 }
 

@@ -30,7 +30,7 @@ core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core:
 core::Bytes encode_frame(const node::Frame& frame, core::ClusterId cluster);
 core::Result<node::Frame> decode_frame(core::BytesView bytes, core::ClusterId cluster);
 // The same, but a short frame is packed, because two thirds of it are zeros. Links carry many of
-// them: heartbeats, acknowledgements, signs of life. `version`: the one that both ends have in
+// them: heartbeats, acknowledgements, keepalives. `version`: the one that both ends have in
 // common.
 core::Bytes encode_link_frame(const node::Frame& frame, core::ClusterId cluster,
                               std::uint16_t version = Versions{}.newest());

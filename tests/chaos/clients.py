@@ -16,7 +16,7 @@ from resp import Connection, ReplyError  # noqa: E402
 
 from history import NEVER, Operation, index_of, value_of  # noqa: E402
 
-PATIENCE = 5.0  # Seconds to wait for a reply.
+TIMEOUT = 5.0  # Seconds to wait for a reply.
 STYLES = ("fast", "durable", "shared")
 READ_AT_ONCE = 200  # Keys of one MGET.
 
@@ -142,7 +142,7 @@ class Client(threading.Thread):
         after an error reply or if nothing was sent, or unknown without a reply."""
         try:
             if self.connection is None:
-                self.connection = Connection(self.endpoint, PATIENCE)
+                self.connection = Connection(self.endpoint, TIMEOUT)
                 if self.style == "durable":
                     self.connection.command("STARLING", "ACK", "durable")
         except (OSError, ReplyError) as error:

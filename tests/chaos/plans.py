@@ -46,7 +46,7 @@ class Plan:
     disk_mib: int | None = None
     walk: bool = False
     warm: float = 3.0  # Seconds of load before the first fault; after 40 the horizon has moved.
-    patience: float = 0.0  # Seconds added to the time limit of convergence.
+    extra_time: float = 0.0  # Seconds added to the time limit of convergence.
     large: float = 0.02  # Share of values of 4 KiB or more.
     settings: tuple = ()
 
@@ -65,7 +65,7 @@ SHORT = (
 
 PLANS = (
     Plan("short", "most kinds of faults in about four minutes; part of tools/dev test", SHORT, (1, 15, 21, 22, 25, 27, 28, 39, 55),
-         patience=4.0),  # The machine runs other tests at the same time.
+         extra_time=4.0),  # The machine runs other tests at the same time.
     # ---- network
     Plan("halves", "two halves without contact; both write and delete", (step(HALVES, seconds=30),), (25,)),
     Plan("one-way", "one node can receive but not send, then send but not receive",

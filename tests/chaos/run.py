@@ -134,7 +134,7 @@ class Run:
         self._for(step.seconds)
         extra = self.nemesis.end()
         all_over = any(fault.kind in ("wipe", "corrupt_sst") for fault in step.faults)
-        healed = self.recorder.event("healed", fault=str(step), extra=extra + self.plan.patience,
+        healed = self.recorder.event("healed", fault=str(step), extra=extra + self.plan.extra_time,
                                      backlog=self.recorder.keys_written(0.0 if all_over else began))
         covered = math.ceil(self.recorder.history.began_unix + healed.at)
         if self._until(lambda: self.watcher.equal_cut(self.recorder.history.nodes) >= covered, CONVERGED_MAX + extra):

@@ -11,7 +11,7 @@ from history import Sample
 from resp import Connection, ReplyError
 
 PERIOD = 0.4  # Seconds; short enough to see each cut, one a second, at least once.
-PATIENCE = 1.5  # Seconds for an answer.
+TIMEOUT = 1.5  # Seconds for an answer.
 CUTS_KEPT = 64
 
 
@@ -68,7 +68,7 @@ class Watcher:
         while not self._stopping.wait(max(0.0, due - time.monotonic())):
             planned, due = due, max(due + PERIOD, time.monotonic())
             try:
-                connection = connection or Connection(endpoint, PATIENCE)
+                connection = connection or Connection(endpoint, TIMEOUT)
                 status = json.loads(connection.command("STARLING", "STATUS"))
             except (OSError, ReplyError, ValueError):
                 if connection:

@@ -202,12 +202,11 @@ TEST_CASE_TEMPLATE("facts about the node are stored", Home, MemoryHome, RocksHom
   Home home;
   CHECK(*home.store().read_meta(Meta::origin) == std::nullopt);
   ports::Batch batch;
-  for (const auto meta :
-       {Meta::origin, Meta::incarnation, Meta::clock_lease, Meta::roster, Meta::horizon,
-        Meta::completeness, Meta::frozen, Meta::former_origin, Meta::shared_since,
-        Meta::shared_origin, Meta::acknowledged, Meta::rejoin_addresses, Meta::introducers,
-        Meta::voucher, Meta::key, Meta::invitation, Meta::places_met, Meta::life_max,
-        Meta::host_expected}) {
+  for (const auto meta : {Meta::origin, Meta::incarnation, Meta::clock_lease, Meta::roster,
+                          Meta::horizon, Meta::completeness, Meta::frozen, Meta::former_origin,
+                          Meta::shared_since, Meta::shared_origin, Meta::acknowledged,
+                          Meta::rejoin_addresses, Meta::introducers, Meta::voucher, Meta::key,
+                          Meta::invitation, Meta::places_met, Meta::max_ttl, Meta::host_expected}) {
     batch.meta.emplace_back(meta, "fact " + std::to_string(static_cast<int>(meta)));
   }
   batch.records.push_back(make_change("beside them", make_value(1, "in one batch")));

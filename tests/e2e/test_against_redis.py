@@ -134,13 +134,13 @@ class Servers:
         return "\n".join([*before, f"differs: {shown(words)}", f"  node:  {shown(ours)}", f"  redis: {shown(theirs)}"])
 
     def expire_now(self, dice):
-        """Lets a key and some fields reach the end of their life time."""
+        """Lets a key and some fields reach the end of their TTL."""
         key, hash_key = f"few:{dice.choice(TYPES)}:0", dice.choice(("few:hash:1", "few:hash:2"))
         fields = dice.sample(FEW_NAMES, 5)
         self.compare([("PEXPIRE", key, 20), ("HPEXPIRE", hash_key, 20, "FIELDS", len(fields), *fields)])
         questions = [("EXISTS", key), *(("HEXISTS", hash_key, field) for field in fields)]
         for client in self.clients[2]:
-            wait_until(lambda: (b":", b"1") not in client.pipeline(questions), 10, "the end of the life times", 0.01)
+            wait_until(lambda: (b":", b"1") not in client.pipeline(questions), 10, "the end of the TTLs", 0.01)
 
     def compare_contents(self):
         """Of the database that is selected, by scans in small steps."""

@@ -1,4 +1,4 @@
-"""Two nodes change one key before they have heard of each other. A change of life time takes back no write or delete, and
+"""Two nodes change one key before they have heard of each other. A change of TTL takes back no write or delete, and
 costs its peers few bytes, whatever the size of the value. A write that lost is in the conflict journal and can be restored.
 """
 import json
@@ -25,7 +25,7 @@ def both(cluster, key):
 
 
 def change_beside_touches(cluster, is_cut, rounds=100):
-    """Node b writes or deletes; up to 40 ms later node a, which may not know, changes the life time."""
+    """Node b writes or deletes; up to 40 ms later node a, which may not know, changes the TTL."""
     a, b = cluster.nodes[:2]
     near, far = a.connect(), b.connect()
     prefix = "cut" if is_cut else "linked"
@@ -61,7 +61,7 @@ def renew_a_large_session(cluster, renewals=50):
     connection = reader.connect()
     for number in range(renewals):
         connection.command("EXPIRE", "session", str(700 + number))
-        equal(connection.command("WAIT", "2", "5000"), 2, "peers that hold the new life time")
+        equal(connection.command("WAIT", "2", "5000"), 2, "peers that hold the new TTL")
     idle = idle_rate * (time.monotonic() - began)
     each = (sent() - before - idle) / renewals / (len(cluster.nodes) - 1)
     print(f"      a renewed session of 20 kB costs each peer {each:.0f} bytes")
@@ -119,7 +119,7 @@ def main():
         wait_until(lambda: cluster.nodes[0].connect().command("WAIT", "0", "0") == 2, 10, "two peers")
         with checks.case("a write that lost unseen is in the journal, and can be restored"):
             journal_and_restore(cluster)
-        with checks.case("a change of life time takes back no write or delete of a linked node"):
+        with checks.case("a change of TTL takes back no write or delete of a linked node"):
             change_beside_touches(cluster, is_cut=False)
         with checks.case("nor of a node that cannot be reached"):
             change_beside_touches(cluster, is_cut=True)

@@ -126,7 +126,7 @@ def main(folder):
             c.redis("EXPIRE", "min:1", "600")  # Changes both writes, and settles nothing.
             cluster.wait_equal()
             equal(read_by_all(cluster, "min:1"), b"1.9.3")
-            equal([int(node.redis("TTL", "min:1")) > 500 for node in cluster.nodes], [True] * 3, "the new life time")
+            equal([int(node.redis("TTL", "min:1")) > 500 for node in cluster.nodes], [True] * 3, "the new TTL")
             c.redis("GETSET", "min:1", "2")
             cluster.wait_equal()
             equal(read_by_all(cluster, "price:1"), b"150")

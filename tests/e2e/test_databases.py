@@ -44,7 +44,7 @@ def separate(cluster):
                 equal(client(node, database).get("same"), f"in {database}")
                 equal(len(list(client(node, database).scan_iter(count=3))), 1 + database)
         equal(client(b).info("keyspace")["db15"]["keys"], 16)
-    with checks.case("MOVE takes value and life time along, and reaches the other node"):
+    with checks.case("MOVE takes value and TTL along, and reaches the other node"):
         client(a).set("session", "value", ex=600)
         equal((client(a).move("session", 2), client(a).move("same", 2)), (True, False))
         wait_until(lambda: client(b, 2).get("session") == "value", 10, "the moved key is on the other node")

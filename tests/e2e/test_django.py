@@ -8,7 +8,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 from checks import Checks, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 
-PATIENCE = 30
+TIMEOUT = 30
 
 
 def cache(checks, here, there):
@@ -20,13 +20,13 @@ def cache(checks, here, there):
         from django.core.cache import caches
         ours, theirs = caches["default"], caches["there"]
         ours.set_many({f"page:{i}": {"number": i} for i in range(20)}, timeout=60)
-        wait_until(lambda: theirs.get("page:19") == {"number": 19}, PATIENCE, "the value on the other host")
+        wait_until(lambda: theirs.get("page:19") == {"number": 19}, TIMEOUT, "the value on the other host")
         assert 0 < theirs.ttl("page:19") <= 60
         assert ours.add("page:20", 1) and not ours.add("page:20", 2)
         with ours.lock("page", timeout=5):
             assert not ours.lock("page", timeout=5).acquire(blocking=False)
         equal(ours.delete_pattern("page:*"), 21)
-        wait_until(lambda: theirs.get("page:19") is None, PATIENCE, "the delete on the other host")
+        wait_until(lambda: theirs.get("page:19") is None, TIMEOUT, "the delete on the other host")
 
 
 def main():

@@ -59,7 +59,7 @@ def clear(node):
 def transfer(old, new, folder):
     """Every kind of key, from the old cluster into the new one."""
     file = folder / "keys.resp"
-    with checks.case("binary keys and values, 1 MiB values and life times arrive unchanged"):
+    with checks.case("binary keys and values, 1 MiB values and TTLs arrive unchanged"):
         soon = int(time.time() * 1000) + 3_600_123
         with old.connect() as connection:
             for words in ((b"binary:\x00\r\n\xff", bytes(range(256)) * 4), ("empty", ""),
@@ -107,7 +107,7 @@ def transfer(old, new, folder):
 def collections(old, new, folder):
     file = folder / "typed.resp"
     soon = int(time.time() * 1000) + 3_600_123
-    with checks.case("hashes, sets, sorted sets and counters arrive with the life times of keys and fields"):
+    with checks.case("hashes, sets, sorted sets and counters arrive with the TTLs of keys and fields"):
         clear(old)
         clear(new)
         with old.connect() as connection:
@@ -246,7 +246,7 @@ def busy(old, new, folder):
         moving = {key: item for key, item in found.items() if key not in still}
         assert sum(key.startswith(b"busy:") for key in moving) == 200, sorted(moving)
         wrong = [key for key, (value, expiry) in moving.items() if value.startswith(b"expires") != (expiry > 0)]
-        equal(wrong, [], "keys with the life time of another value")
+        equal(wrong, [], "keys with the TTL of another value")
 
 
 @contextlib.contextmanager

@@ -20,7 +20,7 @@ from checks import Checks, contains, equal  # noqa: E402
 from cluster import wait_until  # noqa: E402
 from network_hosts import BEHIND_NAT, NETWORK, Site  # noqa: E402
 
-PATIENCE = 60
+TIMEOUT = 60
 Packet = collections.namedtuple("Packet", "at source destination is_tcp is_syn is_fragment size payload")
 checks = Checks()
 
@@ -53,7 +53,7 @@ def close_all_but_the_documented(host):
 def travels(writer, reader, size=10):
     key, value = f"from:{writer.name}", os.urandom(size)
     writer.redis("SET", key, value)
-    wait_until(lambda: reader.redis("GET", key) == value, PATIENCE, f"a value of {writer.name} on {reader.name}", 0.1)
+    wait_until(lambda: reader.redis("GET", key) == value, TIMEOUT, f"a value of {writer.name} on {reader.name}", 0.1)
 
 
 def run(site):
@@ -66,7 +66,7 @@ def run(site):
 
     def wait_for_packets(count, what, is_meant):
         begin = len(packets)
-        return wait_until(lambda: len(found := list(filter(is_meant, packets[begin:]))) >= count and found, PATIENCE, what, 0.2)
+        return wait_until(lambda: len(found := list(filter(is_meant, packets[begin:]))) >= count and found, TIMEOUT, what, 0.2)
 
     with checks.case("other hosts reach port 7381, and no other"):
         equal(listening(hub), {("tcp", ":7381"), ("udp", ":7381"), ("tcp", "127.0.0.1:7379"), ("tcp", "127.0.0.1:7380")})
@@ -75,7 +75,7 @@ def run(site):
             close_all_but_the_documented(host)
         near.join(hub)
         travels(hub, near)
-        wait_until(lambda: len(hub.run("ss", "-Htn", "state", "established").stdout.splitlines()) == 1, PATIENCE, "one", 0.2)
+        wait_until(lambda: len(hub.run("ss", "-Htn", "state", "established").stdout.splitlines()) == 1, TIMEOUT, "one", 0.2)
     with checks.case("hosts behind NAT dial a hub, and exchange data through it"):
         for shop in shops:
             shop.join(hub)
@@ -92,13 +92,13 @@ def run(site):
         travels(hub, near, 500_000)
     with checks.case("without UDP the members stay equal, and doctor names the protocol"):
         near.iptables("-A INPUT -i eth0 -p udp -j DROP")
-        wait_until(lambda: "UDP does not pass" in near.cli("doctor").stdout, PATIENCE, "the finding", 1)
+        wait_until(lambda: "UDP does not pass" in near.cli("doctor").stdout, TIMEOUT, "the finding", 1)
         travels(hub, near)
-        near.cli("check", "--all", "--within", f"{PATIENCE}s", check=True)
+        near.cli("check", "--all", "--within", f"{TIMEOUT}s", check=True)
     with checks.case("a member that is away is dialled again and again, and looked for with beacons of 22 bytes"):
         near.process.kill()
         wait_for_packets(4, "dials", lambda one: one.is_syn and one.destination == near.address)
-        equal(wait_until(lambda: {one.payload for one in packets if one.destination == f"{NETWORK}.255"}, PATIENCE,
+        equal(wait_until(lambda: {one.payload for one in packets if one.destination == f"{NETWORK}.255"}, TIMEOUT,
                          "a beacon", 0.2), {22})
     with checks.case("no packet had more than 1,200 bytes, and none was a fragment"):
         equal([one for one in packets if one.size > 1200 or one.is_fragment], [])

@@ -27,7 +27,7 @@ def now_ms():
 
 class Copy:
     """The expected contents of one node: key -> (version, value, expiry or None). A version consists of two numbers: of the
-    batch that wrote the value, and of the one that changed its life time afterwards. The larger version wins."""
+    batch that wrote the value, and of the one that changed its TTL afterwards. The larger version wins."""
 
     def __init__(self, common):
         self.records = dict(common)
@@ -37,7 +37,7 @@ class Copy:
         self.records[key] = ((batch, 0), value, expiry)
         self.touched.add(key)
 
-    def note_life_time(self, key, batch, expiry):
+    def note_ttl(self, key, batch, expiry):
         (written, _), value, _ = self.records[key]
         self.records[key] = ((written, batch), value, expiry)
         self.touched.add(key)
@@ -91,10 +91,10 @@ class Writer:
             return lambda: copy.note(key, batch, value, now_ms())
         if lot < 0.7:
             pipeline.pexpireat(key, later)
-            return lambda: copy.note_life_time(key, batch, later)
+            return lambda: copy.note_ttl(key, batch, later)
         if lot < 0.75:
             pipeline.persist(key)
-            return lambda: copy.note_life_time(key, batch, None)
+            return lambda: copy.note_ttl(key, batch, None)
         pipeline.delete(key)
         return lambda: copy.note(key, batch, None, None)
 

@@ -18,7 +18,7 @@ from checks import Checks, equal  # noqa: E402
 from cluster import PEER_PORT, Cluster, wait_until  # noqa: E402
 
 MEMORY_SLACK = 16 << 20
-PATIENCE = 15  # Seconds after which an idle connection must have been closed.
+TIMEOUT = 15  # Seconds after which an idle connection must have been closed.
 checks = Checks()
 options = argparse.ArgumentParser()
 options.add_argument("--seconds", type=float, default=10)
@@ -67,11 +67,11 @@ def datagram(chance):
 
 
 # ---- who sends it --------------------------------------------------------------------------------
-def is_closed_after(address, data, patience=PATIENCE):
+def is_closed_after(address, data, timeout=TIMEOUT):
     """Sends bytes, then stays silent. Returns whether the node closes the connection."""
     with socket.create_connection(address, 5) as stream, contextlib.suppress(ConnectionError):
         stream.sendall(data)
-        deadline = time.monotonic() + patience
+        deadline = time.monotonic() + timeout
         while (left := deadline - time.monotonic()) > 0:
             if select.select([stream], [], [], left)[0] and not stream.recv(1 << 16):
                 return True
@@ -99,7 +99,7 @@ class Attack(threading.Thread):
 
     def stop(self):
         self.ends.set()
-        self.join(PATIENCE + 10)
+        self.join(TIMEOUT + 10)
         assert not self.is_alive(), f"{self.name} hangs"
 
 
@@ -208,7 +208,7 @@ def besieged(cluster):
             assert node.is_running() and "level=alarm" not in node.log(), node.log_tail()
 
 
-def patience(cluster):
+def timeouts(cluster):
     victim = cluster["edge-a"]
     with checks.case("a silent connection to the peer port is closed"):
         assert is_closed_after((victim.host, PEER_PORT), b"")
@@ -219,5 +219,5 @@ def patience(cluster):
 with tempfile.TemporaryDirectory(prefix="starling-") as folder:
     with Cluster(pathlib.Path(folder, "c"), 3) as cluster:
         besieged(cluster)
-        patience(cluster)
+        timeouts(cluster)
 checks.end()

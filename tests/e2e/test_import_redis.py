@@ -117,7 +117,7 @@ def run(node, port, server, keys, folder):
             server.pipeline(list(map(first_write, numbers)))
         server.command("SADD", "large", *range(3000))
         under_load(node, port, keys)
-    with checks.case("keys of the node are replaced only with --overwrite; one database; life times"):
+    with checks.case("keys of the node are replaced only with --overwrite; one database; TTLs"):
         server.pipeline([("SELECT", 7), ("SET", "both", "theirs", "EX", 1000), ("HSET", "hash", "f", "v", "brief", "v"),
                          ("EXPIRE", "hash", 1000), ("HEXPIRE", "hash", 500, "FIELDS", 1, "brief")])
         with node.connect() as client:

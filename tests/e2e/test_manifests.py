@@ -18,7 +18,7 @@ OLDEST = "1.29"  # The first version with sidecar containers.
 ADDRESS = "127.0.0.9"  # Stands for the address of the Pod or the host.
 ROOT = {"owner"}  # Containers that may run as root.
 NO_TEST = 77  # ctest counts it as skipped.
-PATIENCE = 20  # terminationGracePeriodSeconds
+TIMEOUT = 20  # terminationGracePeriodSeconds
 checks = Checks()
 
 try:
@@ -86,7 +86,7 @@ def probes(container, folder):
                 wait_until(answers, 30, lambda: f"{probe}: {(folder / 'log').read_text()}")
         finally:
             process.terminate()
-            equal(process.wait(PATIENCE), 0, "exit code")
+            equal(process.wait(TIMEOUT), 0, "exit code")
 
 
 objects = {path.name: list(yaml.safe_load_all(path.read_text()))
@@ -96,7 +96,7 @@ for name, parts in objects.items():
     with checks.case(f"{name}: all containers are confined"):
         rights(pod)
     with checks.case(f"{name}: the daemon accepts its settings and answers the probes"):
-        equal(pod["terminationGracePeriodSeconds"], PATIENCE)
+        equal(pod["terminationGracePeriodSeconds"], TIMEOUT)
         node, = (container for container in containers(pod) if container["name"] == "starling")
         with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
             probes(node, pathlib.Path(scratch))

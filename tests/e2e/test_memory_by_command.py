@@ -33,7 +33,7 @@ VALUE = b"x" * (MIB - 16)
 KEYS = [b"k%03d" % number + b"-" * 1000 for number in range(400)]  # Loaded with VALUE.
 REQUESTS_MAX = 800  # Of commands that are small and answer little.
 SMALL_TRANSACTION, LARGE_TRANSACTION = 100, 10_000
-PATIENCE_MS = 20
+WAIT_AIM_MS = 20
 # How many values they answer. Those of seven are nearly the largest reply that is allowed.
 VALUES_ANSWERED = {"get": 1, "getrange": 1, "substr": 1, "getset": 1, "getdel": 1, "getex": 1, "mget": 7, "eval": 7, "eval_ro": 7}
 SELECTION = ("append", "command", "del", "exists", "get", "getset", "mget", "mset", "set", "setrange", "watch", "config|get",
@@ -192,7 +192,7 @@ def main():
             load_elements(client)
         other = OtherClient(node.redis_port)
         time.sleep(2)
-        patience = max(5 * other.stop()[0], PATIENCE_MS)
+        aim = max(5 * other.stop()[0], WAIT_AIM_MS)
         worst = []
         waits = []
         closed = 0
@@ -224,7 +224,7 @@ def main():
         worst.sort(reverse=True)
         waits.sort(reverse=True)
         print("the most memory:", ", ".join(f"{name} {peak / MIB:.0f} MiB" for peak, name in worst[:20]))
-        print(f"the longest waits of another client (99th percentile; the aim is {patience:.0f} ms):",
+        print(f"the longest waits of another client (99th percentile; the aim is {aim:.0f} ms):",
               ", ".join(f"{name} {wait:.1f} ms" for wait, *_, name in waits[:20]))
         for place, transaction in ((1, SMALL_TRANSACTION), (2, LARGE_TRANSACTION)):
             waits.sort(key=lambda one: one[place], reverse=True)

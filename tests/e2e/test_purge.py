@@ -50,7 +50,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--keys", type=int, default=20_000)
     keys = [f"key:{i}" for i in range(parser.parse_args().keys)]
-    patience = 150 + len(keys) / 5000
+    timeout = 150 + len(keys) / 5000
     checks = Checks()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
             Cluster(pathlib.Path(folder, "cluster"), 3) as cluster:
@@ -59,10 +59,10 @@ def main():
 
         with checks.case("with all members up, every tombstone is purged from tree and store"):
             write(a, keys, "first")
-            cluster.wait_equal(timeout=patience)
+            cluster.wait_equal(timeout=timeout)
             equal(delete(b, keys), len(keys), "deleted")
             began = time.monotonic()
-            wait_until(lambda: all(is_purged(node) for node in cluster.nodes), patience, lambda: "purged: " + str(
+            wait_until(lambda: all(is_purged(node) for node in cluster.nodes), timeout, lambda: "purged: " + str(
                 [(node.name, node.status()["tombstones"], node.status()["root"]) for node in cluster.nodes]), 0.5)
             print(f"      {len(keys)} purged within {time.monotonic() - began:.0f} s of the last delete")
             leaves = [node.status()["leaves"] for node in cluster.nodes]
@@ -71,7 +71,7 @@ def main():
 
         with checks.case("while a member is away nothing is purged, and status names the member"):
             write(a, keys, "second")
-            cluster.wait_equal(timeout=patience)
+            cluster.wait_equal(timeout=timeout)
             c.kill()
             equal(delete(a, keys), len(keys), "deleted")
             horizon = a.status()["horizon"]
@@ -84,7 +84,7 @@ def main():
         with checks.case("after the member is forgotten, the tombstones are purged"):
             done = a.cli("forget", "edge-c", "--yes")
             equal(done.returncode, 0, done.stdout + done.stderr)
-            wait_until(lambda: is_purged(a) and is_purged(b), patience, lambda: "purged: " + str(
+            wait_until(lambda: is_purged(a) and is_purged(b), timeout, lambda: "purged: " + str(
                 [(node.name, node.status()["tombstones"]) for node in (a, b)]), 0.5)
 
         with checks.case("the member returns with its old data: no key comes back, and its own writes go to the rescue list"):

@@ -182,7 +182,7 @@ std::optional<Message> Cluster::left_by(const Host& behind, const Host& current)
   if (!may_meet_in_session(behind, current) || offered == no_version) return std::nullopt;
   if (behind.stability.is_current() || !current.stability.is_current()) return std::nullopt;
   const bool is_lacking = is_newer(offered, in_tree(current));
-  // Instead, the current member takes the new life time of a value that it has.
+  // Instead, the current member takes the new TTL of a value that it has.
   if (amends(offered, in_tree(current))) return std::nullopt;
   const auto stamped = head_of(offered).stamp.hlc;
   const auto fence = fence_of(behind, behind.stability.since(), offered);

@@ -250,7 +250,7 @@ inline std::vector<History> histories() {
        {},
        {{ahead_together, 0, hosts_max}, {write, 0}, {sync, 0}}},
       // Host 2 was right all the time, and follows the others.
-      {"a life time that ends between the wall clock and the common clock",
+      {"a TTL that ends between the wall clock and the common clock",
        Guard::unexpired_stays,
        {},
        {{ahead_together, 0, 2}, {write, 1}, {expire, 1}}},

@@ -316,7 +316,7 @@ class State::Turn {
   }
 
   void before_creating() {
-    if (state_.expiry_ms(index_) == 0 || !holds(Rule::creation_ends_life_time)) return;
+    if (state_.expiry_ms(index_) == 0 || !holds(Rule::creation_ends_ttl)) return;
     const auto amended = root()->made().hlc;
     if (host_.removed_at > amended || host_.horizon >= amended) amend(0);
   }

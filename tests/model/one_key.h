@@ -36,7 +36,7 @@ enum class Rule : std::uint8_t {
   set_beyond_horizon,
   shares_join,
   no_late_elements,
-  creation_ends_life_time,
+  creation_ends_ttl,
 };
 
 enum class Act : std::uint8_t {
@@ -45,7 +45,7 @@ enum class Act : std::uint8_t {
   erase,  // DEL or HDEL.
   expire,
   persist,
-  wait,         // Until the shortest life time ends.
+  wait,         // Until the shortest TTL ends.
   hear,         // A rumour.
   give,         // One record, in a session that then breaks.
   repair,       // A whole session.
@@ -57,7 +57,7 @@ enum class Act : std::uint8_t {
 struct Step {
   Act act;
   std::uint8_t host = 0;
-  // The item of a command; for how many waits a life time lasts; the number of a rumour; a place.
+  // The item of a command; for how many waits a TTL lasts; the number of a rumour; a place.
   std::uint8_t what = 0;
   std::uint8_t peer = 0;
 };
@@ -97,7 +97,7 @@ class State {
   bool has_horizon() const { return horizon_ != core::Hlc{}; }
   bool are_equal() const;
   bool has_gained_below_horizon() const { return gains_below_horizon_ > 0; }
-  // Of the life time that is running; 0: none.
+  // Of the TTL that is running; 0: none.
   std::uint64_t expiry_ms(std::size_t host) const;
 
  private:

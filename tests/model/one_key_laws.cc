@@ -28,12 +28,12 @@ class Laws {
     });
   }
 
-  // Law 3: some life time may have ended the write.
+  // Law 3: some TTL may have ended the write.
   bool may_have_expired(std::size_t w) const {
     return any([&](std::size_t e) { return ends(e, w) && !is_cancelled(e); });
   }
 
-  // Law 4: a life time has ended the write, and no host had prolonged it.
+  // Law 4: a TTL has ended the write, and no host had prolonged it.
   bool has_expired(std::size_t w) const {
     return any([&](std::size_t e) {
       const auto is_missed = [&](std::size_t c) {
@@ -81,7 +81,7 @@ class Laws {
            began_ms(w) < at(e).expiry_ms;
   }
 
-  // Another command has taken the place of the life time, and no host has acted on its end.
+  // Another command has taken the place of the TTL, and no host has acted on its end.
   bool is_cancelled(std::size_t e) const {
     return any([&](std::size_t c) {
       const bool is_in_time = at(c).has_root && at(c).at_ms < at(e).expiry_ms;
@@ -93,7 +93,7 @@ class Laws {
   }
 
   // Law 3: EXPIRE never beats a SET or DEL that its node had not seen. But it does if its node had
-  // seen a later one, or a later end of a life time.
+  // seen a later one, or a later end of a TTL.
   bool beats_unseen(std::size_t c, std::size_t e) const {
     const auto is_later = [&](std::size_t o) {
       const bool has_ended = at(c).at_ms < at(o).expiry_ms && at(o).expiry_ms < at(e).at_ms;
@@ -126,7 +126,7 @@ std::string broken_now(const State& state) {
   }
   if (laws.has_created_key_in_sequence() &&
       state.expiry_ms(state.command(state.commands() - 1).step.host) != 0) {
-    return "a new key has a life time";
+    return "a new key has a TTL";
   }
   return {};
 }

@@ -110,12 +110,12 @@ class Search {
     Steps steps;
     if (state.commands() > 0 && !state.has_horizon()) steps.push_back({Act::acknowledge});
     std::size_t hosts_used = 0;  // The others are alike.
-    bool has_life_time = false;
+    bool has_ttl = false;
     for (std::size_t i = 0; i < state.commands(); ++i) {
       hosts_used = std::max<std::size_t>(hosts_used, state.command(i).step.host + 1);
-      has_life_time |= state.command(i).expiry_ms > state.now_ms();
+      has_ttl |= state.command(i).expiry_ms > state.now_ms();
     }
-    if (has_life_time) steps.push_back({Act::wait});
+    if (has_ttl) steps.push_back({Act::wait});
     for (std::uint8_t host = 0; host < hosts; ++host) {
       for (auto step : commands_) {
         step.host = host;
@@ -235,7 +235,7 @@ TEST_CASE("without any one of the rules for one key, a law of types is broken") 
                    horizon_at_0,
                    {{sweep, 2}, {set, 0, field_g}, {expire, 0, 1}, {hear, 2, 3}, {hear, 2, 0}}});
   }
-  SUBCASE("a second life time brings the expired field back") {
+  SUBCASE("a second TTL brings the expired field back") {
     expect_needed(Rule::floor_after_expiry,
                   {{{set, 0, field_f}, {expire, 0, 1}, {wait}, {set, 0, field_g}, {expire, 0, 1}}});
   }
@@ -267,8 +267,8 @@ TEST_CASE("without any one of the rules for one key, a law of types is broken") 
                                            horizon_at_0,
                                            {{move_horizon, 2}, {purge, 2}}});
   }
-  SUBCASE("a key that was emptied and written again has its old life time") {
-    expect_needed(Rule::creation_ends_life_time,
+  SUBCASE("a key that was emptied and written again has its old TTL") {
+    expect_needed(Rule::creation_ends_ttl,
                   {{{set, 0, field_f}, {expire, 0, 1}, {erase, 0, field_f}, {set, 0, field_g}}});
   }
 }

@@ -69,8 +69,8 @@ TEST_CASE("replicas that received the same records hold the same one") {
   CHECK(rc::check("any order gives the same record", convergent));
 }
 
-// Three nodes with one key write, delete, change the life time, and hear of each other or not.
-TEST_CASE("a change of life time takes back no write or delete, seen or not") {
+// Three nodes with one key write, delete, change the TTL, and hear of each other or not.
+TEST_CASE("a change of TTL takes back no write or delete, seen or not") {
   const auto law = [](std::uint64_t seed) {
     Prng prng{seed};
     std::array<Record, 3> nodes;
@@ -100,7 +100,7 @@ TEST_CASE("a change of life time takes back no write or delete, seen or not") {
     const auto amended = newest_amendment.find(end.head.stamp);
     if (amended != newest_amendment.end()) RC_ASSERT(end == amended->second);
   };
-  CHECK(rc::check("the newest write wins, with its newest life time", law));
+  CHECK(rc::check("the newest write wins, with its newest TTL", law));
 }
 
 // Four nodes write one key and hear of each other or not. What each write had seen is kept in full

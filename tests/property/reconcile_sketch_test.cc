@@ -183,7 +183,7 @@ TEST_CASE("the peer waits for a search that takes minutes") {
   for (std::uint64_t i = 0; i < 400; ++i) stores.b.erase(key_of(150 * i));
   Repair repair{stores, {.store_delay_us_max = 4'000'000, .sketch_cells = cells}};
   repair.run();
-  CHECK(repair.pair.a.ended[0].figures.took > 3 * core::limits::session_patience);
+  CHECK(repair.pair.a.ended[0].figures.took > 3 * core::limits::session_timeout);
   CHECK_FALSE(repair.has_walked());
 }
 

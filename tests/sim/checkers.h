@@ -25,7 +25,7 @@ using Rescued = std::map<core::Bytes, Rank>;
 // No acknowledged write is lost, no delete is undone, every record was written by a client, and no
 // refused write took effect. `contents` are those of one host, after all hosts have become equal.
 // Records that the horizon has passed may be missing. `former`: ids that were forgotten. Nobody
-// waits for a life time that such a member has ended unheard.
+// waits for a TTL that such a member has ended unheard.
 Violations check_promises(const History& history, const Contents& contents, core::Hlc horizon,
                           const Rescued& rescued = {}, const std::set<core::NodeId>& former = {});
 // No record is left that the horizon has passed.

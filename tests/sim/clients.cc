@@ -46,7 +46,7 @@ void Clients::act(std::size_t client) {
 }
 
 // From a moment to longer than the run.
-std::uint64_t Clients::some_lifetime_ms() {
+std::uint64_t Clients::some_ttl_ms() {
   if (!prng_.chance(knobs_.expiring_per_100, 100)) return 0;
   const std::uint64_t longest[] = {50, 2'000, 20'000, 3'600'000};
   return 1 + prng_.below(longest[prng_.below(4)]);
@@ -70,7 +70,7 @@ void Clients::set(std::size_t client, std::size_t keys) {
   struct Put {
     core::Bytes key;
     std::uint64_t write;
-    std::uint64_t lifetime_ms;
+    std::uint64_t ttl_ms;
   };
   node::LocalCall call;
   call.is_write = true;
@@ -80,13 +80,13 @@ void Clients::set(std::size_t client, std::size_t keys) {
   for (std::size_t i = 0; i < keys; ++i) {
     auto key = some_key();
     const auto write = history_.begin({.host = record.host, .key = key, .level = call.ack});
-    puts.push_back({key, write, some_lifetime_ms()});
+    puts.push_back({key, write, some_ttl_ms()});
     record.writes.push_back(write);
     call.keys.push_back(std::move(key));
   }
   call.body = [this, puts](node::RecordAccess& transaction) -> core::Bytes {
-    for (const auto& [key, write, lifetime_ms] : puts) {
-      const auto expiry_ms = lifetime_ms == 0 ? 0 : transaction.now_ms() + lifetime_ms;
+    for (const auto& [key, write, ttl_ms] : puts) {
+      const auto expiry_ms = ttl_ms == 0 ? 0 : transaction.now_ms() + ttl_ms;
       transaction.put(key, value_of(write), expiry_ms);
       history_.ran(write);
     }
@@ -101,13 +101,13 @@ void Clients::erase(std::size_t client) {
   });
 }
 
-// Changes the life time: a new one, none, or one that has ended already.
+// Changes the TTL: a new one, none, or one that has ended already.
 void Clients::amend(std::size_t client) {
   const bool has_ended = prng_.chance(1, 10);
-  const auto lifetime_ms = has_ended ? 0 : some_lifetime_ms();
+  const auto ttl_ms = has_ended ? 0 : some_ttl_ms();
   change(client, {.is_amendment = true},
-         [has_ended, lifetime_ms](node::RecordAccess& transaction, const core::Bytes& key) {
-           const auto expiry_ms = lifetime_ms == 0 ? 0 : transaction.now_ms() + lifetime_ms;
+         [has_ended, ttl_ms](node::RecordAccess& transaction, const core::Bytes& key) {
+           const auto expiry_ms = ttl_ms == 0 ? 0 : transaction.now_ms() + ttl_ms;
            return transaction.amend(key, has_ended ? 1 : expiry_ms);
          });
 }

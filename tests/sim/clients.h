@@ -81,7 +81,7 @@ class Clients {
   // For the next call. Keeps its record until the answer.
   node::Asker remember(node::ClientId client, Call record);
   core::Bytes some_key();
-  std::uint64_t some_lifetime_ms();
+  std::uint64_t some_ttl_ms();
   node::Ack some_level();
 
   Timeline& timeline_;

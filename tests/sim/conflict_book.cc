@@ -54,7 +54,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       if (newest != core::Stamp{}) add(newest);
       newest = head.stamp;
     }
-    // A root that has only a life time is no write: the host has still seen the one before it.
+    // A root that has only a TTL is no write: the host has still seen the one before it.
     if (!core::is_reserved(head.stamp.origin)) held_[{key, host}] = head.stamp;
     // A corrupt record may be replaced by an older one.
     if (is_ours || !before || before->stamp >= head.stamp || before->is_expired(soon_ms)) continue;

@@ -7,7 +7,7 @@
 
 #include "core/key.h"
 #include "core/little_endian.h"
-#include "replica/life_limits.h"
+#include "replica/max_ttl_job.h"
 #include "sim/checkers.h"
 #include "transport/limits.h"
 #include "transport/link_pool.h"
@@ -133,8 +133,8 @@ void Fleet::erase(std::size_t host, std::size_t key) {
        [key](node::RecordAccess& records) { records.erase(numbered_key(key)); });
 }
 
-void Fleet::set_life_max(std::size_t host, std::uint64_t seconds) {
-  const auto key = replica::life_max_document(0, seconds);
+void Fleet::set_max_ttl(std::size_t host, std::uint64_t seconds) {
+  const auto key = replica::max_ttl_document(0, seconds);
   call(host, key, [key](node::RecordAccess& records) { records.put(key, {}, 0); });
 }
 
@@ -144,8 +144,8 @@ Fleet::Write* Fleet::write_of(const core::Record& record) {
 }
 
 std::optional<core::Duration> Fleet::run_until(const std::function<bool()>& holds,
-                                               core::Duration patience) {
-  for (const auto began = now(); now() <= began + patience; run_for(250ms)) {
+                                               core::Duration timeout) {
+  for (const auto began = now(); now() <= began + timeout; run_for(250ms)) {
     if (holds()) return now() - began;
   }
   return std::nullopt;

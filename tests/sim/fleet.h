@@ -47,15 +47,15 @@ class Fleet final : private Receiver, private Surroundings {
   void write(std::size_t host, std::size_t key);
   void erase(std::size_t host, std::size_t key);
   // Of the database that these keys are in.
-  void set_life_max(std::size_t host, std::uint64_t seconds);
+  void set_max_ttl(std::size_t host, std::uint64_t seconds);
   // The answers to the event, if it has an asker from asker(), are added to `replies`.
   void deliver(std::size_t host, node::Event event) { hosts_[host]->deliver(std::move(event)); }
   node::Asker asker(std::size_t host) { return hosts_[host]->asker({1}, 0); }
 
   void run_for(core::Duration time) { timeline_.run_until(timeline_.time() + time); }
-  // Returns the time until `holds` was true, at a quarter second; none: not within `patience`.
+  // Returns the time until `holds` was true, at a quarter second; none: not within `timeout`.
   std::optional<core::Duration> run_until(const std::function<bool()>& holds,
-                                          core::Duration patience);
+                                          core::Duration timeout);
 
   // ---- what is seen -----------------------------------------------------------------------------
   core::Instant now() const { return timeline_.time(); }

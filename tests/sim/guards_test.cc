@@ -226,7 +226,7 @@ Plan with_all_ahead(std::uint64_t seed) {
 TEST_CASE("if members that were ahead together set their records aside, a promise is broken") {
   CHECK(found_without(core::Guard::ahead_together, with_all_ahead, 1) != "");
 }
-TEST_CASE("if life times follow the common clock, a promise is broken") {
+TEST_CASE("if TTLs follow the common clock, a promise is broken") {
   CHECK(found_without(core::Guard::unexpired_stays, with_all_ahead, 1) != "");
 }
 

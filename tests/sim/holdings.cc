@@ -150,7 +150,7 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const ports::RecordC
   const auto held = std::min(node.horizon, node.completeness);
   version.ended_for_good =
       higher(newest->second.ended_for_good, types::final_floors(newest->second.head, held));
-  // A node that is behind gives a life time an old stamp, or takes the whole sum of an old share.
+  // A node that is behind gives a TTL an old stamp, or takes the whole sum of an old share.
   // Neither record has a value that could come back.
   const bool has_no_value = core::is_share(change.key)
                                 ? head.expiry_ms == types::Share::taken_expiry_ms

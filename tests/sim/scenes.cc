@@ -63,7 +63,7 @@ class Stage {
     }
   }
 
-  void converge(std::string name, core::Duration patience, std::optional<double> bar = {}) {
+  void converge(std::string name, core::Duration timeout, std::optional<double> bar = {}) {
     report_.course.clear();
     const auto note = [this, began = fleet.now()] {
       const auto equal = fleet.count_equal();
@@ -72,7 +72,7 @@ class Stage {
       }
       return equal == fleet.count(is_any);
     };
-    time(std::move(name), fleet.run_until(note, patience), bar);
+    time(std::move(name), fleet.run_until(note, timeout), bar);
   }
 
   void add_links(std::optional<double> bar = {}) {
@@ -249,13 +249,13 @@ SceneReport deletes(const SceneOptions& options) {
   return stage.end();
 }
 
-// Minutes stand for weeks: only their ratio to the life_max matters.
+// Minutes stand for weeks: only their ratio to the max_ttl matters.
 SceneReport away(const SceneOptions& options) {
   Stage stage{options};
   auto& fleet = stage.fleet;
   stage.begin(options.hosts);
-  constexpr std::uint64_t life_max = 60;
-  fleet.set_life_max(0, life_max);
+  constexpr std::uint64_t max_ttl = 60;
+  fleet.set_max_ttl(0, max_ttl);
   fleet.run_for(3s);
   stage.fill(0, 0, 10);
   fleet.run_for(3s);
@@ -271,7 +271,7 @@ SceneReport away(const SceneOptions& options) {
         kept_for = std::max(kept_for, (as_double(host.wall().ms) - as_double(expiry_ms)) / 1000);
     }
   }
-  stage.add("an expired value is kept for, with a life_max of 60 s", kept_for, "s");
+  stage.add("an expired value is kept for, with a max_ttl of 60 s", kept_for, "s");
   fleet.start(options.hosts - 1);
   stage.converge("roots are equal after the host returns", 2min);
   return stage.end();

@@ -73,7 +73,7 @@ void TypeBook::ran(std::size_t host, std::span<const std::optional<Writes>> read
     entry.read = read[i].value_or(0);
     entry.held = key.stored[host];
     entry.heard_of = entry.held | key.received[host];
-    if (key.roots.contains(host)) note_life_time(host, key, key.roots.at(host));
+    if (key.roots.contains(host)) note_ttl(host, key, key.roots.at(host));
     if (entry.has_run && entry.act == Act::expire) key.expiring_fields.insert(entry.place);
   }
 }
@@ -124,14 +124,14 @@ void TypeBook::on_received(std::size_t host, std::span<const ports::KeyedRecord>
   for (const auto& [place, record] : records) {
     const auto found = keys_.find(core::key_for_users(place));
     if (found == keys_.end()) continue;
-    if (!core::is_element(place)) note_life_time(host, found->second, record.head);
+    if (!core::is_element(place)) note_ttl(host, found->second, record.head);
     for (const auto& entry : found->second.entries) {
       if (is_in(entry, place, record)) found->second.received[host] |= entry.amount;
     }
   }
 }
 
-void TypeBook::note_life_time(std::size_t host, Key& key, const core::RecordHead& root) {
+void TypeBook::note_ttl(std::size_t host, Key& key, const core::RecordHead& root) {
   const auto floors = types::floors_at(root, clocks_[host].ms() + clock_slack_ms);
   key.seen_expired = std::max(key.seen_expired, floors.shares);
 }
@@ -143,7 +143,7 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
   for (const auto& change : changes.records) clock = std::max(clock, change.after.head.made().hlc);
   for (const auto& [place, head] : changes.removals) {
     const auto found = keys_.find(place);
-    if (found != keys_.end()) note_life_time(host, found->second, head);
+    if (found != keys_.end()) note_ttl(host, found->second, head);
   }
   for (const auto& change : changes.records) {
     if (keys_.contains(core::key_for_users(change.key))) on_record(host, batch, change);
@@ -195,8 +195,8 @@ void TypeBook::on_record(std::size_t host, std::uint64_t batch, const ports::Rec
 }
 
 void TypeBook::on_root(std::size_t host, Key& key, const core::RecordHead& root) {
-  if (key.roots.contains(host)) note_life_time(host, key, key.roots.at(host));
-  note_life_time(host, key, root);
+  if (key.roots.contains(host)) note_ttl(host, key, key.roots.at(host));
+  note_ttl(host, key, root);
   key.roots[host] = root;
   if (key.newest_root < root) key.newest_root_on = 0;
   key.newest_root = std::max(key.newest_root, std::optional{root});

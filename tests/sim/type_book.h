@@ -120,7 +120,7 @@ class TypeBook {
     std::map<std::size_t, core::RecordHead> roots;
     std::optional<core::RecordHead> newest_root;
     Hosts newest_root_on{};
-    core::Hlc seen_expired;  // Some host has held a life time that ends everything up to here.
+    core::Hlc seen_expired;  // Some host has held a TTL that ends everything up to here.
     std::set<core::Bytes> expiring_fields;
   };
   class Judge;
@@ -128,7 +128,7 @@ class TypeBook {
   void on_record(std::size_t host, std::uint64_t batch, const ports::RecordChange& change);
   void on_root(std::size_t host, Key& key, const core::RecordHead& root);
   void on_conflict(const ports::Conflict& conflict);
-  void note_life_time(std::size_t host, Key& key, const core::RecordHead& root);
+  void note_ttl(std::size_t host, Key& key, const core::RecordHead& root);
   static std::string text_of(const Entry& write);
   static bool is_in(const Entry& entry, core::BytesView place, const core::Record& record);
 

@@ -79,7 +79,7 @@ void TypedClients::act(std::size_t host) {
   seams_.deliver(host, std::move(call));
 }
 
-// One command, or a transaction that goes on after a DEL or ends with a life time.
+// One command, or a transaction that goes on after a DEL or ends with a TTL.
 void TypedClients::add_orders(std::vector<Order>& orders, std::size_t slot) {
   auto& [generation, writes] = slots_[slot];
   if (writes + 2 > writes_of_key_max) slots_[slot] = {generation + 1, 0};
@@ -95,7 +95,7 @@ void TypedClients::add_orders(std::vector<Order>& orders, std::size_t slot) {
 }
 
 TypedClients::Order TypedClients::some_order(std::size_t slot) {
-  const bool has_life_times = slot % 2 == 1;
+  const bool has_ttls = slot % 2 == 1;
   const bool has_all_types = slot / 2 == typed_kinds.size();
   const auto type = typed_kinds[has_all_types ? prng_.below(typed_kinds.size()) : slot / 2];
   const auto key =
@@ -109,11 +109,11 @@ TypedClients::Order TypedClients::some_order(std::size_t slot) {
                     : core::Bytes{static_cast<char>('a' + number), number == 2 ? '\0' : 'x'};
   }
   const auto dice = prng_.below(100);
-  if (has_life_times && prng_.chance(1, 4)) {
+  if (has_ttls && prng_.chance(1, 4)) {
     const std::uint64_t longest[] = {1, 2'000, 8'000, 20'000, 3'600'000};
-    const auto lifetime_ms = prng_.below(longest[prng_.below(std::size(longest))]);
+    const auto ttl_ms = prng_.below(longest[prng_.below(std::size(longest))]);
     return {{key, Act::expire, type == Type::hash && dice < 25 ? item : Item{}},
-            dice < 85 ? std::optional{lifetime_ms} : std::nullopt};
+            dice < 85 ? std::optional{ttl_ms} : std::nullopt};
   }
   if (dice < 8) return {{key, Act::erase}};
   if (dice < 24 && type != Type::string) return {{key, Act::erase, item}};
@@ -129,7 +129,7 @@ std::optional<Writes> TypedClients::run(std::size_t host, node::RecordAccess& re
   const auto done = [](bool is_done, Writes read) {
     return is_done ? std::optional{read} : std::nullopt;
   };
-  const auto expiry_ms = order.lifetime_ms ? records.now_ms() + *order.lifetime_ms : 0;
+  const auto expiry_ms = order.ttl_ms ? records.now_ms() + *order.ttl_ms : 0;
   const auto text = std::to_string(amount);
   if (type == Type::string && act != Act::add) {
     if (act == Act::expire) return done(records.amend(key, expiry_ms), 0);

@@ -43,14 +43,14 @@ class TypedClients {
   Violations violations() const;
 
  private:
-  // One key is in use for each type and one for all types, each with and without life times.
+  // One key is in use for each type and one for all types, each with and without TTLs.
   struct Slot {
     std::uint64_t generation = 0;
     std::size_t writes = 0;
   };
   struct Order {
     Command command;
-    std::optional<std::uint64_t> lifetime_ms{};  // None: no end.
+    std::optional<std::uint64_t> ttl_ms{};  // None: no end.
   };
 
   void act_later(std::size_t host);

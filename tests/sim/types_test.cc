@@ -86,7 +86,7 @@ TEST_CASE("a removed member must not come back") {
   CHECK(story.judge({Type::set, {{"m", 0}}}) == "order of stamps");
 }
 
-TEST_CASE("a life time must end the older fields, and no others") {
+TEST_CASE("a TTL must end the older fields, and no others") {
   Story story;
   story.run(0, {root, Act::put, field, 1});
   const auto without_floor = types::stamp_without_floor({});

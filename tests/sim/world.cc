@@ -130,7 +130,7 @@ Outcome World::run() {
         plan_.changes_keys && !std::ranges::equal(settled, busy, {}, refused_by, refused_by);
     for (std::size_t i = 0; i < busy.size() && !needs_repair; ++i) {
       // A new key interrupts the links for a moment. A repair may begin then, and end without
-      // moving a record. If its probe was lost, it is open until its patience ends.
+      // moving a record. If its probe was lost, it is open until its timeout ends.
       busy[i].counters.sessions_failed = settled[i].counters.sessions_failed;
       if (plan_.changes_keys) busy[i].sessions_open = 0;
       add(check_no_repair(settled[i], busy[i]));
@@ -480,8 +480,8 @@ void World::make_room() {
   const auto is_any_full = [this] {
     return std::ranges::any_of(statuses(), &node::Status::is_disk_full);
   };
-  const auto patience = timeline_.time() + space_comes_within;
-  while (is_any_full() && timeline_.time() < patience) {
+  const auto timeout = timeline_.time() + space_comes_within;
+  while (is_any_full() && timeline_.time() < timeout) {
     const auto first = home().value_or(0);
     const auto known = contents_of(first);
     for (std::size_t host = 0; host < hosts_.size(); ++host) {
@@ -532,7 +532,7 @@ std::optional<Stored> World::stored_on(std::size_t host) {
   auto everything = hosts_[host]->everything();
   if (!everything.corrupt.empty()) return std::nullopt;
   Stored stored;
-  // Life times follow the clock of the node, which peers and earlier clock steps have moved ahead.
+  // TTLs follow the clock of the node, which peers and earlier clock steps have moved ahead.
   constexpr std::uint64_t lead_ms_max = 10'000;
   auto newest = newest_wall_;
   for (const auto& each : hosts_) newest = std::max(newest, core::hlc_of(each->wall()));

@@ -56,8 +56,8 @@ std::optional<std::string> World::what_differs() {
 bool World::is_large() const { return members_ > node::limits::small_cluster_members_max; }
 
 bool World::is_equal_soon() {
-  const auto patience = timeline_.time() + (is_large() ? round_if_large : equal_again_within);
-  while (!is_equal() && timeline_.time() < patience) timeline_.run_until(timeline_.time() + 300ms);
+  const auto timeout = timeline_.time() + (is_large() ? round_if_large : equal_again_within);
+  while (!is_equal() && timeline_.time() < timeout) timeline_.run_until(timeline_.time() + 300ms);
   return is_equal();
 }
 
@@ -123,7 +123,7 @@ void World::look_at_roots() {
   }
 }
 
-// After clocks were ahead, stamps stay ahead. The horizon follows them, and life times do not.
+// After clocks were ahead, stamps stay ahead. The horizon follows them, and TTLs do not.
 void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
   if (newest_wall_ == core::Hlc{} || purged.made().hlc <= newest_wall_) return;
   const auto is_live_for = [&](const auto& each) {
@@ -136,7 +136,7 @@ void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
 
 void World::check_quiet() {
   // Sessions that were still open may end first. One that lost a frame ends by its timeout.
-  timeline_.run_until(timeline_.time() + core::limits::session_patience + 3s);
+  timeline_.run_until(timeline_.time() + core::limits::session_timeout + 3s);
   const auto before = statuses();
   timeline_.run_until(timeline_.time() + quiet_for);
   const auto after = statuses();
@@ -154,9 +154,9 @@ void World::check_quiet() {
   const auto horizon = purgeable_until();
   const std::chrono::seconds step{plan_.knobs.horizon_step_seconds};
   timeline_.run_until(timeline_.time() + acknowledged_within + step - quiet_for);
-  const auto patience = timeline_.time() + (is_large() ? 2 * (round_if_large + step) : 0s);
+  const auto timeout = timeline_.time() + (is_large() ? 2 * (round_if_large + step) : 0s);
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    while (timeline_.time() < patience && !check_purged(i, contents_of(i), horizon).empty()) {
+    while (timeline_.time() < timeout && !check_purged(i, contents_of(i), horizon).empty()) {
       timeline_.run_until(timeline_.time() + 1s);
     }
   }

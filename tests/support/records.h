@@ -22,7 +22,7 @@ inline core::Record make_tombstone(std::uint64_t ms) {
   return {{{core::Hlc::from_ms(ms), core::NodeId{7}}, 0, true, 0}, {}, false};
 }
 
-// `record` with another life time, amended at `ms`.
+// `record` with another TTL, amended at `ms`.
 inline core::Record make_amended(core::Record record, std::uint64_t ms, std::uint64_t expiry_ms) {
   record.head.amended = {core::Hlc::from_ms(ms), core::NodeId{8}};
   record.head.expiry_ms = expiry_ms;

@@ -71,7 +71,7 @@ def measure(node, keys, lasting, watch=None):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--keys", type=int, default=200_000)
-    parser.add_argument("--lasting", type=int, default=0, help="keys without a life time that are stored beside them")
+    parser.add_argument("--lasting", type=int, default=0, help="keys without a TTL that are stored beside them")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
             Cluster(pathlib.Path(folder, "cluster"), 1) as cluster:

@@ -20,7 +20,7 @@ from loop_disk import LoopDisk  # noqa: E402
 from resp import ReplyError  # noqa: E402
 
 KEPT = 20  # One key of so many stays.
-PATIENCE = 120
+TIMEOUT = 120
 
 
 def in_parts(count, part):
@@ -50,7 +50,7 @@ def measure(folder, options, size, way):
     if why := disk.make():
         sys.exit(f"no disk: {why}")
     try:
-        with Cluster(disk.folder / "c", 1) as cluster, cluster.nodes[0].connect(timeout=PATIENCE) as client:
+        with Cluster(disk.folder / "c", 1) as cluster, cluster.nodes[0].connect(timeout=TIMEOUT) as client:
             expires_at = int((time.time() + options.filling) * 1000) if way == "expired" else 0
             began = time.monotonic()
             count = fill(client, size, expires_at)
@@ -60,7 +60,7 @@ def measure(folder, options, size, way):
             else:
                 delete(client, count)
             since = time.monotonic()
-            wait_until(lambda: client.pipeline([["SET", "new", "1"]]) == ["OK"], PATIENCE, "an accepted write", interval=0.05)
+            wait_until(lambda: client.pipeline([["SET", "new", "1"]]) == ["OK"], TIMEOUT, "an accepted write", interval=0.05)
             took = time.monotonic() - since
             free = shutil.disk_usage(disk.folder).free >> 20
             if options.log:

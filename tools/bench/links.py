@@ -35,7 +35,7 @@ from cluster import Cluster, iptables  # noqa: E402
 VALUE = 1000
 QUEUE_SECONDS = 0.5  # A full queue delays packets by so much, but it has room for some.
 QUEUE_BYTES_LEAST = 6_000
-PATIENCE = 900
+TIMEOUT = 900
 SENT_MAX = 1.2  # Bytes given to the sockets for each missing one.
 CUT_BYTES_MAX = 4000
 TAIL_MS_MAX = 250
@@ -135,7 +135,7 @@ def bring(cluster, link, options, contacts=None, is_restarted=False, **weather):
     link.set(**weather)
     before, began, gains, had = sent(full), time.monotonic(), [], 0
     link.is_open.value = 1
-    while (took := time.monotonic() - began) < PATIENCE:
+    while (took := time.monotonic() - began) < TIMEOUT:
         has = empty.redis("DBSIZE")
         if contacts:
             is_open = took % PERIOD < CONTACT

@@ -108,7 +108,7 @@ function(bounded_model folder)
   file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
   set(promises ${sources})
   list(FILTER promises EXCLUDE REGEX "guards_test\\.cc$")
-  list(FILTER sources EXCLUDE REGEX "(model_test|siblings_test|life_max_test|one_key[a-z_]*)\\.cc$")
+  list(FILTER sources EXCLUDE REGEX "(model_test|siblings_test|max_ttl_test|one_key[a-z_]*)\\.cc$")
   add_executable(starling_model_test ${promises})
   target_link_libraries(starling_model_test PRIVATE
     starling_types starling_merkle starling_stability starling_core starling_testing)

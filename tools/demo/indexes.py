@@ -12,7 +12,7 @@ import subprocess
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 RELEASES = ("bookworm", "trixie")
-PATIENCE = 120  # Seconds for one release, so that the wait is short without a network.
+TIMEOUT = 120  # Seconds for one release, so that the wait is short without a network.
 
 
 @dataclasses.dataclass
@@ -49,7 +49,7 @@ def load(folder):
 
 
 # ---- apt --------------------------------------------------------------------------------------
-def _apt(*words, timeout=PATIENCE):
+def _apt(*words, timeout=TIMEOUT):
     """The output, in bytes."""
     try:
         return subprocess.run(words, capture_output=True, check=True, timeout=timeout,

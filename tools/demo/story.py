@@ -19,7 +19,7 @@ from truth import Difference, Side, conflicts_of, kind_of
 WEST, EAST = ["edge-a", "edge-b", "edge-c"], ["edge-d", "edge-e"]
 REMOVED_WEST, REMOVED_EAST = ("doc", "games"), ("fonts",)
 NOTED_WEST, NOTED_EAST = ("editors",), ("games",)
-PATIENCE = 300  # Seconds for five nodes to become equal.
+TIMEOUT = 300  # Seconds for five nodes to become equal.
 CHUNK = 500  # Keys of one MGET.
 
 
@@ -199,14 +199,14 @@ class Story:
 
     def check_all(self, began):
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            checks = [pool.submit(node.cli, "check", "--all", "--within", f"{PATIENCE}s", timeout=PATIENCE + 60)
+            checks = [pool.submit(node.cli, "check", "--all", "--within", f"{TIMEOUT}s", timeout=TIMEOUT + 60)
                       for node in self.cluster.nodes]
             while concurrent.futures.wait(checks, timeout=0.2).not_done:
                 keys = " ".join(f"{node.redis('DBSIZE'):,}" for node in self.cluster.nodes)
                 self.teller.progress(f"{time.monotonic() - began:.0f} s, keys on the nodes: {keys}")
         for node, check in zip(self.cluster.nodes, checks):
             demand(check.result().returncode == 0,
-                   f"check --all on {node.name} within {PATIENCE} s; it says\n{check.result().stdout}{check.result().stderr}")
+                   f"check --all on {node.name} within {TIMEOUT} s; it says\n{check.result().stdout}{check.result().stderr}")
 
     def await_sides(self):
         for names, side in ((WEST, self.west), (EAST, self.east)):

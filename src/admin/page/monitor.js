@@ -9,7 +9,7 @@
 const poll_ms = 2000;
 const members_ms = 10_000;  // The full list of a large cluster is a large answer.
 const history_ms = 60_000;
-const patience_ms = 5000;  // An answer that takes longer counts as none.
+const timeout_ms = 5000;  // An answer that takes longer counts as none.
 const cells = 64;  // Parts of the key space.
 
 const seen = {
@@ -909,7 +909,7 @@ function hours_table(history, times) {
 // ---- Asking the daemon, and showing the answers ----
 
 async function ask(path) {
-  const response = await fetch(`api/v1/${path}`, {signal: AbortSignal.timeout(patience_ms), cache: "no-store"});
+  const response = await fetch(`api/v1/${path}`, {signal: AbortSignal.timeout(timeout_ms), cache: "no-store"});
   if (!response.ok) throw new Error(`it answers with the HTTP status ${response.status}`);
   return object(await response.json());
 }
@@ -979,7 +979,7 @@ async function read_members() {
 }
 
 function reason_of(error) {
-  if (error.name === "TimeoutError") return `no answer within ${patience_ms / 1000} s`;
+  if (error.name === "TimeoutError") return `no answer within ${timeout_ms / 1000} s`;
   if (error instanceof SyntaxError) return "its answer is not JSON";
   return error instanceof TypeError ? "no connection" : error.message;
 }

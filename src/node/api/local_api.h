@@ -150,7 +150,7 @@ class RecordAccess {
   // Differs after each change of the key, also after it has expired. Changes of the body may not
   // count.
   virtual core::Stamp last_change(core::BytesView key) = 0;
-  // Changes only the life time of the key. A write of the key on another node wins over that,
+  // Changes only the TTL of the key. A write of the key on another node wins over that,
   // whether this node had seen it or not. False, and nothing is written, if the key is absent.
   virtual bool amend(core::BytesView key, std::uint64_t expiry_ms) = 0;
   // Writes a tombstone. False, and nothing is written, if the key is absent or expired.
@@ -271,7 +271,7 @@ struct LocalWhy {
   core::Bytes key;  // Encoded.
 };
 
-// Asks every member for its figures. Answered by one FiguresReport within limits::survey_patience.
+// Asks every member for its figures. Answered by one FiguresReport within limits::survey_timeout.
 struct LocalSurvey {
   Asker asker;
 };

@@ -36,7 +36,7 @@ struct NodeOptions : replica::Options {
   std::string release;  // Likewise.
   // A node with a new id waits this long for a member that it knows, then starts a roster of its
   // own.
-  core::Duration first_start_patience = std::chrono::seconds{10};
+  core::Duration first_start_timeout = std::chrono::seconds{10};
 };
 
 // The contents of the store's meta column family, written by the previous run of this node.

@@ -134,7 +134,7 @@ struct Status {
   core::BySpace live_records{};         // Not deleted; expired ones count until they are purged.
   core::BySpace expiring_records{};     // Of live_records, those with an expiry.
   core::BySpace keys{};                 // For each database, as DBSIZE counts them.
-  core::BySpace life_max_seconds{};     // For each database; 0: it has none.
+  core::BySpace max_ttl_seconds{};      // For each database; 0: it has none.
   std::uint64_t directory_entries = 0;
   std::uint64_t pending_sweeps = 0;
   std::uint64_t cached_record_bytes = 0;

@@ -64,7 +64,7 @@ void LocalCalls::list_directory(Scan scan) {
       [this, entries, scan = std::move(scan)](const ports::Listing& listing) mutable {
         for (const auto& [key, record, bytes] : listing.records) {
           const auto type =
-              types::DirectoryEntry::decode(record.value).type_at(replica_.life_time().ms());
+              types::DirectoryEntry::decode(record.value).type_at(replica_.expiry_now().ms());
           if (type == types::Type::none) continue;
           scan.found.push_back({core::Bytes{core::root_of_derived(key)}, type});
         }
@@ -84,7 +84,7 @@ void LocalCalls::list_siblings(Scan scan) {
                 [this, siblings, scan = std::move(scan)](const ports::Listing& listing) mutable {
                   for (const auto& listed : listing.records) {
                     core::Bytes key{core::record_of_sibling(listed.key)};
-                    const bool counts = listed.record.head.is_live(replica_.life_time().ms()) &&
+                    const bool counts = listed.record.head.is_live(replica_.expiry_now().ms()) &&
                                         replica_.conflict_rules().rule_for(key) != nullptr;
                     if (counts) scan.found.push_back({std::move(key)});
                   }
@@ -125,7 +125,7 @@ Scanned LocalCalls::result_of(Scan scan, ports::Listing roots) const {
   std::erase_if(live, [&](const ScannedKey& one) { return one.key >= end; });
   scanned.looked_at = live.size();
   const bool has_others = !live.empty();
-  const auto now_ms = replica_.life_time().ms();
+  const auto now_ms = replica_.expiry_now().ms();
   for (auto& listed : roots.records) {
     if (listed.key >= end) break;
     ++scanned.looked_at;

@@ -106,7 +106,7 @@ std::optional<std::int64_t> ClockWatch::wall_off_by(core::Hlc ours, core::Now no
     return std::nullopt;
   }
   if (!walls_differ_since_) walls_differ_since_ = now.instant;
-  const bool is_certain = now.instant - *walls_differ_since_ > limits::clocks_differ_patience;
+  const bool is_certain = now.instant - *walls_differ_since_ > limits::clocks_differ_timeout;
   return is_certain ? off_by : std::nullopt;
 }
 
@@ -174,19 +174,19 @@ stability::ClockVerdict ClockWatch::vote(const Ours& ours, core::Now now) {
       break;
     case Kind::go_on: {
       const bool is_alone = members.empty() && ours.has_others;
-      const bool is_certain = !is_alone || instant - *ahead_since_ >= limits::clock_vote_patience;
+      const bool is_certain = !is_alone || instant - *ahead_since_ >= limits::clock_vote_timeout;
       trial_until_.reset();
       if (is_alone && is_certain) trial_until_ = instant + limits::clock_vote_trial;
       return after(is_certain);
     }
     case Kind::set_aside:
-      return after(instant - *ahead_since_ >= limits::clock_vote_patience);
+      return after(instant - *ahead_since_ >= limits::clock_vote_timeout);
     case Kind::follow:
-      return after(instant - *started_at_ >= limits::clock_vote_patience);
+      return after(instant - *started_at_ >= limits::clock_vote_timeout);
     case Kind::give_way:
       if (!outvoted_since_) outvoted_since_ = instant;
       return after(instant - *outvoted_since_ >=
-                   (is_tried ? limits::clock_vote_patience : limits::clock_outvoted_patience));
+                   (is_tried ? limits::clock_vote_timeout : limits::clock_outvoted_timeout));
   }
   return verdict;
 }

@@ -36,7 +36,7 @@ void KeyChanges::on_string(const core::Bytes& key, const std::optional<core::Rec
   changed_.changes.push_back({key, how, after.expiry_ms});
 }
 
-// It is a delete, the life time of a key with elements, or both: see types/floors.h.
+// It is a delete, the TTL of a key with elements, or both: see types/floors.h.
 void KeyChanges::on_root_tombstone(const ports::RecordChange& change) {
   const auto& key = change.key;
   const auto& before = change.before;
@@ -141,7 +141,7 @@ void KeyChanges::note_end_of_one(const core::Bytes& key, const core::Bytes& reco
     const auto& stored = replica_.records.pinned(write);
     const auto& head = stored.record.head;
     if (stored.presence != ports::Presence::found || head.tombstone) continue;
-    if (head.is_live(replica_.life_time().ms())) {
+    if (head.is_live(replica_.expiry_now().ms())) {
       return changed_.changes.push_back({record, How::written});
     }
     last = std::max(last, {head.expiry_ms, write});

@@ -72,7 +72,7 @@ class HorizonTracker {
   // Tombstones or dead elements are leaving the tree, so its roots cannot be compared.
   bool is_stepping() const {
     return replica_.purger().is_stepping() || replica_.sweeper.is_behind() ||
-           replica_.life_limits.is_stepping();
+           replica_.max_ttl_job.is_stepping();
   }
   // Our acknowledgement lags so far that a full heartbeat should ask a peer for its frontier.
   bool wants_frontiers() const;

@@ -299,7 +299,7 @@ void Compares::on_time() {
     const auto* asker = std::get_if<Peer>(&walk.asker);
     if (asker == nullptr) continue;
     neighbours_.visit(asker->id);
-    if (now >= walk.told_at + limits::compare_sign_of_life) send_gathered(walk, {});
+    if (now >= walk.told_at + limits::compare_keepalive) send_gathered(walk, {});
   }
   forwarded_.on_time(now, [&](std::uint64_t number, const Forwarded& forwarded, core::NodeId) {
     cancel_forwarded(number, forwarded);
@@ -311,7 +311,7 @@ std::optional<core::Instant> Compares::next_deadline() const {
   auto earliest = forwarded_.next_deadline();
   for (const auto& [number, walk] : walks_) {
     if (!std::holds_alternative<Peer>(walk.asker)) continue;
-    core::take_earlier(earliest, std::optional{walk.told_at + limits::compare_sign_of_life});
+    core::take_earlier(earliest, std::optional{walk.told_at + limits::compare_keepalive});
   }
   return earliest;
 }
@@ -319,7 +319,7 @@ std::optional<core::Instant> Compares::next_deadline() const {
 void Compares::end_turn() {
   const auto now = replica_.present().instant;
   for (auto& waiting : std::exchange(unlinked_, {})) {
-    if (links_.is_up(waiting.member) || now >= waiting.since + limits::neighbour_patience) {
+    if (links_.is_up(waiting.member) || now >= waiting.since + limits::neighbour_timeout) {
       waiting.go_on();
       continue;
     }

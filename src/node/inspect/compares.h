@@ -116,7 +116,7 @@ class Compares {
   std::vector<Unlinked> unlinked_;
   std::uint64_t numbers_ = 0;  // Of walks.
   std::map<std::uint64_t, Walk> walks_;
-  Questions<Forwarded> forwarded_{core::limits::session_patience};
+  Questions<Forwarded> forwarded_{core::limits::session_timeout};
 };
 
 }

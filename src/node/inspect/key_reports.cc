@@ -243,7 +243,7 @@ void KeyReports::add_elements(core::Range range, KeyFinding finding,
                               std::move_only_function<void(KeyFinding)> done) {
   auto on_listed = [this, end = range.end, finding, done = std::move(done)](
                        core::BytesView covered_end, std::vector<merkle::KeyHead> heads) mutable {
-    const auto now_ms = replica_.life_time().ms();
+    const auto now_ms = replica_.expiry_now().ms();
     const auto floors = finding.head ? types::floors_at(*finding.head, now_ms) : types::Floors{};
     for (const auto& [key, head] : heads) {
       if (!head.is_live(now_ms) || floors.ends(core::is_share(key), head.stamp)) continue;

@@ -103,7 +103,7 @@ class KeyReports {
   std::map<std::uint64_t, KeyReport> reports_;
   std::deque<std::uint64_t> to_survey_;  // Of these. The survey of the first is open.
   std::map<std::uint64_t, Request> requests_;
-  Questions<Purpose> questions_{limits::key_report_patience};
+  Questions<Purpose> questions_{limits::key_report_timeout};
 };
 
 }

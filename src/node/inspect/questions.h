@@ -24,11 +24,11 @@ namespace starling::node {
 template <typename Purpose>
 class Questions {
  public:
-  explicit Questions(core::Duration patience) : patience_{patience} {}
+  explicit Questions(core::Duration timeout) : timeout_{timeout} {}
 
   // Returns the number that the question and its replies carry. `peers` is not empty.
   std::uint64_t open(Purpose purpose, const std::set<core::NodeId>& peers, core::Instant now) {
-    open_.emplace(++numbers_, Question{std::move(purpose), peers, peers, now + patience_});
+    open_.emplace(++numbers_, Question{std::move(purpose), peers, peers, now + timeout_});
     return numbers_;
   }
 
@@ -43,9 +43,9 @@ class Questions {
     }
     return question.awaited.contains(peer) ? &question.purpose : nullptr;
   }
-  // An open question has got a reply that is not the last one. The patience begins again.
+  // An open question has got a reply that is not the last one. The timeout begins again.
   void on_progress(std::uint64_t number, core::Instant now) {
-    open_.at(number).until = now + patience_;
+    open_.at(number).until = now + timeout_;
   }
   // An open question has got the last reply of `peer`.
   void on_answered(std::uint64_t number, core::NodeId peer) {
@@ -93,7 +93,7 @@ class Questions {
     core::Instant until;
   };
 
-  core::Duration patience_;
+  core::Duration timeout_;
   std::uint64_t numbers_ = 0;
   std::map<std::uint64_t, Question> open_;
 };

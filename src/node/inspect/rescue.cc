@@ -29,7 +29,8 @@ core::Record beyond_present(const core::ElementKey& key, core::Record rescued,
 }
 
 void Rescue::on_local(LocalRescue call) {
-  if (replica_.life() == replica::Life::stopping) return refuse(call, Refusal::not_running);
+  if (replica_.lifecycle() == replica::Lifecycle::stopping)
+    return refuse(call, Refusal::not_running);
   if (!replica_.is_loaded()) return refuse(call, Refusal::loading);
   if (call.act == LocalRescue::Act::apply) {
     if (const auto why = replica_.refusal()) return refuse(call, *why);
@@ -204,7 +205,7 @@ RescueOutcome Rescue::write(const ports::Listed& listed) {
     return RescueOutcome::written;
   }
   if (is_delete(head)) collection.replace({{.tombstone = true}});
-  // The elements of the key come later on the list. A life time that is over would end others.
+  // The elements of the key come later on the list. A TTL that is over would end others.
   if (head.is_amended() && !head.is_expired(transaction.now_ms())) collection.amend(head.expiry_ms);
   return RescueOutcome::written;
 }

@@ -60,7 +60,7 @@ void Surveys::ask(Survey survey, OnAnswers done) {
   STARLING_ASSERT(!awaited_.contains(survey.topic));
   const auto& stability = shared_.replica.stability;
   awaited_[survey.topic] = {stability.membership_history().members(),
-                            instant() + limits::survey_patience, std::move(done)};
+                            instant() + limits::survey_timeout, std::move(done)};
   survey.number = neighbours_.next_number();
   survey.heartbeat.roster_hash = stability.roster_hash();
   open({}, survey);
@@ -94,7 +94,7 @@ void Surveys::on_survey(core::NodeId from, const Survey& survey) {
 }
 
 void Surveys::open(core::NodeId parent, const Survey& survey) {
-  const auto lasts = survey.topic == Topic::root ? root_survey_lasts : limits::survey_patience;
+  const auto lasts = survey.topic == Topic::root ? root_survey_lasts : limits::survey_timeout;
   open_[{survey.asker, survey.topic}] = {
       parent, survey.heartbeat, instant() + lasts, {survey.asker, survey.number}};
   pass_on(survey, parent);

@@ -28,7 +28,7 @@ class Surveys {
     std::function<MemberFigures()> measure;
   };
   // Takes the roster at the time of the question, and the answers. It is called once: when all
-  // members that are alive have answered, or after limits::survey_patience.
+  // members that are alive have answered, or after limits::survey_timeout.
   using OnAnswers = std::move_only_function<void(std::vector<core::NodeId>, SurveyReply)>;
 
   // The references outlive this.

@@ -15,7 +15,7 @@ constexpr core::Duration between_tries = 1s;
 constexpr int unheard_max = 2;
 constexpr core::Duration between_tries_if_blocked = 15s;
 // Longer than a new link takes after both hosts have started.
-constexpr core::Duration link_patience = 30s;
+constexpr core::Duration link_timeout = 30s;
 // Of two members without a link, one sends the other a datagram at least this often.
 constexpr core::Duration unlinked_silence = 20s;
 constexpr core::Duration first_told = 1min;
@@ -73,7 +73,7 @@ bool DatagramPaths::has_only_datagrams(core::NodeId member, core::Instant now) c
   const auto found = unlinked_.find(member);
   if (found == unlinked_.end()) return false;
   const auto& [first, last] = found->second;
-  return last >= first + link_patience && now <= last + unlinked_silence;
+  return last >= first + link_timeout && now <= last + unlinked_silence;
 }
 
 std::vector<core::NodeId> DatagramPaths::take_due(core::Instant now) {

@@ -24,7 +24,7 @@ std::vector<LinkNews::Missing> LinkNews::take_missing(core::Instant now) {
   std::vector<Missing> missing;
   std::erase_if(down_, [&](auto& entry) {
     auto& [peer, down] = entry;
-    if (now < down.since + patience) return false;
+    if (now < down.since + timeout) return false;
     missing.push_back({peer, std::move(down.reason)});
     return true;
   });

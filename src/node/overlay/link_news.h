@@ -18,7 +18,7 @@ namespace starling::node {
 
 class LinkNews {
  public:
-  static constexpr core::Duration patience = std::chrono::seconds{30};
+  static constexpr core::Duration timeout = std::chrono::seconds{30};
 
   std::optional<core::Notice> on_up(core::NodeId peer, const std::string& name);
   void on_down(core::NodeId peer, std::string reason, core::Instant now);

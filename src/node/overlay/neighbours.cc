@@ -302,7 +302,7 @@ void Neighbours::skip_unreachable(membership::Effects& effects) {
   for (auto& [id, chosen] : chosen_) {
     if (links_.is_up(id)) continue;
     if (!chosen.unlinked_since) chosen.unlinked_since = instant();
-    if (instant() < *chosen.unlinked_since + limits::neighbour_patience) continue;
+    if (instant() < *chosen.unlinked_since + limits::neighbour_timeout) continue;
     skipped_.insert_or_assign(id, instant() + limits::neighbour_skipped_for);
     if (chosen.follows_gone && !linked_.empty()) members_.suspect(id, instant(), effects);
     must_update_ = true;
@@ -333,7 +333,7 @@ void Neighbours::try_dead_member() {
   const auto pause = std::max<core::Duration>(between_tries_of_dead, members * 500ms);
   if (!next_try_) {
     // Right after the start, no member is known to be alive yet.
-    next_try_ = instant() + limits::neighbour_patience +
+    next_try_ = instant() + limits::neighbour_timeout +
                 core::Duration{static_cast<std::int64_t>(
                     prng_.below(static_cast<std::uint64_t>(pause.count())))};
   }
@@ -344,8 +344,7 @@ void Neighbours::try_dead_member() {
     return id == shared_.options.id || (members_.members().find(id) != nullptr && !is_gone(id));
   });
   if (missing.empty()) return;
-  visited_.try_emplace(missing[prng_.below(missing.size())],
-                       instant() + limits::neighbour_patience);
+  visited_.try_emplace(missing[prng_.below(missing.size())], instant() + limits::neighbour_timeout);
   must_update_ = true;
 }
 
@@ -368,7 +367,7 @@ void Neighbours::look_for_current_member() {
   std::erase_if(current, std::not_fn(is_current));
   if (current.empty()) return;
   giver_ = current[prng_.below(current.size())];
-  visited_.insert_or_assign(giver_, instant() + limits::neighbour_patience);
+  visited_.insert_or_assign(giver_, instant() + limits::neighbour_timeout);
   must_update_ = true;
 }
 

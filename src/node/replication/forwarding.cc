@@ -105,7 +105,7 @@ void Forwarding::on_cut(core::Cut newest) {
   for (const auto& [peer, waiting] : std::exchange(unacknowledged_, {})) {
     acknowledge(peer, waiting.through);
   }
-  log_.give_up_silent(instant() - limits::rumour_answer_patience);
+  log_.give_up_silent(instant() - limits::rumour_answer_timeout);
 }
 
 // Wishes go first. A wish may say that this node has lost its parent, and a message of the same

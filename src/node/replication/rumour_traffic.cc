@@ -177,7 +177,7 @@ bool RumourTraffic::is_bringing(core::NodeId peer) const {
 
 void RumourTraffic::on_time() {
   waits_.on_time();
-  const auto bound = replica_.present().instant - limits::rumour_answer_patience;
+  const auto bound = replica_.present().instant - limits::rumour_answer_timeout;
   if (const auto peer = log_.silent_since(bound)) {
     log_.on_link_down(*peer);
     out_.at_once(DropLink{*peer, "the peer has not acknowledged any rumour for too long"});

@@ -106,7 +106,7 @@ void Joining::start() {
   if (rejoin_addresses_.empty()) {
     put_in_force();
   } else {
-    patience_ = replica_.present().instant + options_.first_start_patience;
+    timeout_ = replica_.present().instant + options_.first_start_timeout;
   }
 }
 
@@ -369,9 +369,9 @@ stability::Position Joining::position() const {
 }
 
 // A node that must join through its rejoin addresses ignores all other nodes until it has done so
-// or its patience has ended. Otherwise it could join the wrong roster.
+// or its timeout has ended. Otherwise it could join the wrong roster.
 bool Joining::is_welcome(core::NodeId peer) const {
-  if (!patience_ || rejoin_addresses_.empty()) return true;
+  if (!timeout_ || rejoin_addresses_.empty()) return true;
   return std::ranges::any_of(found_, [&](const auto& found) {
     return found.second == peer && rejoin_addresses_.contains(found.first);
   });
@@ -685,7 +685,7 @@ void Joining::put_in_force() {
 }
 
 void Joining::persist_roster() {
-  patience_.reset();
+  timeout_.reset();
   // An operator may name a member as `starling members` shows it.
   next_roster_.set_contact(self());
   for (const auto& member : members_.members().rows()) {
@@ -784,7 +784,7 @@ void Joining::on_changed(const membership::Changed& change) {
 
 void Joining::on_time() {
   const auto now = replica_.present().instant;
-  if (patience_ && now >= *patience_) {
+  if (timeout_ && now >= *timeout_) {
     out_.notice(core::Severity::warning, "roster",
                 "no member answered in time: this node starts a roster of its own");
     put_in_force();
@@ -803,7 +803,7 @@ void Joining::on_time() {
 }
 
 std::optional<core::Instant> Joining::next_deadline() const {
-  auto next = patience_;
+  auto next = timeout_;
   if (reunion_ && (!next || reunion_->until < *next)) next = reunion_->until;
   if (const auto look = discovery_.next_deadline(); look && (!next || *look < *next)) next = look;
   if (save_places_at_ && (!next || *save_places_at_ < *next)) next = save_places_at_;

@@ -227,7 +227,7 @@ class Joining {
   std::optional<core::Instant> save_places_at_;
   std::map<membership::Address, core::NodeId> found_;  // The node last reached at an address.
   std::set<core::NodeId> apart_;                       // Nodes with a separate membership history.
-  std::optional<core::Instant> patience_;              // When it stops waiting for its cluster.
+  std::optional<core::Instant> timeout_;               // When it stops waiting for its cluster.
   std::optional<core::Instant> told_separate_at_;
   bool has_told_namesakes_ = false;
   core::Instant next_loss_at_{};

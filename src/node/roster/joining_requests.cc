@@ -15,7 +15,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr core::Duration reunion_patience = 10s;
+constexpr core::Duration reunion_timeout = 10s;
 
 }
 
@@ -261,7 +261,7 @@ void Joining::on_reunite(const LocalReunite& order) {
     return say(order.asker, false, "this node is joining already");
   }
   if (peer == links_.up().end()) {
-    reunion_ = Reunion{order, replica_.present().instant + reunion_patience};
+    reunion_ = Reunion{order, replica_.present().instant + reunion_timeout};
     links_.look_at(order.address);
     return;
   }

@@ -20,10 +20,10 @@ constexpr auto cut_poll = 50ms;    // How often to check for our own next cut.
 constexpr auto cut_retry = 300ms;  // Between two probes for a cut that the peer lacks.
 // A cut is applied at most 2.5 s after any moment before it, and core::limits::sync_delay_max later
 // if a member syncs late.
-constexpr auto cut_patience = 4s;
+constexpr auto cut_timeout = 4s;
 // While the horizon moves, roots cannot be compared. A client that waits for a comparison prefers a
 // delay to a refusal.
-constexpr auto horizon_patience = 15s;
+constexpr auto horizon_timeout = 15s;
 constexpr std::size_t probes_max = 128;  // A long session loses its cut every few seconds.
 
 const char* text_of(Verdict verdict) {
@@ -64,7 +64,7 @@ void Session::start(core::Instant now, Effects& effects) {
   started_at_ = moved_at_ = now;
   pulls_.set_batch_bytes(pull_size_.bytes());
   pushes_.set_batch_bytes(push_size_.bytes());
-  wait_ends_at_ = now + cut_patience;
+  wait_ends_at_ = now + cut_timeout;
   after_wait_ = State::probing;
   on_wait_over(now, effects);
 }
@@ -109,7 +109,7 @@ void Session::probe(State next, core::Instant now, Effects& effects) {
 }
 
 void Session::look_again(State next, core::Instant now, Effects& effects) {
-  wait_ends_at_ = now + cut_patience;
+  wait_ends_at_ = now + cut_timeout;
   probe(next, now, effects);
 }
 
@@ -121,7 +121,7 @@ void Session::wait(State next, core::Instant now) {
 
 void Session::on_wait_over(core::Instant now, Effects& effects) {
   if (seams_.local_state.is_ready && seams_.index.newest_cut() >= options_.cut) {
-    if (probes_ == 0) wait_ends_at_ = now + cut_patience;  // The peer gets the full time as well.
+    if (probes_ == 0) wait_ends_at_ = now + cut_timeout;  // The peer gets the full time as well.
     probe(after_wait_, now, effects);
   } else if (seams_.local_state.is_ready ? now >= wait_ends_at_ : !awaits_horizon(now)) {
     const auto* why = seams_.local_state.is_ready ? "this node did not reach the cut in time"
@@ -257,7 +257,7 @@ void Session::on_no_such_cut(const ProbeReply& reply, core::Instant now, Effects
 // A horizon moves in steps, and every member learns of a step within a second or two. A repair
 // simply ends and is opened again later. For a comparison a client is waiting, so it continues.
 bool Session::awaits_horizon(core::Instant now) const {
-  if (options_.purpose == Purpose::compare) return now < started_at_ + horizon_patience;
+  if (options_.purpose == Purpose::compare) return now < started_at_ + horizon_timeout;
   return now < wait_ends_at_;
 }
 
@@ -312,7 +312,7 @@ void Session::on_link_down(core::Instant now, Effects& effects) {
 
 void Session::go_on(core::Instant now) {
   // Both nodes have dropped the cut meanwhile.
-  if (is_paused_) wait_ends_at_ = std::max(wait_ends_at_, now + cut_patience);
+  if (is_paused_) wait_ends_at_ = std::max(wait_ends_at_, now + cut_timeout);
   is_paused_ = false;
   heard_at_ = moved_at_ = now;
 }
@@ -327,7 +327,7 @@ void Session::on_time(core::Instant now, Effects& effects) {
   if (state_ == State::finished) return;
   if (now >= moved_at_ + limits::session_deadline) {
     end(Outcome::failed, "the session exceeded its time limit", TellPeer::yes, now, effects);
-  } else if (awaits_answer() && now >= heard_at_ + core::limits::session_patience) {
+  } else if (awaits_answer() && now >= heard_at_ + core::limits::session_timeout) {
     was_unreachable_ = true;
     end(Outcome::failed, "the peer does not answer", TellPeer::yes, now, effects);
   } else if (state_ == State::waiting && now >= wake_at_) {
@@ -340,7 +340,7 @@ void Session::on_time(core::Instant now, Effects& effects) {
 std::optional<core::Instant> Session::next_deadline() const {
   if (state_ == State::finished) return std::nullopt;
   auto next = moved_at_ + limits::session_deadline;
-  if (awaits_answer()) next = std::min(next, heard_at_ + core::limits::session_patience);
+  if (awaits_answer()) next = std::min(next, heard_at_ + core::limits::session_timeout);
   if (state_ == State::waiting) next = std::min(next, wake_at_);
   if (paced_until_) next = std::min(next, *paced_until_);
   return next;

@@ -110,7 +110,7 @@ void Session::ask_sought(core::Instant now, Effects& effects) {
   while (seeking_->in_flight() + merging_ < limits::session_credit) {
     // The peer drops a session that is silent while we search a large store.
     const bool is_silent = seeking_->is_reading() && awaited_ == 0 &&
-                           now >= heard_at_ + core::limits::session_patience / 4;
+                           now >= heard_at_ + core::limits::session_timeout / 4;
     const auto bytes = seeking_->expected_bytes(pull_size_.bytes());
     if (bytes == 0 ? !is_silent : !may_spend(bytes, now)) return;
     auto question = seeking_->take_question(++requests_, pull_size_.bytes());

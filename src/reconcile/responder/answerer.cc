@@ -216,7 +216,7 @@ void Answerer::close_repairs(Effects& effects) {
 void Answerer::on_time(core::Instant now) {
   const auto askers = askers_;
   for (const auto& one : askers) {
-    if (!one.is_paused && now >= one.heard_at + core::limits::session_patience) {
+    if (!one.is_paused && now >= one.heard_at + core::limits::session_timeout) {
       remove(one.peer, one.session);
     }
   }
@@ -225,7 +225,7 @@ void Answerer::on_time(core::Instant now) {
 std::optional<core::Instant> Answerer::next_deadline() const {
   std::optional<core::Instant> next;
   for (const auto& one : askers_) {
-    const auto at = one.heard_at + core::limits::session_patience;
+    const auto at = one.heard_at + core::limits::session_timeout;
     if (!one.is_paused && (!next || at < *next)) next = at;
   }
   return next;

@@ -1,4 +1,4 @@
-// Commands that copy or move a key of any type, with its life time. Increments arrive as a plain
+// Commands that copy or move a key of any type, with its TTL. Increments arrive as a plain
 // number. Those that this node has not seen stay under the old name.
 
 #include <optional>

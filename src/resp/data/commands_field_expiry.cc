@@ -1,4 +1,4 @@
-// Life times of single fields of a hash, and the other commands that end with "FIELDS n field…".
+// TTLs of single fields of a hash, and the other commands that end with "FIELDS n field…".
 
 #include <algorithm>
 #include <cstdint>
@@ -164,7 +164,7 @@ void hgetdel(DataCall& call) {
 void hgetex(DataCall& call) {
   auto* hash = call.open(1, Type::hash);
   if (hash == nullptr) return;
-  std::optional<std::uint64_t> wanted;  // None: the life times stay.
+  std::optional<std::uint64_t> wanted;  // None: the TTLs stay.
   std::size_t index = 2;
   if (const auto form = expiry_form_of(call.argument(2))) {
     wanted = field_expiry_at(call, 3, *form);

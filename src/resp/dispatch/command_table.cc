@@ -22,7 +22,7 @@ std::vector<Command> make_table() {
                           commands::starling_rows,   commands::membership_rows,
                           commands::why_rows,        commands::conflicts_rows,
                           commands::rescue_rows,     commands::verify_rows,
-                          commands::life_max_rows,   commands::counter_rows,
+                          commands::max_ttl_rows,    commands::counter_rows,
                           commands::hash_rows,       commands::field_expiry_rows,
                           commands::set_rows,        commands::sorted_set_rows,
                           commands::range_rows,      commands::combine_rows,

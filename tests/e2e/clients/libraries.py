@@ -26,7 +26,7 @@ from checks import Checks, equal  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from test_django import cache  # noqa: E402
 
-PATIENCE = 10
+TIMEOUT = 10
 checks = Checks()
 
 
@@ -54,7 +54,7 @@ def locks(node):
 
 async def repeat_until(send, heard, what):
     """A message reaches who listens now, and a member learns of the first subscriber of another one a moment later."""
-    for _ in range(10 * PATIENCE):
+    for _ in range(10 * TIMEOUT):
         await send()
         if heard():
             return
@@ -101,7 +101,7 @@ async def socket_io(here, there):
         for number in range(100):
             await ours.server.emit("news", number, room="readers")
         outside = socketio.AsyncRedisManager(url_of(there), write_only=True)
-        for _ in range(10 * PATIENCE):
+        for _ in range(10 * TIMEOUT):
             if all(len(one.heard) == 100 for one in (ours, theirs)):
                 break
             await asyncio.sleep(0.1)
@@ -124,7 +124,7 @@ async def channels(here, there):
         await sender.send(name, {"type": "news", "text": "to one"})
         message = {}
         while message.get("text") != "to one":  # Before it come repetitions of the first one.
-            message = await asyncio.wait_for(reader.receive(name), PATIENCE)
+            message = await asyncio.wait_for(reader.receive(name), TIMEOUT)
     for layer in (ours, theirs):
         await layer.flush()
 

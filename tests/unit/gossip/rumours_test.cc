@@ -69,8 +69,7 @@ TEST_CASE("a message shares its records with the log until its reader takes them
   CHECK(std::move(alone).take().front().record.value.data() == kept);
 }
 
-TEST_CASE(
-    "a change of life time takes a small value along, and a large one if it was not sent yet") {
+TEST_CASE("a change of TTL takes a small value along, and a large one if it was not sent yet") {
   Story story;
   const auto amend = [&](const core::Bytes& key, std::uint64_t of, std::size_t bytes) {
     core::Record record{{}, core::Bytes(bytes, 'v')};

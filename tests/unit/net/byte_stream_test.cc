@@ -214,7 +214,7 @@ TEST_CASE("a peer that has closed its sending side still gets what is written") 
   CHECK(reason == "closed by the peer");
 }
 
-TEST_CASE("a finishing stream gives up on a silent peer after its patience") {
+TEST_CASE("a finishing stream gives up on a silent peer after its timeout") {
   EventLoop loop;
   auto [left, right] = make_pair(loop, roomy);
   std::string reason;

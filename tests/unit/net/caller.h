@@ -17,7 +17,7 @@ class Caller {
         connecting_{
             loop,
             *SocketAddress::parse("127.0.0.1:" + std::to_string(port)),
-            {.patience = std::chrono::seconds{5}, .limits = {.queue_bytes_max = 64 * 1024 * 1024}},
+            {.timeout = std::chrono::seconds{5}, .limits = {.queue_bytes_max = 64 * 1024 * 1024}},
             [this](Connecting::Outcome outcome) {
               stream = std::move(outcome.value());
               stream->start({.on_bytes = [this](core::BytesView bytes) { heard += bytes; },

@@ -13,7 +13,7 @@ namespace {
 using testing::run_until;
 using namespace std::chrono_literals;
 
-constexpr ConnectOptions options{.patience = 20ms, .limits = {.queue_bytes_max = 1024}};
+constexpr ConnectOptions options{.timeout = 20ms, .limits = {.queue_bytes_max = 1024}};
 
 std::string outcome_of(EventLoop& loop, const SocketAddress& address) {
   std::string detail;

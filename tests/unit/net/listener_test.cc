@@ -63,7 +63,7 @@ TEST_CASE("two ends of a TCP connection exchange bytes") {
   const auto listener = Listener::on_tcp(loop, any_port(), limits, into(accepted)).value();
   std::unique_ptr<ByteStream> client;
   const Connecting connecting{
-      loop, listener->address(), {.patience = 5s, .limits = limits}, [&](auto outcome) {
+      loop, listener->address(), {.timeout = 5s, .limits = limits}, [&](auto outcome) {
         client = std::move(outcome.value());
       }};
   REQUIRE(run_until(loop, [&] { return client && !accepted.empty(); }));
@@ -94,7 +94,7 @@ TEST_CASE("without free descriptors the listener pauses without a busy loop, and
   const auto listener = Listener::on_tcp(loop, any_port(), limits, into(accepted)).value();
   std::unique_ptr<ByteStream> client;
   const Connecting connecting{
-      loop, listener->address(), {.patience = 5s, .limits = limits}, [&](auto outcome) {
+      loop, listener->address(), {.timeout = 5s, .limits = limits}, [&](auto outcome) {
         client = std::move(outcome.value());
       }};
   rlimit before{};

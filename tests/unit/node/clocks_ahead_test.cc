@@ -145,7 +145,7 @@ TEST_CASE("a member that hears no other goes on within seconds, until one shows 
   }
 }
 
-TEST_CASE("life times follow the wall clock, and no horizon passes a record that has not ended") {
+TEST_CASE("TTLs follow the wall clock, and no horizon passes a record that has not ended") {
   FakePair pair;
   pair.start();
   pair.pass(12s);

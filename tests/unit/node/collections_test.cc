@@ -57,9 +57,9 @@ void del(FakeHost& host) {
 void incr(FakeHost& host, std::int64_t amount) {
   change(host, [&](auto& records) { records.collection(k).add(Decimal::from_integer(amount)); });
 }
-void expire(FakeHost& host, std::chrono::milliseconds life) {
+void expire(FakeHost& host, std::chrono::milliseconds ttl) {
   change(host, [&](auto& records) {
-    records.amend(k, life == 0ms ? 0 : records.now_ms() + static_cast<std::uint64_t>(life.count()));
+    records.amend(k, ttl == 0ms ? 0 : records.now_ms() + static_cast<std::uint64_t>(ttl.count()));
   });
 }
 void fill(FakeHost& host, Type type, int count) {
@@ -179,7 +179,7 @@ TEST_CASE("a dead field displaces an older tombstone only until its cut has pass
   }
 }
 
-TEST_CASE("a life time ends fields that its host had not seen, but beats no DEL") {
+TEST_CASE("a TTL ends fields that its host had not seen, but beats no DEL") {
   Hosts hosts;
   hset(hosts.a, "f", "1");
   hosts.pass(1s);
@@ -202,7 +202,7 @@ TEST_CASE("a life time ends fields that its host had not seen, but beats no DEL"
   }
 }
 
-TEST_CASE("a key that has expired or was emptied begins anew, without its life time") {
+TEST_CASE("a key that has expired or was emptied begins anew, without its TTL") {
   Hosts hosts;
   hset(hosts.a, "old", "1");
   expire(hosts.a, 2s);
@@ -216,7 +216,7 @@ TEST_CASE("a key that has expired or was emptied begins anew, without its life t
   CHECK(hosts.read_both() == "hash 1 new=2, expires");
 }
 
-TEST_CASE("a life time that another host has prolonged just before its end is not lost") {
+TEST_CASE("a TTL that another host has prolonged just before its end is not lost") {
   Hosts hosts;
   hset(hosts.a, "f", "1");
   expire(hosts.a, 10s);
@@ -296,7 +296,7 @@ TEST_CASE("of two types the newest write decides, and its last removal deletes t
   CHECK(hosts.read_both() == "none");
 }
 
-TEST_CASE("a field with a life time of its own leaves the count when that ends") {
+TEST_CASE("a field with a TTL of its own leaves the count when that ends") {
   Hosts hosts;
   hset(hosts.a, "stays", "1");
   hset(hosts.a, "goes", "2");

@@ -217,7 +217,7 @@ TEST_CASE("a comparison is abandoned when the node that drives it is silent for 
   start_apart(trio);
   trio.deaf.insert(&trio.b);
   trio.a.deliver(LocalCompare{trio.a.asker(901), "n3", core::all_keys(), "n2"});
-  trio.pass(core::limits::session_patience - 250ms);
+  trio.pass(core::limits::session_timeout - 250ms);
   CHECK(trouble_of(trio.a, 901) == "(no summary)");
   CHECK(*trio.a.node.next_deadline() <= trio.a.now.instant + 250ms);
   trio.a.pass(250ms);
@@ -232,7 +232,7 @@ TEST_CASE("a comparison goes on while the node that drives it sends empty replie
   trio.a.deliver(LocalCompare{trio.a.asker(901), "n3", core::all_keys(), "n2"});
   const auto number = requests_to(trio.a).at(0).number;
   for (int i = 0; i < 5; ++i) {
-    trio.pass(core::limits::session_patience / 2);
+    trio.pass(core::limits::session_timeout / 2);
     trio.a.deliver(FrameReceived{{2}, {{}, CompareReply{number, {}, {}}}});
   }
   CHECK(trouble_of(trio.a, 901) == "(no summary)");
@@ -244,7 +244,7 @@ TEST_CASE("a node that finds no differences for long sends empty replies") {
   trio.b.frames.clear();
   trio.deaf.insert(&trio.c);
   trio.b.deliver(FrameReceived{{1}, {{}, CompareRequest{1, {3}, core::all_keys()}}});
-  trio.b.pass(node::limits::compare_sign_of_life - 1ms);
+  trio.b.pass(node::limits::compare_keepalive - 1ms);
   CHECK(count_sent<CompareReply>(trio.b) == 0);
   CHECK(*trio.b.node.next_deadline() <= trio.b.now.instant + 1ms);
   trio.b.pass(1ms);

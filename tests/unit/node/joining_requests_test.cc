@@ -511,14 +511,14 @@ TEST_CASE("an old copy of a store is recognised by a stamp that the store does n
     CHECK(host.starts_anew[0].reason.contains("older copy"));
   }
   SUBCASE("issued since the start: our own") {
-    host.pass(node::limits::clock_patience);
+    host.pass(node::limits::clock_timeout);
     CHECK(answer(host.set("k", "v")) == "OK");
     theirs.seen = host.store.records.at(core::encode_key("k")).head.stamp.hlc;
     hear(host, theirs);
     CHECK(host.starts_anew.empty());
   }
   SUBCASE("above all that was issued since the start, because the clock was set back") {
-    host.pass(node::limits::clock_patience);
+    host.pass(node::limits::clock_timeout);
     CHECK(answer(host.set("k", "v")) == "OK");
     theirs.seen = core::Hlc::from_ms(1'800'000'060'000);
     hear(host, theirs);
@@ -530,7 +530,7 @@ TEST_CASE("what members say about this node's address does not prove that its st
   FakeHost host{1, {}, settled_past()};
   host.start();
   host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-  host.pass(node::limits::clock_patience);
+  host.pass(node::limits::clock_timeout);
   auto theirs = introduction(2, {{1}, {entry(1), entry(2)}}, moved);
   theirs.members = {{{1}, membership::MemberState::alive, 7, "elsewhere:1", "n1", {}}};
   hear(host, theirs);

@@ -155,8 +155,8 @@ TEST_CASE("a member that does not answer is reported as silent after exactly two
   trio.deaf.insert(&trio.c);
   trio.a.deliver(why(trio.a, "k"));
   trio.carry();
-  CHECK(*trio.a.node.next_deadline() <= trio.a.now.instant + node::limits::key_report_patience);
-  trio.a.pass(node::limits::key_report_patience - 1ns);
+  CHECK(*trio.a.node.next_deadline() <= trio.a.now.instant + node::limits::key_report_timeout);
+  trio.a.pass(node::limits::key_report_timeout - 1ns);
   CHECK_FALSE(report_of(trio.a, 901));
   trio.a.pass(1ns);
   const auto report = report_of(trio.a, 901);

@@ -320,7 +320,7 @@ TEST_CASE("writes pause while the store takes much longer than usual, and contin
   host.start();
   host.takes_batches = false;
   host.set("k", "1");
-  host.pass(2 * replica::limits::write_patience);
+  host.pass(2 * replica::limits::write_timeout);
   host.set("k", "2");
   host.set("k", "3");
   host.takes_batches = true;
@@ -420,7 +420,7 @@ TEST_CASE("a member far behind its own lease refuses writes until it knows whose
   FakeHost host{1, {}, persisted};
   host.start();
   CHECK(answer(host.set("k", "v")) == refused(Refusal::clock_behind));
-  host.pass(node::limits::clock_vote_patience);
+  host.pass(node::limits::clock_vote_timeout);
   CHECK(answer(host.set("k", "v")) == "OK");
 }
 
@@ -463,7 +463,7 @@ TEST_CASE("while the store takes no batch, reads are answered and pending writes
   host.set("k", "v");
   host.takes_batches = false;
   CHECK(answer(host.set("in vain", "v")) == "(no reply)");
-  host.pass(2 * replica::limits::write_patience);
+  host.pass(2 * replica::limits::write_timeout);
   CHECK(answer(host.set("paused", "v")) == "(no reply)");
   CHECK(answer(host.get("k")) == "v");
   CHECK(answer(host.get("in vain")) == "(no reply)");
@@ -660,7 +660,7 @@ TEST_CASE("after a restart, a member's first write waits for a peer that can jud
     CHECK(host.has_noticed("clock is 45"));
   }
   SUBCASE("no peer is there") {
-    host.pass(node::limits::clock_patience);
+    host.pass(node::limits::clock_timeout);
     CHECK(answer(host.reply_to(ticket)) == "OK");
   }
 }

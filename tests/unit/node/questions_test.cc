@@ -30,7 +30,7 @@ TEST_CASE("each peer that was asked answers once, and no other peer") {
   CHECK_FALSE(questions.next_deadline().has_value());
 }
 
-TEST_CASE("a reply is lost once: when its link goes down, or at the end of the patience") {
+TEST_CASE("a reply is lost once: when its link goes down, or at the end of the timeout") {
   Questions<std::string> questions{2s};
   const auto number = questions.open("why", {alice, bob}, start);
   std::vector<core::NodeId> lost;

@@ -28,7 +28,7 @@ struct Member : FakeHost {
   Member() : FakeHost{1, {}, in_roster()} {
     start();
     deliver(LinkUp{{2}, "host-2:1", "n2"});
-    pass(node::limits::clock_patience);
+    pass(node::limits::clock_timeout);
   }
   static Persisted in_roster() {
     Persisted persisted;
@@ -236,7 +236,7 @@ core::Record bare_amendment(std::uint64_t stamped, std::uint64_t at, std::uint64
   return {head, {}, true};
 }
 
-TEST_CASE("a change of life time without the value is taken where that very value is held") {
+TEST_CASE("a change of TTL without the value is taken where that very value is held") {
   Bare bare{horizon};
   CHECK(bare.merge_rumour(bare_amendment(1001, 1005, 77)).refused == 1);
   CHECK(bare.store.records.empty());
@@ -278,7 +278,7 @@ TEST_CASE("a large batch is merged in slices, and clients are served in between"
   CHECK(taken == 300);
 }
 
-TEST_CASE("a newer write whose life time was changed does not get the value of an older one") {
+TEST_CASE("a newer write whose TTL was changed does not get the value of an older one") {
   Bare bare{horizon};
   auto older = written(1001, 2, "older");
   older.head.amended = {{1009}, {2}};
@@ -386,7 +386,7 @@ TEST_CASE("the same after this node has taken a new id, and only for what it wro
   }
   host.start();
   host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-  host.pass(node::limits::clock_patience);
+  host.pass(node::limits::clock_timeout);
   for (const auto* name : {"before", "since"}) {
     hear(host, {core::encode_key(name), written(1009, 7, "theirs")});
     CHECK(answer(host.get(name)) == "theirs");
@@ -411,7 +411,7 @@ TEST_CASE("a corrupt loser is in the journal without its value") {
   CHECK(journal[0].loser.is_bare);
 }
 
-TEST_CASE("the life time of a value from below the horizon can still change") {
+TEST_CASE("the TTL of a value from below the horizon can still change") {
   Bare current{horizon};
   CHECK(current.merge({900}, session_terms(horizon, true, false)) == 1);
   CHECK(current.merge_rumour(bare_amendment(900, 1005, 77)).taken == 1);
@@ -426,7 +426,7 @@ TEST_CASE("the life time of a value from below the horizon can still change") {
   CHECK(current.replica.counters.lost_below_horizon == 0);
 }
 
-TEST_CASE("a late change of life time counts at the cut before the write that replaced the value") {
+TEST_CASE("a late change of TTL counts at the cut before the write that replaced the value") {
   Bare first{horizon};
   Bare second{horizon};
   const auto cut_ms = horizon.ms() + 5'000;
@@ -449,7 +449,7 @@ TEST_CASE("a late change of life time counts at the cut before the write that re
   CHECK(first.replica.index.root(cut).count == 1);
 }
 
-TEST_CASE("a change of life time that only a node behind had made is no loss") {
+TEST_CASE("a change of TTL that only a node behind had made is no loss") {
   Bare current{horizon};
   CHECK(current.merge({900}, session_terms(horizon, true, false)) == 1);
   const auto merge = [&](const core::Record& amendment, bool is_giver_current) {

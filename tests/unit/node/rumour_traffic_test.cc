@@ -234,7 +234,7 @@ TEST_CASE("the link to a peer that acknowledges nothing for long is dropped") {
   pair.a.set("k", "v");
   pair.a.pass(20ms);  // The write becomes durable and is sent.
   pair.a.frames.clear();
-  pair.a.pass(node::limits::rumour_answer_patience - 1s);
+  pair.a.pass(node::limits::rumour_answer_timeout - 1s);
   CHECK(pair.a.dropped.empty());
   pair.a.pass(2s);
   REQUIRE(pair.a.dropped.size() == 1);

@@ -176,7 +176,7 @@ TEST_CASE("a delete removes what it had seen") {
   CHECK(scan(pair.a).empty());
 }
 
-TEST_CASE("a new life time is for what the key reads as") {
+TEST_CASE("a new TTL is for what the key reads as") {
   RuledPair pair{Kind::together};
   pair.write_apart("r:cart", "tea", "salt");
   CHECK(pair.read("r:cart") == "tea\nsalt");
@@ -203,7 +203,7 @@ TEST_CASE("without a rule the newest write wins, also while siblings are left") 
   CHECK(pair.a.node.status(pair.a.now).live_records[core::siblings] == 0);
 }
 
-TEST_CASE("a new life time takes back no delete that it had not seen") {
+TEST_CASE("a new TTL takes back no delete that it had not seen") {
   RuledPair pair{Kind::together};
   pair.write_apart("r:cart", "tea", "salt");
   pair.cut();

@@ -244,9 +244,9 @@ TEST_CASE("the outbox is congested above a limit of unsynced bytes or of their a
   outbox.end_turn(some_batch(1), noon + 1s);
   outbox.on_written(3, noon + 1s);
   CHECK_FALSE(outbox.is_congested(noon + 1s + core::limits::sync_delay_default +
-                                  replica::limits::sync_patience));
+                                  replica::limits::sync_timeout));
   CHECK(outbox.is_congested(noon + 1s + core::limits::sync_delay_default +
-                            replica::limits::sync_patience + 1ns));
+                            replica::limits::sync_timeout + 1ns));
 }
 
 TEST_CASE("the store stalls if it takes much longer than usual for a batch") {
@@ -254,8 +254,8 @@ TEST_CASE("the store stalls if it takes much longer than usual for a batch") {
   CHECK_FALSE(outbox.is_writing());
   outbox.end_turn(some_batch(), noon);
   CHECK(outbox.is_writing());
-  CHECK_FALSE(outbox.is_stalled(noon + replica::limits::write_patience));
-  CHECK(outbox.is_stalled(noon + replica::limits::write_patience + 1ns));
+  CHECK_FALSE(outbox.is_stalled(noon + replica::limits::write_timeout));
+  CHECK(outbox.is_stalled(noon + replica::limits::write_timeout + 1ns));
   outbox.on_written(1, noon + 1s);
   CHECK_FALSE(outbox.is_writing());
   CHECK_FALSE(outbox.is_stalled(noon + 1s));

@@ -9,11 +9,12 @@ namespace {
 
 template <typename Visit>
 void for_each_combination(Visit visit) {
-  for (const auto life : {Life::starting, Life::serving, Life::renewing, Life::stopping}) {
+  for (const auto lifecycle :
+       {Lifecycle::starting, Lifecycle::serving, Lifecycle::renewing, Lifecycle::stopping}) {
     for (unsigned bits = 0; bits < 128; ++bits) {
       const auto bit = [bits](unsigned place) { return (bits >> place & 1) != 0; };
       visit(Change{.needs_room = bit(0), .is_of_rules = bit(1)},
-            Hindrances{life, bit(2), bit(3), bit(4), bit(5), bit(6)});
+            Hindrances{lifecycle, bit(2), bit(3), bit(4), bit(5), bit(6)});
     }
   }
 }
@@ -21,9 +22,9 @@ void for_each_combination(Visit visit) {
 TEST_CASE("each hindrance alone refuses a change, with its reason") {
   const auto of = [](const Hindrances& one) { return refusal_of({}, one); };
   CHECK(of({}) == std::nullopt);
-  CHECK(of({.life = Life::starting}) == Refusal::no_roster);
-  CHECK(of({.life = Life::renewing}) == Refusal::new_id);
-  CHECK(of({.life = Life::stopping}) == Refusal::not_running);
+  CHECK(of({.lifecycle = Lifecycle::starting}) == Refusal::no_roster);
+  CHECK(of({.lifecycle = Lifecycle::renewing}) == Refusal::new_id);
+  CHECK(of({.lifecycle = Lifecycle::stopping}) == Refusal::not_running);
   CHECK(of({.is_clock_behind = true}) == Refusal::clock_behind);
   CHECK(of({.is_clock_off = true}) == Refusal::clock_off);
   CHECK(of({.is_disk_full = true}) == Refusal::disk_full);
@@ -33,8 +34,8 @@ TEST_CASE("each hindrance alone refuses a change, with its reason") {
 TEST_CASE("all combinations keep what is promised") {
   for_each_combination([](const Change& change, const Hindrances& hindrances) {
     const auto why = refusal_of(change, hindrances);
-    const bool can_stamp =
-        hindrances.life == Life::serving && !hindrances.is_clock_behind && !hindrances.is_clock_off;
+    const bool can_stamp = hindrances.lifecycle == Lifecycle::serving &&
+                           !hindrances.is_clock_behind && !hindrances.is_clock_off;
     // Whatever else is true: nobody stamps with a wrong clock, or under an id that he gives up.
     if (!can_stamp) CHECK(why.has_value());
     // A full disk accepts what frees it, as long as the disk takes anything.

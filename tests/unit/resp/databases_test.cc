@@ -51,7 +51,7 @@ TEST_CASE("a key belongs to the database that was selected") {
   }
 }
 
-TEST_CASE("MOVE takes value and life time to another database, unless the key exists there") {
+TEST_CASE("MOVE takes value and TTL to another database, unless the key exists there") {
   for (const bool is_at_once : {false, true}) {
     Fixture test{is_at_once};
     test.ask("SET k v PXAT 4102444800000");

@@ -15,7 +15,7 @@ TEST_CASE("a rumour is accepted if it is above the horizon and its origin was a 
   CHECK(!takes_rumour(horizon, below, false, true));
 }
 
-TEST_CASE("a new life time of a value that is held here is accepted, however old the value is") {
+TEST_CASE("a new TTL of a value that is held here is accepted, however old the value is") {
   CHECK(takes_rumour(horizon, below, true, true));
   CHECK(!takes_rumour(horizon, below, true, false));
 }

@@ -212,7 +212,7 @@ TEST_CASE("if RocksDB does not go on although the disk has space, the store says
   auto opened = RocksStore::open({.path = path,
                                   .memory_bytes = memory_bytes,
                                   .env = faulty.disk.env(),
-                                  .resume_patience = core::Duration{1}});
+                                  .resume_timeout = core::Duration{1}});
   REQUIRE(opened.has_value());
   auto& store = **opened;
   faulty.fill();

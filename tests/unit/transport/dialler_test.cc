@@ -13,7 +13,7 @@ namespace {
 using net::testing::run_until;
 using namespace std::chrono_literals;
 
-constexpr DialOptions quick{.retry = {1ms, 4ms}, .spacing = 0ms, .patience = 1s};
+constexpr DialOptions quick{.retry = {1ms, 4ms}, .spacing = 0ms, .timeout = 1s};
 
 net::SocketAddress any_port() { return net::SocketAddress::parse("127.0.0.1:0").value(); }
 

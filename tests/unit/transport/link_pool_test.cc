@@ -181,7 +181,7 @@ TEST_CASE("if two nodes dial each other, the smaller id's connection stays: the 
 TEST_CASE("a hello from a linked peer replaces the link, unless the link is very new") {
   net::EventLoop loop;
   auto options = options_for(5);
-  options.times.handshake_patience = 50ms;
+  options.times.handshake_timeout = 50ms;
   Node a{loop, options};
   SlowPeer peer{loop, 9};
   a.pool.dial(peer.text());
@@ -458,7 +458,7 @@ TEST_CASE("a malformed frame closes only its own link") {
 TEST_CASE("connections without a hello are bounded in number and closed in time") {
   net::EventLoop loop;
   auto options = options_for(1);
-  options.times.handshake_patience = 100ms;
+  options.times.handshake_timeout = 100ms;
   Node a{loop, options};
   constexpr auto allowed = transport::limits::stranger_handshakes_at_once_max;
   std::vector<std::unique_ptr<Talker>> silent;
@@ -476,7 +476,7 @@ TEST_CASE("connections without a hello are bounded in number and closed in time"
 TEST_CASE("a handshake may outlast a short contact, but not that of a stranger") {
   net::EventLoop loop;
   auto options = options_for(1);
-  options.times.handshake_patience = 50ms;
+  options.times.handshake_timeout = 50ms;
   Node a{loop, options};
   Talker stranger{loop, 9, a.text(), ""};
   REQUIRE(run_until(loop, [&] { return stranger.is_closed; }));
@@ -596,7 +596,7 @@ TEST_CASE("a large frame arrives over many short connections, and nothing is sen
 TEST_CASE("a frame waits for the link to return, but not for another process of the peer") {
   net::EventLoop loop;
   auto options = options_for(1);
-  options.times.resume_patience = 200ms;
+  options.times.resume_timeout = 200ms;
   Node a{loop, options};
   auto theirs = options_for(2);
   theirs.self.run = 1;

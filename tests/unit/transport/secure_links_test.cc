@@ -318,7 +318,7 @@ TEST_CASE("strangers leave room for the handshakes of members") {
     const auto from = "127.0.0." + std::to_string(2 + i % 20) + ":0";
     connecting.push_back(std::make_unique<net::Connecting>(
         loop, net::SocketAddress::parse(a.address).value(),
-        net::ConnectOptions{.patience = 5s,
+        net::ConnectOptions{.timeout = 5s,
                             .limits = {.queue_bytes_max = 100},
                             .from = net::SocketAddress::parse(from).value()},
         [&](auto outcome) { silent.push_back(std::move(outcome.value())); }));
@@ -502,17 +502,17 @@ TEST_CASE("a lost link goes on after two round trips, whichever process of the p
   CHECK(b.refusals.empty());
 }
 
-TEST_CASE("a handshake that is never finished ends after its patience") {
+TEST_CASE("a handshake that is never finished ends after its timeout") {
   net::EventLoop loop;
   Node a{loop, 0};
   auto options = a.options(0);
-  options.times.handshake_patience = 50ms;
+  options.times.handshake_timeout = 50ms;
   LinkPool pool{loop, options, a.security, core::Prng{9}, [](node::Event) {}};
   const auto address = pool.listen(net::SocketAddress::parse("127.0.0.1:0").value());
   std::unique_ptr<net::ByteStream> stream;
   bool is_closed = false;
   net::Connecting connecting{
-      loop, *address, {.patience = 5s, .limits = {.queue_bytes_max = 100}}, [&](auto outcome) {
+      loop, *address, {.timeout = 5s, .limits = {.queue_bytes_max = 100}}, [&](auto outcome) {
         stream = std::move(outcome.value());
         stream->start({.on_bytes = [](auto) {},
                        .on_drained = {},

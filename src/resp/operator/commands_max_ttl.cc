@@ -1,11 +1,11 @@
-// STARLING LIFEMAX: gives the selected database a longest life for its values.
+// STARLING LIFEMAX: gives the selected database a maximum TTL for its values.
 
 #include <algorithm>
 #include <optional>
 #include <string>
 
 #include "core/limits.h"
-#include "replica/life_limits.h"
+#include "replica/max_ttl_job.h"
 #include "resp/dispatch/commands.h"
 #include "resp/protocol/numbers.h"
 
@@ -23,13 +23,13 @@ bool knows_the_data(const node::Status& status, core::Space database) {
   return status.is_current && (is_alone || std::ranges::any_of(status.members, is_equal));
 }
 
-std::optional<node::LocalCall> starling_lifemax(Caller caller, Request& request, Reply& reply) {
+std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request, Reply& reply) {
   const auto seconds = parse_unsigned(request.arguments[2]).value_or(0);
   const auto database = request.database;
   const auto name = "database " + std::to_string(database);
   const auto status = caller.service.world.status();
-  const auto present = status.life_max_seconds[database];
-  if (seconds == 0 || seconds > core::limits::life_max_seconds_max) {
+  const auto present = status.max_ttl_seconds[database];
+  if (seconds == 0 || seconds > core::limits::max_ttl_seconds_max) {
     reply.error("ERR a life_max is between 1 second and 3650 days");
   } else if (present == seconds) {
     reply.ok();
@@ -45,7 +45,7 @@ std::optional<node::LocalCall> starling_lifemax(Caller caller, Request& request,
   node::LocalCall call;
   call.is_write = true;
   call.ack = node::Ack::durable;
-  call.keys = {replica::life_max_document(database, seconds)};
+  call.keys = {replica::max_ttl_document(database, seconds)};
   call.body = [=, key = call.keys[0], protocol = reply.protocol()](node::RecordAccess& records) {
     Reply answer{protocol};
     if (const auto keys = records.live_records(database); keys > 0) {
@@ -62,12 +62,12 @@ std::optional<node::LocalCall> starling_lifemax(Caller caller, Request& request,
 
 }
 
-Rows life_max_rows() {
+Rows max_ttl_rows() {
   return {{"starling|lifemax", 3, flag_admin | flag_operator | flag_no_multi, no_keys, "starling",
            "0.1.0",
            "SECONDS: values of this empty database expire at most so long after their write, for "
            "good.",
-           starling_lifemax}};
+           starling_max_ttl}};
 }
 
 }

@@ -1,9 +1,7 @@
-// A model of one key in a database with a life_max, with the real code of stability/life_max.h.
+// A model of one key in a database with a max_ttl, with the real code of stability/ttl_limit.h.
 // Hosts exchange records and documents only when a history lets them, so each may be away for any
 // time. There is no horizon: only age removes a record. Records age every second, which is earlier
 // than in the steps of a node.
-
-#include "stability/life_max.h"
 
 #include <doctest/doctest.h>
 
@@ -15,12 +13,13 @@
 #include <vector>
 
 #include "core/prng.h"
+#include "stability/ttl_limit.h"
 
-namespace starling::model::life_max_test {
+namespace starling::model::max_ttl_test {
 namespace {
 
 using Head = std::optional<core::RecordHead>;
-using stability::LifeMax;
+using stability::TtlLimit;
 
 // What a history leaves out or adds.
 enum class Variant {
@@ -35,8 +34,8 @@ enum class Variant {
 
 struct Store {
   Head record;
-  std::uint64_t life = 0;    // Seconds; 0: it has no document.
-  std::uint64_t walked = 0;  // As Meta::life_max.
+  std::uint64_t ttl = 0;     // Seconds; 0: it has no document.
+  std::uint64_t walked = 0;  // As Meta::max_ttl.
 };
 
 struct Host {
@@ -104,7 +103,7 @@ class History {
       case Act::declare_long:
         return is_live(host) ? void() : learn(host, act == Act::declare_short ? 2 : 3);
       case Act::get_document:
-        return learn(host, other.life);
+        return learn(host, other.ttl);
       case Act::walk:
         return walk(host);
       case Act::get_record:
@@ -121,7 +120,7 @@ class History {
       case Act::restore:
         return lose(host, host.backup);
       case Act::clock_far_ahead:
-        if (host.durable.life > 0) lose(host, {{}, host.durable.life, host.durable.walked});
+        if (host.durable.ttl > 0) lose(host, {{}, host.durable.ttl, host.durable.walked});
         return;
       case Act::last_of_them:
         return;
@@ -132,7 +131,7 @@ class History {
   bool is_live(const Host& host) const {
     return host.present.record && host.present.record->is_live(now_ms(host));
   }
-  // Leaves room for the amendments of LifeMax::shortened.
+  // Leaves room for the amendments of TtlLimit::shortened.
   core::Stamp stamp(const Host& host) {
     const auto stored_ms = host.present.record ? host.present.record->made().hlc.ms() : 0;
     const auto ms = std::max(now_ms(host), stored_ms);
@@ -141,8 +140,8 @@ class History {
 
   void write(Host& host, core::RecordHead head) {
     head.stamp = stamp(host);
-    const LifeMax life{host.present.life};
-    if (life.seconds > 0 && !head.tombstone) head.expiry_ms = life.expiry_for(now_ms(host), 0);
+    const TtlLimit ttl{host.present.ttl};
+    if (ttl.seconds > 0 && !head.tombstone) head.expiry_ms = ttl.expiry_for(now_ms(host), 0);
     host.present.record = head;
   }
 
@@ -151,29 +150,29 @@ class History {
     auto& head = *host.present.record;
     head.amended = stamp(host);
     const auto from = variant_ == Variant::prolongs ? now_ms(host) : head.stamp.hlc.ms();
-    const LifeMax life{host.present.life};
-    head.expiry_ms = life.seconds > 0 ? life.expiry_for(from, expiry_ms) : expiry_ms;
+    const TtlLimit ttl{host.present.ttl};
+    head.expiry_ms = ttl.seconds > 0 ? ttl.expiry_for(from, expiry_ms) : expiry_ms;
   }
 
-  static void learn(Host& host, std::uint64_t life) {
-    auto& known = host.present.life;
-    if (life > 0 && (known == 0 || life < known)) known = life;
+  static void learn(Host& host, std::uint64_t ttl) {
+    auto& known = host.present.ttl;
+    if (ttl > 0 && (known == 0 || ttl < known)) known = ttl;
   }
 
-  bool allows(std::uint64_t life, const core::RecordHead& head) const {
+  bool allows(std::uint64_t ttl, const core::RecordHead& head) const {
     const bool is_prolonged =
         variant_ == Variant::prolongs && head.is_amended() && head.expiry_ms != 0;
-    return life == 0 || is_prolonged || LifeMax{life}.allows(head);
+    return ttl == 0 || is_prolonged || TtlLimit{ttl}.allows(head);
   }
 
   void walk(Host& host) {
-    auto& [record, life, walked] = host.present;
-    if (walked == life) return;
+    auto& [record, ttl, walked] = host.present;
+    if (walked == ttl) return;
     sync(host);
-    walked = life;
-    if (!record || allows(life, *record) || variant_ == Variant::no_walk) return;
+    walked = ttl;
+    if (!record || allows(ttl, *record) || variant_ == Variant::no_walk) return;
     const core::Stamp fresh{stamp(host).hlc, core::origin_of_expiry};
-    record = LifeMax{life}.shortened(*record);
+    record = TtlLimit{ttl}.shortened(*record);
     if (variant_ == Variant::amends_now) record->amended = fresh;
   }
 
@@ -181,13 +180,13 @@ class History {
     const auto from = core::purgeable_from(head);
     const auto cut = second_ + host.skew + (variant_ == Variant::no_margin ? 1 : 0);
     // A stamp of the model stands for any moment of its second, also the first.
-    return host.present.life > 0 && from &&
-           from->ms() <= LifeMax{host.present.life}.aged_at({cut}).ms();
+    return host.present.ttl > 0 && from &&
+           from->ms() <= TtlLimit{host.present.ttl}.aged_at({cut}).ms();
   }
 
   void take(Host& host, const Head& record) {
     if (!record || is_aged(host, *record)) return;
-    if (!allows(host.present.life, *record) && variant_ != Variant::takes_all) return;
+    if (!allows(host.present.ttl, *record) && variant_ != Variant::takes_all) return;
     host.present.record = std::max(host.present.record, record);
   }
 
@@ -213,9 +212,9 @@ class History {
 
   // A host loses only what another host holds, too.
   void lose(Host& host, const Store& left) {
-    const auto& [record, life, walked] = host.durable;
+    const auto& [record, ttl, walked] = host.durable;
     const auto has_all = [&](const Host& other) {
-      return &other != &host && other.durable.life == life &&
+      return &other != &host && other.durable.ttl == ttl &&
              (other.durable.record >= record || variant_ == Variant::only_copy_aged);
     };
     if (std::ranges::any_of(hosts_, has_all)) go_back(host, left);
@@ -232,15 +231,15 @@ class History {
   std::string heal() {
     for (int round = 0; round < 2; ++round) {
       for (auto& host : hosts_) {
-        for (const auto& other : hosts_) learn(host, other.present.life);
+        for (const auto& other : hosts_) learn(host, other.present.ttl);
         for (const auto& other : hosts_) take(host, other.durable.record);
         walk(host);
         sync(host);
       }
     }
-    const auto life = hosts_[0].present.life;
+    const auto ttl = hosts_[0].present.ttl;
     auto wanted = newest_;
-    if (wanted && !allows(life, *wanted)) wanted = LifeMax{life}.shortened(*wanted);
+    if (wanted && !allows(ttl, *wanted)) wanted = TtlLimit{ttl}.shortened(*wanted);
     for (auto& host : hosts_) {
       for (const auto& other : hosts_) take(host, other.durable.record);
       const bool must_live = wanted && wanted->is_live(now_ms(host));
@@ -273,7 +272,7 @@ std::vector<Action> random_way(std::uint64_t seed) {
   return way;
 }
 
-TEST_CASE("under a life_max no value comes back, and none is lost") {
+TEST_CASE("under a max_ttl no value comes back, and none is lost") {
   const char* const wanted = std::getenv("STARLING_MODEL_WALKS");
   const std::uint64_t walks = wanted == nullptr ? 10'000 : std::stoull(wanted);
   for (std::uint64_t seed = 1; seed <= walks; ++seed) {
@@ -288,7 +287,7 @@ void expect_needed(Variant variant, const std::vector<Action>& way) {
   CHECK(History::broken_by(way, Variant::as_built) == "");
 }
 
-TEST_CASE("each rule of a life_max is needed") {
+TEST_CASE("each rule of a max_ttl is needed") {
   using enum Act;
   // Host 2 writes a value, and deletes it when host 1 has it.
   const auto after_delete = [](std::vector<Action> way, const std::vector<Action>& more) {

@@ -1,4 +1,4 @@
-// Databases with a life_max, on several nodes: see "A longest life" in src/stability/README.md.
+// Databases with a max_ttl, on several nodes: see "A maximum TTL" in src/stability/README.md.
 
 #include <doctest/doctest.h>
 
@@ -7,9 +7,9 @@
 #include <string>
 
 #include "fake_trio.h"
-#include "replica/life_limits.h"
+#include "replica/max_ttl_job.h"
 
-namespace starling::node::life_max_test {
+namespace starling::node::max_ttl_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -45,12 +45,12 @@ std::optional<LocalReply> put_field(FakeHost& host, const core::Bytes& key) {
     records.collection(one).put(types::Type::hash, {"f", "v"});
   });
 }
-void declare(FakeHost& host, std::chrono::seconds life) {
-  put(host, replica::life_max_document(sessions, static_cast<std::uint64_t>(life.count())), "");
+void declare(FakeHost& host, std::chrono::seconds ttl) {
+  put(host, replica::max_ttl_document(sessions, static_cast<std::uint64_t>(ttl.count())), "");
 }
 
 // "absent", "for ever", or the seconds that are left.
-core::Bytes life_of(FakeHost& host, const core::Bytes& key) {
+core::Bytes ttl_of(FakeHost& host, const core::Bytes& key) {
   return answer(host.call({key}, false, [&](RecordAccess& records) -> core::Bytes {
     const auto state = records.describe(key);
     if (state.type == types::Type::none) return "absent";
@@ -88,24 +88,24 @@ TEST_CASE_FIXTURE(Fleet, "no value outlives its write by more than life_max, on 
   carry();
   const auto k = key_of("k");
   put(b, k);
-  CHECK(life_of(b, k) == "60");
+  CHECK(ttl_of(b, k) == "60");
   pass(10s);
   expire(c, k, 5'000);
-  CHECK(life_of(c, k) == "5");
+  CHECK(ttl_of(c, k) == "5");
   SUBCASE("EXPIRE") { expire(c, k, 10 * minute_ms); }
   SUBCASE("PERSIST") { expire(c, k, 0); }
-  CHECK(life_of(c, k) == "50");
+  CHECK(ttl_of(c, k) == "50");
 
   change(a, k, [](auto& records, auto& one) {
     records.put(one, "v", 0);
     records.amend(one, 0);
   });
-  CHECK(life_of(a, k) == "60");
+  CHECK(ttl_of(a, k) == "60");
   a.set("k", "in another database");
-  CHECK(life_of(a, core::encode_key("k")) == "for ever");
+  CHECK(ttl_of(a, core::encode_key("k")) == "for ever");
 }
 
-TEST_CASE_FIXTURE(Fleet, "a database with a life_max refuses elements and increments") {
+TEST_CASE_FIXTURE(Fleet, "a database with a max_ttl refuses elements and increments") {
   declare(a, 60s);
   const auto increment = change(a, key_of("n"), [](auto& records, auto& one) {
     records.collection(one).add(types::Decimal::from_integer(1));
@@ -194,7 +194,7 @@ TEST_CASE_FIXTURE(Fleet, "an expired value may return when its tombstone has age
   // The horizon moves again, and soon purges the value. Look before that.
   for (int second = 0; second < 20 && stored(a) == 0; ++second) pass(1s);
   CHECK(stored(a) == 1);
-  CHECK(life_of(a, key_of("k")) == "absent");
+  CHECK(ttl_of(a, key_of("k")) == "absent");
   check_agreement();
 }
 
@@ -212,12 +212,12 @@ TEST_CASE_FIXTURE(Fleet, "what a host wrote without knowing the limit is brought
   pass(5min, 1s);
   REQUIRE(stored(a) == 0);
   put(c, key_of("young"));
-  CHECK(life_of(c, key_of("young")) == "for ever");
+  CHECK(ttl_of(c, key_of("young")) == "for ever");
 
   bring_back(c);
   check_agreement();
   for (auto* host : {&a, &b, &c}) {
-    CHECK(life_of(*host, key_of("young")) == "40");
+    CHECK(ttl_of(*host, key_of("young")) == "40");
     CHECK(stored(*host) == 1);
   }
   CHECK(c.store.rescued.size() == 2);  // With the field.
@@ -234,8 +234,8 @@ TEST_CASE_FIXTURE(Fleet, "of two limits that were declared apart, the shorter on
   bring_back(c);
   check_agreement();
   for (auto* host : {&a, &b, &c}) {
-    CHECK(status(*host).life_max_seconds[sessions] == 60);
-    CHECK(life_of(*host, key_of("k")) == "40");
+    CHECK(status(*host).max_ttl_seconds[sessions] == 60);
+    CHECK(ttl_of(*host, key_of("k")) == "40");
   }
 }
 
@@ -247,8 +247,8 @@ TEST_CASE("after a restart the limit is in force, whether the walk had ended or 
   Persisted persisted;
   persisted.live_records = before.store.tree({}).live_records;
   SUBCASE("it had") {
-    persisted.life_max_seconds = core::decode_by_space(before.store.meta.at(ports::Meta::life_max));
-    CHECK(persisted.life_max_seconds[sessions] == 60);
+    persisted.max_ttl_seconds = core::decode_by_space(before.store.meta.at(ports::Meta::max_ttl));
+    CHECK(persisted.max_ttl_seconds[sessions] == 60);
   }
   SUBCASE("it had not") {}
   FakeHost after{1, {}, persisted};
@@ -257,7 +257,7 @@ TEST_CASE("after a restart the limit is in force, whether the walk had ended or 
   after.start();
   after.pass(1s);
   put(after, key_of("k"));
-  CHECK(life_of(after, key_of("k")) == "60");
+  CHECK(ttl_of(after, key_of("k")) == "60");
 }
 
 TEST_CASE_FIXTURE(Fleet, "a node whose clock is known to be ahead lets nothing age") {

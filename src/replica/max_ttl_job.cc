@@ -1,4 +1,4 @@
-#include "replica/life_limits.h"
+#include "replica/max_ttl_job.h"
 
 #include <algorithm>
 #include <charconv>
@@ -14,25 +14,25 @@
 namespace starling::replica {
 namespace {
 
-constexpr core::BytesView life_max_prefix = "life/";
+constexpr core::BytesView max_ttl_prefix = "life/";
 
 struct Declared {
   core::Space database = 0;
   std::uint64_t seconds = 0;
 };
 
-// The inverse of life_max_document().
+// The inverse of max_ttl_document().
 std::optional<Declared> declared_by(core::BytesView key) {
   const auto name = core::decode_key(key);
-  if (!name || !name->starts_with(life_max_prefix)) return std::nullopt;
+  if (!name || !name->starts_with(max_ttl_prefix)) return std::nullopt;
   Declared declared;
   const auto* const end = name->data() + name->size();
   const auto* const slash =
-      std::from_chars(name->data() + life_max_prefix.size(), end, declared.database).ptr;
+      std::from_chars(name->data() + max_ttl_prefix.size(), end, declared.database).ptr;
   if (slash != end) std::from_chars(slash + 1, end, declared.seconds);
   const bool is_valid = declared.database < core::databases && declared.seconds > 0 &&
-                        declared.seconds <= core::limits::life_max_seconds_max &&
-                        key == life_max_document(declared.database, declared.seconds);
+                        declared.seconds <= core::limits::max_ttl_seconds_max &&
+                        key == max_ttl_document(declared.database, declared.seconds);
   return is_valid ? std::optional{declared} : std::nullopt;
 }
 
@@ -40,13 +40,13 @@ core::Space database_of(core::BytesView key) { return core::space_of(core::key_f
 
 }
 
-core::Bytes life_max_document(core::Space database, std::uint64_t seconds) {
+core::Bytes max_ttl_document(core::Space database, std::uint64_t seconds) {
   return core::encode_key(
-      core::Bytes{life_max_prefix} + std::to_string(database) + "/" + std::to_string(seconds),
+      core::Bytes{max_ttl_prefix} + std::to_string(database) + "/" + std::to_string(seconds),
       core::documents);
 }
 
-LifeLimits::LifeLimits(Replica& replica, const core::BySpace& walked)
+MaxTtlJob::MaxTtlJob(Replica& replica, const core::BySpace& walked)
     : replica_{replica},
       must_read_documents_{replica.records.live_records()[core::documents] > 0 ||
                            walked != core::BySpace{}},
@@ -56,25 +56,25 @@ LifeLimits::LifeLimits(Replica& replica, const core::BySpace& walked)
   }
 }
 
-const LifeLimits::Database* LifeLimits::find(core::BytesView key) const {
+const MaxTtlJob::Database* MaxTtlJob::find(core::BytesView key) const {
   const auto found = databases_.find(database_of(key));
   return found == databases_.end() ? nullptr : &found->second;
 }
 
-bool LifeLimits::admits(core::BytesView key, const core::RecordHead& head) const {
+bool MaxTtlJob::admits(core::BytesView key, const core::RecordHead& head) const {
   const auto* const database = databases_.empty() ? nullptr : find(key);
   if (database == nullptr) return true;
-  return !core::is_element(key) && database->life.allows(head) &&
+  return !core::is_element(key) && database->ttl.allows(head) &&
          core::purgeable_from(head) > database->bound;
 }
 
-core::BySpace LifeLimits::seconds() const {
+core::BySpace MaxTtlJob::seconds() const {
   core::BySpace seconds{};
-  for (const auto& [space, database] : databases_) seconds[space] = database.life.seconds;
+  for (const auto& [space, database] : databases_) seconds[space] = database.ttl.seconds;
   return seconds;
 }
 
-void LifeLimits::end_turn() {
+void MaxTtlJob::end_turn() {
   if (databases_.empty() && !must_read_documents_ && walked_ == core::BySpace{}) return;
   lead_seconds_ = (replica_.lead_ms() + 999) / 1000;
   bool has_risen = false;
@@ -102,7 +102,7 @@ void LifeLimits::end_turn() {
   if (walked_ != seconds() && replica_.is_loaded()) begin_walk();
 }
 
-std::optional<core::Instant> LifeLimits::next_deadline() const {
+std::optional<core::Instant> MaxTtlJob::next_deadline() const {
   // If nothing may be listed, an answer of the store comes first and ends a turn.
   if (is_busy_ || replica_.is_renewing() || !replica_.may_list_purgeable()) return std::nullopt;
   if (!must_read_documents_ && !is_stepping() && to_walk_.empty()) {
@@ -112,39 +112,39 @@ std::optional<core::Instant> LifeLimits::next_deadline() const {
 }
 
 // As in the purger: clients go first, and on a full disk removals take space, too.
-bool LifeLimits::must_wait() const {
+bool MaxTtlJob::must_wait() const {
   return replica_.outbox.is_congested(replica_.present().instant) || replica_.is_disk_used_up(2);
 }
 
 // ---- documents ----------------------------------------------------------------------------------
 
-bool LifeLimits::add_to(Databases& databases, core::BytesView key, const core::RecordHead& head) {
+bool MaxTtlJob::add_to(Databases& databases, core::BytesView key, const core::RecordHead& head) {
   const auto declared = declared_by(key);
   if (!declared || head.tombstone) return false;
   const Database added{{declared->seconds}, head.stamp.hlc};
   auto& database = databases.try_emplace(declared->database, added).first->second;
-  if (declared->seconds < database.life.seconds) database = added;
+  if (declared->seconds < database.ttl.seconds) database = added;
   return true;
 }
 
-void LifeLimits::on_document(core::BytesView key, const core::RecordHead& head) {
+void MaxTtlJob::on_document(core::BytesView key, const core::RecordHead& head) {
   // A listing that is on its way may lack this document.
   must_read_documents_ |= add_to(databases_, key, head);
 }
 
-void LifeLimits::on_document_removed() {
+void MaxTtlJob::on_document_removed() {
   replica_.outbox.after_written([this] { must_read_documents_ = true; });
 }
 
-void LifeLimits::read_documents() {
+void MaxTtlJob::read_documents() {
   must_read_documents_ = false;
   is_busy_ = true;
-  replica_.list(core::range_of_prefix(life_max_prefix, core::documents),
+  replica_.list(core::range_of_prefix(max_ttl_prefix, core::documents),
                 {ports::Want::heads, core::limits::scan_records_max, SIZE_MAX},
                 [this](const ports::Listing& listing) { on_documents_listed(listing); });
 }
 
-void LifeLimits::on_documents_listed(const ports::Listing& listing) {
+void MaxTtlJob::on_documents_listed(const ports::Listing& listing) {
   is_busy_ = false;
   if (must_read_documents_) return;
   databases_.clear();
@@ -156,13 +156,13 @@ void LifeLimits::on_documents_listed(const ports::Listing& listing) {
     if (databases_.contains(space)) continue;
     walking_[space] = 0;
     if (std::exchange(walked_[space], 0) == 0) continue;
-    replica_.records.write_meta(ports::Meta::life_max, core::encode_by_space(walked_));
+    replica_.records.write_meta(ports::Meta::max_ttl, core::encode_by_space(walked_));
   }
 }
 
 // ---- records whose writers did not know the limit -----------------------------------------------
 
-void LifeLimits::begin_walk() {
+void MaxTtlJob::begin_walk() {
   walking_ = seconds();
   for (const auto& [space, database] : databases_) {
     if (walked_[space] == walking_[space]) continue;
@@ -175,20 +175,20 @@ void LifeLimits::begin_walk() {
   replica_.outbox.after_synced([this] { is_busy_ = false; });
 }
 
-void LifeLimits::walk_on() {
+void MaxTtlJob::walk_on() {
   is_busy_ = true;
   replica_.list(to_walk_.back(), {ports::Want::heads, limits::purge_batch_records_max, SIZE_MAX},
                 [this](const ports::Listing& listing) { on_walked(listing); });
 }
 
-void LifeLimits::on_walked(const ports::Listing& listing) {
+void MaxTtlJob::on_walked(const ports::Listing& listing) {
   auto& rest = to_walk_.back();
   rest.begin = listing.covered.end;
   std::vector<core::Bytes> keys;
   std::size_t bytes = 0;
   for (const auto& [key, record, value_bytes] : listing.records) {
-    const auto life = of(key);
-    if (!life || (life->allows(record.head) && !core::is_element(key))) continue;
+    const auto ttl = of(key);
+    if (!ttl || (ttl->allows(record.head) && !core::is_element(key))) continue;
     if (bytes > core::limits::listing_bytes_max) {
       rest.begin = key;
       break;
@@ -206,17 +206,17 @@ void LifeLimits::on_walked(const ports::Listing& listing) {
   });
 }
 
-void LifeLimits::bring_within_limit(const core::Bytes& key) {
+void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
   auto& records = replica_.records;
   const auto* const database = find(key);
   const auto& stored = records.pinned(key);
   if (database == nullptr || stored.presence != ports::Presence::found) return;
-  if (database->life.allows(stored.record.head) && !core::is_element(key)) return;
+  if (database->ttl.allows(stored.record.head) && !core::is_element(key)) return;
   auto record = stored.record;
   // The node that declared the limit saw an empty database, so nobody meant it for older values.
   const bool is_older =
       record.head.stamp.hlc < database->declared && core::space_of(key) != core::siblings;
-  if (record.head.is_live(replica_.life_time().ms()) && (is_older || core::is_element(key))) {
+  if (record.head.is_live(replica_.expiry_now().ms()) && (is_older || core::is_element(key))) {
     ++set_aside_;
     ++replica_.counters.rescued;
     records.rescue(key, record);
@@ -225,13 +225,13 @@ void LifeLimits::bring_within_limit(const core::Bytes& key) {
     records.remove_pinned(key);
     return replica_.doubt(core::key_for_users(key));
   }
-  record.head = database->life.shortened(record.head);
+  record.head = database->ttl.shortened(record.head);
   records.merge_in(key, std::move(record));
 }
 
-void LifeLimits::end_walk() {
+void MaxTtlJob::end_walk() {
   walked_ = walking_;
-  replica_.records.write_meta(ports::Meta::life_max, core::encode_by_space(walked_));
+  replica_.records.write_meta(ports::Meta::max_ttl, core::encode_by_space(walked_));
   // A shortened record may have aged long ago.
   for (auto& [space, database] : databases_) database.removed = {};
   if (set_aside_ == 0) return;
@@ -243,25 +243,25 @@ void LifeLimits::end_walk() {
 
 // ---- records that have aged ---------------------------------------------------------------------
 
-// Life times follow the wall clock, so the lead of the common clock does not count.
-core::Hlc LifeLimits::bound_now(const Database& database) const {
+// TTLs follow the wall clock, so the lead of the common clock does not count.
+core::Hlc MaxTtlJob::bound_now(const Database& database) const {
   if (!replica_.is_clock_trusted()) return database.bound;
   const auto cut = replica_.index.newest_cut().second;
-  return database.life.aged_at(database.life.step_below({cut - std::min(cut, lead_seconds_)}));
+  return database.ttl.aged_at(database.ttl.step_below({cut - std::min(cut, lead_seconds_)}));
 }
 
-bool LifeLimits::has_aged_records(const Database& database, core::Hlc bound) const {
+bool MaxTtlJob::has_aged_records(const Database& database, core::Hlc bound) const {
   return database.removed < core::PurgePoint::end_of(bound) &&
          replica_.index.passed().hlc < bound && replica_.purger().has_purgeable_at(bound);
 }
 
-bool LifeLimits::is_stepping() const {
+bool MaxTtlJob::is_stepping() const {
   return std::ranges::any_of(databases_, [this](const auto& one) {
     return has_aged_records(one.second, bound_now(one.second));
   });
 }
 
-void LifeLimits::on_aged_listed(core::Space space, core::Hlc up_to, ports::PurgeListing listing) {
+void MaxTtlJob::on_aged_listed(core::Space space, core::Hlc up_to, ports::PurgeListing listing) {
   auto& records = replica_.records;
   const auto touched = records.end_watch();
   // The clock may have been set back meanwhile.

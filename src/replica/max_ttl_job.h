@@ -1,9 +1,9 @@
 #pragma once
-// The databases that have a `life_max` (stability/life_max.h). Learns of them from documents,
-// brings the stored records within a new limit, and removes records that have aged. See "A longest
-// life" in stability/README.md.
+// The databases that have a `max_ttl` (stability/ttl_limit.h). Learns of them from documents,
+// brings the stored records within a new limit, and removes records that have aged. See "A maximum
+// TTL" in stability/README.md.
 //
-//   document ─▶ limit in force ─▶ walk of the database ─▶ Meta::life_max: no start repeats it
+//   document ─▶ limit in force ─▶ walk of the database ─▶ Meta::max_ttl: no start repeats it
 //
 //   new step ─▶ the merger refuses aged records ─▶ they leave store and tree
 //               └───────────────────── is_stepping ────────────────────────┘
@@ -18,7 +18,7 @@
 #include "core/range.h"
 #include "core/time.h"
 #include "ports/store.h"
-#include "stability/life_max.h"
+#include "stability/ttl_limit.h"
 
 namespace starling::replica {
 
@@ -26,17 +26,17 @@ class Replica;
 
 // The encoded key of the document that gives this database this limit. Its value is empty. Of two
 // documents for one database, the shorter limit counts.
-core::Bytes life_max_document(core::Space database, std::uint64_t seconds);
+core::Bytes max_ttl_document(core::Space database, std::uint64_t seconds);
 
-class LifeLimits {
+class MaxTtlJob {
  public:
-  // `walked`: as persisted in Meta::life_max.
-  LifeLimits(Replica& replica, const core::BySpace& walked);
+  // `walked`: as persisted in Meta::max_ttl.
+  MaxTtlJob(Replica& replica, const core::BySpace& walked);
 
   // The limit of the database to which this record, sibling or element belongs.
-  std::optional<stability::LifeMax> of(core::BytesView key) const {
+  std::optional<stability::TtlLimit> of(core::BytesView key) const {
     const auto* const database = databases_.empty() ? nullptr : find(key);
-    return database == nullptr ? std::nullopt : std::optional{database->life};
+    return database == nullptr ? std::nullopt : std::optional{database->ttl};
   }
   // Whether this record of a peer may be stored.
   bool admits(core::BytesView key, const core::RecordHead& head) const;
@@ -57,7 +57,7 @@ class LifeLimits {
 
  private:
   struct Database {
-    stability::LifeMax life;
+    stability::TtlLimit ttl;
     core::Hlc declared{};        // The stamp of its document.
     core::Hlc bound{};           // Records that are purgeable up to here have aged.
     core::PurgePoint removed{};  // The tree has none of its records up to here.

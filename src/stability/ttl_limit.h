@@ -1,9 +1,9 @@
 #pragma once
-// The rules of a database in which no value outlives its write by more than `life_max`. There a
+// The rules of a database in which no value outlives its write by more than `max_ttl`. There a
 // tombstone may be purged by its age alone: every value that it has deleted has expired by then,
-// also on a host that is away. Pure rules over one record; replica/life_limits.h applies them.
+// also on a host that is away. Pure rules over one record; replica/max_ttl_job.h applies them.
 //
-//   write ──at most life_max──▶ expiry or delete ──life_max + margin──▶ aged: purged and refused
+//   write ──at most max_ttl──▶ expiry or delete ──max_ttl + margin──▶ aged: purged and refused
 
 #include <algorithm>
 #include <bit>
@@ -15,7 +15,7 @@
 
 namespace starling::stability {
 
-struct LifeMax {
+struct TtlLimit {
   std::uint64_t seconds = 0;  // Not zero.
 
   // The expiry that a value gets if a client asks for `wanted_ms`; 0 asks for no expiry.
@@ -39,7 +39,7 @@ struct LifeMax {
 
   // Records that are purgeable at or below this reading are aged at `cut`.
   constexpr core::Hlc aged_at(core::Cut cut) const {
-    const auto age = seconds + limits::life_margin_seconds;
+    const auto age = seconds + limits::max_ttl_margin_seconds;
     return core::end_of({cut.second - std::min(cut.second, age)});
   }
 
@@ -47,7 +47,7 @@ struct LifeMax {
   // different limits take theirs together.
   constexpr core::Cut step_below(core::Cut cut) const {
     const auto step = std::bit_floor(
-        std::clamp(seconds, limits::life_step_seconds_min, limits::life_step_seconds_max));
+        std::clamp(seconds, limits::max_ttl_step_seconds_min, limits::max_ttl_step_seconds_max));
     return {cut.second / step * step};
   }
 };
