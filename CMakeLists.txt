@@ -11,7 +11,7 @@ layer(types)
 layer(replica membership gossip reconcile)
 layer(node)
 layer(policy)
-layer(wire store net figures)
+layer(wire store net views)
 layer(identity)
 layer(transport resp admin config observe)
 layer(app)
@@ -27,7 +27,7 @@ owns(wire starling_schema)
 owns(store PkgConfig::rocksdb)
 owns(net PkgConfig::libuv)
 owns(identity PkgConfig::openssl)
-owns(figures PkgConfig::nlohmann_json)
+owns(views PkgConfig::nlohmann_json)
 owns(resp PkgConfig::lua PkgConfig::lua_bitop PkgConfig::lua_cjson PkgConfig::lua_cmsgpack PkgConfig::lua_struct)
 owns(admin PkgConfig::libmicrohttpd)
 owns(config toml11::toml11 CLI11::CLI11)
@@ -36,7 +36,7 @@ owns(app PkgConfig::systemd)
 
 optimise_less(starling_config)  # It reads options and files, once.
 if(STARLING_FOR_RELEASE)  # No read or write of a record passes through these.
-  optimise_less(starling_admin starling_figures starling_identity starling_membership starling_observe starling_policy)
+  optimise_less(starling_admin starling_views starling_identity starling_membership starling_observe starling_policy)
 endif()
 
 # The page that the admin port shows in a browser.

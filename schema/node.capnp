@@ -130,7 +130,7 @@ enum Topic {
   # Which members have the root of the heartbeat?
   key @1;
   # What does each member hold of the key?
-  figures @2;
+  metrics @2;
 }
 
 struct SurveyReply {
@@ -142,7 +142,7 @@ struct SurveyReply {
   different @3 :Data;
   versions @4 :List(KeyVersion);
   # The newest 16 at most. Members that hold a further one are in `different`.
-  figures @5 :List(MemberFigures);
+  metrics @5 :List(MemberMetrics);
   # Only those that were in no earlier reply.
 }
 
@@ -153,7 +153,7 @@ struct KeyVersion {
   # A set of members.
 }
 
-struct MemberFigures {
+struct MemberMetrics {
   # The largest number also stands for all larger ones.
   place @0 :UInt32;
   # Of the member in the asker's roster, from 0.

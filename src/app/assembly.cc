@@ -23,8 +23,6 @@
 #include "app/process.h"
 #include "app/secure_peers.h"
 #include "core/limits.h"
-#include "figures/report_json.h"
-#include "figures/rules_json.h"
 #include "merkle/hash.h"
 #include "net/byte_stream.h"
 #include "net/event_loop.h"
@@ -38,6 +36,8 @@
 #include "store/takeover.h"
 #include "transport/datagrams.h"
 #include "transport/link_pool.h"
+#include "views/report_json.h"
+#include "views/rules_json.h"
 
 namespace starling::app {
 namespace {
@@ -119,7 +119,7 @@ struct Assembly::Inside {
   void free_space(std::uint64_t stale);
   void continue_stop();
   void notice(core::Notice notice) { log.write(notice, loop.now()); }
-  figures::Measurements measure() const;
+  views::Measurements measure() const;
   std::string look();  // At the monitor.
   void report(const node::OnReply& answer, std::size_t minutes);
   // Where peers reach this node, the best address first; empty: this host has none yet.
@@ -535,8 +535,8 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this](const node::Asker& asker) { rotate_key(asker); }, [this] { return look(); },
           [this] { return monitor.history().json(); },
           [this] {
-            return figures::rules_json(rules->book(), rules->keeper(), node->status(loop.now()),
-                                       loop.now());
+            return views::rules_json(rules->book(), rules->keeper(), node->status(loop.now()),
+                                     loop.now());
           },
           [this](const node::OnReply& answer, policy::Order order, const std::string& text) {
             rules->carry_out(order, text, loop.now(), answer);
@@ -899,8 +899,8 @@ void Assembly::Inside::free_space(std::uint64_t stale) {
       finish));
 }
 
-figures::Measurements Assembly::Inside::measure() const {
-  figures::Measurements measured{.node = node->status(loop.now()), .daemon = {}};
+views::Measurements Assembly::Inside::measure() const {
+  views::Measurements measured{.node = node->status(loop.now()), .daemon = {}};
   auto& daemon = measured.daemon;
   daemon.version = version;
   const auto& served = clients->statistics();
@@ -943,15 +943,15 @@ figures::Measurements Assembly::Inside::measure() const {
 
 void Assembly::Inside::report(const node::OnReply& answer, std::size_t minutes) {
   const auto measured = measure();
-  auto text = figures::report_json({.measured = measured,
-                                    .history = monitor.history(),
-                                    .book = rules->book(),
-                                    .keeper = rules->keeper()},
-                                   minutes, loop.now());
+  auto text = views::report_json({.measured = measured,
+                                  .history = monitor.history(),
+                                  .book = rules->book(),
+                                  .keeper = rules->keeper()},
+                                 minutes, loop.now());
   answer_from_worker(answer, [text = std::move(text), key = secure_peers->credentials().key] {
-    const auto signature = key.sign(text, figures::report_use);
+    const auto signature = key.sign(text, views::report_use);
     if (!signature) return node::Said{false, signature.error().detail};
-    return node::Said{true, text + "\n" + figures::signature_json(key.public_key(), *signature)};
+    return node::Said{true, text + "\n" + views::signature_json(key.public_key(), *signature)};
   });
 }
 

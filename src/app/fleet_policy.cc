@@ -9,10 +9,10 @@
 #include "core/key.h"
 #include "core/little_endian.h"
 #include "core/range.h"
-#include "figures/combine.h"
-#include "figures/precedent_json.h"
-#include "figures/rules_json.h"
 #include "identity/signed_text.h"
+#include "views/combine.h"
+#include "views/precedent_json.h"
+#include "views/rules_json.h"
 
 namespace starling::app {
 namespace {
@@ -65,12 +65,12 @@ void add(policy::Book& book, core::BytesView key, const core::Record& record) {
     auto& answers = book.answers[std::string{parts[1]}];
     answers.emplace(node_of(parts[2]), policy::decode_answer(record.value));
   } else if (parts.size() == 2 && parts[0] == "precedent") {
-    auto precedent = figures::parse_precedent(identity::text_of_signed(record.value));
+    auto precedent = views::parse_precedent(identity::text_of_signed(record.value));
     if (!precedent) return;  // Perhaps written by a newer version of the program.
     precedent->written = record.head.stamp;
     book.precedents.emplace(parts[1], *std::move(precedent));
   } else if (parts.size() == 2 && parts[0] == "verdict") {
-    if (auto decision = figures::parse_decision(record.value)) {
+    if (auto decision = views::parse_decision(record.value)) {
       book.decisions.push_back(*std::move(decision));
     }
   }
@@ -97,7 +97,7 @@ void erase_record(node::RecordAccess& records, const core::Bytes& key) { records
 // Members that add the same precedent before they hear of each other choose the same id.
 std::string free_id_for(policy::Precedent precedent, const policy::Precedents& known) {
   precedent.after.clear();
-  for (auto hash = identity::sha256(figures::precedent_text(precedent));;
+  for (auto hash = identity::sha256(views::precedent_text(precedent));;
        hash = identity::sha256(hash)) {
     auto id = core::to_hex(core::from_little_endian(hash)).substr(8);
     if (!known.contains(id)) return id;
@@ -121,7 +121,7 @@ void FleetPolicy::begin(core::Now now) {
   follow_precedents(now);
 }
 
-void FleetPolicy::on_time(const figures::Measurements& measured, core::Now now) {
+void FleetPolicy::on_time(const views::Measurements& measured, core::Now now) {
   const auto& status = measured.node;
   now_ = now;
   self_ = status.id;
@@ -166,7 +166,7 @@ void FleetPolicy::read() {
   if (is_reading_) after_reading_.clear();
 }
 
-policy::Facts FleetPolicy::facts_of(const figures::Measurements& measured, core::Now now) const {
+policy::Facts FleetPolicy::facts_of(const views::Measurements& measured, core::Now now) const {
   auto facts = measured.facts(now.wall);
   for (const auto& member : measured.node.members) {
     const auto state = book_.members.find(member.id);
@@ -243,7 +243,7 @@ void FleetPolicy::carry_out(policy::Order order, const std::string& text, core::
                std::move(answered));
   }
   if (order != Order::approve) return specify(order, text, now, std::move(answered));
-  const auto precedent = figures::parse_precedent(text);
+  const auto precedent = views::parse_precedent(text);
   if (!precedent) return answered({false, "this is no precedent"});
   // A tool that sets up hosts again and again adds nothing.
   const auto same =
@@ -267,8 +267,7 @@ void FleetPolicy::carry_out(policy::Order order, const std::string& text, core::
 
 void FleetPolicy::approve(const policy::Precedent& precedent, const std::string& id,
                           std::uint64_t expiry_ms, Answered answered) {
-  auto document =
-      identity::sign_text(seams_.key, figures::precedent_text(precedent), precedent_use);
+  auto document = identity::sign_text(seams_.key, views::precedent_text(precedent), precedent_use);
   if (!document) return answered({false, document.error().detail});
   put(policy::key_of_precedent(id), *std::move(document), expiry_ms, std::move(answered));
 }
@@ -291,7 +290,7 @@ void FleetPolicy::revoke(const std::string& id, core::Now now, Answered answered
 void FleetPolicy::follow_precedents(core::Now now) {
   const auto now_ms = core::hlc_of(now.wall).ms();
   next_end_ms_ = policy::next_end(book_.precedents, now_ms);
-  auto rules = policy::rules_of(book_.precedents, figures::combine, now_ms);
+  auto rules = policy::rules_of(book_.precedents, views::combine, now_ms);
   seams_.submit(node::Combine{std::make_shared<const core::ConflictRules>(std::move(rules))});
 }
 
@@ -383,7 +382,7 @@ void FleetPolicy::end_trials(const node::Status& status, core::Now now) {
       trial.answered({false, "this node could not start the trial, try again"});
     } else {
       trial.answered(
-          {true, figures::trial_json(document->second, book_.answers[trial.hash], status)});
+          {true, views::trial_json(document->second, book_.answers[trial.hash], status)});
     }
     return true;
   });

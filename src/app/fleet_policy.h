@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "core/time.h"
-#include "figures/measurements.h"
 #include "identity/node_key.h"
 #include "net/worker_pool.h"
 #include "node/api/event.h"
 #include "policy/book.h"
 #include "policy/corrector.h"
 #include "ports/store.h"
+#include "views/measurements.h"
 
 namespace starling::app {
 
@@ -34,7 +34,7 @@ class FleetPolicy {
   // Before clients are served: reads follow the conflict rules from the first one on.
   void begin(core::Now now);
   // About once a second.
-  void on_time(const figures::Measurements& measured, core::Now now);
+  void on_time(const views::Measurements& measured, core::Now now);
 
   using Answered = std::function<void(node::Said)>;
   // `text`: a document, or the id of one. Answered by a sentence; `test` by JSON. By then book()
@@ -68,7 +68,7 @@ class FleetPolicy {
   void publish(core::Now now);
   void answer_trials(const policy::Facts& facts, core::Now now);
   void end_trials(const node::Status& status, core::Now now);
-  policy::Facts facts_of(const figures::Measurements& measured, core::Now now) const;
+  policy::Facts facts_of(const views::Measurements& measured, core::Now now) const;
 
   net::WorkerPool& workers_;
   const ports::Store& store_;

@@ -27,12 +27,12 @@ constexpr node::ClientId own_id{~std::uint64_t{0}};
 
 }
 
-std::string Monitor::json(const figures::Measurements& measured, core::Now now) {
+std::string Monitor::json(const views::Measurements& measured, core::Now now) {
   looked_at_ = now.instant;
-  return figures::monitor_json(measured, sights_, now);
+  return views::monitor_json(measured, sights_, now);
 }
 
-void Monitor::on_time(const figures::Measurements& measured, core::Now now) {
+void Monitor::on_time(const views::Measurements& measured, core::Now now) {
   history_.sample(measured, now.wall);
   const auto& status = measured.node;
   std::erase_if(sights_.differences, [&](const auto& entry) {
@@ -95,7 +95,7 @@ void Monitor::take(const node::CompareEntry& entry) {
     return;
   }
   ++found.keys;
-  ++found.by_place[seams_.place_of(entry.key, figures::cells)];
+  ++found.by_place[seams_.place_of(entry.key, views::cells)];
   if (found.sample.size() < sample_max) found.sample.push_back(entry.key);
   const auto made = [](const std::optional<core::RecordHead>& head) {
     return head ? head->made().hlc : core::Hlc{};

@@ -1,5 +1,5 @@
 #pragma once
-// What the web page and `starling top` show beyond the figures of this moment: where members
+// What the web page and `starling top` show beyond the metrics of this moment: where members
 // differ, the newest lost writes, and the last 24 hours.
 //
 // While somebody looks, this compares the node with one member after the other that is known to
@@ -10,9 +10,9 @@
 #include <string>
 
 #include "core/time.h"
-#include "figures/history.h"
-#include "figures/monitor_json.h"
 #include "node/api/event.h"
+#include "views/history.h"
+#include "views/monitor_json.h"
 
 namespace starling::app {
 
@@ -28,17 +28,17 @@ class Monitor {
   void show_rules(const policy::Keeper& rules) { sights_.rules = &rules; }
 
   // About once a second.
-  void on_time(const figures::Measurements& measured, core::Now now);
+  void on_time(const views::Measurements& measured, core::Now now);
 
   // Call it when somebody looks: comparisons run only for some seconds after that.
-  std::string json(const figures::Measurements& measured, core::Now now);
-  const figures::History& history() const { return history_; }
+  std::string json(const views::Measurements& measured, core::Now now);
+  const views::History& history() const { return history_; }
 
  private:
   struct Comparison {
     core::NodeId peer;
     core::Instant begun_at;
-    figures::Difference found{};
+    views::Difference found{};
   };
 
   void compare_next(const node::Status& status, core::Now now);
@@ -47,8 +47,8 @@ class Monitor {
   void end(const node::CompareSummary& summary, core::Now now);
 
   Seams seams_;
-  figures::Sights sights_;
-  figures::History history_;
+  views::Sights sights_;
+  views::History history_;
   std::optional<core::Instant> looked_at_;
   std::optional<Comparison> comparison_;
   core::Instant next_comparison_at_{};

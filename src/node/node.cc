@@ -32,7 +32,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
           neighbours_,
           {.has_root = [this](const auto& theirs) { return has_root_of(theirs); },
            .look_up = [this](auto key, auto done) { key_reports_.look_up(key, std::move(done)); },
-           .measure = [this] { return own_figures(); }}},
+           .measure = [this] { return own_metrics(); }}},
       heartbeats_{prng.fork("heartbeats")},
       relay_{heartbeats_, shared_.links, prng.fork("relay")},
       tracker_{shared_},

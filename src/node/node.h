@@ -217,7 +217,7 @@ class Node {
   void watch_horizon();
   void watch_conflicts();
   void watch_paths();
-  MemberFigures own_figures();
+  MemberMetrics own_metrics();
   void add_stability(Status& status);
   void add_members(Status& status);
   MemberStatus status_of(const membership::Member& member) const;

@@ -102,7 +102,7 @@ Status Node::status(core::Now now, Members members) {
   return status;
 }
 
-MemberFigures Node::own_figures() {
+MemberMetrics Node::own_metrics() {
   const auto own = status(replica_.present(), Members::none);
   const auto cut = [](auto number) {
     return static_cast<std::uint32_t>(std::min<std::uint64_t>(number, UINT32_MAX));

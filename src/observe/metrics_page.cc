@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "figures/catalogue.h"
 #include "merkle/hash.h"
+#include "views/catalogue.h"
 
 namespace starling::observe {
 namespace {
@@ -25,7 +25,7 @@ using Labels = std::vector<ClientMetric::Label>;
 class Page {
  public:
   // Starts a metric. Its values follow.
-  void metric(std::string name, std::string_view help, bool is_counter) {
+  void begin_family(std::string name, std::string_view help, bool is_counter) {
     families_.push_back(
         {std::move(name),
          std::string{help},
@@ -40,7 +40,7 @@ class Page {
         value;
     family.metric.push_back(std::move(made));
   }
-  void values(const std::string& label, const figures::Named& values) {
+  void values(const std::string& label, const views::Named& values) {
     for (const auto& [name, number] : values) value(static_cast<double>(number), {{label, name}});
   }
 
@@ -55,24 +55,26 @@ class Page {
   std::vector<MetricFamily> families_;
 };
 
-void add_catalogue(Page& page, const figures::Measurements& from) {
-  for (const auto& figure : figures::catalogue()) {
-    if (!figure.help.empty()) page.metric(figure.metric_name(), figure.help, figure.is_counter);
-    const auto value = figure.read(from);
+void add_catalogue(Page& page, const views::Measurements& from) {
+  for (const auto& metric : views::catalogue()) {
+    if (!metric.help.empty())
+      page.begin_family(metric.family_name(), metric.help, metric.is_counter);
+    const auto value = metric.read(from);
     if (!value) continue;
-    const auto equals = figure.label.find('=');
+    const auto equals = metric.label.find('=');
     if (equals == std::string_view::npos) {
       page.value(*value);
     } else {
-      page.value(*value, {{std::string{figure.label.substr(0, equals)},
-                           std::string{figure.label.substr(equals + 1)}}});
+      page.value(*value, {{std::string{metric.label.substr(0, equals)},
+                           std::string{metric.label.substr(equals + 1)}}});
     }
   }
 }
 
 void add_clock_offsets(Page& page, const node::Status& status) {
-  page.metric("starling_clock_skew_seconds",
-              "Clock of the peer minus the clock of this node, estimated from its packets.", false);
+  page.begin_family("starling_clock_skew_seconds",
+                    "Clock of the peer minus the clock of this node, estimated from its packets.",
+                    false);
   std::vector<std::pair<std::int64_t, std::string>> offsets;
   for (const auto& member : status.members) {
     if (member.offset_ms) offsets.emplace_back(*member.offset_ms, member.name);
@@ -86,7 +88,8 @@ void add_clock_offsets(Page& page, const node::Status& status) {
 }
 
 void add_links(Page& page, const node::Status& status) {
-  page.metric("starling_links", "Links to peers, by the algorithms that protect them.", false);
+  page.begin_family("starling_links", "Links to peers, by the algorithms that protect them.",
+                    false);
   std::map<std::pair<std::string, std::string>, int> links;
   for (const auto& member : status.members) {
     const auto& [key_exchange, signature] = member.protection;
@@ -99,21 +102,22 @@ void add_links(Page& page, const node::Status& status) {
 
 }
 
-std::string metrics_page(const figures::Measurements& from) {
+std::string metrics_page(const views::Measurements& from) {
   Page page;
-  page.metric("starling_build_info", "Version of the program and of its digests.", false);
+  page.begin_family("starling_build_info", "Version of the program and of its digests.", false);
   page.value(1, {{"version", from.daemon.version},
                  {"digest_version", std::to_string(merkle::digest_version)}});
   add_catalogue(page, from);
   add_clock_offsets(page, from.node);
   add_links(page, from.node);
-  page.metric("starling_horizon_held_by_info",
-              "The member that holds the horizon back, if there is one.", false);
+  page.begin_family("starling_horizon_held_by_info",
+                    "The member that holds the horizon back, if there is one.", false);
   if (from.node.held_by) page.value(1, {{"peer", from.node.held_by->name}});
-  page.metric("starling_resp_rejected_total",
-              "Commands, connections and messages refused, by reason.", true);
+  page.begin_family("starling_resp_rejected_total",
+                    "Commands, connections and messages refused, by reason.", true);
   page.values("reason", from.daemon.rejected);
-  page.metric("starling_memory_budget_bytes", "Share of the setting memory for each part.", false);
+  page.begin_family("starling_memory_budget_bytes", "Share of the setting memory for each part.",
+                    false);
   page.values("part", from.daemon.memory_parts);
   return page.text();
 }

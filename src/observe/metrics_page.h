@@ -1,11 +1,11 @@
 #pragma once
-// The page that Prometheus reads: the catalogue of figures, and the metrics whose labels are known
+// The page that Prometheus reads: the catalogue of metrics, and the metrics whose labels are known
 // only at run time.
 
 #include <cstddef>
 #include <string>
 
-#include "figures/measurements.h"
+#include "views/measurements.h"
 
 namespace starling::observe {
 
@@ -13,6 +13,6 @@ namespace starling::observe {
 // more than a thousand members. The members with the largest values are kept.
 inline constexpr std::size_t peers_labelled_max = 32;
 
-std::string metrics_page(const figures::Measurements& from);
+std::string metrics_page(const views::Measurements& from);
 
 }

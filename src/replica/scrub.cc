@@ -55,7 +55,7 @@ void Scrub::begin(core::BytesView key, bool is_ordered) {
              .next = std::move(first),
              .found = {},
              .is_ordered = is_ordered,
-             .figures = {.leaves = 1}};
+             .metrics = {.leaves = 1}};
 }
 
 void Scrub::begin_directory_check() {
@@ -92,17 +92,17 @@ void Scrub::on_listed(const ports::Listing& listing) {
   const auto& index = replica_.index;
   for (const auto& [key, record, bytes] : listing.records) {
     if (!index.has_passed(key, record.head)) job.found += index.digest_key().item(key, record.head);
-    job.figures.bytes += bytes;
+    job.metrics.bytes += bytes;
   }
   replica_.counters.scrubbed_records += listing.records.size();
-  job.figures.records += listing.records.size();
-  job.figures.corrupt += listing.corrupt.size();
+  job.metrics.records += listing.records.size();
+  job.metrics.corrupt += listing.corrupt.size();
   job.is_asked = false;
   job.next = listing.covered.end;
   if (job.next < job.leaf.end) return;
   auto done = *std::exchange(job_, std::nullopt);
   if (is_wrong(done)) {
-    done.figures.leaves_wrong = 1;
+    done.metrics.leaves_wrong = 1;
     if (!done.is_ordered || order_->repairs) mend(done);
   }
   if (done.is_ordered) return report(done);
@@ -115,7 +115,7 @@ void Scrub::on_listed(const ports::Listing& listing) {
 bool Scrub::is_wrong(const Job& job) const {
   const auto [leaf, summary] = replica_.index.leaf_at(job.leaf.begin);
   const bool has_changed = leaf != job.leaf || summary != job.told;
-  return !has_changed && job.figures.corrupt == 0 && job.found != job.told && replica_.is_loaded();
+  return !has_changed && job.metrics.corrupt == 0 && job.found != job.told && replica_.is_loaded();
 }
 
 void Scrub::mend(const Job& job) {
@@ -126,18 +126,18 @@ void Scrub::mend(const Job& job) {
 }
 
 void Scrub::report(const Job& job) {
-  auto& [range, repairs, done, figures, directory_check] = *order_;
-  figures.leaves += job.figures.leaves;
-  figures.leaves_wrong += job.figures.leaves_wrong;
-  figures.records += job.figures.records;
-  figures.bytes += job.figures.bytes;
-  figures.corrupt += job.figures.corrupt;
+  auto& [range, repairs, done, metrics, directory_check] = *order_;
+  metrics.leaves += job.metrics.leaves;
+  metrics.leaves_wrong += job.metrics.leaves_wrong;
+  metrics.records += job.metrics.records;
+  metrics.bytes += job.metrics.bytes;
+  metrics.corrupt += job.metrics.corrupt;
   range.begin = job.leaf.end;
-  const bool is_enough = figures.leaves >= leaves_per_answer || figures.bytes >= bytes_per_answer;
+  const bool is_enough = metrics.leaves >= leaves_per_answer || metrics.bytes >= bytes_per_answer;
   if (!range.is_empty() && !is_enough) return;
-  if (!range.is_empty()) figures.rest = std::move(range);
+  if (!range.is_empty()) metrics.rest = std::move(range);
   auto order = *std::exchange(order_, std::nullopt);
-  order.done(std::move(order.figures));
+  order.done(std::move(order.metrics));
 }
 
 }

@@ -55,14 +55,14 @@ class Scrub {
     merkle::Summary found;
     bool is_asked = false;    // A part of the leaf is being listed.
     bool is_ordered = false;  // For the operator's check.
-    Verified figures;
+    Verified metrics;
   };
   // The operator's check.
   struct Verification {
     core::Range range;  // Still to be checked.
     bool repairs;
     OnVerified done;
-    Verified figures;
+    Verified metrics;
     std::shared_ptr<void> directory_check{};
   };
 

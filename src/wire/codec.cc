@@ -34,7 +34,7 @@ static_assert(are_equal(schema::Purpose::COMPARE, reconcile::Purpose::compare));
 static_assert(are_equal(schema::Verdict::BEHIND, reconcile::Verdict::behind));
 static_assert(are_equal(schema::Want::VALUES, ports::Want::values));
 static_assert(are_equal(schema::Holding::BUSY, node::Holding::busy));
-static_assert(are_equal(schema::Topic::FIGURES, node::Survey::Topic::figures));
+static_assert(are_equal(schema::Topic::METRICS, node::Survey::Topic::metrics));
 
 static_assert(Versions{}.oldest == schema::OLDEST_PROTOCOL_VERSION);
 static_assert(Versions{}.newest() == schema::PROTOCOL_VERSION);

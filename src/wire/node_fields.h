@@ -140,7 +140,7 @@ void fields(auto& pass, Is<node::Survey> auto& survey) {
   pass(FIELD(Number), survey.number);
   pass(FIELD(Heartbeat), survey.heartbeat);
   pass(FIELD(Dialler), survey.dialler, or_none);
-  pass(FIELD(Topic), survey.topic, UpTo{node::Survey::Topic::figures});
+  pass(FIELD(Topic), survey.topic, UpTo{node::Survey::Topic::metrics});
   pass.optional(FIELD(Key), survey.key, encoded_key);
   pass.require(survey.key.empty() != (survey.topic == node::Survey::Topic::key),
                "the key does not match the topic");
@@ -153,7 +153,7 @@ void fields(auto& pass, Is<node::SurveyReply> auto& reply) {
   pass(FIELD(Different), reply.different.bits, member_set);
   pass.optional(FIELD(Versions), reply.versions,
                 AtMost{core::limits::survey_versions_max, "versions"});
-  pass.optional(FIELD(Figures), reply.figures, AtMost{core::limits::roster_members_max, "members"});
+  pass.optional(FIELD(Metrics), reply.metrics, AtMost{core::limits::roster_members_max, "members"});
 }
 
 void fields(auto& pass, Is<node::KeyVersion> auto& version) {
@@ -161,15 +161,15 @@ void fields(auto& pass, Is<node::KeyVersion> auto& version) {
   pass(FIELD(Holders), version.holders.bits, member_set);
 }
 
-void fields(auto& pass, Is<node::MemberFigures> auto& figures) {
-  pass(FIELD(Place), figures.place);
-  pass.require(figures.place < core::limits::roster_members_max, "a place beyond every roster");
-  pass(FIELD(Keys), figures.keys);
-  pass(FIELD(Tombstones), figures.tombstones);
-  pass(FIELD(ConflictsLastHour), figures.conflicts_last_hour);
-  pass(FIELD(DiskUsedPercent), figures.disk_used_percent);
-  pass(FIELD(LagP99Ms), figures.lag_p99_ms);
-  pass(FIELD(UptimeSeconds), figures.uptime_seconds);
+void fields(auto& pass, Is<node::MemberMetrics> auto& metrics) {
+  pass(FIELD(Place), metrics.place);
+  pass.require(metrics.place < core::limits::roster_members_max, "a place beyond every roster");
+  pass(FIELD(Keys), metrics.keys);
+  pass(FIELD(Tombstones), metrics.tombstones);
+  pass(FIELD(ConflictsLastHour), metrics.conflicts_last_hour);
+  pass(FIELD(DiskUsedPercent), metrics.disk_used_percent);
+  pass(FIELD(LagP99Ms), metrics.lag_p99_ms);
+  pass(FIELD(UptimeSeconds), metrics.uptime_seconds);
 }
 
 // ---- the first messages on a stream -------------------------------------------------------------

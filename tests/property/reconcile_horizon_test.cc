@@ -113,7 +113,7 @@ Wanted wanted_of(const Stores& stores, bool is_a_current, bool is_b_current) {
 std::uint64_t moved(const Side& side) {
   std::uint64_t count = 0;
   for (const auto& end : side.ended) {
-    count += end.figures.records_sent + end.figures.records_received + end.figures.records_left;
+    count += end.stats.records_sent + end.stats.records_received + end.stats.records_left;
   }
   return count;
 }

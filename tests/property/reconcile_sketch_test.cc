@@ -128,8 +128,8 @@ TEST_CASE("a thousand scattered differences cost at most 46 bytes each, and trav
   Repair repair{stores};
   repair.run();
   CHECK(repair.pair.bytes_beside_records <= 46'000);
-  CHECK(repair.pair.a.ended[0].figures.records_sent == 500);
-  CHECK(repair.pair.a.ended[0].figures.records_received == 500);
+  CHECK(repair.pair.a.ended[0].stats.records_sent == 500);
+  CHECK(repair.pair.a.ended[0].stats.records_received == 500);
 }
 
 TEST_CASE("three differences are known after one round, and only their leaves are read") {
@@ -183,7 +183,7 @@ TEST_CASE("the peer waits for a search that takes minutes") {
   for (std::uint64_t i = 0; i < 400; ++i) stores.b.erase(key_of(150 * i));
   Repair repair{stores, {.store_delay_us_max = 4'000'000, .sketch_cells = cells}};
   repair.run();
-  CHECK(repair.pair.a.ended[0].figures.took > 3 * core::limits::session_timeout);
+  CHECK(repair.pair.a.ended[0].stats.took > 3 * core::limits::session_timeout);
   CHECK_FALSE(repair.has_walked());
 }
 

@@ -121,7 +121,7 @@ void check_comparison(Pair& pair, const Stores& stores) {
   const auto planted = differences(stores.a, stores.b);
   CHECK(found == std::multiset<Difference>{planted.begin(), planted.end()});
   CHECK(pair.a.ended[0].outcome == (planted.empty() ? Outcome::equal : Outcome::compared));
-  CHECK(pair.a.ended[0].figures.keys_differ == planted.size());
+  CHECK(pair.a.ended[0].stats.keys_differ == planted.size());
   CHECK(pair.a.store == stores.a);
   CHECK(pair.b.store == stores.b);
 }

@@ -59,7 +59,7 @@ TEST_CASE("cuts that go in mid-walk cost time, but all differences are still rep
     REQUIRE(pair.run());
     REQUIRE(pair.a.ended.size() == 1);
     CHECK(pair.a.ended[0].outcome == Outcome::repaired);
-    if (pair.a.ended[0].figures.cut.second > began_at.second + core::limits::cuts_kept) ++outlived;
+    if (pair.a.ended[0].stats.cut.second > began_at.second + core::limits::cuts_kept) ++outlived;
     CHECK(are_equal(pair));
     REQUIRE(pair.errors.empty());
   }
@@ -113,7 +113,7 @@ TEST_CASE("a comparison of a range finds exactly the differing keys of that rang
       if (range.contains(key) && !stores.a.contains(key)) ++wanted;
     }
     CHECK(pair.a.found.size() == wanted);
-    CHECK(pair.a.ended.at(0).figures.keys_differ == wanted);
+    CHECK(pair.a.ended.at(0).stats.keys_differ == wanted);
     for (const auto& one : pair.a.found) CHECK(range.contains(one.key));
   }
 }

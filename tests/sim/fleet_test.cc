@@ -160,7 +160,7 @@ TEST_CASE("a survey brings the figures of each member that answers in time, once
     fleet.replies.clear();
     for (int times = 0; times < 2; ++times) fleet.deliver(0, node::LocalSurvey{fleet.asker(0)});
     REQUIRE(fleet.run_until([&] { return fleet.replies.size() == 2; }, 4s));
-    const auto& [members, answers] = std::get<node::FiguresReport>(fleet.replies.back());
+    const auto& [members, answers] = std::get<node::MetricsReport>(fleet.replies.back());
     CHECK(members.size() == hosts);
     CHECK(answers.size() == hosts - 1);
     for (const auto& one : answers) {

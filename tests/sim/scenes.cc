@@ -39,7 +39,7 @@ class Stage {
 
   void add(std::string name, std::optional<double> value, std::string unit = "",
            std::optional<double> bar = {}) {
-    report_.figures.push_back({std::move(name), value, std::move(unit), bar});
+    report_.measurements.push_back({std::move(name), value, std::move(unit), bar});
   }
   void time(std::string name, std::optional<core::Duration> time, std::optional<double> bar = {}) {
     add(std::move(name), time.transform(seconds_of), "s", bar);
@@ -368,19 +368,19 @@ const Scene* scene_called(std::string_view name) {
 }
 
 bool SceneReport::has_passed() const {
-  return broken.empty() && std::ranges::all_of(figures, &Figure::is_met);
+  return broken.empty() && std::ranges::all_of(measurements, &Measurement::is_met);
 }
 
 std::string SceneReport::text() const {
   std::string text;
-  for (const auto& figure : figures) {
-    const auto& [name, value, unit, bar] = figure;
+  for (const auto& measurement : measurements) {
+    const auto& [name, value, unit, bar] = measurement;
     text += std::format("  {:<62} {:>8} {:<10}", name,
                         value ? std::format("{:.5g}", std::round(*value * 1000) / 1000) : "never",
                         unit);
     if (bar) text += std::format(" at most {}", *bar);
     text.erase(text.find_last_not_of(' ') + 1);
-    text += figure.is_met() ? "\n" : "  MISSED\n";
+    text += measurement.is_met() ? "\n" : "  MISSED\n";
   }
   constexpr std::size_t points_max = 8;
   if (!course.empty()) text += "  hosts with equal roots:";

@@ -17,14 +17,14 @@ struct SceneOptions : FleetOptions {
 };
 
 struct SceneReport {
-  struct Figure {
+  struct Measurement {
     std::string name;
     std::optional<double> value;  // None: it has not happened in time.
     std::string unit;
     std::optional<double> bar;  // The value must not be above it.
     bool is_met() const { return value && *value <= bar.value_or(*value); }
   };
-  std::vector<Figure> figures;
+  std::vector<Measurement> measurements;
   // How convergence went: seconds, and the most hosts that were equal then.
   std::vector<std::pair<double, std::size_t>> course;
   std::vector<std::string> broken;  // Promises.

@@ -48,14 +48,14 @@ int usage() {
   return 2;
 }
 
-starling::sim::Figures sum;
+starling::sim::RunStats sum;
 
 bool run(const starling::sim::PlanOptions& options, bool story, bool tells_all) {
   const auto plan = starling::sim::make_plan(options);
   const auto outcome = starling::sim::World{plan, story}.run();
   const bool has_passed = outcome.violations.empty();
-  sum.conflicts += outcome.figures.conflicts;
-  sum.false_conflicts += outcome.figures.false_conflicts;
+  sum.conflicts += outcome.stats.conflicts;
+  sum.false_conflicts += outcome.stats.false_conflicts;
   if (!tells_all && has_passed) return true;
   std::printf("%s%s%s\nrepeat: %s\n", plan.text().c_str(), outcome.text().c_str(),
               has_passed ? "passed" : "FAILED", outcome.repeat().c_str());

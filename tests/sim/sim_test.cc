@@ -18,7 +18,7 @@ namespace {
 
 struct Sum {
   std::vector<std::string> failures;
-  Figures figures;
+  RunStats stats;
   std::uint64_t calm = 0;
   std::uint64_t judged_conflicts = 0;
   core::Duration slowest{};
@@ -26,8 +26,8 @@ struct Sum {
 
 void add(Sum& sum, const Outcome& outcome) {
   if (!outcome.violations.empty()) sum.failures.push_back(outcome.text() + outcome.repeat());
-  const auto& one = outcome.figures;
-  auto& all = sum.figures;
+  const auto& one = outcome.stats;
+  auto& all = sum.stats;
   all.acknowledged += one.acknowledged;
   all.may_be_lost += one.may_be_lost;
   all.records_repaired += one.records_repaired;
@@ -86,29 +86,29 @@ TEST_CASE("200 clusters of four hosts keep all promises and reach every rare pat
   const auto sum = run_seeds(1, 200, 4);
   expect_all_kept(sum);
   // A path that no run reached was not tested.
-  CHECK(sum.figures.acknowledged > 50'000);
-  CHECK(sum.figures.may_be_lost > 0);
-  CHECK(sum.figures.records_repaired > 0);
-  CHECK(sum.figures.records_by_rumour > 0);
-  CHECK(sum.figures.future_records > 0);
-  CHECK(sum.figures.corrupt_found > 0);
-  CHECK(sum.figures.refused > 0);
-  CHECK(sum.figures.crashes > 0);
-  CHECK(sum.figures.root_checks > 400);
-  CHECK(sum.figures.horizon_moves > 1'000);
-  CHECK(sum.figures.purged > 10'000);
-  CHECK(sum.figures.corrections > 0);
+  CHECK(sum.stats.acknowledged > 50'000);
+  CHECK(sum.stats.may_be_lost > 0);
+  CHECK(sum.stats.records_repaired > 0);
+  CHECK(sum.stats.records_by_rumour > 0);
+  CHECK(sum.stats.future_records > 0);
+  CHECK(sum.stats.corrupt_found > 0);
+  CHECK(sum.stats.refused > 0);
+  CHECK(sum.stats.crashes > 0);
+  CHECK(sum.stats.root_checks > 400);
+  CHECK(sum.stats.horizon_moves > 1'000);
+  CHECK(sum.stats.purged > 10'000);
+  CHECK(sum.stats.corrections > 0);
   CHECK(sum.calm > 10);
-  CHECK(sum.figures.conflicts > 1'000);
-  CHECK(sum.figures.siblings > 1'000);
-  CHECK(sum.figures.typed_commands > 10'000);
-  CHECK(sum.figures.elements > 500);
-  CHECK(sum.figures.lost_to_deletes > sum.figures.falsely_lost_to_deletes + 50);
-  CHECK(sum.figures.false_typed_conflicts * 20 <= sum.figures.typed_conflicts);
+  CHECK(sum.stats.conflicts > 1'000);
+  CHECK(sum.stats.siblings > 1'000);
+  CHECK(sum.stats.typed_commands > 10'000);
+  CHECK(sum.stats.elements > 500);
+  CHECK(sum.stats.lost_to_deletes > sum.stats.falsely_lost_to_deletes + 50);
+  CHECK(sum.stats.false_typed_conflicts * 20 <= sum.stats.typed_conflicts);
   // A delete cannot tell what it had seen for some seconds after rumours were missed.
-  CHECK(sum.figures.falsely_lost_to_deletes * 25 <= sum.figures.typed_commands);
-  CHECK(sum.figures.false_conflicts * 200 <= sum.judged_conflicts);
-  CHECK(sum.figures.keys_changed > 100);
+  CHECK(sum.stats.falsely_lost_to_deletes * 25 <= sum.stats.typed_commands);
+  CHECK(sum.stats.false_conflicts * 200 <= sum.judged_conflicts);
+  CHECK(sum.stats.keys_changed > 100);
 }
 
 TEST_CASE("clusters of eleven hosts, which forward records, keep all promises") {
@@ -128,8 +128,8 @@ TEST_CASE("clocks that were ahead together cost no host its id, and clients hard
     const auto outcome = World{plan, false}.run();
     for (const auto& violation : outcome.violations) MESSAGE(violation.detail);
     CHECK(outcome.violations.empty());
-    CHECK(outcome.figures.ids_changed == 0);
-    CHECK(outcome.figures.refused * 20 < outcome.figures.acknowledged);
+    CHECK(outcome.stats.ids_changed == 0);
+    CHECK(outcome.stats.refused * 20 < outcome.stats.acknowledged);
   }
 }
 
@@ -146,11 +146,11 @@ TEST_CASE("what its writer had seen adds at most 40 bytes to a record that five 
   const auto outcome = World{plan, false}.run();
   for (const auto& violation : outcome.violations) MESSAGE(violation.detail);
   CHECK(outcome.violations.empty());
-  const auto& figures = outcome.figures;
-  MESSAGE("bytes on average: " << figures.context_bytes / figures.records);
-  CHECK(figures.records > 500);
-  CHECK(figures.context_bytes > 0);
-  CHECK(figures.context_bytes <= 40 * figures.records);
+  const auto& stats = outcome.stats;
+  MESSAGE("bytes on average: " << stats.context_bytes / stats.records);
+  CHECK(stats.records > 500);
+  CHECK(stats.context_bytes > 0);
+  CHECK(stats.context_bytes <= 40 * stats.records);
 }
 
 TEST_CASE("a healthy cluster corrects nothing in a day") {
@@ -167,7 +167,7 @@ TEST_CASE("a healthy cluster corrects nothing in a day") {
   const auto outcome = World{plan, false}.run();
   for (const auto& violation : outcome.violations) MESSAGE(violation.detail);
   CHECK(outcome.violations.empty());
-  CHECK(outcome.figures.corrections == 0);
+  CHECK(outcome.stats.corrections == 0);
 }
 
 TEST_CASE("the same seed gives the same trace, and another seed a different one") {

@@ -39,12 +39,12 @@ std::string Outcome::text() const {
       "  {} crashes, {} records held for their time, {} rotten found; {} roots checked\n"
       "  {} moves of a horizon, {} records purged, {} corrections\n"
       "  {} datagrams, {} frames; trace {}\n",
-      figures.acknowledged, figures.refused, figures.may_be_lost, figures.records,
-      seconds_of(figures.equal_after), figures.sessions_repaired, figures.records_repaired,
-      figures.sessions_failed, figures.records_by_rumour, figures.conflicts,
-      figures.false_conflicts, figures.typed_commands, figures.elements, figures.crashes,
-      figures.future_records, figures.corrupt_found, figures.root_checks, figures.horizon_moves,
-      figures.purged, figures.corrections, figures.datagrams, figures.frames, core::to_hex(trace));
+      stats.acknowledged, stats.refused, stats.may_be_lost, stats.records,
+      seconds_of(stats.equal_after), stats.sessions_repaired, stats.records_repaired,
+      stats.sessions_failed, stats.records_by_rumour, stats.conflicts, stats.false_conflicts,
+      stats.typed_commands, stats.elements, stats.crashes, stats.future_records,
+      stats.corrupt_found, stats.root_checks, stats.horizon_moves, stats.purged, stats.corrections,
+      stats.datagrams, stats.frames, core::to_hex(trace));
   for (const auto& [invariant, detail] : violations) {
     text += std::format("  VIOLATED {}: {}\n", invariant, detail);
   }
@@ -135,7 +135,7 @@ Outcome World::run() {
       if (plan_.changes_keys) busy[i].sessions_open = 0;
       add(check_no_repair(settled[i], busy[i]));
     }
-    if (outcome_.figures.ids_changed > 0) {
+    if (outcome_.stats.ids_changed > 0) {
       add({{"ids stay", "a host has taken a new id without a fault"}});
     }
   }
@@ -170,7 +170,7 @@ void World::start(std::size_t host) {
   next_batch_[host] = hosts_[host]->batches_written() + 1;
   tell(std::format("host {} starts as {}", host, core::to_text(hosts_[host]->id())));
   if (hosts_[host]->id() != former) {
-    ++outcome_.figures.ids_changed;
+    ++outcome_.stats.ids_changed;
     typed_.book().distrust(host);
     on_renewed(host, former, former_book);
   }
@@ -195,7 +195,7 @@ void World::note_set_aside(std::size_t host) {
 
 void World::take_down(std::size_t host, FaultKind how) {
   if (!hosts_[host]->is_up()) return;
-  ++outcome_.figures.crashes;
+  ++outcome_.stats.crashes;
   stopping_.erase(host);
   doomed_.erase(host);
   roster_members_[host] = hosts_[host]->status()->roster_members;
@@ -397,10 +397,10 @@ void World::rot(std::size_t host) {
 // One host after the other, also while hosts are down or cut off.
 void World::change_keys() {
   if (timeline_.time() >= began_ + plan_.trouble) return;
-  const auto host = outcome_.figures.keys_changed % hosts_.size();
+  const auto host = outcome_.stats.keys_changed % hosts_.size();
   if (is_ready(host)) {
     hosts_[host]->change_key(operator_id, ++orders_);
-    ++outcome_.figures.keys_changed;
+    ++outcome_.stats.keys_changed;
   }
   timeline_.after(keys_last, [this] { change_keys(); });
 }
@@ -432,7 +432,7 @@ void World::keep_rules() {
     policy::Facts facts{.node = *status, .now = hosts_[host]->wall()};
     const auto acts = corrector.on_time(facts, timeline_.time());
     for (const auto& act : acts.value()) {
-      ++outcome_.figures.corrections;
+      ++outcome_.stats.corrections;
       tell(std::format("host {} corrects: {}, because of {}", host, policy::name_of(act.correction),
                        act.before));
       const bool is_joining = is_large() && timeline_.time() < began_ + plan_.settled_after();
@@ -884,8 +884,8 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   stamps_.on_batch(host, issuer, next_batch_[host]++, changes);
   clients_.history().on_batch(host, changes);
   conflicts_.on_batch(host, without_ruled_keys(changes), core::hlc_of(hosts_[host]->wall()));
-  outcome_.figures.purged += changes.removals.size();
-  outcome_.figures.horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
+  outcome_.stats.purged += changes.removals.size();
+  outcome_.stats.horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
       changes.meta, ports::Meta::horizon, &std::pair<ports::Meta, core::Bytes>::first));
 }
 

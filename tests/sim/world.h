@@ -33,7 +33,7 @@
 
 namespace starling::sim {
 
-struct Figures {
+struct RunStats {
   std::uint64_t acknowledged = 0;
   std::uint64_t refused = 0;
   std::uint64_t may_be_lost = 0;  // Acknowledged `fast`, and lost with the power before a sync.
@@ -69,7 +69,7 @@ struct Figures {
 struct Outcome {
   Plan plan;
   Violations violations;
-  Figures figures;
+  RunStats stats;
   std::uint64_t trace = 0;
 
   // The command line that repeats this run.

@@ -74,7 +74,7 @@ bool World::wait_until_equal() {
     timeline_.run_until(timeline_.time() + 100ms);
     look_at_roots();
     if (!is_equal()) continue;
-    outcome_.figures.equal_after = timeline_.time() - healed;
+    outcome_.stats.equal_after = timeline_.time() - healed;
     return true;
   }
   add({{"convergence", std::format("not equal {} s after healing: {}", seconds_of(equal_within),
@@ -117,7 +117,7 @@ void World::look_at_roots() {
         {i, status->cut, status->horizon, *status->root, contents_of(i)});
   }
   for (const auto& [cluster, theirs] : views) {
-    outcome_.figures.root_checks +=
+    outcome_.stats.root_checks +=
         static_cast<std::uint64_t>(std::ranges::count_if(theirs, is_settled));
     add(check_roots(hosts_[theirs.front().host]->digest_key(), theirs));
   }
@@ -224,7 +224,7 @@ void World::check_types() {
 }
 
 void World::audit() {
-  auto& figures = outcome_.figures;
+  auto& stats = outcome_.stats;
   const auto contents = contents_of(0);
   core::Hlc horizon;
   for (const auto& status : statuses()) horizon = std::max(horizon, status.horizon);
@@ -256,17 +256,17 @@ void World::audit() {
       std::ranges::contains(plan_.faults, FaultKind::clocks_ahead, &Fault::kind);
   const bool were_all_ahead = are_clocks_ahead && plan_.faults.size() == 1 &&
                               plan_.faults.front().hosts.size() == plan_.hosts;
-  if (were_all_ahead && figures.ids_changed > 0) {
+  if (were_all_ahead && stats.ids_changed > 0) {
     add({{"clocks that were ahead together set nothing aside", "but a host has taken a new id"}});
   }
-  figures.siblings = siblings_.siblings();
-  figures.conflicts = conflicts_.journaled();
-  figures.false_conflicts = conflicts_.false_ones();
-  figures.typed_conflicts = conflicts_.journaled(true);
-  figures.false_typed_conflicts = conflicts_.false_ones(true);
-  figures.falsely_lost_to_deletes = typed_.book().false_ones();
-  figures.lost_to_deletes = typed_.book().journaled_by_deletes();
-  figures.typed_commands = typed_.book().commands_run();
+  stats.siblings = siblings_.siblings();
+  stats.conflicts = conflicts_.journaled();
+  stats.false_conflicts = conflicts_.false_ones();
+  stats.typed_conflicts = conflicts_.journaled(true);
+  stats.false_typed_conflicts = conflicts_.false_ones(true);
+  stats.falsely_lost_to_deletes = typed_.book().false_ones();
+  stats.lost_to_deletes = typed_.book().journaled_by_deletes();
+  stats.typed_commands = typed_.book().commands_run();
   for (const auto& status : statuses()) {
     const auto& counters = status.counters;
     if (counters.same_stamp_conflicts > 0 && !had_twins_) {
@@ -282,24 +282,24 @@ void World::audit() {
       add({{"protocol", std::format("{} met {} messages that made no sense", status.name,
                                     counters.protocol_errors)}});
     }
-    figures.sessions_repaired += counters.sessions_repaired;
-    figures.sessions_failed += counters.sessions_failed;
-    figures.records_repaired += counters.exchanged_in;
-    figures.records_by_rumour += counters.rumours_taken;
-    figures.future_records += counters.future_records;
-    figures.corrupt_found += counters.corrupt_records;
+    stats.sessions_repaired += counters.sessions_repaired;
+    stats.sessions_failed += counters.sessions_failed;
+    stats.records_repaired += counters.exchanged_in;
+    stats.records_by_rumour += counters.rumours_taken;
+    stats.future_records += counters.future_records;
+    stats.corrupt_found += counters.corrupt_records;
   }
-  figures.records = contents.size();
+  stats.records = contents.size();
   for (const auto& [key, record] : contents) {
-    figures.context_bytes += core::encoded_size(record.context);
-    if (core::is_element(key)) ++figures.elements;
+    stats.context_bytes += core::encoded_size(record.context);
+    if (core::is_element(key)) ++stats.elements;
   }
-  figures.acknowledged = clients_.acknowledged();
-  figures.refused = clients_.refused();
-  figures.may_be_lost = static_cast<std::uint64_t>(
+  stats.acknowledged = clients_.acknowledged();
+  stats.refused = clients_.refused();
+  stats.may_be_lost = static_cast<std::uint64_t>(
       std::ranges::count_if(clients_.history().writes(), &Write::may_be_lost));
-  figures.datagrams = network_.datagrams();
-  figures.frames = network_.frames();
+  stats.datagrams = network_.datagrams();
+  stats.frames = network_.frames();
   outcome_.trace = trace_.hash();
   outcome_.plan = plan_;
 }

@@ -87,7 +87,7 @@ struct Cost {
     if (pair.a.ended.at(0).outcome != reconcile::Outcome::repaired) std::abort();
     bytes += static_cast<double>(pair.bytes_beside_records);
     bytes_max = std::max(bytes_max, static_cast<double>(pair.bytes_beside_records));
-    rounds += static_cast<double>(pair.a.ended.at(0).figures.round_trips);
+    rounds += static_cast<double>(pair.a.ended.at(0).stats.round_trips);
     listed += static_cast<double>(pair.a.records_listed + pair.b.records_listed);
   }
   void print(double differing, double draws) const {

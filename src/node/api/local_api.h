@@ -22,7 +22,7 @@
 #include "merkle/index.h"
 #include "node/api/comparison.h"
 #include "node/api/key_report.h"
-#include "node/api/member_figures.h"
+#include "node/api/member_metrics.h"
 #include "ports/store.h"
 #include "replica/collection.h"
 #include "replica/range_loader.h"
@@ -111,7 +111,7 @@ struct RescueChunk {
 
 using LocalReply =
     std::variant<Answer, Refused, Scanned, CompareEntry, CompareSummary, WhyReport, Holders, Done,
-                 Said, Adopted, RescueChunk, ConflictListing, Verified, Ran, FiguresReport>;
+                 Said, Adopted, RescueChunk, ConflictListing, Verified, Ran, MetricsReport>;
 
 // Takes an answer of the node. Some calls are answered several times.
 using OnReply = std::function<void(LocalReply)>;
@@ -271,7 +271,7 @@ struct LocalWhy {
   core::Bytes key;  // Encoded.
 };
 
-// Asks every member for its figures. Answered by one FiguresReport within limits::survey_timeout.
+// Asks every member for its metrics. Answered by one MetricsReport within limits::survey_timeout.
 struct LocalSurvey {
   Asker asker;
 };

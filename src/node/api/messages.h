@@ -15,7 +15,7 @@
 #include "membership/messages.h"
 #include "node/api/comparison.h"
 #include "node/api/key_report.h"
-#include "node/api/member_figures.h"
+#include "node/api/member_metrics.h"
 #include "reconcile/common/messages.h"
 
 namespace starling::node {
@@ -102,7 +102,7 @@ struct LinkUse {
 
 // A question to all members (node/inspect/surveys.h).
 struct Survey {
-  enum class Topic : std::uint8_t { root, key, figures };
+  enum class Topic : std::uint8_t { root, key, metrics };
 
   core::NodeId asker;
   std::uint64_t number = 0;       // Larger in each survey of the asker.
@@ -125,7 +125,7 @@ struct SurveyReply {
   gossip::MemberSet equal{};
   gossip::MemberSet different{};  // From the root; for a key: from all of `versions`.
   std::vector<KeyVersion> versions{};
-  std::vector<MemberFigures> figures{};  // Only those that were in no earlier reply.
+  std::vector<MemberMetrics> metrics{};  // Only those that were in no earlier reply.
   friend bool operator==(const SurveyReply&, const SurveyReply&) = default;
 };
 

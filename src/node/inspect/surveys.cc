@@ -20,8 +20,8 @@ constexpr core::Duration root_survey_lasts = 10s;
 // The replies of the nodes behind this one are collected for this time.
 constexpr core::Duration between_replies = 100ms;
 constexpr core::Duration difference_counts_for = 30s;
-// The node reuses the figures for this time, so that several dashboards share one survey.
-constexpr core::Duration figures_kept_for = 5s;
+// The node reuses the metrics for this time, so that several dashboards share one survey.
+constexpr core::Duration metrics_kept_for = 5s;
 
 }
 
@@ -39,20 +39,20 @@ void Surveys::ask_for_key(core::Bytes key, OnAnswers done) {
 
 void Surveys::on_local(LocalSurvey call) {
   if (!shared_.replica.has_begun()) return shared_.refuse(call.asker, Refusal::loading);
-  if (instant() < figures_kept_until_)
-    return shared_.out.at_once(Reply{call.asker.answer, figures_});
-  if (figures_wanted_.size() >= limits::key_reports_max) {
+  if (instant() < metrics_kept_until_)
+    return shared_.out.at_once(Reply{call.asker.answer, metrics_});
+  if (metrics_wanted_.size() >= limits::key_reports_max) {
     return shared_.refuse(call.asker, Refusal::overloaded);
   }
-  figures_wanted_.push_back(std::move(call.asker.answer));
-  if (figures_wanted_.size() > 1) return;
-  ask({.asker = shared_.options.id, .topic = Topic::figures}, [this](auto roster, auto found) {
-    figures_ = {std::move(roster), std::move(found.figures)};
+  metrics_wanted_.push_back(std::move(call.asker.answer));
+  if (metrics_wanted_.size() > 1) return;
+  ask({.asker = shared_.options.id, .topic = Topic::metrics}, [this](auto roster, auto found) {
+    metrics_ = {std::move(roster), std::move(found.metrics)};
     // A result with few answers is not reused: just after a start the links may be missing.
-    if (figures_.answers.size() > limits::small_cluster_members_max) {
-      figures_kept_until_ = instant() + figures_kept_for;
+    if (metrics_.answers.size() > limits::small_cluster_members_max) {
+      metrics_kept_until_ = instant() + metrics_kept_for;
     }
-    for (auto& to : std::exchange(figures_wanted_, {})) shared_.out.at_once(Reply{to, figures_});
+    for (auto& to : std::exchange(metrics_wanted_, {})) shared_.out.at_once(Reply{to, metrics_});
   });
 }
 
@@ -123,8 +123,8 @@ void Surveys::answer(const Survey& survey) {
         (*is_equal ? ours.equal : ours.different) = self;
       }
       return on_reply(ours);
-    case Topic::figures:
-      ours.figures.emplace_back(seams_.measure()).place = place;
+    case Topic::metrics:
+      ours.metrics.emplace_back(seams_.measure()).place = place;
       return on_reply(ours);
     case Topic::key:
       if (looking_up_ >= limits::surveys_max) return;
@@ -167,10 +167,10 @@ void Surveys::add(Open& open, const SurveyReply& reply) const {
     found.versions.erase(oldest);
   }
   open.answered.unite(reply.different);
-  for (const auto& figures : reply.figures) {
-    if (open.answered.contains(figures.place)) continue;
-    open.answered.insert(figures.place);
-    found.figures.push_back(figures);
+  for (const auto& metrics : reply.metrics) {
+    if (open.answered.contains(metrics.place)) continue;
+    open.answered.insert(metrics.place);
+    found.metrics.push_back(metrics);
     open.has_news = true;
   }
 }
@@ -194,7 +194,7 @@ void Surveys::send_replies() {
     if (!std::exchange(open.has_news, false)) continue;
     if (open.parent) {
       shared_.out.at_once(SendFrame{open.parent, {shared_.replica.hlc(), open.found}});
-      open.found.figures = {};
+      open.found.metrics = {};
     } else if (series.second == Topic::root) {
       note_roots(open);
     }
@@ -202,7 +202,7 @@ void Surveys::send_replies() {
 }
 
 void Surveys::end_awaited() {
-  for (const auto topic : {Topic::key, Topic::figures}) {
+  for (const auto topic : {Topic::key, Topic::metrics}) {
     const auto awaited = awaited_.find(topic);
     if (awaited == awaited_.end()) continue;
     const auto own = open_.find({shared_.options.id, topic});

@@ -1,6 +1,6 @@
 #pragma once
 // Asks all members one question: whether they have this node's root, which version of a key they
-// hold, or what their figures are. The question goes once over every link. Each node replies to the
+// hold, or what their metrics are. The question goes once over every link. Each node replies to the
 // neighbour from which it came first, and again when the nodes behind it have added something. So
 // no node waits for another, and a node that is lost takes only its own branch with it.
 //
@@ -25,7 +25,7 @@ class Surveys {
   struct Seams {
     std::function<std::optional<bool>(const gossip::Heartbeat&)> has_root;  // None: cannot tell.
     std::function<void(core::Bytes key, std::move_only_function<void(KeyFinding)>)> look_up;
-    std::function<MemberFigures()> measure;
+    std::function<MemberMetrics()> measure;
   };
   // Takes the roster at the time of the question, and the answers. It is called once: when all
   // members that are alive have answered, or after limits::survey_timeout.
@@ -63,7 +63,7 @@ class Surveys {
     gossip::Heartbeat heartbeat;
     core::Instant until;
     SurveyReply found;
-    gossip::MemberSet answered{};  // Of a key or of figures.
+    gossip::MemberSet answered{};  // Of a key or of metrics.
     bool has_news = false;
   };
   // A survey of this node for which somebody waits.
@@ -100,9 +100,9 @@ class Surveys {
   std::optional<core::Instant> root_asked_at_;
   std::map<core::NodeId, Answered> answered_;
 
-  std::vector<OnReply> figures_wanted_;
-  FiguresReport figures_;
-  core::Instant figures_kept_until_{};
+  std::vector<OnReply> metrics_wanted_;
+  MetricsReport metrics_;
+  core::Instant metrics_kept_until_{};
 };
 
 }

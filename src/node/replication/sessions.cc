@@ -238,7 +238,7 @@ void Sessions::perform(core::Notice&& notice) { out_.at_once(std::move(notice));
 void Sessions::end_comparison(const reconcile::Ended& ended) {
   auto asked = comparisons_.extract(ended.compare);
   if (asked.empty()) return;
-  const auto& figures = ended.figures;
+  const auto& stats = ended.stats;
   CompareSummary summary;
   if (ended.outcome != Outcome::equal && ended.outcome != Outcome::compared) {
     summary.trouble = ended.trouble.empty() ? "the comparison failed" : ended.trouble;
@@ -246,21 +246,21 @@ void Sessions::end_comparison(const reconcile::Ended& ended) {
   summary.from_name = options_.name;
   summary.peer_name = std::move(asked.mapped().peer_name);
   summary.peer = ended.peer;
-  summary.cut = figures.cut;
+  summary.cut = stats.cut;
   summary.leaves = replica_.index.leaves();
-  summary.ranges_compared = figures.ranges_compared;
-  summary.leaves_differ = figures.leaves_differ;
-  summary.keys_differ = figures.keys_differ;
-  summary.in_flight = replica_.index.changes_above(figures.cut);
-  summary.bytes_sent = figures.descent_sent + figures.exchange_sent;
-  summary.bytes_received = figures.descent_received + figures.exchange_received;
-  summary.round_trips = figures.round_trips;
-  summary.took = figures.took;
+  summary.ranges_compared = stats.ranges_compared;
+  summary.leaves_differ = stats.leaves_differ;
+  summary.keys_differ = stats.keys_differ;
+  summary.in_flight = replica_.index.changes_above(stats.cut);
+  summary.bytes_sent = stats.descent_sent + stats.exchange_sent;
+  summary.bytes_received = stats.descent_received + stats.exchange_received;
+  summary.round_trips = stats.round_trips;
+  summary.took = stats.took;
   asked.mapped().told(std::move(summary));
 }
 
 void Sessions::end_repair(const reconcile::Ended& ended) {
-  const auto& figures = ended.figures;
+  const auto& stats = ended.stats;
   auto& counters = counters_;
   // A refusal without a reason is no failure: another session will do this repair.
   const bool is_quiet = ended.outcome == Outcome::refused && ended.trouble.empty();
@@ -274,15 +274,15 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
     default:
       if (!is_quiet) ++counters.sessions_failed;
   }
-  counters.exchanged_out += figures.records_sent;
-  counters.descent_bytes += figures.descent_sent + figures.descent_received;
-  counters.exchange_bytes_in += figures.exchange_received;
-  counters.exchange_bytes_out += figures.exchange_sent;
+  counters.exchanged_out += stats.records_sent;
+  counters.descent_bytes += stats.descent_sent + stats.descent_received;
+  counters.exchange_bytes_in += stats.exchange_received;
+  counters.exchange_bytes_out += stats.exchange_sent;
   const bool is_equal = ended.outcome == Outcome::equal || ended.outcome == Outcome::repaired;
-  if (is_equal && replica_.index.is_kept(figures.cut)) {
-    heartbeats_.on_equal(ended.peer, figures.cut, replica_.index.root(figures.cut));
+  if (is_equal && replica_.index.is_kept(stats.cut)) {
+    heartbeats_.on_equal(ended.peer, stats.cut, replica_.index.root(stats.cut));
   }
-  const bool has_moved = figures.records_sent + figures.records_received > 0;
+  const bool has_moved = stats.records_sent + stats.records_received > 0;
   if (has_moved || !ended.trouble.empty()) tell_repair(ended);
 }
 
@@ -296,12 +296,12 @@ void Sessions::tell_repair(const reconcile::Ended& ended) {
   }
   told_repair_at_ = now;
   const auto untold = std::exchange(repairs_untold_, 0);
-  const auto& figures = ended.figures;
+  const auto& stats = ended.stats;
   out_.notice(ended.trouble.empty() ? core::Severity::info : core::Severity::warning, "session",
-              "with " + core::to_text(ended.peer) + ": " + std::to_string(figures.records_sent) +
-                  " records sent, " + std::to_string(figures.records_received) + " received, " +
-                  std::to_string(figures.round_trips) + " round trips, " +
-                  std::to_string(figures.descent_sent + figures.descent_received) +
+              "with " + core::to_text(ended.peer) + ": " + std::to_string(stats.records_sent) +
+                  " records sent, " + std::to_string(stats.records_received) + " received, " +
+                  std::to_string(stats.round_trips) + " round trips, " +
+                  std::to_string(stats.descent_sent + stats.descent_received) +
                   " bytes of descent" +
                   (untold == 0 ? "" : ", after " + std::to_string(untold) + " other sessions") +
                   (ended.trouble.empty() ? "" : "; " + ended.trouble));

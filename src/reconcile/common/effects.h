@@ -108,7 +108,7 @@ enum class Outcome : std::uint8_t {
   failed,      // See `trouble`.
 };
 
-struct Figures {
+struct SessionStats {
   core::Cut cut{};                 // Of the last comparison.
   std::uint64_t round_trips = 0;   // On the longest chain of dependent questions.
   std::uint64_t descent_sent = 0;  // Estimated bytes (size.h): probes, divisions, lists, heads.
@@ -131,7 +131,7 @@ struct Ended {
   std::uint64_t compare = 0;  // The number of the comparison.
   Outcome outcome = Outcome::failed;
   std::string trouble{};  // The reason, for logs and clients; may be empty.
-  Figures figures{};
+  SessionStats stats{};
 };
 
 }

@@ -1,7 +1,7 @@
 #pragma once
 // Estimates the size of a message on the wire from its fields: keys and values at full length,
 // fingerprints, items and heads at their packed widths, and a few bytes of framing. The result is
-// within a few per cent of the codec's output. It is used for limits and figures, never for a
+// within a few per cent of the codec's output. It is used for limits and metrics, never for a
 // decision on which both sides must agree.
 
 #include <cstddef>

@@ -71,7 +71,7 @@ void Session::start(core::Instant now, Effects& effects) {
 
 bool Session::is_bulk() const {
   const auto found =
-      figures_.records_received + pulls_.keys_waiting() + (seeking_ ? seeking_->keys_waiting() : 0);
+      stats_.records_received + pulls_.keys_waiting() + (seeking_ ? seeking_->keys_waiting() : 0);
   const auto estimated = heard_at_ < started_at_ + estimate_counts_for ? estimated_ : 0;
   return options_.purpose == Purpose::repair &&
          std::max({found, lacking_, estimated, decoding_ ? coming_ : 0}) > bulk_records;
@@ -141,7 +141,7 @@ core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& eff
       on_answer(now);
       const auto outcome = was_equal() ? Outcome::equal : Outcome::repaired;
       // A comparison that took a newer cut keeps the differences found before.
-      const bool has_found = options_.purpose == Purpose::compare && figures_.keys_differ > 0;
+      const bool has_found = options_.purpose == Purpose::compare && stats_.keys_differ > 0;
       end(has_found ? Outcome::compared : outcome, {}, TellPeer::no, now, effects);
       return {};
     }
@@ -271,18 +271,18 @@ void Session::on_not_comparable(const ProbeReply& reply, core::Instant now, Effe
   }
 }
 
-// ---- figures, timeouts, the end ---------------------------------------------------------------
+// ---- metrics, timeouts, the end ---------------------------------------------------------------
 
 core::Result<void> Session::on_message(Message message, core::Instant now, Effects& effects) {
-  const auto before = figures_;
+  const auto before = stats_;
   count_received(message);
   auto good = std::visit([&](auto& one) { return on(std::move(one), now, effects); }, message);
-  if (!good) figures_ = before;
+  if (!good) stats_ = before;
   return good;
 }
 
 void Session::say(Message message, core::Instant now, Effects& effects) {
-  (is_exchange(message) ? figures_.exchange_sent : figures_.descent_sent) += size_of(message);
+  (is_exchange(message) ? stats_.exchange_sent : stats_.descent_sent) += size_of(message);
   if (!std::holds_alternative<Abort>(message) && awaited_++ == 0) heard_at_ = now;
   effects.push_back(Send{options_.peer, std::move(message)});
 }
@@ -297,7 +297,7 @@ void Session::count_received(const Message& message) {
   const bool are_values =
       std::holds_alternative<PushReply>(message) || std::holds_alternative<SeekReply>(message) ||
       (std::holds_alternative<PullReply>(message) && options_.purpose == Purpose::repair);
-  (are_values ? figures_.exchange_received : figures_.descent_received) += size_of(message);
+  (are_values ? stats_.exchange_received : stats_.descent_received) += size_of(message);
 }
 
 void Session::on_answer(core::Instant now) {
@@ -361,16 +361,16 @@ void Session::end(Outcome outcome, std::string trouble, TellPeer tell_peer, core
   if (tell_peer == TellPeer::yes && probes_ > 0) say(Abort{options_.id}, now, effects);
   state_ = State::finished;
   outcome_ = outcome;
-  figures_.cut = basis_.cut;
-  figures_.ranges_compared = descent_.ranges_compared();
-  figures_.round_trips = rounds() + std::max(probes_, std::size_t{1}) - 1;
-  figures_.took = now - started_at_;
+  stats_.cut = basis_.cut;
+  stats_.ranges_compared = descent_.ranges_compared();
+  stats_.round_trips = rounds() + std::max(probes_, std::size_t{1}) - 1;
+  stats_.took = now - started_at_;
   effects.push_back(Ended{.peer = options_.peer,
                           .purpose = options_.purpose,
                           .compare = options_.compare,
                           .outcome = outcome,
                           .trouble = std::move(trouble),
-                          .figures = figures_});
+                          .stats = stats_});
 }
 
 }

@@ -164,14 +164,14 @@ class Session {
   bool has_all_moved() const;
   void want_what_is_left();
 
-  // ---- figures, timeouts, the end -------------------------------------------------------------
+  // ---- metrics, timeouts, the end -------------------------------------------------------------
   void say(Message message, core::Instant now, Effects& effects);
   std::uint64_t rounds() const;
   void count_received(const Message& message);
   void on_answer(core::Instant now);
   bool awaits_answer() const { return awaited_ > 0 && !is_paused_; }
   bool was_equal() const {
-    return figures_.records_sent + figures_.records_received + figures_.records_left == 0;
+    return stats_.records_sent + stats_.records_received + stats_.records_left == 0;
   }
   void end(Outcome outcome, std::string trouble, TellPeer tell_peer, core::Instant now,
            Effects& effects);
@@ -226,7 +226,7 @@ class Session {
   core::Instant wait_ends_at_;
   std::optional<core::Instant> paced_until_;  // When the next request or step of work is due.
   std::uint64_t push_rounds_ = 0;
-  Figures figures_;
+  SessionStats stats_;
   Outcome outcome_ = Outcome::failed;
   bool was_unreachable_ = false;
   Lifetime lifetime_;

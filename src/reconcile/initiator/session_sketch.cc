@@ -74,7 +74,7 @@ void Session::decode(core::Instant now, Effects& effects) {
       return;
     case decoded: {
       auto result = decoding_->result();
-      figures_.keys_differ += result.keys.size();
+      stats_.keys_differ += result.keys.size();
       decoding_.reset();
       seeking_.emplace(seams_.index, std::move(result), decoding_rounds_);
       return;

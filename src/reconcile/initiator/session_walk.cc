@@ -73,15 +73,15 @@ void Session::take(Leaves::ComparedChunk step, core::Instant now, Effects& effec
       find({options_.compare, std::move(ours.key), ours.head, {}, ours.value_bytes, 0}, effects);
     }
   }
-  if (!is_compare) figures_.keys_differ += step.only_theirs;
+  if (!is_compare) stats_.keys_differ += step.only_theirs;
   kept_back_ += step.kept_back;
-  if (step.has_difference) ++figures_.leaves_differ;
+  if (step.has_difference) ++stats_.leaves_differ;
   if (step.wish) pulls_.want(std::move(*step.wish));
 }
 
 void Session::take(Differing differing, std::uint64_t round) {
   auto& [ours, ahead] = differing;
-  ++figures_.keys_differ;
+  ++stats_.keys_differ;
   if (ahead == Ahead::theirs || fetches_only_) return;
   if (gives_deletes_only_ && !ours.head.tombstone) {
     ++kept_back_;
@@ -99,7 +99,7 @@ void Session::take(Differing differing, std::uint64_t round) {
 
 void Session::find(Found found, Effects& effects) {
   if (!options_.range.contains(found.key)) return;
-  ++figures_.keys_differ;
+  ++stats_.keys_differ;
   effects.push_back(std::move(found));
 }
 
@@ -131,7 +131,7 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
 }
 
 void Session::merge(std::vector<ports::KeyedRecord> records, core::Instant now, Effects& effects) {
-  figures_.records_received += records.size();
+  stats_.records_received += records.size();
   if (!records.empty()) moved_at_ = now;
   // Checked again: the peer may send a version that is newer than the listed one.
   kept_back_ += std::erase_if(records, [&](const ports::KeyedRecord& one) {
@@ -160,7 +160,7 @@ void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, co
   }
   batch = pushes_.fit(std::move(batch), round);
   if (!batch.empty()) {
-    figures_.records_sent += batch.size();
+    stats_.records_sent += batch.size();
     Push push{.session = options_.id, .request = ++requests_, .records = std::move(batch)};
     pushing_.emplace(push.request, Pushing{round + 1, size_of(Message{push})});
     push_size_.on_begun(now);
@@ -193,7 +193,7 @@ core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& eff
     pushes_.offer({.key = std::move(key), .is_unreadable_there = true});
   }
   if (!answer->leave.empty()) {
-    figures_.records_left += answer->leave.size();
+    stats_.records_left += answer->leave.size();
     ++leaving_;
     const auto done = [this](core::Instant then, Effects& next) {
       --leaving_;
@@ -242,7 +242,7 @@ void Session::pump(core::Instant now, Effects& effects) {
   if (options_.purpose == Purpose::repair) {
     look_again(State::verifying, now, effects);
   } else {
-    end(figures_.keys_differ == 0 ? Outcome::equal : Outcome::compared, {}, TellPeer::yes, now,
+    end(stats_.keys_differ == 0 ? Outcome::equal : Outcome::compared, {}, TellPeer::yes, now,
         effects);
   }
 }
@@ -266,7 +266,7 @@ bool Session::may_list() const {
 // equal again, and nothing that they have deleted could be purged.
 bool Session::has_room_for_what_waits() const {
   return seams_.local_state.has_room ||
-         figures_.records_received + pulls_.keys_waiting() <= records_without_room_max;
+         stats_.records_received + pulls_.keys_waiting() <= records_without_room_max;
 }
 
 void Session::ask_divisions(core::Instant now, Effects& effects) {

@@ -13,7 +13,7 @@ void AskingOperation::ask_scan(core::Range range, std::size_t records, std::uint
 
 core::Hlc AskingOperation::now() const { return core::hlc_of(service_.world.now().wall); }
 
-figures::Clocks AskingOperation::clocks() {
+views::Clocks AskingOperation::clocks() {
   if (!clock_lead_ms_) clock_lead_ms_ = service_.world.status().clock_lead_ms;
   return {now(), core::Hlc::from_ms(now().ms() + *clock_lead_ms_)};
 }

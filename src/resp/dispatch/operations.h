@@ -8,8 +8,8 @@
 #include <string>
 
 #include "core/limits.h"
-#include "figures/json.h"
 #include "resp/dispatch/command.h"
+#include "views/json.h"
 
 namespace starling::resp {
 
@@ -27,7 +27,7 @@ class AskingOperation : public Operation {
   void ask_scan(core::Range range, std::size_t records, std::uint64_t cursor = 0);
   core::Hlc now() const;  // The wall clock.
   // For ages in answers.
-  figures::Clocks clocks();
+  views::Clocks clocks();
   // The error text when the node refused the call or gave a reply of an unexpected type.
   std::string trouble_of(const node::LocalReply& answer) const;
   // Ends the operation with an error.

@@ -18,7 +18,6 @@
 #include "core/prng.h"
 #include "core/result.h"
 #include "core/time.h"
-#include "figures/measurements.h"
 #include "identity/invitation.h"
 #include "node/api/event.h"
 #include "node/api/status.h"
@@ -31,6 +30,7 @@
 #include "resp/dispatch/subscriptions.h"
 #include "resp/dispatch/turn_shares.h"
 #include "resp/limits.h"
+#include "views/measurements.h"
 
 namespace starling::resp {
 
@@ -81,7 +81,7 @@ struct World {
   std::function<void(node::Event)> submit;
   std::function<node::Status()> status;
   std::function<core::Now()> now;
-  std::function<figures::Measurements()> measure;  // Also contains the status.
+  std::function<views::Measurements()> measure;  // Also contains the status.
   // Copies the store into `folder`. Answered later, by node::Said.
   std::function<void(node::OnReply, const std::string& folder)> back_up;
   // A line with which that many hosts can join this node's cluster.

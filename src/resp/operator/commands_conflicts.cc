@@ -6,7 +6,7 @@
 //   value TEST precedent [AFTER cursor]                         those that it would have decided
 //   differently
 //
-// A key stands for its elements, too. A precedent is written as figures::precedent_text gives it.
+// A key stands for its elements, too. A precedent is written as views::precedent_text gives it.
 // The reply is an array: JSON texts, the summary, and the cursor after which the journal continues,
 // which is empty at its end.
 
@@ -16,15 +16,15 @@
 #include <vector>
 
 #include "core/limits.h"
-#include "figures/combine.h"
-#include "figures/json.h"
-#include "figures/precedent_json.h"
 #include "replica/rewrite.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
+#include "views/combine.h"
+#include "views/json.h"
+#include "views/precedent_json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -78,8 +78,8 @@ class ConflictsOperation final : public AskingOperation {
       : AskingOperation{caller},
         ack_{caller.session.ack},
         options_{std::move(options)},
-        names_{figures::names_of(service_.world.status())},
-        rules_{policy::rules_of(service_.world.book().precedents, figures::combine, now().ms())},
+        names_{views::names_of(service_.world.status())},
+        rules_{policy::rules_of(service_.world.book().precedents, views::combine, now().ms())},
         from_{options_.after} {
     const auto kept_ms = std::chrono::milliseconds{limits::conflicts_kept_for}.count();
     const auto oldest_ms = now().ms() - std::min(now().ms(), static_cast<std::uint64_t>(kept_ms));
@@ -105,7 +105,7 @@ class ConflictsOperation final : public AskingOperation {
       if (!decision_) return finish(reply);
       summary_.rules = decision_->rules;
       service_.world.specify([](const node::LocalReply&) {}, policy::Order::decide,
-                             figures::decision_text(*decision_));
+                             views::decision_text(*decision_));
       return finish(reply);
     }
     auto* listing = std::get_if<node::ConflictListing>(&answer);
@@ -113,7 +113,7 @@ class ConflictsOperation final : public AskingOperation {
     for (auto& conflict : listing->conflicts) {
       if (!is_meant(conflict.key) || conflict.found < since_) continue;
       if (options_.precedent && !would_change(conflict)) continue;
-      lines_.push_back(figures::conflict_json(conflict, names_, clocks()));
+      lines_.push_back(views::conflict_json(conflict, names_, clocks()));
       bytes_ += lines_.back().size();
       if (bytes_ > service_.settings.reply_bytes_max()) {
         return fail(reply, texts::reply_too_large);
@@ -208,7 +208,7 @@ class ConflictsOperation final : public AskingOperation {
     auto& loser = lost_->loser;
     auto chosen = options_.value;
     if (!chosen && !loser.head.tombstone) chosen = loser.value;
-    decision_ = figures::decision_on(*lost_, chosen);
+    decision_ = views::decision_on(*lost_, chosen);
     if (loser.head.tombstone) loser.head.expiry_ms = 0;  // That of the key's elements.
     loser.head.tombstone = !chosen;
     loser.value = chosen.value_or(core::Bytes{});
@@ -230,16 +230,16 @@ class ConflictsOperation final : public AskingOperation {
     summary_.has_more = !from_.empty();
     reply.array(lines_.size() + 2);
     for (const auto& line : lines_) reply.bulk(line);
-    reply.bulk(figures::conflict_summary_json(summary_));
+    reply.bulk(views::conflict_summary_json(summary_));
     reply.bulk(from_);
     return Step::done;
   }
 
   const node::Ack ack_;
   const ConflictOptions options_;
-  const figures::MemberNames names_;
+  const views::MemberNames names_;
   const core::ConflictRules rules_;
-  figures::ConflictSummary summary_;
+  views::ConflictSummary summary_;
   std::vector<std::string> lines_;
   std::size_t bytes_ = 0;
   core::Bytes from_;
@@ -279,7 +279,7 @@ std::string_view read_list(const Request& request, ConflictOptions& options) {
 
 std::string_view read_precedent(const Request& request, ConflictOptions& options) {
   const auto& words = request.arguments;
-  options.precedent = figures::parse_precedent(words[3]);
+  options.precedent = views::parse_precedent(words[3]);
   const bool has_cursor = words.size() == 6 && core::equals_ignoring_case(words[4], "after");
   if (!options.precedent || (words.size() != 4 && !has_cursor)) return texts::syntax;
   if (has_cursor) options.after = words[5];

@@ -10,11 +10,11 @@
 
 #include "core/clock.h"
 #include "core/limits.h"
-#include "figures/precedent_json.h"
 #include "identity/invitation.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/protocol/numbers.h"
+#include "views/precedent_json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -153,7 +153,7 @@ std::unique_ptr<Operation> starling_rotatekey(Caller caller, Request&, Reply&) {
 void starling_precedents(Caller caller, const Request&, Reply& reply) {
   const auto& world = caller.service.world;
   const auto now_ms = core::hlc_of(world.now().wall).ms();
-  reply.bulk(figures::precedents_json(world.book(), world.status(), now_ms));
+  reply.bulk(views::precedents_json(world.book(), world.status(), now_ms));
 }
 
 std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, Reply& reply) {
@@ -165,7 +165,7 @@ std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, R
   if (drafts || core::equals_ignoring_case(words[2], "add")) {
     const auto precedent = precedent_of(request, world.status());
     if (!precedent) return refuse(reply, "ERR " + precedent.error());
-    text = figures::precedent_text(*precedent);
+    text = views::precedent_text(*precedent);
     if (drafts) {
       reply.bulk(text);
       return nullptr;

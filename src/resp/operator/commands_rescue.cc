@@ -11,12 +11,12 @@
 
 #include "core/limits.h"
 #include "core/range.h"
-#include "figures/rescue_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
+#include "views/rescue_json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -39,7 +39,7 @@ class RescueOperation final : public AskingOperation {
       : AskingOperation{caller},
         options_{std::move(options)},
         streams_{caller.session.streams},
-        names_{figures::names_of(service_.world.status())} {
+        names_{views::names_of(service_.world.status())} {
     summary_.act = options_.name;
   }
 
@@ -78,7 +78,7 @@ class RescueOperation final : public AskingOperation {
       ++looked_at_;
       last_key_ = std::max(last_key_, entry.key);
       summary_.count(entry.outcome);
-      keep(figures::rescue_entry_json(entry, names_, clocks().common), reply);
+      keep(views::rescue_entry_json(entry, names_, clocks().common), reply);
     }
     if (options_.names_keys) note_if_not_listed(chunk, reply);
     summary_.left = chunk.left;
@@ -91,7 +91,7 @@ class RescueOperation final : public AskingOperation {
     if (unlisted_.empty() || !core::is_element(begin) || !chunk.rest.is_empty()) return;
     ++looked_at_;
     ++summary_.not_listed;
-    keep(figures::not_rescued_json(unlisted_), reply);
+    keep(views::not_rescued_json(unlisted_), reply);
   }
 
   void keep(std::string line, Reply& reply) {
@@ -106,14 +106,14 @@ class RescueOperation final : public AskingOperation {
       reply.array(kept_.size() + 1);
       for (const auto& line : kept_) reply.bulk(line);
     }
-    reply.bulk(figures::rescue_summary_json(summary_));
+    reply.bulk(views::rescue_summary_json(summary_));
     return Step::done;
   }
 
   RescueOptions options_;
   const bool streams_;
-  const figures::MemberNames names_;
-  figures::RescueSummary summary_;
+  const views::MemberNames names_;
+  views::RescueSummary summary_;
   std::vector<std::string> kept_;
   std::size_t bytes_ = 0;  // Of these.
   std::size_t looked_at_ = 0;

@@ -7,13 +7,13 @@
 #include <vector>
 
 #include "core/limits.h"
-#include "figures/json.h"
-#include "figures/rules_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
+#include "views/json.h"
+#include "views/rules_json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -44,7 +44,7 @@ struct CompareOptions {
   std::size_t entries_max = limits::diff_entries_default;
 };
 
-void add_figures(node::CompareSummary& sum, const node::CompareSummary& earlier) {
+void add_metrics(node::CompareSummary& sum, const node::CompareSummary& earlier) {
   sum.ranges_compared += earlier.ranges_compared;
   sum.leaves_differ += earlier.leaves_differ;
   sum.keys_differ += earlier.keys_differ;
@@ -62,7 +62,7 @@ class CompareOperation final : public AskingOperation {
  public:
   CompareOperation(Caller caller, CompareOptions options)
       : AskingOperation{caller}, options_{std::move(options)}, streams_{caller.session.streams} {
-    names_ = figures::names_of(service_.world.status());
+    names_ = views::names_of(service_.world.status());
   }
 
   void ask() override {
@@ -79,7 +79,7 @@ class CompareOperation final : public AskingOperation {
     auto* summary = std::get_if<node::CompareSummary>(&answer);
     if (summary == nullptr) return fail(reply, trouble_of(answer));
     if (of_roots_) {
-      add_figures(*summary, *of_roots_);
+      add_metrics(*summary, *of_roots_);
     } else if (summary->trouble.empty() && options_.range != core::all_keys()) {
       of_roots_ = *summary;
       options_.range = core::elements_of(options_.range);
@@ -90,13 +90,13 @@ class CompareOperation final : public AskingOperation {
       reply.array(kept_.size() + 1);
       for (const auto& line : kept_) reply.bulk(line);
     }
-    reply.bulk(figures::compare_summary_json(*summary));
+    reply.bulk(views::compare_summary_json(*summary));
     return Step::done;
   }
 
  private:
   void keep(const node::CompareEntry& entry, Reply& reply) {
-    auto line = figures::compare_entry_json(entry, names_, clocks().common);
+    auto line = views::compare_entry_json(entry, names_, clocks().common);
     if (streams_) return reply.bulk(line);
     // Beyond the limit the reply will be an error, so the entries are not needed.
     if (bytes_ > service_.settings.reply_bytes_max()) return kept_.clear();
@@ -107,7 +107,7 @@ class CompareOperation final : public AskingOperation {
   CompareOptions options_;
   std::optional<node::CompareSummary> of_roots_;
   const bool streams_;
-  figures::MemberNames names_;
+  views::MemberNames names_;
   std::vector<std::string> kept_;
   std::size_t bytes_ = 0;  // Of these.
   std::size_t entries_ = 0;
@@ -123,7 +123,7 @@ class AdminOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     if (const auto* adopted = std::get_if<node::Adopted>(&answer)) {
-      reply.bulk(figures::adopted_json(*adopted));
+      reply.bulk(views::adopted_json(*adopted));
     } else if (std::holds_alternative<node::Done>(answer)) {
       reply.ok();
     } else {
@@ -191,7 +191,7 @@ void starling_help(Caller caller, const Request& request, Reply& reply) {
 }
 
 void starling_status(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(figures::status_json(caller.service.world.measure()));
+  reply.bulk(views::status_json(caller.service.world.measure()));
 }
 
 void starling_monitor(Caller caller, const Request&, Reply& reply) {
@@ -205,16 +205,16 @@ void starling_history(Caller caller, const Request&, Reply& reply) {
 void starling_spec(Caller caller, const Request& request, Reply& reply) {
   const auto& what = request.arguments[2];
   if (core::equals_ignoring_case(what, "list")) return reply.bulk(caller.service.world.rules());
-  if (core::equals_ignoring_case(what, "checks")) return reply.bulk(figures::checks_json());
+  if (core::equals_ignoring_case(what, "checks")) return reply.bulk(views::checks_json());
   reply.error(texts::syntax);
 }
 
-void starling_figures(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(figures::figures_json(caller.service.world.measure()));
+void starling_metrics(Caller caller, const Request&, Reply& reply) {
+  reply.bulk(views::metrics_json(caller.service.world.measure()));
 }
 
 void starling_members(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(figures::members_json(caller.service.world.status()));
+  reply.bulk(views::members_json(caller.service.world.status()));
 }
 
 void starling_check(Caller caller, const Request& request, Reply& reply) {
@@ -225,7 +225,7 @@ void starling_check(Caller caller, const Request& request, Reply& reply) {
   // A client asks again until all members are equal. In a large cluster that keeps every member
   // busy. So a client that needs only one equal member says ANY.
   if (!is_for_any || !status.is_large) caller.service.world.submit(node::AwaitEquality{});
-  reply.bulk(figures::check_json(status));
+  reply.bulk(views::check_json(status));
 }
 
 void starling_ack(Caller caller, const Request& request, Reply& reply) {
@@ -276,7 +276,7 @@ Rows starling_rows() {
        "Returns the state of this node, as JSON.", starling_status},
       {"starling|figures", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns every figure that this node measures, as JSON, with its unit and meaning.",
-       starling_figures},
+       starling_metrics},
       {"starling|monitor", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns what starling top shows: figures, members that need attention, differences, as "
        "JSON.",

@@ -1,14 +1,14 @@
 // Questions to all members. STARLING WHY key [type element] shows what each holds for one key, or
-// for one of its fields or members. STARLING SURVEY shows some figures of each.
+// for one of its fields or members. STARLING SURVEY shows some metrics of each.
 
 #include <algorithm>
 #include <utility>
 
 #include "core/limits.h"
-#include "figures/json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/protocol/texts.h"
+#include "views/json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -24,7 +24,7 @@ class WhyOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* report = std::get_if<node::WhyReport>(&answer);
     if (report == nullptr) return fail(reply, trouble_of(answer));
-    reply.bulk(figures::why_json(*report, figures::names_of(service_.world.status()), clocks()));
+    reply.bulk(views::why_json(*report, views::names_of(service_.world.status()), clocks()));
     return Step::done;
   }
 
@@ -41,9 +41,9 @@ class SurveyOperation final : public AskingOperation {
   std::size_t held_bytes() const override { return sizeof *this; }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
-    const auto* report = std::get_if<node::FiguresReport>(&answer);
+    const auto* report = std::get_if<node::MetricsReport>(&answer);
     if (report == nullptr) return fail(reply, trouble_of(answer));
-    reply.bulk(figures::survey_json(*report, figures::names_of(service_.world.status())));
+    reply.bulk(views::survey_json(*report, views::names_of(service_.world.status())));
     return Step::done;
   }
 };

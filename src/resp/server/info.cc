@@ -11,9 +11,9 @@
 #include <span>
 #include <string_view>
 
-#include "figures/catalogue.h"
 #include "resp/dispatch/command_table.h"
 #include "resp/protocol/texts.h"
+#include "views/catalogue.h"
 
 namespace starling::resp {
 namespace {
@@ -49,7 +49,7 @@ std::string id_of_run(const node::Status& status) {
   return core::to_text(status.id) + core::to_hex(static_cast<std::uint64_t>(::getpid()));
 }
 
-void server(Section section, Service& service, const figures::Measurements& from) {
+void server(Section section, Service& service, const views::Measurements& from) {
   utsname host{};
   ::uname(&host);
   section.add("redis_version", texts::redis_version);
@@ -66,14 +66,14 @@ void server(Section section, Service& service, const figures::Measurements& from
   section.add("uptime_in_days", seconds_of(from.node.uptime) / 86'400);
 }
 
-void clients(Section section, Service& service, const figures::Measurements&) {
+void clients(Section section, Service& service, const views::Measurements&) {
   section.add("connected_clients", service.sessions.size());
   section.add("maxclients", service.settings.clients_max);
   section.add("blocked_clients", 0);
   section.add("client_buffers_bytes", service.buffered_bytes);
 }
 
-void memory(Section section, Service& service, const figures::Measurements& from) {
+void memory(Section section, Service& service, const views::Measurements& from) {
   const auto resident = from.daemon.resident_bytes;
   // Full caches are no reason for an alert, so they do not count as used.
   const auto cached = from.daemon.store_cache_bytes + from.node.cached_record_bytes;
@@ -87,7 +87,7 @@ void memory(Section section, Service& service, const figures::Measurements& from
   }
 }
 
-void persistence(Section section, Service&, const figures::Measurements& from) {
+void persistence(Section section, Service&, const views::Measurements& from) {
   section.add("loading", from.node.is_ready ? 0 : 1);
   section.add("async_loading", 0);
   section.add("loading_loaded_keys", from.node.is_ready ? 0 : from.node.records_loaded);
@@ -95,7 +95,7 @@ void persistence(Section section, Service&, const figures::Measurements& from) {
   section.add("unsynced_bytes", from.node.unsynced_bytes);
 }
 
-void stats(Section section, Service& service, const figures::Measurements& from) {
+void stats(Section section, Service& service, const views::Measurements& from) {
   const auto& counted = service.clients;
   std::uint64_t errors = 0;
   for (const auto& [code, count] : counted.errors) errors += count;
@@ -116,13 +116,13 @@ void stats(Section section, Service& service, const figures::Measurements& from)
   section.add("total_error_replies", errors);
 }
 
-void replication(Section section, Service&, const figures::Measurements& from) {
+void replication(Section section, Service&, const views::Measurements& from) {
   section.add("role", "master");  // Every node accepts writes.
   section.add("connected_slaves", 0);
   section.add("master_replid", id_of_run(from.node));
 }
 
-void cpu(Section section, Service&, const figures::Measurements&) {
+void cpu(Section section, Service&, const views::Measurements&) {
   rusage used{};
   ::getrusage(RUSAGE_SELF, &used);
   const auto seconds = [](const timeval& time) {
@@ -132,7 +132,7 @@ void cpu(Section section, Service&, const figures::Measurements&) {
   section.add("used_cpu_user", decimal(seconds(used.ru_utime), "%.6f"));
 }
 
-void commandstats(Section section, Service& service, const figures::Measurements&) {
+void commandstats(Section section, Service& service, const views::Measurements&) {
   for (const auto& command : command_table()) {
     const auto& seen = service.statistics_of(command);
     if (seen.calls + seen.rejected == 0) continue;
@@ -146,17 +146,17 @@ void commandstats(Section section, Service& service, const figures::Measurements
   }
 }
 
-void errorstats(Section section, Service& service, const figures::Measurements&) {
+void errorstats(Section section, Service& service, const views::Measurements&) {
   for (const auto& [code, count] : service.clients.errors) {
     section.add("errorstat_" + code, "count=" + std::to_string(count));
   }
 }
 
-void cluster(Section section, Service&, const figures::Measurements&) {
+void cluster(Section section, Service&, const views::Measurements&) {
   section.add("cluster_enabled", 0);
 }
 
-void keyspace(Section section, Service&, const figures::Measurements& from) {
+void keyspace(Section section, Service&, const views::Measurements& from) {
   for (core::Space database = 0; database < core::databases; ++database) {
     const auto keys = from.node.keys[database];
     if (keys == 0) continue;
@@ -168,7 +168,7 @@ void keyspace(Section section, Service&, const figures::Measurements& from) {
 
 // Everything that has no name in Redis, counters excepted: the metrics page has them. A number that
 // is not known is left out, because collectors such as Telegraf take an empty one for a text.
-void starling(Section section, Service&, const figures::Measurements& from) {
+void starling(Section section, Service&, const views::Measurements& from) {
   const auto& status = from.node;
   section.add("node_id", core::to_text(status.id));
   section.add("node_name", status.name);
@@ -180,9 +180,9 @@ void starling(Section section, Service&, const figures::Measurements& from) {
                             core::to_hex(status.root->digest.low));
     section.add("root_records", status.root->count);
   }
-  for (const auto& figure : figures::catalogue()) {
-    const auto text = figure.is_counter ? "" : figure.text(from);
-    if (!text.empty()) section.add(figure.path(), text);
+  for (const auto& metric : views::catalogue()) {
+    const auto text = metric.is_counter ? "" : metric.text(from);
+    if (!text.empty()) section.add(metric.path(), text);
   }
 }
 
@@ -190,7 +190,7 @@ struct Named {
   std::string_view name;
   std::string_view title;
   bool is_default;
-  void (*write)(Section, Service&, const figures::Measurements&);
+  void (*write)(Section, Service&, const views::Measurements&);
 };
 
 constexpr Named sections[] = {{"server", "Server", true, server},

@@ -204,7 +204,7 @@ TEST_CASE("after a session, roots of its cut lead to no further session") {
   auto pair = unequal_pair();
   pair.heartbeat(pair.a);
   REQUIRE(pair.run());
-  const auto cut = pair.a.ended.at(0).figures.cut;
+  const auto cut = pair.a.ended.at(0).stats.cut;
   pair.a.reconcile.on_root_heard(pair.b.id, cut, {}, pair.now());
   CHECK_FALSE(pair.a.reconcile.next_deadline().has_value());
 }

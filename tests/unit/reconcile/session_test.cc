@@ -26,7 +26,7 @@ TEST_CASE("an equal root ends the session after one round trip") {
   one.answer_probe(Verdict::equal);
   CHECK(one.session.state() == Session::State::finished);
   CHECK(one.ended().outcome == Outcome::equal);
-  CHECK(one.ended().figures.round_trips == 1);
+  CHECK(one.ended().stats.round_trips == 1);
   CHECK(sent<Abort>(one.effects).empty());
 }
 

@@ -51,11 +51,11 @@ TEST_CASE("a repair fetches newer records, pushes newer records, and compares th
   one.answer_probe(Verdict::equal);
   const auto ended = one.ended();
   CHECK(ended.outcome == Outcome::repaired);
-  CHECK(ended.figures.records_sent == 1);
-  CHECK(ended.figures.records_received == 1);
-  CHECK(ended.figures.keys_differ == 2);
-  CHECK(ended.figures.leaves_differ == 1);
-  CHECK(ended.figures.round_trips == 4);
+  CHECK(ended.stats.records_sent == 1);
+  CHECK(ended.stats.records_received == 1);
+  CHECK(ended.stats.keys_differ == 2);
+  CHECK(ended.stats.leaves_differ == 1);
+  CHECK(ended.stats.round_trips == 4);
 }
 
 TEST_CASE("a node that is behind pushes records above the horizon and offers those below") {
@@ -94,7 +94,7 @@ TEST_CASE("a node that is behind pushes records above the horizon and offers tho
   CHECK(one.session.state() == Session::State::verifying);
   one.answer_probe(Verdict::equal);
   CHECK(one.ended().outcome == Outcome::repaired);
-  CHECK(one.ended().figures.records_left == 1);
+  CHECK(one.ended().stats.records_left == 1);
 }
 
 TEST_CASE("a node that is behind pushes an old record only if the peer cannot read its copy") {
@@ -184,7 +184,7 @@ TEST_CASE("a comparison asks for heads, reports the differences, and moves no re
   CHECK(both.their_bytes == 99);
   CHECK(only<Merge>(one.effects).empty());
   CHECK(one.ended().outcome == Outcome::compared);
-  CHECK(one.ended().figures.keys_differ == 2);
+  CHECK(one.ended().stats.keys_differ == 2);
 }
 
 TEST_CASE("of the records that an empty peer lacks, only some wait to be sent at a time") {

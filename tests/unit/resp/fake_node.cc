@@ -22,7 +22,7 @@ World FakeNode::world() {
             return core::Now{core::Instant{core::Duration{now * 1'000'000}},
                              core::WallTime{static_cast<std::int64_t>(now)}};
           },
-      .measure = [this] { return figures::Measurements{status, daemon}; },
+      .measure = [this] { return views::Measurements{status, daemon}; },
       .back_up = [this](node::OnReply answer,
                         const std::string& folder) { say(std::move(answer), "BACKUP " + folder); },
       .invite = [](std::uint16_t uses,

@@ -36,7 +36,7 @@ class FakeNode final : public node::RecordAccess {
   std::set<core::Bytes> cold;  // Encoded keys whose reads wait for thaw().
   std::uint64_t amount = 0;    // Of a refusal.
   node::Status status;
-  figures::Daemon daemon;
+  views::Daemon daemon;
   std::vector<node::LocalReply> comparison;  // The replies to a LocalCompare.
   node::LocalReply why = node::WhyReport{};  // The reply to a LocalWhy; the key is added.
 

@@ -171,8 +171,8 @@ class Draw {
   static void mend(node::Survey& survey) {
     survey.key = survey.topic == node::Survey::Topic::key ? any_key() : core::Bytes{};
   }
-  static void mend(node::MemberFigures& figures) {
-    figures.place %= std::uint32_t{core::limits::roster_members_max};
+  static void mend(node::MemberMetrics& metrics) {
+    metrics.place %= std::uint32_t{core::limits::roster_members_max};
   }
   static void mend(node::WhyReply& reply) {
     auto& head = reply.finding.head;

@@ -1,0 +1,417 @@
+#include "views/catalogue.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <cstdlib>
+#include <numeric>
+#include <type_traits>
+
+namespace starling::views {
+namespace {
+
+using membership::MemberState;
+using node::Counters;
+using node::Status;
+using Number = std::optional<double>;
+
+double seconds(core::Duration duration) { return std::chrono::duration<double>{duration}.count(); }
+
+Number number(core::Duration value) { return seconds(value); }
+Number number(const std::optional<core::Duration>& value) {
+  return value ? Number{seconds(*value)} : std::nullopt;
+}
+template <typename Value>
+  requires std::is_arithmetic_v<Value>
+Number number(Value value) {
+  return static_cast<double>(value);
+}
+
+// ---- ways to read a metric
+
+template <auto member>
+Number status(const Measurements& from) {
+  return number(from.node.*member);
+}
+template <auto member>
+Number counter(const Measurements& from) {
+  return number(from.node.counters.*member);
+}
+template <auto member>
+Number daemon(const Measurements& from) {
+  return number(from.daemon.*member);
+}
+template <auto both, auto direction>
+Number traffic(const Measurements& from) {
+  return number((from.daemon.*both).*direction);
+}
+// Sums over the databases: the system's documents are left out.
+template <auto member>
+Number in_databases(const Measurements& from) {
+  const auto& records = from.node.*member;
+  return number(std::accumulate(records.begin(), records.begin() + core::databases, 0UL));
+}
+template <MemberState state>
+Number members(const Measurements& from) {
+  return number(std::ranges::count(from.node.members, state, &node::MemberStatus::state));
+}
+
+Number linked(const Measurements& from) {
+  return number(std::ranges::count(from.node.members, true, &node::MemberStatus::is_linked));
+}
+Number equal(const Measurements& from) {
+  return number(std::ranges::count_if(from.node.members, &node::MemberStatus::is_equal));
+}
+Number clock_offset_max(const Measurements& from) {
+  std::int64_t largest_ms = 0;
+  for (const auto& member : from.node.members) {
+    largest_ms = std::max(largest_ms, std::abs(member.offset_ms.value_or(0)));
+  }
+  return number(core::Duration{std::chrono::milliseconds{largest_ms}});
+}
+Number clock_lead(const Measurements& from) {
+  return number(core::Duration{std::chrono::milliseconds{from.node.clock_lead_ms}});
+}
+Number disk_free_ratio(const Measurements& from) {
+  const auto& disk = from.node;
+  if (disk.disk_total_bytes == 0) return std::nullopt;
+  return static_cast<double>(disk.disk_free_bytes) / static_cast<double>(disk.disk_total_bytes);
+}
+Number horizon_held(const Measurements& from) {
+  return from.node.held_by ? number(from.node.held_by->held_for) : std::nullopt;
+}
+
+// ---- ways to write a row
+
+using Read = Number (*)(const Measurements&);
+struct Series {
+  std::string_view family;
+  std::string_view label;
+};
+
+constexpr Metric gauge(std::string_view name, Unit unit, std::string_view help, Read read) {
+  return {name, false, unit, help, {}, {}, read};
+}
+constexpr Metric gauge(std::string_view name, Unit unit, Series series, std::string_view help,
+                       Read read) {
+  return {name, false, unit, help, series.family, series.label, read};
+}
+constexpr Metric total(std::string_view name, std::string_view help, Read read) {
+  return {name, true, Unit::count, help, {}, {}, read};
+}
+constexpr Metric total(std::string_view name, Series series, std::string_view help, Read read) {
+  return {name, true, Unit::count, help, series.family, series.label, read};
+}
+
+constexpr Metric rows[] = {
+    gauge("uptime", Unit::duration, "Time since the start of the process.",
+          status<&Status::uptime>),
+    gauge("ready", Unit::flag, "1 when clients are served.", status<&Status::is_ready>),
+    gauge("frozen", Unit::flag, "1 while replication on this node is stopped by freeze.",
+          status<&Status::is_frozen>),
+    gauge("current", Unit::flag,
+          "1 if this node holds all records below the horizon, 0 if it is behind.",
+          status<&Status::is_current>),
+
+    // Data.
+    gauge("keys", Unit::count, "Keys of all types, including some that have expired.",
+          in_databases<&Status::keys>),
+    gauge("elements", Unit::count,
+          "Fields, members and nodes' shares of counters, including some that await removal.",
+          [](const Measurements& from) { return number(from.node.live_records[core::elements]); }),
+    gauge("pending_sweeps", Unit::count,
+          "Keys whose elements are being counted or removed in the background.",
+          status<&Status::pending_sweeps>),
+    gauge("keys_with_expiry", Unit::count, "Records that will expire.",
+          in_databases<&Status::expiring_records>),
+    gauge("siblings", Unit::count,
+          "Concurrent writes that a conflict rule keeps until a later write has seen them.",
+          [](const Measurements& from) { return number(from.node.live_records[core::siblings]); }),
+    gauge("tombstones", Unit::count, "Deletes that are kept until all members have them.",
+          status<&Status::tombstones>),
+    gauge("tombstone_bytes", Unit::bytes, "Bytes of tombstones in the store.",
+          status<&Status::tombstone_bytes>),
+    gauge("records_loaded", Unit::count, "Records read since the start to fill the Merkle index.",
+          status<&Status::records_loaded>),
+    gauge("leaves", Unit::count, "Leaves of the Merkle index.", status<&Status::leaves>),
+    gauge("tree_bytes", Unit::bytes, "Memory of the Merkle index.", status<&Status::tree_bytes>),
+    gauge("sketch_bytes", Unit::bytes,
+          "Memory of the sketch that repairs use; 0: this node keeps none.",
+          status<&Status::sketch_bytes>),
+    gauge("sketch_complete", Unit::flag, "1 when the sketch covers all records.",
+          status<&Status::is_sketch_complete>),
+    gauge("cut", Unit::time, "The newest applied cut.",
+          [](const Measurements& from) { return number(from.node.cut.second); }),
+    gauge("future_records", Unit::count,
+          "Records stamped too far in the future, which are held back until then.",
+          status<&Status::future_records>),
+    gauge("settling_versions", Unit::count,
+          "Changes of the last seconds, which the roots at older cuts need.",
+          status<&Status::settling_versions>),
+    gauge("rescued_records", Unit::count,
+          "Records on the rescue list, which need a decision of the operator.",
+          status<&Status::rescued_records>),
+
+    // What waits.
+    gauge("settling_bytes", Unit::bytes, {"queue_bytes", "queue=settling"},
+          "Bytes waiting, by queue.", status<&Status::settling_bytes>),
+    gauge("unsynced_bytes", Unit::bytes, {"queue_bytes", "queue=unsynced"}, "",
+          status<&Status::unsynced_bytes>),
+    gauge("rumour_log_bytes", Unit::bytes, {"queue_bytes", "queue=rumours"}, "",
+          status<&Status::rumour_log_bytes>),
+    gauge("link_queue_bytes", Unit::bytes, {"queue_bytes", "queue=links"}, "",
+          daemon<&Daemon::link_queue_bytes>),
+    gauge("oldest_unacknowledged_write", Unit::duration,
+          "Age of the oldest local write that not every member has acknowledged; 0: none.",
+          [](const Measurements& from) {
+            return number(from.node.oldest_unacknowledged.value_or(core::Duration{}));
+          }),
+    gauge("record_lag_p50", Unit::duration,
+          "Median time from the acceptance of a write on another member until it arrived here, in "
+          "the last minutes. The difference between both clocks is part of it.",
+          status<&Status::record_lag_p50>),
+    gauge("record_lag_p99", Unit::duration,
+          "The same time, which 99 % of the writes did not exceed.",
+          status<&Status::record_lag_p99>),
+    gauge("pending_calls", Unit::count, "Calls of clients that wait for the disk or for a cut.",
+          status<&Status::pending_calls>),
+    gauge("waits", Unit::count, "Clients blocked in WAIT.", status<&Status::waits>),
+    gauge("sessions_open", Unit::count, "Open sessions with peers, in both directions.",
+          status<&Status::sessions_open>),
+
+    gauge(
+        "repair_rate_bytes", Unit::bytes,
+        "Most data per second that repairs may transfer now. With repair_rate = \"auto\" it falls "
+        "while clients need the node.",
+        status<&Status::repair_rate>),
+
+    // Members.
+    gauge("roster_members", Unit::count, "Members on the roster, this node included.",
+          status<&Status::roster_members>),
+    gauge("members_alive", Unit::count, {"members", "state=alive"},
+          "Members by state, this node included.", members<MemberState::alive>),
+    gauge("members_suspect", Unit::count, {"members", "state=suspect"}, "",
+          members<MemberState::suspect>),
+    gauge("members_dead", Unit::count, {"members", "state=dead"}, "", members<MemberState::dead>),
+    gauge("members_left", Unit::count, {"members", "state=left"}, "", members<MemberState::left>),
+    gauge("members_equal", Unit::count,
+          "Peers whose data was equal to this node's when last compared.", equal),
+    gauge("peers_linked", Unit::count, "Peers with an open connection.", linked),
+    gauge("clock_offset_max", Unit::duration,
+          "The largest difference between the clock of a peer and that of this node.",
+          clock_offset_max),
+    gauge("clock_lead", Unit::duration,
+          "How far stamps are ahead of the clock, because the clocks of all members were ahead.",
+          clock_lead),
+
+    // The horizon.
+    gauge("horizon_age", Unit::duration, "How far the horizon is behind the clock.",
+          status<&Status::horizon_age>),
+    gauge("horizon_held", Unit::duration,
+          "How long one member has held the horizon back, as seen by this node.", horizon_held),
+    gauge("rejoining", Unit::count,
+          "Addresses at which this node looks for its cluster. The horizon cannot move meanwhile.",
+          [](const Measurements& from) { return number(from.node.rejoin_addresses.size()); }),
+    total("purged", "Tombstones and expired records purged below the horizon.",
+          counter<&Counters::purged>),
+    total("expired", "Expired records purged below the horizon.", counter<&Counters::expired>),
+    total("lost_below_horizon",
+          "Records below the horizon that this node lacked and got from a peer, although both were "
+          "current: one of them has lost data.",
+          counter<&Counters::lost_below_horizon>),
+
+    // Writes, and their way to the peers.
+    total("local_writes", "Writes accepted from clients.", counter<&Counters::local_writes>),
+    total("refused_calls", "Calls of clients that the node refused.",
+          counter<&Counters::refused_calls>),
+    total("rumours_sent", {"rumours", "result=sent"},
+          "Records sent to or received from peers as rumours, by result.",
+          counter<&Counters::rumours_sent>),
+    total("rumours_resent", {"rumours", "result=resent"}, "", counter<&Counters::rumours_resent>),
+    total("rumours_acknowledged", {"rumours", "result=acknowledged"}, "",
+          counter<&Counters::rumours_acknowledged>),
+    total("rumours_declined", {"rumours", "result=declined"}, "",
+          counter<&Counters::rumours_declined>),
+    total("rumours_taken", {"rumours", "result=taken"}, "", counter<&Counters::rumours_taken>),
+    total("rumours_known", {"rumours", "result=known"}, "", counter<&Counters::rumours_known>),
+    total("rumours_refused", {"rumours", "result=refused"}, "",
+          counter<&Counters::rumours_refused>),
+    total("rumours_missed", {"rumours", "result=missed"}, "", counter<&Counters::rumours_missed>),
+    total("rumours_forwarded", {"rumours", "result=forwarded"}, "",
+          counter<&Counters::rumours_forwarded>),
+    total("rumours_not_forwarded", {"rumours", "result=not_forwarded"}, "",
+          counter<&Counters::rumours_not_forwarded>),
+    total("rumours_twice", {"rumours", "result=twice"}, "", counter<&Counters::rumours_twice>),
+    total("publications_sent", {"publications", "result=sent"},
+          "Messages of applications to and from other members.",
+          counter<&Counters::publications_sent>),
+    total("publications_heard", {"publications", "result=heard"}, "",
+          counter<&Counters::publications_heard>),
+    total("publications_dropped", {"publications", "result=dropped"}, "",
+          counter<&Counters::publications_dropped>),
+    total("heartbeats_sent", {"heartbeats", "direction=out"}, "Heartbeats sent and received.",
+          counter<&Counters::heartbeats_sent>),
+    total("heartbeats_heard", {"heartbeats", "direction=in"}, "",
+          counter<&Counters::heartbeats_heard>),
+    total("heartbeats_foreign",
+          "Heartbeats that could not be compared: other roster, horizon or digest version.",
+          counter<&Counters::heartbeats_foreign>),
+
+    // Repair.
+    total("sessions_equal", {"sessions", "result=equal"},
+          "Repair sessions that this node opened, by outcome.", counter<&Counters::sessions_equal>),
+    total("sessions_repaired", {"sessions", "result=repaired"}, "",
+          counter<&Counters::sessions_repaired>),
+    total("sessions_failed", {"sessions", "result=failed"}, "",
+          counter<&Counters::sessions_failed>),
+    total("compares", "Comparisons started by diff.", counter<&Counters::compares>),
+    total("exchanged_in", {"exchange_records", "direction=in"}, "Records transferred by repair.",
+          counter<&Counters::exchanged_in>),
+    total("exchanged_out", {"exchange_records", "direction=out"}, "",
+          counter<&Counters::exchanged_out>),
+    total("exchange_bytes_in", {"exchange_bytes", "direction=in"},
+          "Bytes of records transferred by repair.", counter<&Counters::exchange_bytes_in>),
+    total("exchange_bytes_out", {"exchange_bytes", "direction=out"}, "",
+          counter<&Counters::exchange_bytes_out>),
+    total("descent_bytes", "Bytes transferred to find differences, both directions.",
+          counter<&Counters::descent_bytes>),
+
+    // Faults of data.
+    total("future_records",
+          "Records that were held back because they were stamped too far in the future.",
+          counter<&Counters::future_records>),
+    total("conflicts",
+          "Writes that lost against a write which had not seen them; see `starling conflicts`.",
+          counter<&Counters::conflicts>),
+    total("conflicts_combined",
+          "Writes that had not seen each other, of which a conflict rule keeps both.",
+          counter<&Counters::conflicts_combined>),
+    gauge("conflicts_last_hour", Unit::count, "Conflicts that were found in the last hour.",
+          status<&Status::conflicts_last_hour>),
+    gauge("conflict_alarm", Unit::count,
+          "The node warns of so many conflicts in an hour; 0: never. See `conflict_alarm` in its "
+          "configuration.",
+          status<&Status::conflict_alarm>),
+    total("same_stamp_conflicts",
+          "Different records with the same stamp. This should never happen.",
+          counter<&Counters::same_stamp_conflicts>),
+    total("corrupt_records", {"corrupt_records", "where=store"},
+          "Corrupt records, by where they were found.", counter<&Counters::corrupt_records>),
+    total("corrupt_received", {"corrupt_records", "where=received"}, "",
+          counter<&Counters::corrupt_received>),
+    total("scrubbed_records", "Records read and checked in the background.",
+          counter<&Counters::scrubbed_records>),
+    total("leaves_mended",
+          "Leaves of the Merkle index that did not match their records and were corrected.",
+          counter<&Counters::leaves_mended>),
+
+    // Clients.
+    gauge("clients", Unit::count, "Connected clients.", daemon<&Daemon::clients>),
+    gauge("client_buffer_bytes", Unit::bytes, "Memory of the buffers of all clients.",
+          daemon<&Daemon::client_buffer_bytes>),
+    total("client_connections", "Client connections accepted.", daemon<&Daemon::connections>),
+    total("commands", "Commands received from clients.", daemon<&Daemon::commands>),
+    total("client_bytes_in", {"client_bytes", "direction=in"},
+          "Bytes received from and sent to clients.", traffic<&Daemon::client_bytes, &Traffic::in>),
+    total("client_bytes_out", {"client_bytes", "direction=out"}, "",
+          traffic<&Daemon::client_bytes, &Traffic::out>),
+    gauge("client_certificate_expiry", Unit::time,
+          "When the certificate for clients beyond loopback expires.",
+          [](const Measurements& from) -> Number {
+            const auto& ends = from.daemon.certificate_ends;
+            return ends ? number(ends->ms / 1000) : std::nullopt;
+          }),
+    total("http_refused", "HTTP requests that were malformed or not allowed.",
+          daemon<&Daemon::http_refused>),
+
+    // Links to peers.
+    total("peer_bytes_in", {"peer_bytes", "direction=in"},
+          "Bytes exchanged with peers, over TCP and UDP.",
+          traffic<&Daemon::peer_bytes, &Traffic::in>),
+    total("peer_bytes_out", {"peer_bytes", "direction=out"}, "",
+          traffic<&Daemon::peer_bytes, &Traffic::out>),
+    total("foreign_cluster", {"foreign_frames", "reason=cluster"},
+          "Invalid connections and messages on the peer port, by reason.",
+          daemon<&Daemon::foreign_cluster>),
+    total("foreign_malformed", {"foreign_frames", "reason=malformed"}, "",
+          daemon<&Daemon::foreign_malformed>),
+    total("foreign_own_id", {"foreign_frames", "reason=own_id"}, "",
+          daemon<&Daemon::foreign_own_id>),
+    total("foreign_silent", {"foreign_frames", "reason=silent"}, "",
+          daemon<&Daemon::foreign_silent>),
+    total("foreign_crowd", {"foreign_frames", "reason=crowd"}, "", daemon<&Daemon::foreign_crowd>),
+    total("foreign_tls", {"foreign_frames", "reason=tls"}, "", daemon<&Daemon::foreign_tls>),
+    total("foreign_key", {"foreign_frames", "reason=key"}, "", daemon<&Daemon::foreign_key>),
+    total("foreign_forgotten", {"foreign_frames", "reason=forgotten"}, "",
+          daemon<&Daemon::foreign_forgotten>),
+    total("foreign_pass", {"foreign_frames", "reason=invitation"}, "",
+          daemon<&Daemon::foreign_pass>),
+    total("protocol_errors", {"foreign_frames", "reason=protocol"}, "",
+          counter<&Counters::protocol_errors>),
+    total("dropped_queue_full", {"queue_dropped", "queue=link"},
+          "Messages dropped because a queue was full or missing, by queue.",
+          daemon<&Daemon::dropped_queue_full>),
+    total("dropped_no_link", {"queue_dropped", "queue=no_link"}, "",
+          daemon<&Daemon::dropped_no_link>),
+    total("rumours_dropped", {"queue_dropped", "queue=rumours"}, "",
+          counter<&Counters::rumours_dropped>),
+
+    // Rules of the fleet.
+    gauge("rules_score", Unit::ratio,
+          "Lowest score of this node under any specification: the weighted share of passed checks.",
+          [](const Measurements& from) { return from.daemon.rules_score; }),
+
+    // Disk, memory and time.
+    gauge("disk_free_ratio", Unit::ratio, "Free share of the store's disk.", disk_free_ratio),
+    gauge("disk_free_bytes", Unit::bytes, "Free bytes on the store's disk.",
+          status<&Status::disk_free_bytes>),
+    gauge("disk_full", Unit::flag, "1 while writes are refused because the disk is nearly full.",
+          status<&Status::is_disk_full>),
+    gauge("disk_tight", Unit::flag,
+          "1 while repair brings only deletes because the disk is nearly full.",
+          status<&Status::is_disk_tight>),
+    gauge("store_files_in_quarantine", Unit::count,
+          "Damaged files of the store that were set aside.", daemon<&Daemon::files_in_quarantine>),
+    gauge("store_cache_bytes", Unit::bytes, {"store_memory_bytes", "part=cache"},
+          "Memory of the store. The cache includes the memtables.",
+          daemon<&Daemon::store_cache_bytes>),
+    gauge("memtable_bytes", Unit::bytes, {"store_memory_bytes", "part=memtables"}, "",
+          daemon<&Daemon::memtable_bytes>),
+    gauge("cached_record_bytes", Unit::bytes, "Memory of the cache of recently used records.",
+          status<&Status::cached_record_bytes>),
+    gauge("resident_bytes", Unit::bytes, "Resident memory of the process.",
+          daemon<&Daemon::resident_bytes>),
+    total("store_misses", "Reads that were not answered from memory.", counter<&Counters::misses>),
+    total("store_stalls", "Write batches that RocksDB would have delayed; they went to a worker.",
+          daemon<&Daemon::store_stalls>),
+    gauge("loop_stall", Unit::duration, "Longest turn of the event loop since the last scrape.",
+          daemon<&Daemon::longest_turn>),
+    total("log_lines_dropped", "Log lines dropped because the queue was full.",
+          daemon<&Daemon::log_lines_dropped>),
+};
+
+}
+
+std::string Metric::path() const {
+  return (is_counter ? "counters." : "") + std::string{name} +
+         (unit == Unit::duration ? "_ms" : "");
+}
+
+std::string Metric::family_name() const {
+  auto text = "starling_" + std::string{family.empty() ? name : family};
+  if (unit == Unit::duration) text += "_seconds";
+  if (unit == Unit::time) text += "_timestamp_seconds";
+  if (is_counter) text += "_total";
+  return text;
+}
+
+std::string Metric::text(const Measurements& from) const {
+  const auto value = read(from);
+  if (!value) return "";
+  if (unit == Unit::ratio) return std::to_string(*value);
+  return std::to_string(std::llround(unit == Unit::duration ? *value * 1000 : *value));
+}
+
+std::span<const Metric> catalogue() { return rows; }
+
+}

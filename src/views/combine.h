@@ -1,0 +1,23 @@
+#pragma once
+// The values that conflict rules make of concurrent writes.
+
+#include <cstddef>
+#include <optional>
+
+#include "core/conflict_rules.h"
+
+namespace starling::views {
+
+// See core::ConflictRules::Combine. Values that do not fit the rule are ignored as long as others
+// fit. If none does, or if a union or merge would cost too much, the newest write is read; the
+// others stay until a later write has seen them.
+//
+// JSON is written anew: without spaces, with sorted names, and numbers as 64 bits can hold them.
+std::optional<core::Record> combine(const core::ConflictRule& rule, core::Writes writes);
+
+// Longest sum of the values of a union or merge, and how deep they may be nested. The event loop
+// waits for them.
+inline constexpr std::size_t combined_bytes_max = 256 * 1024;
+inline constexpr std::size_t json_depth_max = 64;
+
+}

@@ -1,0 +1,443 @@
+#include "views/findings.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <map>
+
+namespace starling::views {
+namespace {
+
+using membership::MemberState;
+using node::MemberStatus;
+using node::Status;
+using policy::Check;
+using policy::Facts;
+using Findings = std::vector<HealthFinding>;
+
+// Of one topic. A large cluster must not fill the screen; `starling members` lists all.
+constexpr std::size_t rows_max = 8;
+// Longer than a weekend with the host switched off.
+constexpr std::chrono::hours long_gone{4 * 24};
+
+std::string plural(std::uint64_t count, std::string_view one, std::string_view many) {
+  return std::to_string(count) + " " + std::string{count == 1 ? one : many};
+}
+
+std::string span_text(std::int64_t ms) {
+  const auto seconds = ms / 1000;
+  if (seconds < 120) return std::to_string(seconds) + " s";
+  if (seconds < 120 * 60) return std::to_string(seconds / 60) + " min";
+  if (seconds < 48 * 3600) return std::to_string(seconds / 3600) + " h";
+  return std::to_string(seconds / 86400) + " days";
+}
+std::string span_text(core::Duration duration) {
+  return span_text(std::chrono::duration_cast<std::chrono::milliseconds>(duration).count());
+}
+
+bool fails(Check check, const Facts& facts) {
+  return judge(check, facts).result == policy::Result::fail;
+}
+
+// A member as a word that can be pasted into a shell: its id if the name is not one, or not its
+// own.
+std::string called(const MemberStatus& member, const Status& status) {
+  const auto namesakes = std::ranges::count(status.members, member.name, &MemberStatus::name);
+  const auto is_plain = [](char byte) {
+    return (byte >= '0' && byte <= '9') || (byte >= 'A' && byte <= 'Z') ||
+           (byte >= 'a' && byte <= 'z') || byte == '.' || byte == '_' || byte == '-';
+  };
+  const bool is_word = !member.name.empty() && !member.name.starts_with('-') &&
+                       std::ranges::all_of(member.name, is_plain);
+  return namesakes == 1 && is_word ? member.name : core::to_text(member.id);
+}
+
+// Two nodes must be linked to be compared, so a third one may have to do it.
+std::string diff_command(const MemberStatus& member, const Status& status) {
+  if (!member.is_linked && !member.is_distant && member.reached_through.empty()) {
+    return "it has no link to this node: see starling members";
+  }
+  std::string command = "starling diff ";
+  if (!member.reached_through.empty()) {
+    const auto from =
+        std::ranges::find(status.members, member.reached_through, &MemberStatus::name);
+    if (from != status.members.end()) command += called(*from, status) + " ";
+  }
+  return command + called(member, status);
+}
+
+HealthFinding writes(const Status& status) {
+  if (!status.is_ready) {
+    return {"node", Level::failure,
+            status.name + " does not serve clients yet: " + status.refuses_writes,
+            "wait; starling status shows when it is ready"};
+  }
+  if (!status.refuses_writes.empty()) {
+    const std::string_view why = status.refuses_writes;
+    return {"node", Level::failure, status.name + " refuses writes: " + status.refuses_writes,
+            why.contains("clock")   ? "set the clock right: timedatectl status, chronyc tracking"
+            : why.contains("disk")  ? "see the line about the disk"
+            : why.contains("rules") ? "starling health --spec"
+                                    : "wait; starling status shows when it accepts writes"};
+  }
+  return {"node", Level::ok, status.name + " serves clients, up " + span_text(status.uptime)};
+}
+
+bool is_away(const MemberStatus& member) {
+  return member.state == MemberState::dead || member.state == MemberState::left;
+}
+
+std::string advice_about_absent(const MemberStatus& member, const Status& status) {
+  const std::string name = called(member, status);
+  if (is_long_gone(member, status)) return "only if it is gone for good: starling forget " + name;
+  return "switch the host on, or connect it again; it gets what it has missed";
+}
+
+// All hosts may have got new addresses at once. Members on one local network then find each other.
+void look_for_others(const Status& status, Findings& findings) {
+  std::uint64_t dead = 0;
+  for (const auto& member : status.members) {
+    if (!member.is_self && (member.is_linked || !is_away(member))) return;
+    if (!member.is_self && member.state == MemberState::dead) ++dead;
+  }
+  if (dead == 0) return;
+  findings.push_back({"member", Level::failure, "no other member answers",
+                      "check the network of this host; if hosts have new addresses, type here: "
+                      "starling reunite ADDRESS, with the present address of a member, such as "
+                      "10.0.0.4:7381"});
+}
+
+void members(const Status& status, Findings& findings) {
+  const auto alive = std::ranges::count(status.members, MemberState::alive, &MemberStatus::state);
+  const auto summary =
+      std::to_string(alive) + " of " + std::to_string(status.members.size()) + " members are alive";
+  const auto first = findings.size();
+  std::size_t shown = 0;
+  for (const auto& member : status.members) {
+    if (member.is_self || member.state == MemberState::alive || member.state == MemberState::left ||
+        ++shown > rows_max) {
+      continue;
+    }
+    const auto silence = member.heard_ago ? "silent for " + span_text(*member.heard_ago)
+                                          : "not heard since the start";
+    const bool is_dead = member.state == MemberState::dead;
+    findings.push_back(
+        {"member", is_dead ? Level::failure : Level::warning,
+         called(member, status) + " at " + member.address + " is " + silence,
+         is_dead ? advice_about_absent(member, status) : "wait some seconds: it may only be slow"});
+  }
+  if (shown == 0) findings.push_back({"member", Level::ok, summary});
+  if (shown <= rows_max) return;
+  findings.insert(findings.begin() + static_cast<std::ptrdiff_t>(first),
+                  {"member", Level::failure, summary, "starling members"});
+}
+
+// "edge-b, edge-c, edge-d and 4 more"
+template <typename Predicate>
+std::string names_of_those(const Status& status, Predicate is_meant) {
+  constexpr std::size_t named_max = 3;
+  std::string names;
+  std::size_t count = 0;
+  for (const auto& member : status.members) {
+    if (member.is_self || !std::invoke(is_meant, member) || ++count > named_max) continue;
+    names += (names.empty() ? "" : ", ") + called(member, status);
+  }
+  if (count > named_max) names += " and " + std::to_string(count - named_max) + " more";
+  return names;
+}
+
+// What the members of a large cluster say about themselves. data() has those that differ.
+void conditions(const Status& status, Findings& findings) {
+  for (const auto& [flag, words] : problem_names) {
+    if (flag == membership::condition::differs) continue;
+    const auto names = names_of_those(status, [&](const MemberStatus& member) {
+      return member.state == MemberState::alive && (member.condition & flag) != 0;
+    });
+    if (names.empty()) continue;
+    findings.push_back({"member", Level::warning, std::string{words} + ": " + names,
+                        "on that host: starling doctor"});
+  }
+}
+
+// Which packets pass to the other members. Only a member without any link lacks something.
+void network(const Status& status, Findings& findings) {
+  const auto port =
+      status.members.empty()
+          ? std::string{}
+          : status.members.front().address.substr(status.members.front().address.rfind(':') + 1);
+  const auto tcp = names_of_those(status, &MemberStatus::is_tcp_blocked);
+  if (!tcp.empty()) {
+    findings.push_back(
+        {"network", Level::warning,
+         "UDP passes to " + tcp + ", but TCP does not: data takes a detour, or waits",
+         "let TCP port " + port + " pass between the hosts, in one direction at least"});
+  }
+  const auto udp = names_of_those(status, &MemberStatus::is_udp_blocked);
+  if (!udp.empty()) {
+    findings.push_back({"network", Level::ok,
+                        "UDP does not pass to " + udp +
+                            ": the links (TCP) carry everything, which costs each node about "
+                            "200 bytes a second more",
+                        ""});
+  }
+  const auto far = names_of_those(
+      status, [](const MemberStatus& member) { return !member.reached_through.empty(); });
+  if (!far.empty()) {
+    findings.push_back({"network", Level::ok, "other members connect this node with " + far, ""});
+  }
+  if (!tcp.empty() || !udp.empty() || !far.empty()) return;
+  findings.push_back({"network", Level::ok, "no port seems to be blocked between members"});
+}
+
+void data(const Facts& facts, const Sights& sights, Findings& findings) {
+  const auto& status = facts.node;
+  std::size_t shown = 0;
+  std::size_t equal = 0;
+  std::size_t others = 0;
+  for (const auto& member : status.members) {
+    if (member.is_self || member.state != MemberState::alive) continue;
+    ++others;
+    if (member.is_equal()) ++equal;
+    if (member.is_equal() || !member.differs || ++shown > rows_max) continue;
+    auto text = called(member, status) + " differs";
+    const auto difference = sights.differences.find(member.id);
+    if (difference != sights.differences.end()) {
+      text += " in " + plural(difference->second.keys, "key", "keys");
+    }
+    if (member.equal_at) {
+      text += ", last equal " + span_text(judge(Check::staleness, facts, member).value) + " ago";
+    }
+    const auto diff = diff_command(member, status);
+    findings.push_back({"data", Level::warning, text + (member.is_frozen ? "; it is frozen" : ""),
+                        member.is_frozen
+                            ? "on " + called(member, status) + ": starling thaw; the keys: " + diff
+                            : diff});
+  }
+  if (shown > rows_max) {
+    findings.push_back({"data", Level::warning,
+                        plural(shown - rows_max, "more member differs", "more members differ"),
+                        "starling members"});
+  }
+  if (shown > 0) return;
+  const auto some =
+      std::to_string(equal) + " of " + plural(others, "member", "members") + " that are alive";
+  const auto text =
+      status.is_large ? some + " are equal with their neighbours" : "equal with " + some;
+  findings.push_back(
+      {"data", Level::ok, others == 0 ? "there is no other member to compare with" : text});
+}
+
+void refused(const Status& status, Findings& findings) {
+  std::size_t shown = 0;
+  for (const auto& peer : status.refused_peers) {
+    if (++shown > rows_max) break;
+    const auto name = peer.name.empty() ? "" : peer.name + " at ";
+    findings.push_back({"refused", peer.was_dialled ? Level::failure : Level::warning,
+                        "no link to " + name + peer.address + ": " + peer.reason,
+                        "change what the reason names"});
+  }
+  if (shown == 0) findings.push_back({"refused", Level::ok, "no peer is refused"});
+}
+
+HealthFinding clock(const Facts& facts) {
+  const auto& status = facts.node;
+  const auto judged = judge(Check::clock, facts);
+  if (!judged.about) return {"clock", Level::ok, "no other clock to compare with"};
+  const auto farthest = std::ranges::find(status.members, judged.about, &MemberStatus::id);
+  const auto offset = *farthest->offset_ms;
+  const auto text =
+      "largest offset " + std::to_string(offset) + " ms, to " + called(*farthest, status);
+  if (judged.result == policy::Result::pass) return {"clock", Level::ok, text};
+  return {"clock", Level::warning, text,
+          "synchronise both clocks: chronyc tracking, or timedatectl status"};
+}
+
+// What the store needs decides the level, not the share that is free.
+HealthFinding disk(const Facts& facts) {
+  const auto& status = facts.node;
+  const auto judged = judge(Check::disk, facts);
+  if (judged.result == policy::Result::unknown)
+    return {"disk", Level::ok, "the disk is not measured yet"};
+  const auto text = std::to_string(judged.value) + " % of the disk is free";
+  const std::string fix = "delete keys (starling del KEY), or other files on the disk of data_dir";
+  if (status.is_disk_full) return {"disk", Level::failure, text + ": writes are refused", fix};
+  if (status.is_disk_tight)
+    return {"disk", Level::warning, text + ": repair brings only deletes", fix};
+  return {"disk", Level::ok, text};
+}
+
+// Of the clients' connections.
+HealthFinding certificate(const Measurements& from, core::Now now) {
+  constexpr std::int64_t day_ms = 24 * 60 * 60 * 1000;
+  const auto& ends = from.daemon.certificate_ends;
+  if (!ends) return {"certificate", Level::ok, "clients need no certificate"};
+  const auto left = (ends->ms - now.wall.ms) / day_ms;
+  const std::string fix = "put a new one in its file, then: systemctl reload starlingd";
+  if (ends->ms <= now.wall.ms) {
+    return {"certificate", Level::failure, "the certificate for clients has expired", fix};
+  }
+  if (const auto& address = from.daemon.uncertified_address; !address.empty()) {
+    return {"certificate", Level::warning,
+            "the certificate for clients was made before this host had the address " + address,
+            "let clients connect by the name of the host; or delete clients.crt in data_dir, type "
+            "systemctl reload starlingd, and give the new file to the clients"};
+  }
+  if (left >= 14) return {"certificate", Level::ok, "the certificate for clients is valid"};
+  return {"certificate", Level::warning,
+          "the certificate for clients expires in " +
+              plural(static_cast<std::uint64_t>(left), "day", "days"),
+          fix};
+}
+
+HealthFinding memory(const Facts& facts) {
+  const auto text = "the process has " + std::to_string(facts.resident_bytes >> 20) +
+                    " MiB, with a budget of " + std::to_string(facts.memory_bytes >> 20) + " MiB";
+  if (!fails(Check::memory, facts)) return {"memory", Level::ok, text};
+  return {"memory", Level::warning, text,
+          "raise the setting memory, or find the client that needs it: redis-cli client list"};
+}
+
+HealthFinding horizon(const Status& status) {
+  const auto& held = status.held_by;
+  // A step of the horizon takes a while, and hosts restart: both are no reason to act.
+  if (fails(Check::horizon, {status})) {
+    return {"horizon", Level::warning,
+            held->name + " has held back the purge of " +
+                plural(status.tombstones, "delete", "deletes") + " for " +
+                span_text(held->held_for),
+            advice_about_holder(status)};
+  }
+  if (!status.rejoin_addresses.empty()) {
+    return {"horizon", Level::warning,
+            "this node has not found its cluster yet, for instance at " +
+                status.rejoin_addresses.front() + ", so no delete is purged",
+            "start that node; if it has another address now: starling reunite ADDRESS"};
+  }
+  return {"horizon", Level::ok, "deletes are purged when all members have them"};
+}
+
+HealthFinding standing(const Status& status) {
+  if (status.is_current) return {"standing", Level::ok, "this node holds all that others hold"};
+  return {"standing", Level::warning,
+          "this node is behind: it sends no old records until it has caught up",
+          "wait for the other members; only if none is left that is current: starling adopt"};
+}
+
+HealthFinding frozen(const Status& status) {
+  if (!status.is_frozen) return {"replication", Level::ok, "this node takes part in replication"};
+  return {"replication", Level::warning, "replication of this node was stopped by freeze",
+          "starling thaw"};
+}
+
+HealthFinding rescue(const Status& status) {
+  if (status.rescued_records == 0) return {"rescue", Level::ok, "no record waits for a decision"};
+  return {"rescue", Level::warning,
+          plural(status.rescued_records, "record waits", "records wait") + " for your decision",
+          "starling rescue list"};
+}
+
+HealthFinding conflicts(const Status& status) {
+  const auto text = plural(status.conflicts_last_hour, "write", "writes") +
+                    " lost to a concurrent write in the last hour";
+  if (!fails(Check::conflicts, {status})) return {"conflicts", Level::ok, text};
+  return {"conflicts", Level::warning, text, "starling conflicts list --since 1h"};
+}
+
+HealthFinding integrity(const Measurements& from) {
+  const auto& counters = from.node.counters;
+  if (counters.corrupt_records > 0) {
+    return {"integrity", Level::warning,
+            plural(counters.corrupt_records, "corrupt record was", "corrupt records were") +
+                " found since the start; copies of peers replace them",
+            "starling verify; then check the disk: smartctl -a"};
+  }
+  if (counters.lost_below_horizon > 0) {
+    return {"integrity", Level::warning,
+            plural(counters.lost_below_horizon, "old record was", "old records were") +
+                " missing here and came back from peers",
+            "check the disk: smartctl -a; was an old copy of data_dir put back?"};
+  }
+  if (from.daemon.files_in_quarantine > 0) {
+    return {"integrity", Level::warning,
+            plural(from.daemon.files_in_quarantine, "damaged file of the store was",
+                   "damaged files of the store were") +
+                " set aside",
+            "when all members are equal again, delete the folder quarantine in data_dir"};
+  }
+  return {"integrity", Level::ok, "no damage was found"};
+}
+
+HealthFinding identity(const Status& status) {
+  if (status.counters.same_stamp_conflicts > 0) {
+    return {"identity", Level::failure, "another node has written under the id of this one",
+            "if data_dir was copied: delete the copy, then type starling join there"};
+  }
+  if (status.former_origin) {
+    const auto former = core::to_text(status.former_origin);
+    return {"identity", Level::warning,
+            "this store had the id " + former + ", which is still a member",
+            "if no other host runs under it: starling forget " + former};
+  }
+  std::map<std::string, int> names;
+  for (const auto& member : status.members) {
+    if (member.state != MemberState::left && ++names[member.name] == 2) {
+      return {"identity", Level::warning, "two members are called " + member.name,
+              "give one of them another name in its configuration, and restart it"};
+    }
+  }
+  return {"identity", Level::ok, "its id " + core::to_text(status.id) + " is used once"};
+}
+
+}
+
+bool is_long_gone(const MemberStatus& member, const Status& status) {
+  if (!is_away(member)) return false;
+  if (member.heard_ago && *member.heard_ago >= long_gone) return true;
+  // This node may have started since. All members remember what that one has acknowledged, and it
+  // would have acknowledged more if it had been there while deletes waited for it.
+  const auto& held = status.held_by;
+  if (!held || held->id != member.id || held->acknowledged == core::Cut{}) return false;
+  const auto now = status.hlc.ms() / 1000;
+  const auto silent = std::chrono::seconds{now - std::min(now, held->acknowledged.second)};
+  return silent >= long_gone;
+}
+
+std::string advice_about_holder(const Status& status) {
+  const auto& held = status.held_by;
+  if (!fails(Check::horizon, {status})) return "";
+  const auto found = std::ranges::find(status.members, held->id, &MemberStatus::id);
+  if (found == status.members.end()) return "see starling members";
+  const auto& member = *found;
+  if (member.is_self) {
+    if (status.is_frozen) return "starling thaw";
+    if (status.is_disk_tight) return "free space on the disk of data_dir";
+    return "this node has not got all data of the others yet: wait, and see starling members";
+  }
+  const auto name = called(member, status);
+  if (is_away(member)) return advice_about_absent(member, status);
+  if (member.is_frozen) return "on " + name + ": starling thaw";
+  if (member.is_tcp_blocked) return "let TCP pass between the two hosts";
+  if (member.differs) return diff_command(member, status) + "; on that host: starling doctor";
+  return "on that host: starling doctor";
+}
+
+std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights,
+                                       core::Now now) {
+  const auto& status = from.node;
+  const auto facts = from.facts(now.wall);
+  Findings findings{writes(status)};
+  look_for_others(status, findings);
+  members(status, findings);
+  conditions(status, findings);
+  network(status, findings);
+  data(facts, sights, findings);
+  refused(status, findings);
+  for (auto& finding : {clock(facts), disk(facts), memory(facts), horizon(status), standing(status),
+                        frozen(status), certificate(from, now), rescue(status), conflicts(status),
+                        integrity(from), identity(status)}) {
+    findings.push_back(finding);
+  }
+  return findings;
+}
+
+}

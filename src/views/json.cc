@@ -1,0 +1,387 @@
+#include "views/json.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cmath>
+#include <optional>
+#include <string_view>
+
+#include "core/hex.h"
+#include "core/siblings.h"
+#include "membership/member_table.h"
+#include "views/catalogue.h"
+#include "views/findings.h"
+#include "views/json_parts.h"
+
+namespace starling::views {
+namespace {
+
+Json value_of(const Metric& metric, const Measurements& from) {
+  const auto value = metric.read(from);
+  if (!value) return {};
+  if (metric.unit == Unit::flag) return *value != 0;
+  if (metric.unit == Unit::ratio) return *value;
+  return std::llround(metric.unit == Unit::duration ? *value * 1000 : *value);
+}
+
+std::string_view name_of(Unit unit) {
+  switch (unit) {
+    case Unit::count:
+      return "count";
+    case Unit::bytes:
+      return "bytes";
+    case Unit::ratio:
+      return "ratio";
+    case Unit::duration:
+      return "ms";
+    case Unit::time:
+      return "unix time";
+    case Unit::flag:
+      return "flag";
+  }
+  return "";
+}
+
+// The horizon, and what it says about this node, but for the numbers.
+void put_stability(Json& json, const node::Status& status) {
+  json["horizon"] = text_of(status.horizon);
+  json["horizon_held_by"] = holder_json(status);
+  json["completeness"] = text_of(status.completeness);
+  json["acknowledged"] = status.acknowledged.second;
+  json["rejoin_addresses"] = status.rejoin_addresses;
+  json["former_id"] = {};
+  if (status.former_origin != core::NodeId{}) {
+    json["former_id"] = core::to_text(status.former_origin);
+  }
+  json["life_max"] = Json::array();
+  for (core::Space database = 0; database < core::databases; ++database) {
+    const auto seconds = status.max_ttl_seconds[database];
+    if (seconds > 0) json["life_max"].push_back({{"database", database}, {"seconds", seconds}});
+  }
+}
+
+bool counts_for_equality(const node::MemberStatus& member) {
+  return !member.is_self && member.state != membership::MemberState::left;
+}
+
+// The reason why the member's data is not known to equal ours; empty: it is equal.
+std::string_view why_unequal(const node::MemberStatus& member) {
+  if (member.state != membership::MemberState::alive) return membership::name_of(member.state);
+  if (member.differs) return "differs";
+  return member.equal_at ? "" : "not compared yet";
+}
+
+Json problems_of(const node::MemberStatus& member) {
+  auto problems = Json::array();
+  for (const auto& [flag, words] : problem_names) {
+    if ((member.condition & flag) != 0) problems.push_back(words);
+  }
+  return problems;
+}
+
+std::string_view operation_of(const node::CompareEntry& entry) {
+  if (!entry.ours && !entry.theirs) return "unknown";
+  if (!entry.theirs) return "only_a";
+  if (!entry.ours) return "only_b";
+  // Two versions of a share may have equal stamps: one of them is the join of others.
+  const bool has_same_stamps =
+      entry.ours->stamp == entry.theirs->stamp && entry.ours->amended == entry.theirs->amended;
+  if (has_same_stamps && !core::is_share(entry.key)) return "same_stamp";
+  if (entry.ours->tombstone != entry.theirs->tombstone) return "tombstone";
+  return "differ";
+}
+
+std::string score_text(double score) {
+  std::array<char, 32> text{};
+  return {text.data(), std::to_chars(text.data(), text.data() + text.size(), score).ptr};
+}
+
+// The value of a record as users know it. Of a share: what it adds.
+core::Bytes readable_value(core::BytesView key, const core::Record& record) {
+  if (!core::is_element(key)) return record.value;
+  const auto element = core::split_element(key);
+  if (!types::is_well_formed(element, record)) return record.value;
+  const auto payload = types::split_value(element, record.value).payload;
+  const bool is_scored = element.kind == core::Kind::scored;
+  if (!element.is_share) {
+    return is_scored ? score_text(types::decode_score(payload)) : core::Bytes{payload};
+  }
+  const auto share = *types::Share::decode(payload);
+  return is_scored ? score_text(share.gain_of_score()) : share.gain().text();
+}
+
+}
+
+Json member_json(const node::MemberStatus& member) {
+  Json json{{"id", core::to_text(member.id)},
+            {"name", member.name},
+            {"address", member.address},
+            {"state", membership::name_of(member.state)},
+            {"self", member.is_self},
+            {"in_roster", member.is_in_roster},
+            {"site", member.site},
+            {"linked", member.is_linked},
+            {"distant", member.is_distant},
+            {"problems", problems_of(member)},
+            {"reached_through", member.reached_through},
+            {"udp_blocked", member.is_udp_blocked},
+            {"tcp_blocked", member.is_tcp_blocked},
+            {"key_exchange", member.protection.key_exchange},
+            {"signature", member.protection.signature},
+            {"key", core::to_hex(member.key)},
+            {"frozen", member.is_frozen},
+            {"differs", member.differs}};
+  json["invited_by"] = member.inviter ? Json(core::to_text(member.inviter)) : Json();
+  json["heard_ago_ms"] = member.heard_ago ? Json(ms_of(*member.heard_ago)) : Json();
+  json["equal_at"] = member.equal_at ? Json(member.equal_at->second) : Json();
+  json["offset_ms"] = member.offset_ms ? Json(*member.offset_ms) : Json();
+  if (!member.version.release.empty()) json["release"] = member.version.release;
+  if (member.version.protocol != 0) json["protocol"] = member.version.protocol;
+  return json;
+}
+
+Json refused_peers_json(const node::Status& status) {
+  Json peers = Json::array();
+  for (const auto& peer : status.refused_peers) {
+    peers.push_back({{"name", peer.name},
+                     {"address", peer.address},
+                     {"reason", peer.reason},
+                     {"heard_ago_ms", ms_of(peer.heard_ago)}});
+  }
+  return peers;
+}
+
+Json holder_json(const node::Status& status) {
+  const auto& held = status.held_by;
+  if (!held) return {};
+  return {{"id", core::to_text(held->id)},
+          {"name", held->name},
+          {"acknowledged", held->acknowledged.second},
+          {"held_ms", ms_of(held->held_for)},
+          {"advice", advice_about_holder(status)}};
+}
+
+Json gauges(const Measurements& from) {
+  Json json = Json::object();
+  for (const auto& metric : catalogue()) {
+    if (!metric.is_counter) json[metric.path()] = value_of(metric, from);
+  }
+  return json;
+}
+
+Json counters(const Measurements& from) {
+  Json json = Json::object();
+  for (const auto& metric : catalogue()) {
+    if (metric.is_counter) json[metric.name] = value_of(metric, from);
+  }
+  return json;
+}
+
+std::string status_json(const Measurements& from) {
+  const auto& status = from.node;
+  Json json{{"type", "status"},
+            {"id", core::to_text(status.id)},
+            {"name", status.name},
+            {"refuses_writes", status.refuses_writes},
+            {"hlc", text_of(status.hlc)},
+            {"root", Json()},
+            {"roster_hash", core::to_hex(status.roster_hash)},
+            {"version", from.daemon.version}};
+  if (status.root) {
+    const auto& digest = status.root->digest;
+    json["root"] = {{"count", status.root->count},
+                    {"digest", core::to_hex(digest.high) + core::to_hex(digest.low)}};
+  }
+  put_stability(json, status);
+  json["refused_peers"] = refused_peers_json(status);
+  json.update(gauges(from));
+  json["counters"] = counters(from);
+  return dump(json);
+}
+
+std::string metrics_json(const Measurements& from) {
+  Json metrics = Json::array();
+  std::string_view help;
+  for (const auto& metric : catalogue()) {
+    if (!metric.help.empty()) help = metric.help;
+    metrics.push_back({{"name", metric.path()},
+                       {"value", value_of(metric, from)},
+                       {"unit", name_of(metric.unit)},
+                       {"metric", metric.family_name()},
+                       {"label", metric.label},
+                       {"help", help}});
+  }
+  return dump({{"type", "figures"}, {"figures", std::move(metrics)}});
+}
+
+std::string members_json(const node::Status& status) {
+  Json members = Json::array();
+  for (const auto& member : status.members) members.push_back(member_json(member));
+  return dump({{"type", "members"},
+               {"cut", status.cut.second},
+               {"clock_lead_ms", status.clock_lead_ms},
+               {"members", std::move(members)},
+               {"refused_peers", refused_peers_json(status)}});
+}
+
+std::string check_json(const node::Status& status) {
+  Json unequal = Json::array();
+  std::size_t others = 0;
+  std::optional<core::Cut> oldest;
+  for (const auto& member : status.members) {
+    if (!counts_for_equality(member)) continue;
+    ++others;
+    const auto why = why_unequal(member);
+    if (!why.empty()) {
+      unequal.push_back({{"name", member.name}, {"id", core::to_text(member.id)}, {"why", why}});
+    } else {
+      oldest = std::min(oldest.value_or(*member.equal_at), *member.equal_at);
+    }
+  }
+  Json json{{"type", "check"},
+            {"equal", unequal.empty() && status.root.has_value()},
+            {"cut", status.cut.second},
+            {"others", others},
+            {"frozen", status.is_frozen}};
+  json["equal_at"] = oldest ? Json(oldest->second) : Json();
+  json["unequal"] = std::move(unequal);
+  return dump(json);
+}
+
+std::string health_json(const node::Status& status, bool is_alive, bool is_draining) {
+  const auto check = [](std::string_view name, bool is_ok, std::string_view reason) {
+    return Json{{"check", name}, {"ok", is_ok}, {"reason", is_ok ? "" : reason}};
+  };
+  const auto caught_up = std::ranges::count_if(status.members, &node::MemberStatus::is_equal);
+  const Json checks = {check("store", is_alive, "the store does not answer"),
+                       check("index", status.is_ready, "no member has answered yet"),
+                       check("writes", status.refuses_writes.empty(), status.refuses_writes),
+                       check("repair", !status.is_frozen && !status.is_disk_tight,
+                             status.is_frozen ? "frozen" : "the disk is nearly full"),
+                       check("current", status.is_current,
+                             "behind: it sends peers no records from below the horizon"),
+                       check("rescue", status.rescued_records == 0,
+                             "records need your decision: see starling rescue list"),
+                       check("running", !is_draining, "draining")};
+  return dump({{"type", "health"},
+               {"ready", status.is_ready && !is_draining},
+               {"checks", checks},
+               {"frozen", status.is_frozen},
+               {"current", status.is_current},
+               {"rescued_records", status.rescued_records},
+               {"caught_up_with", caught_up},
+               {"others", std::ranges::count_if(status.members, counts_for_equality)},
+               {"cut", status.cut.second}});
+}
+
+MemberNames names_of(const node::Status& status) {
+  MemberNames names;
+  for (const auto& member : status.members) {
+    if (!member.name.empty()) names.emplace(member.id, member.name);
+  }
+  return names;
+}
+
+std::string compare_entry_json(const node::CompareEntry& entry, const MemberNames& names,
+                               core::Hlc now) {
+  Json json{{"type", "key"}, {"op", operation_of(entry)}};
+  put_key(json, entry.key, names);
+  if (entry.ours) json["a"] = side_object(entry.key, *entry.ours, entry.our_bytes, names, now);
+  if (entry.theirs)
+    json["b"] = side_object(entry.key, *entry.theirs, entry.their_bytes, names, now);
+  const bool a_wins = entry.ours && (!entry.theirs || *entry.ours > *entry.theirs);
+  json["winner"] = a_wins ? "a" : "b";
+  return dump(json);
+}
+
+std::string compare_summary_json(const node::CompareSummary& summary) {
+  return dump({{"type", "summary"},
+               {"a", summary.from_name},
+               {"b", summary.peer_name},
+               {"b_id", core::to_text(summary.peer)},
+               {"cut", summary.cut.second},
+               {"leaves", summary.leaves},
+               {"ranges_compared", summary.ranges_compared},
+               {"leaves_differ", summary.leaves_differ},
+               {"keys_differ", summary.keys_differ},
+               {"in_flight", summary.in_flight},
+               {"round_trips", summary.round_trips},
+               {"bytes", summary.bytes_sent + summary.bytes_received},
+               {"bytes_sent", summary.bytes_sent},
+               {"bytes_received", summary.bytes_received},
+               {"equal", summary.trouble.empty() && summary.keys_differ == 0},
+               {"took_ms", ms_of(summary.took)},
+               {"trouble", summary.trouble}});
+}
+
+std::string verified_json(const node::Verified& verified, std::uint64_t cursor) {
+  return dump({{"type", "verify"},
+               {"leaves", verified.leaves},
+               {"leaves_wrong", verified.leaves_wrong},
+               {"records", verified.records},
+               {"bytes", verified.bytes},
+               {"corrupt", verified.corrupt},
+               {"cursor", std::to_string(cursor)},
+               {"counts", verified.counts},
+               {"counts_wrong", verified.counts_wrong}});
+}
+
+std::string survey_json(const node::MetricsReport& report, const MemberNames& names) {
+  auto members = Json::array();
+  for (const auto id : report.members) {
+    members.push_back(
+        {{"name", name_in(names, id)}, {"id", core::to_text(id)}, {"answered", false}});
+  }
+  for (const auto& one : report.answers) {
+    if (one.place >= members.size()) continue;
+    members[one.place].update(
+        {{"answered", true},
+         {"keys", one.keys},
+         {"tombstones", one.tombstones},
+         {"conflicts_last_hour", one.conflicts_last_hour},
+         {"disk_used_percent", one.disk_used_percent},
+         {"record_lag_p99_ms", one.lag_p99_ms == 0 ? Json() : Json(one.lag_p99_ms)},
+         {"uptime_ms", std::uint64_t{one.uptime_seconds} * 1000}});
+  }
+  return dump({{"type", "survey"}, {"members", std::move(members)}});
+}
+
+std::string adopted_json(const node::Adopted& adopted) {
+  return dump({{"type", "adopt"}, {"adopted", adopted.was_behind}});
+}
+
+std::string conflict_json(const ports::Conflict& conflict, const MemberNames& names,
+                          const Clocks& now) {
+  const auto& [key, loser, winner, found, value_bytes] = conflict;
+  Json json{{"type", "conflict"}};
+  // An element may have lost against the root of its key, or against a key of another type.
+  const bool is_element = core::is_element(key);
+  put_key(json, key, names, loser.value);
+  json["lost"] = side_object(key, loser.head, value_bytes, names, now.common);
+  json["won"] =
+      side_object(core::key_for_users(key), winner.head, winner.value.size(), names, now.common);
+  if (winner.is_bare) json["won"].erase("bytes");  // Not known here.
+  json["rule"] = winner.head.stamp.hlc == loser.head.stamp.hlc ? "origin" : "hlc";
+  json["kept"] = !is_element && core::stays_as_sibling(winner, loser, {});
+  json["found_age_ms"] = now.wall.ms() - std::min(now.wall.ms(), found.ms());
+  if (!loser.is_bare && !loser.head.tombstone) {
+    put_bytes(json, "value", readable_value(key, loser));
+  }
+  if (!is_element && !winner.is_bare && !winner.head.tombstone)
+    put_bytes(json, "won_value", winner.value);
+  return dump(json);
+}
+
+std::string conflict_summary_json(const ConflictSummary& summary) {
+  return dump(Json{{"type", "summary"},
+                   {"shown", summary.shown},
+                   {"more", summary.has_more},
+                   {"restored", summary.is_restored},
+                   {"trouble", summary.trouble},
+                   {"rules", summary.rules},
+                   {"tested", summary.tested},
+                   {"unknown", summary.unknown}});
+}
+
+}

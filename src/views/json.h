@@ -1,0 +1,75 @@
+#pragma once
+// The JSON that STARLING commands and HTTP answer and the CLI reads: one object on one line. Field
+// names are interface and must not change.
+//
+// Stamps are "<milliseconds>+<logical>"; ids and digests are hexadecimal. A key that is not UTF-8
+// is given in base64, as `key_b64` instead of `key`.
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "core/ids.h"
+#include "node/api/local_api.h"
+#include "node/api/status.h"
+#include "ports/store.h"
+#include "views/measurements.h"
+
+namespace starling::views {
+
+// Every metric of the catalogue under its path, and what is no number.
+std::string status_json(const Measurements& from);
+// Every metric with its path, metric, value, unit and meaning.
+std::string metrics_json(const Measurements& from);
+std::string members_json(const node::Status& status);
+// Whether every other member that has not left is alive and was equal when last compared.
+std::string check_json(const node::Status& status);
+
+// Every check with its result and, if it failed, the reason; and how many members hold equal data.
+std::string health_json(const node::Status& status, bool is_alive, bool is_draining);
+
+// The time for ages and TTLs in a report.
+struct Clocks {
+  core::Hlc wall;
+  core::Hlc common;  // That of stamps, see core/common_clock.h.
+};
+
+using MemberNames = std::map<core::NodeId, std::string>;
+MemberNames names_of(const node::Status& status);
+
+// One key that differs between `a` (this node, or the one named in FROM) and `b` (the peer).
+std::string compare_entry_json(const node::CompareEntry& entry, const MemberNames& names,
+                               core::Hlc now);
+std::string compare_summary_json(const node::CompareSummary& summary);
+
+// The metrics of each member that has answered, and the names of the others.
+std::string survey_json(const node::MetricsReport& report, const MemberNames& names);
+
+// `cursor`: where to continue; 0: nothing is left.
+std::string verified_json(const node::Verified& verified, std::uint64_t cursor);
+std::string adopted_json(const node::Adopted& adopted);
+
+// A row for every member of the roster: which version wins the merge, by which rule, and whether
+// the member has it. Ages and expiry are those at `now`.
+std::string why_json(const node::WhyReport& report, const MemberNames& names, const Clocks& now);
+
+// A write that lost, with its value if `conflict` has it. Ages are those at `now`.
+std::string conflict_json(const ports::Conflict& conflict, const MemberNames& names,
+                          const Clocks& now);
+
+struct ConflictSummary {
+  std::uint64_t shown = 0;
+  bool has_more = false;     // The journal goes on.
+  bool is_restored = false;  // The last one shown was written again.
+  std::string trouble{};     // Why it was not; empty: no trouble.
+  // Rules that would have given the same: see decision_on().
+  std::vector<std::string> rules{};
+  // For the test of a precedent: conflicts that were replayed, and those of which a value is not
+  // known any more.
+  std::uint64_t tested = 0;
+  std::uint64_t unknown = 0;
+};
+std::string conflict_summary_json(const ConflictSummary& summary);
+
+}

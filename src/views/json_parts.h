@@ -1,0 +1,57 @@
+#pragma once
+// Shared helpers that build JSON. Include this in sources only: nlohmann's header compiles slowly.
+
+#include <cstdint>
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "core/bytes.h"
+#include "core/ids.h"
+#include "core/record.h"
+#include "core/stamp.h"
+#include "core/time.h"
+#include "policy/book.h"
+#include "policy/keeper.h"
+#include "views/json.h"
+
+namespace starling::views {
+
+using Json = nlohmann::ordered_json;
+
+// The JSON text on one line. Bytes that are not UTF-8 are replaced.
+std::string dump(const Json& json);
+std::int64_t ms_of(core::Duration duration);
+// "<milliseconds>+<logical>"
+std::string text_of(core::Hlc hlc);
+// The member's name, or its id when the name is unknown.
+std::string name_in(const MemberNames& names, core::NodeId id);
+
+// Adds `bytes` as `name`, or as `<name>_b64` when they are not UTF-8.
+void put_bytes(Json& json, const std::string& name, core::BytesView bytes);
+// Adds the decoded form of `encoded` as `key`, or as `key_b64` when it is not UTF-8. Of an element
+// or share it adds `key_type`, its name as `element`, and the node of a share as `share_of`.
+// Without the record's `value`, a name is cut after core::limits::short_name_bytes_max.
+void put_key(Json& json, core::BytesView encoded, const MemberNames& names = {},
+             core::BytesView value = {});
+// One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its TTL
+// was changed later. Its age is that at `now`. A root that only holds a TTL has `life_time_only`.
+// Of such a root and of a share, stamp and age are those of the last change.
+Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
+                 const MemberNames& names, core::Hlc now);
+
+// Parts that several reports share.
+Json member_json(const node::MemberStatus& member);
+Json refused_peers_json(const node::Status& status);
+// The member that holds the horizon back; null: none.
+Json holder_json(const node::Status& status);
+// Every metric that is no counter, by its path.
+Json gauges(const Measurements& from);
+// The others, by name.
+Json counters(const Measurements& from);
+// The specification under which this node has the lowest score; null: it follows none.
+Json rules_summary(const policy::Keeper& keeper, core::Instant now);
+// All of them, with their documents, and how every member stands to them.
+Json specifications_json(const policy::Book& book, const policy::Keeper& keeper,
+                         const node::Status& status, core::Now now);
+
+}

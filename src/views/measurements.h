@@ -1,0 +1,85 @@
+#pragma once
+// What the metrics of the catalogue are read from: the status of the node, and what the daemon
+// measures around it. app/ fills it in.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/ids.h"
+#include "core/time.h"
+#include "node/api/status.h"
+#include "policy/compliance.h"
+
+namespace starling::views {
+
+struct Traffic {
+  std::uint64_t in = 0;
+  std::uint64_t out = 0;
+};
+
+// Numbers by name, where the names are known only at run time: settings, or reasons of errors.
+using Named = std::vector<std::pair<std::string, std::uint64_t>>;
+
+// Everything outside of the node. What is not called a gauge counts since the start.
+struct Daemon {
+  std::string version;
+
+  std::uint64_t clients = 0;              // Gauge.
+  std::uint64_t client_buffer_bytes = 0;  // Gauge.
+  std::uint64_t connections = 0;
+  std::uint64_t commands = 0;
+  Traffic client_bytes;
+  Named rejected;  // Commands, connections and messages, by reason.
+  std::uint64_t http_refused = 0;
+  std::optional<core::WallTime> certificate_ends;  // Of that for clients; none: they have none.
+  std::string uncertified_address;  // An address that the node's own certificate does not name.
+
+  Traffic peer_bytes;                                  // Over TCP and UDP.
+  std::uint64_t link_queue_bytes = 0;                  // Gauge.
+  std::map<core::NodeId, core::Duration> round_trips;  // Of the links to peers, now.
+  std::uint64_t dropped_queue_full = 0;
+  std::uint64_t dropped_no_link = 0;
+  // Connections and messages on the peer port that were refused, by reason.
+  std::uint64_t foreign_cluster = 0;
+  std::uint64_t foreign_malformed = 0;
+  std::uint64_t foreign_own_id = 0;
+  std::uint64_t foreign_silent = 0;
+  std::uint64_t foreign_crowd = 0;
+  std::uint64_t foreign_tls = 0;
+  std::uint64_t foreign_key = 0;
+  std::uint64_t foreign_forgotten = 0;
+  std::uint64_t foreign_pass = 0;
+
+  // The lowest score of this node under any specification, 0 to 1. None: it follows none.
+  std::optional<double> rules_score;
+
+  std::uint64_t store_stalls = 0;
+  std::uint64_t store_cache_bytes = 0;    // Gauge; includes the memtables.
+  std::uint64_t memtable_bytes = 0;       // Gauge.
+  std::uint64_t files_in_quarantine = 0;  // Gauge.
+
+  std::uint64_t resident_bytes = 0;            // Gauge.
+  std::uint64_t memory_bytes = 0;              // Gauge: the setting memory.
+  Named memory_parts;                          // Gauge: the budget of each part, in bytes.
+  std::optional<core::Duration> longest_turn;  // Of the event loop, since the previous scrape.
+  std::uint64_t log_lines_dropped = 0;
+};
+
+struct Measurements {
+  node::Status node;
+  Daemon daemon;
+
+  // The input of policy::judge. The result refers to this object, which must outlive it.
+  policy::Facts facts(core::WallTime now) const {
+    return {.node = node,
+            .now = now,
+            .resident_bytes = daemon.resident_bytes,
+            .memory_bytes = daemon.memory_bytes};
+  }
+};
+
+}

@@ -1,0 +1,48 @@
+#pragma once
+// What the web page and `starling top` show: the metrics of a node, the members that need
+// attention, where they differ, and the newest lost writes. One JSON object. Field names are
+// interface.
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/ids.h"
+#include "core/time.h"
+#include "policy/keeper.h"
+#include "ports/store.h"
+#include "views/measurements.h"
+
+namespace starling::views {
+
+// The key space, from the first key to the last one, in equal parts: the number of keys in each.
+inline constexpr std::size_t cells = 64;
+using Cells = std::array<std::uint32_t, cells>;
+
+// The last comparison of this node with a member.
+struct Difference {
+  std::uint64_t keys = 0;
+  std::uint64_t leaves = 0;
+  core::Hlc oldest{};  // Of the newer records of all keys that differ.
+  Cells by_place{};
+  std::vector<core::Bytes> sample;  // A few of the keys, encoded.
+  bool is_partial = false;          // More keys differ than were listed.
+  core::Instant compared_at{};
+};
+
+struct Sights {
+  std::map<core::NodeId, Difference> differences;
+  std::vector<ports::Conflict> conflicts;  // The newest first.
+  const policy::Keeper* rules = nullptr;
+};
+
+// At most so many members are shown, those that need attention first.
+inline constexpr std::size_t members_shown_max = 32;
+
+std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now);
+
+}

@@ -1,0 +1,30 @@
+#pragma once
+// Precedents (policy/precedent.h) as JSON: as they are stored, and for `starling precedents`. Field
+// names are interface.
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "node/api/status.h"
+#include "policy/book.h"
+#include "ports/store.h"
+
+namespace starling::views {
+
+// None for a text that precedent_text cannot have made.
+std::optional<policy::Precedent> parse_precedent(std::string_view text);
+std::string precedent_text(const policy::Precedent& precedent);
+
+std::optional<policy::Decision> parse_decision(std::string_view text);
+std::string decision_text(const policy::Decision& decision);
+// The rules that would have given `chosen`, or a delete, in this conflict, the most telling first:
+// "union", "merge-json", "max", "min", or "prefer" with the id of a node.
+policy::Decision decision_on(const ports::Conflict& conflict,
+                             const std::optional<core::Bytes>& chosen);
+
+// All precedents, and what the decisions of operators advise.
+std::string precedents_json(const policy::Book& book, const node::Status& status,
+                            std::uint64_t now_ms);
+
+}

@@ -1,0 +1,33 @@
+#pragma once
+// What a node has seen in the last minutes or hours, as evidence that can be kept: for `starling
+// report`. Field names are interface.
+
+#include <cstddef>
+#include <string>
+
+#include "core/bytes.h"
+#include "core/time.h"
+#include "policy/book.h"
+#include "policy/keeper.h"
+#include "views/history.h"
+#include "views/measurements.h"
+
+namespace starling::views {
+
+// What the key signs the report for.
+inline constexpr auto report_use = "starling/report/v1";
+
+struct Evidence {
+  const Measurements& measured;
+  const History& history;
+  const policy::Book& book;
+  const policy::Keeper& keeper;
+};
+
+// One line, without "<", so that it can stand in a web page as it is. `minutes`: how far it looks
+// back.
+std::string report_json(const Evidence& evidence, std::size_t minutes, core::Now now);
+// The line that follows the report.
+std::string signature_json(core::BytesView public_key, core::BytesView signature);
+
+}

@@ -1,0 +1,35 @@
+#pragma once
+// The answer of `STARLING RESCUE`: a JSON object for each record, and a summary. Field names are
+// interface. json.h describes the form of keys and stamps.
+
+#include <string>
+
+#include "core/stamp.h"
+#include "node/api/local_api.h"
+#include "views/json.h"
+
+namespace starling::views {
+
+struct RescueSummary {
+  std::string act;  // list, apply, discard
+  std::uint64_t shown = 0;
+  std::uint64_t written = 0;
+  std::uint64_t discarded = 0;
+  std::uint64_t newer_here = 0;
+  std::uint64_t kept = 0;        // For another reason: unreadable, or stamped too far ahead.
+  std::uint64_t not_listed = 0;  // Named keys that are not on the rescue list.
+  std::uint64_t left = 0;        // Records that remain on the rescue list.
+  core::Bytes next;              // Encoded key after which LIST continues; empty at the end.
+  std::string trouble;           // Why the operation stopped early; empty: it completed.
+
+  void count(node::RescueOutcome outcome);
+};
+
+// Ages are those at `now`.
+std::string rescue_entry_json(const node::RescueEntry& entry, const MemberNames& names,
+                              core::Hlc now);
+// For a key that the command named and that is not on the rescue list.
+std::string not_rescued_json(core::BytesView key);
+std::string rescue_summary_json(const RescueSummary& summary);
+
+}

@@ -1,0 +1,190 @@
+#include "views/rules_json.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "views/json.h"
+#include "views/json_parts.h"
+
+namespace starling::views {
+namespace {
+
+using policy::Compliance;
+using policy::Keeper;
+using policy::MemberReport;
+using policy::Result;
+
+std::string_view name_of(Result result) {
+  return result == Result::pass ? "pass" : result == Result::fail ? "fail" : "unknown";
+}
+
+Json share(const std::optional<std::uint64_t>& per_thousand) {
+  return per_thousand ? Json(static_cast<double>(*per_thousand) / 1000) : Json();
+}
+
+Json checks_of(const Compliance& compliance, const std::vector<core::Instant>& since,
+               core::Instant now) {
+  auto array = Json::array();
+  for (std::size_t at = 0; at < compliance.findings.size(); ++at) {
+    const auto& finding = compliance.findings[at];
+    Json check{{"name", policy::kind_of(finding.check).name},
+               {"result", name_of(finding.result)},
+               {"evidence", finding.evidence}};
+    check["since_ms"] = at < since.size() ? Json(ms_of(now - since[at])) : Json();
+    array.push_back(std::move(check));
+  }
+  return array;
+}
+
+Json journal_of(const Keeper& keeper, std::string_view id) {
+  auto array = Json::array();
+  const auto& journal = keeper.journal();
+  for (auto act = journal.rbegin(); act != journal.rend(); ++act) {
+    if (act->specification != id) continue;
+    array.push_back({{"at_ms", act->at.ms},
+                     {"check", policy::kind_of(act->check).name},
+                     {"action", policy::name_of(act->correction)},
+                     {"dry_run", act->is_dry_run},
+                     {"before", act->before},
+                     {"after", act->after}});
+  }
+  return array;
+}
+
+Json standing_object(const Keeper& keeper, const std::string& id, core::Instant now) {
+  const auto found = keeper.standings().find(id);
+  if (found == keeper.standings().end()) return {};
+  const auto& [specification, compliance, since, hour] = found->second;
+  Json json{{"id", id},
+            {"version", specification.version},
+            {"threshold", static_cast<double>(specification.threshold) / 1000},
+            {"dry_run", specification.is_dry_run}};
+  json["score"] = share(compliance.score);
+  json["hour"] = share(hour);
+  json["checks"] = checks_of(compliance, since, now);
+  json["corrections"] = journal_of(keeper, id);
+  return json;
+}
+
+// The failed checks of another member, as far as this node can see them. A member that is cut off
+// or frozen cannot tell by itself.
+Json seen_of(const node::MemberStatus& member, const Keeper& keeper, const std::string& id,
+             const node::Status& status, core::WallTime now) {
+  auto failing = Json::array();
+  const auto standing = keeper.standings().find(id);
+  if (member.is_self || standing == keeper.standings().end()) return failing;
+  const policy::Facts facts{.node = status, .now = now};
+  for (const auto& finding : judge(standing->second.specification, facts, member).findings) {
+    if (finding.result == Result::fail) failing.push_back(policy::kind_of(finding.check).name);
+  }
+  return failing;
+}
+
+// What the members say about this specification, and what this node sees of them.
+Json members_under(const policy::Book& book, const Keeper& keeper, const std::string& id,
+                   const node::Status& status, core::WallTime now) {
+  auto array = Json::array();
+  for (const auto& member : status.members) {
+    if (!member.is_in_roster) continue;
+    Json row{{"name", member.name}, {"id", core::to_text(member.id)}};
+    row["version"] = row["refuses"] = {};
+    row["result"] = "unknown";
+    row["failing"] = Json::array();
+    row["seen_failing"] = seen_of(member, keeper, id, status, now);
+    const auto state = book.members.find(member.id);
+    if (state != book.members.end()) {
+      for (const auto& one : state->second.followed) {
+        if (one.id != id) continue;
+        row["version"] = one.version;
+        row["result"] = name_of(one.result);
+        row["failing"] = one.failing;
+      }
+      for (const auto& one : state->second.refused) {
+        if (one.id != id) continue;
+        row["refuses"] = one.version;
+        row["failing"] = one.failing;
+      }
+    }
+    array.push_back(std::move(row));
+  }
+  return array;
+}
+
+}
+
+Json rules_summary(const Keeper& keeper, core::Instant now) {
+  const auto score = [](const auto& entry) { return entry.second.compliance.score.value_or(0); };
+  const auto worst = std::ranges::min_element(keeper.standings(), {}, score);
+  return worst == keeper.standings().end() ? Json() : standing_object(keeper, worst->first, now);
+}
+
+Json specifications_json(const policy::Book& book, const Keeper& keeper, const node::Status& status,
+                         core::Now now) {
+  const auto names = names_of(status);
+  auto specifications = Json::array();
+  for (const auto& [id, versions] : book.documents) {
+    auto history = Json::array();
+    for (const auto& [version, document] : versions) {
+      history.push_back({{"version", version},
+                         {"written_ms", document.written.hlc.ms()},
+                         {"by", name_in(names, document.written.origin)},
+                         {"text", document.text}});
+    }
+    Json one{{"id", id}, {"newest", versions.rbegin()->first}};
+    one["here"] = standing_object(keeper, id, now.instant);
+    one["refused"] = {};
+    if (const auto refusal = keeper.refusals().find(id); refusal != keeper.refusals().end()) {
+      one["refused"] = {{"version", refusal->second.specification.version},
+                        {"score", share(refusal->second.compliance.score)},
+                        {"checks", checks_of(refusal->second.compliance, {}, now.instant)}};
+    }
+    one["members"] = members_under(book, keeper, id, status, now.wall);
+    one["versions"] = std::move(history);
+    specifications.push_back(std::move(one));
+  }
+  return specifications;
+}
+
+std::string rules_json(const policy::Book& book, const Keeper& keeper, const node::Status& status,
+                       core::Now now) {
+  return dump(
+      {{"type", "rules"}, {"specifications", specifications_json(book, keeper, status, now)}});
+}
+
+std::string checks_json() {
+  auto checks = Json::array();
+  for (const auto& kind : policy::check_kinds()) {
+    checks.push_back({{"name", kind.name},
+                      {"bound", kind.has_least ? "min" : "max"},
+                      {"standard", policy::text_of(kind.bound, kind.unit)},
+                      {"meaning", kind.meaning}});
+  }
+  auto corrections = Json::array();
+  for (const auto& kind : policy::correction_kinds()) corrections.push_back(kind.name);
+  return dump(
+      {{"type", "checks"}, {"checks", std::move(checks)}, {"corrections", std::move(corrections)}});
+}
+
+std::string trial_json(const policy::Document& document,
+                       const std::map<core::NodeId, policy::TrialResult>& answers,
+                       const node::Status& status) {
+  auto members = Json::array();
+  for (const auto& member : status.members) {
+    if (!member.is_in_roster) continue;
+    Json row{{"name", member.name}, {"id", core::to_text(member.id)}};
+    const auto answer = answers.find(member.id);
+    row["answered"] = answer != answers.end();
+    row["complies"] = answer != answers.end() && answer->second.complies;
+    row["score"] =
+        answer != answers.end() && answer->second.is_known ? share(answer->second.score) : Json();
+    row["failing"] = answer != answers.end() ? Json(answer->second.failing) : Json::array();
+    members.push_back(std::move(row));
+  }
+  return dump({{"type", "trial"},
+               {"id", document.specification.id},
+               {"version", document.specification.version},
+               {"members", std::move(members)}});
+}
+
+}

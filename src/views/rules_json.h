@@ -1,0 +1,24 @@
+#pragma once
+// Specifications, how the members stand to them, and what corrections were made, as JSON. Field
+// names are interface.
+
+#include <map>
+#include <string>
+
+#include "node/api/status.h"
+#include "policy/book.h"
+#include "policy/keeper.h"
+
+namespace starling::views {
+
+// For `starling spec` and `starling health --spec`.
+std::string rules_json(const policy::Book& book, const policy::Keeper& keeper,
+                       const node::Status& status, core::Now now);
+// All checks and corrections that a document may name.
+std::string checks_json();
+// What every member says about a document that it has tried on itself.
+std::string trial_json(const policy::Document& document,
+                       const std::map<core::NodeId, policy::TrialResult>& answers,
+                       const node::Status& status);
+
+}

@@ -1,0 +1,171 @@
+// The answer of `STARLING WHY key`.
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "core/limits.h"
+#include "views/json.h"
+#include "views/json_parts.h"
+
+namespace starling::views {
+namespace {
+
+using Contact = node::WhyRow::Contact;
+using node::Holding;
+
+bool is_holding(const node::WhyRow& row, Holding holding) {
+  return row.contact == Contact::answered && row.finding.holding == holding;
+}
+
+std::string_view answer_of(const node::WhyRow& row) {
+  switch (row.contact) {
+    case Contact::unlinked:
+      return "unlinked";
+    case Contact::omitted:
+      return "omitted";
+    case Contact::asked:
+    case Contact::silent:
+      return "silent";
+    case Contact::answered:
+      break;
+  }
+  switch (row.finding.holding) {
+    case Holding::found:
+      return "found";
+    case Holding::absent:
+      return "absent";
+    case Holding::corrupt:
+      return "corrupt";
+    case Holding::loading:
+      return "loading";
+    case Holding::busy:
+      return "busy";
+  }
+  return "silent";
+}
+
+// Compares the fields in the order in which the merge does. The first that differs decides.
+std::string_view rule_between(const core::RecordHead& winner, const core::RecordHead& loser) {
+  if (winner.stamp.hlc != loser.stamp.hlc) return "hlc";
+  if (winner.stamp.origin != loser.stamp.origin) return "origin";
+  if (winner.amended != loser.amended) return "amended";
+  if (winner.value_hash != loser.value_hash) return "value_hash";
+  return "flags";
+}
+
+class Judgement {
+ public:
+  explicit Judgement(const node::WhyReport& report) : horizon_{report.horizon} {
+    for (const auto& row : report.rows) {
+      if (!is_holding(row, Holding::found)) continue;
+      if (!winner_ || *winner_ < *row.finding.head) winner_ = row.finding.head;
+    }
+    is_equal_ = std::ranges::all_of(report.rows, [this](const node::WhyRow& row) {
+      const auto verdict = verdict_of(row);
+      return verdict == "wins" || verdict == "agrees";
+    });
+    for (const auto& row : report.rows) {
+      if (is_holding(row, Holding::found) && *row.finding.head != *winner_) {
+        runner_up_ = std::max(runner_up_.value_or(*row.finding.head), *row.finding.head);
+      }
+    }
+  }
+
+  const std::optional<core::RecordHead>& winner() const { return winner_; }
+  bool is_equal() const { return is_equal_; }
+
+  std::string_view verdict_of(const node::WhyRow& row) const {
+    if (is_holding(row, Holding::found)) return row.finding.head == winner_ ? "wins" : "loses";
+    if (is_holding(row, Holding::absent)) return may_be_purged() ? "agrees" : "lacks";
+    return is_holding(row, Holding::corrupt) ? "corrupt" : "unknown";
+  }
+
+  // The rule that decided between the winner and the next largest version.
+  std::string_view rule() const {
+    if (!winner_) return "nobody";
+    return runner_up_ ? rule_between(*winner_, *runner_up_) : "only";
+  }
+  bool is_below_horizon() const { return winner_ && winner_->stamp.hlc <= horizon_; }
+
+ private:
+  // Whether a member without a record agrees: no member has one, or the winner is a delete (or
+  // expired) below the horizon, which may be purged.
+  bool may_be_purged() const {
+    if (!winner_) return true;
+    const auto from = core::purgeable_from(*winner_);
+    return from && *from <= horizon_;
+  }
+
+  core::Hlc horizon_;
+  std::optional<core::RecordHead> winner_;
+  std::optional<core::RecordHead> runner_up_;
+  bool is_equal_ = false;
+};
+
+// None: no member has elements or shares of the key.
+std::optional<bool> are_elements_equal(const node::WhyReport& report) {
+  std::set<std::pair<std::uint64_t, std::uint64_t>> versions;
+  for (const auto& row : report.rows) {
+    if (is_holding(row, Holding::found) || is_holding(row, Holding::absent)) {
+      versions.emplace(row.finding.elements, row.finding.elements_hash);
+    }
+  }
+  if (versions.empty() || versions.rbegin()->first == 0) return std::nullopt;
+  return versions.size() == 1;
+}
+
+Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& judgement,
+                const MemberNames& names, const Clocks& now) {
+  Json json{{"name", row.name},
+            {"id", core::to_text(row.id)},
+            {"self", row.is_self},
+            {"answer", answer_of(row)},
+            {"verdict", judgement.verdict_of(row)}};
+  const auto& finding = row.finding;
+  if (row.contact != Contact::answered) return json;
+  if (finding.head) {
+    json.update(side_object(key, *finding.head, finding.value_bytes, names, now.common));
+    json["hash"] = core::to_hex(finding.head->value_hash);
+    json["expired"] = finding.head->is_expired(now.wall.ms());
+    if (judgement.verdict_of(row) == "loses") {
+      json["because"] = rule_between(*judgement.winner(), *finding.head);
+    }
+  }
+  if (finding.elements > 0) {
+    json["elements"] = finding.elements;
+    json["elements_hash"] = core::to_hex(finding.elements_hash);
+  }
+  json["rescued"] = finding.is_rescued;
+  json["frozen"] = finding.is_frozen;
+  json["behind"] = !finding.is_current;
+  return json;
+}
+
+}
+
+std::string why_json(const node::WhyReport& report, const MemberNames& names, const Clocks& now) {
+  const Judgement judgement{report};
+  Json json{{"type", "why"}};
+  put_key(json, report.key);
+  const auto elements_equal = are_elements_equal(report);
+  json["equal"] = judgement.is_equal() && elements_equal.value_or(true);
+  if (elements_equal) {
+    json["elements_equal"] = *elements_equal;
+    json["elements_partial"] = std::ranges::any_of(report.rows, [](const node::WhyRow& row) {
+      return row.finding.elements >= core::limits::key_report_elements_max;
+    });
+  }
+  json["rule"] = judgement.rule();
+  json["below_horizon"] = judgement.is_below_horizon();
+  json["horizon"] = text_of(report.horizon);
+  json["members"] = Json::array();
+  for (const auto& row : report.rows) {
+    json["members"].push_back(row_object(report.key, row, judgement, names, now));
+  }
+  return dump(json);
+}
+
+}

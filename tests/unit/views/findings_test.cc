@@ -1,0 +1,240 @@
+#include "views/findings.h"
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <functional>
+#include <nlohmann/json.hpp>
+
+namespace starling::views::findings_test {
+namespace {
+
+using namespace std::chrono_literals;
+using membership::MemberState;
+
+constexpr core::Now now{core::Instant{100h}, {1'800'000'000'000}};
+constexpr core::Cut recent{1'800'000'000 - 2};
+
+node::MemberStatus member(std::uint64_t id, const char* name) {
+  return {.id = {id},
+          .name = name,
+          .address = std::string{name} + ":7381",
+          .is_in_roster = true,
+          .is_linked = true,
+          .protection = {"X25519MLKEM768", "ML-DSA-65"},
+          .heard_ago = 1s,
+          .equal_at = recent,
+          .offset_ms = 3};
+}
+
+// A node to which nothing needs to be said.
+Measurements healthy() {
+  Measurements from;
+  auto& node = from.node;
+  node.id = {1};
+  node.name = "edge-a";
+  node.is_ready = true;
+  node.disk_free_bytes = 60;
+  node.disk_total_bytes = 100;
+  node.conflict_alarm = 100;
+  node.members = {member(1, "edge-a"), member(2, "edge-b"), member(3, "edge-c")};
+  node.members[0].is_self = true;
+  node.members[0].is_linked = false;
+  node.members[0].equal_at.reset();
+  from.daemon.memory_bytes = 96 << 20;
+  from.daemon.resident_bytes = 80 << 20;
+  return from;
+}
+
+// The topics in which something is wrong. Those of a healthy node have none.
+std::string changed_by(const std::function<void(Measurements&)>& plant) {
+  auto from = healthy();
+  plant(from);
+  std::string topics;
+  for (const auto& finding : findings_of(from, {}, now)) {
+    if (finding.level == Level::ok) continue;
+    topics += (topics.empty() ? "" : " ") + std::string{finding.topic};
+    CHECK_FALSE(finding.fix.empty());
+  }
+  return topics;
+}
+
+}
+
+TEST_CASE("nothing is wrong with a healthy node, also with one that is alone") {
+  auto alone = healthy();
+  alone.node.members.resize(1);
+  for (const auto& from : {healthy(), alone}) {
+    for (const auto& finding : findings_of(from, {}, now)) {
+      CAPTURE(finding.text);
+      CHECK(finding.level == Level::ok);
+      CHECK(finding.fix.empty());
+    }
+  }
+}
+
+TEST_CASE("each fault changes exactly its own lines, and each names what helps") {
+  using M = Measurements;
+  CHECK(changed_by([](M& m) { m.node.is_ready = false; }) == "node");
+  CHECK(changed_by([](M& m) { m.node.refuses_writes = "its clock is off its peers"; }) == "node");
+  CHECK(changed_by([](M& m) { m.node.members[2].state = MemberState::dead; }) == "member");
+  CHECK(changed_by([](M& m) { m.node.members[1].is_tcp_blocked = true; }) == "network");
+  CHECK(changed_by([](M& m) { m.node.members[1].differs = true; }) == "data");
+  CHECK(changed_by([](M& m) {
+          m.node.refused_peers = {{"edge-x", "10.0.0.9:7381", "it has another cluster name", 1s}};
+        }) == "refused");
+  CHECK(changed_by([](M& m) { m.node.members[2].offset_ms = -400; }) == "clock");
+  CHECK(changed_by([](M& m) { m.node.is_disk_tight = true; }) == "disk");
+  CHECK(changed_by([](M& m) { m.node.is_disk_full = true; }) == "disk");
+  CHECK(changed_by([](M& m) { m.daemon.resident_bytes = 300 << 20; }) == "memory");
+  CHECK(changed_by([](M& m) { m.node.held_by = {{3}, "edge-c", recent, 9min}; }).empty());
+  CHECK(changed_by([](M& m) { m.node.held_by = {{3}, "edge-c", recent, 11min}; }) == "horizon");
+  CHECK(changed_by([](M& m) { m.daemon.certificate_ends = core::WallTime{now.wall.ms - 1}; }) ==
+        "certificate");
+  CHECK(changed_by([](M& m) { m.node.rejoin_addresses = {"10.0.0.4:7381"}; }) == "horizon");
+  CHECK(changed_by([](M& m) { m.node.is_current = false; }) == "standing");
+  CHECK(changed_by([](M& m) { m.node.is_frozen = true; }) == "replication");
+  CHECK(changed_by([](M& m) { m.node.rescued_records = 4; }) == "rescue");
+  CHECK(changed_by([](M& m) { m.node.conflicts_last_hour = 100; }) == "conflicts");
+  CHECK(changed_by([](M& m) { m.node.counters.corrupt_records = 1; }) == "integrity");
+  CHECK(changed_by([](M& m) { m.node.counters.lost_below_horizon = 1; }) == "integrity");
+  CHECK(changed_by([](M& m) { m.daemon.files_in_quarantine = 1; }) == "integrity");
+  CHECK(changed_by([](M& m) { m.node.counters.same_stamp_conflicts = 1; }) == "identity");
+  CHECK(changed_by([](M& m) { m.node.former_origin = {9}; }) == "identity");
+  CHECK(changed_by([](M& m) { m.node.members[2].name = "edge-b"; }) == "identity");
+}
+
+TEST_CASE("a command names a member by its id if its name cannot be pasted into a shell") {
+  auto from = healthy();
+  from.node.members[1].name = "x;id #$(reboot)";
+  from.node.members[1].differs = true;
+  const auto findings = findings_of(from, {}, now);
+  const auto data = std::ranges::find(findings, "data", &HealthFinding::topic);
+  CHECK(data->fix == "starling diff 0000000000000002");
+}
+
+bool is_told_to_forget(const Measurements& from) {
+  return std::ranges::any_of(findings_of(from, {}, now), [](const HealthFinding& finding) {
+    return finding.fix.contains("starling forget edge-c");
+  });
+}
+
+TEST_CASE("nobody is told to forget a member that was heard within the last days") {
+  auto from = healthy();
+  from.node.hlc = core::Hlc::from_ms(1'800'000'000'000);
+  from.node.held_by = {{3}, "edge-c", recent, 2h};
+  auto& member = from.node.members[2];
+  CHECK_FALSE(is_told_to_forget(from));
+  member.state = MemberState::suspect;
+  member.heard_ago = 200h;
+  CHECK_FALSE(is_told_to_forget(from));
+  member.state = MemberState::dead;
+  member.heard_ago = 95h;
+  CHECK_FALSE(is_told_to_forget(from));
+  member.heard_ago = 96h;
+  CHECK(is_told_to_forget(from));
+  // This node has started since. What the member has acknowledged shows how long it is away.
+  member.heard_ago.reset();
+  CHECK_FALSE(is_told_to_forget(from));
+  from.node.held_by->acknowledged = core::Cut{recent.second - 96 * 3600};
+  CHECK(is_told_to_forget(from));
+  from.node.held_by->acknowledged = {};
+  CHECK_FALSE(is_told_to_forget(from));
+}
+
+TEST_CASE("each cause that holds the purge back has its own remedy") {
+  const auto advice = [](const std::function<void(Measurements&)>& plant) {
+    auto from = healthy();
+    from.node.held_by = {{3}, "edge-c", recent, 11min};
+    plant(from);
+    return advice_about_holder(from.node);
+  };
+  using M = Measurements;
+  CHECK(advice([](M& m) { m.node.held_by->held_for = 9min; }).empty());
+  CHECK(advice([](M& m) { m.node.members[2].is_frozen = true; }) == "on edge-c: starling thaw");
+  CHECK(advice([](M& m) { m.node.members[2].state = MemberState::dead; }).contains("switch"));
+  CHECK(advice([](M& m) { m.node.members[2].is_tcp_blocked = true; }).contains("TCP"));
+  CHECK(advice([](M& m) { m.node.members[2].differs = true; }).contains("starling diff edge-c"));
+  const auto own = [&](bool is_frozen, bool is_tight) {
+    return advice([&](M& m) {
+      m.node.held_by->id = {1};
+      m.node.is_frozen = is_frozen;
+      m.node.is_disk_tight = is_tight;
+    });
+  };
+  CHECK(own(true, true) == "starling thaw");
+  CHECK(own(false, true).contains("disk"));
+  CHECK_FALSE(own(false, false).contains("thaw"));
+}
+
+TEST_CASE("blocked UDP is information, blocked TCP is a fault with a remedy") {
+  auto from = healthy();
+  const auto network = [&] {
+    const auto findings = findings_of(from, {}, now);
+    return *std::ranges::find(findings, "network", &HealthFinding::topic);
+  };
+  from.node.members[1].is_udp_blocked = true;
+  CHECK(network().level == Level::ok);
+  CHECK(network().text.contains("UDP does not pass to edge-b"));
+  from.node.members[1].is_udp_blocked = false;
+  from.node.members[2].reached_through = "edge-b";
+  CHECK(network().text == "other members connect this node with edge-c");
+  from.node.members[2].is_tcp_blocked = true;
+  CHECK(network().level == Level::warning);
+  CHECK(network().fix.contains("TCP port 7381"));
+}
+
+TEST_CASE("a member without a link is compared by the one through which it is reached") {
+  auto from = healthy();
+  from.node.members[2].differs = true;
+  from.node.members[2].is_linked = false;
+  from.node.members[2].reached_through = "edge-b";
+  const auto findings = findings_of(from, {}, now);
+  CHECK(std::ranges::find(findings, "data", &HealthFinding::topic)->fix ==
+        "starling diff edge-b edge-c");
+}
+
+TEST_CASE("each reason to refuse writes has a remedy that concerns it") {
+  const auto fix = [](const char* why) {
+    auto from = healthy();
+    from.node.refuses_writes = why;
+    return findings_of(from, {}, now).front().fix;
+  };
+  CHECK(fix("its clock is off its peers").contains("chronyc"));
+  CHECK(fix("its disk is full").contains("disk"));
+  CHECK(fix("it violates the rules of the fleet") == "starling health --spec");
+}
+
+TEST_CASE("a member that differs is named with its keys and for how long") {
+  auto from = healthy();
+  from.node.members[1].differs = true;
+  from.node.members[1].equal_at = core::Cut{recent.second - 118};
+  Sights sights;
+  sights.differences[{2}].keys = 41;
+  const auto findings = findings_of(from, sights, now);
+  const auto data = std::ranges::find(findings, "data", &HealthFinding::topic);
+  CHECK(data->text == "edge-b differs in 41 keys, last equal 2 min ago");
+  CHECK(data->fix == "starling diff edge-b");
+}
+
+TEST_CASE("the monitor shows the members that need attention, and no more than a screen of them") {
+  auto from = healthy();
+  for (std::uint64_t id = 10; id < 1250; ++id) {
+    from.node.members.push_back(member(id, ("host-" + std::to_string(id)).c_str()));
+  }
+  from.node.members[700].differs = true;
+  from.node.members[900].state = MemberState::dead;
+  const auto json = nlohmann::json::parse(monitor_json(from, {}, now));
+  const auto& members = json["members"];
+  CHECK(members["total"] == from.node.members.size());
+  CHECK(members["equal"] == from.node.members.size() - 3);
+  REQUIRE(members["worst"].size() == members_shown_max);
+  CHECK(members["worst"][0]["state"] == "dead");
+  CHECK(members["worst"][1]["verdict"] == "differs");
+  CHECK(members["worst"][2]["verdict"] == "equal");
+  CHECK(members["worst"][1]["difference"].is_null());
+  CHECK(json["figures"]["record_lag_p50_ms"].is_null());
+  CHECK(json["findings"].size() > 10);
+}
+
+}
