@@ -81,7 +81,7 @@ core::Result<void> recall_places(const ports::Store& store, replica::Persisted& 
   auto done = visit_all(store, core::range_of_prefix({}, core::siblings), ports::Want::heads,
                         [&](auto key, auto) { persisted.siblings.add(key); });
   if (!done) return done;
-  return visit_all(store, core::directory_of(core::all_databases()), ports::Want::values,
+  return visit_all(store, core::metadata_of(core::all_databases()), ports::Want::values,
                    [&](auto key, auto value) { persisted.note_entry(key, value); });
 }
 

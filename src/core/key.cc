@@ -45,12 +45,12 @@ std::optional<Bytes> take_text(BytesView& bytes) {
   return unescape(escaped);
 }
 
-// The root with which these bytes begin.
-BytesView root_at(BytesView bytes) {
+// The base record with which these bytes begin.
+BytesView base_at(BytesView bytes) {
   return bytes.substr(0, bytes.find(end_mark) + end_mark.size() + 1);
 }
 
-// `rest`: what follows the root in the key of an element.
+// `rest`: what follows the base record in the key of an element.
 bool names_element(BytesView rest) {
   if (rest.empty()) return false;
   const Kind kind{rest.front()};
@@ -115,24 +115,24 @@ BytesView record_of_sibling(BytesView sibling) {
 }
 
 BytesView key_for_users(BytesView encoded) {
-  if (is_element(encoded)) return root_at(encoded.substr(1));
+  if (is_element(encoded)) return base_at(encoded.substr(1));
   return space_of(encoded) == siblings ? record_of_sibling(encoded) : encoded;
 }
 
-Bytes begin_of_elements(BytesView root) {
-  return Bytes(1, static_cast<char>(first_space + elements)).append(root);
+Bytes begin_of_elements(BytesView base) {
+  return Bytes(1, static_cast<char>(first_space + elements)).append(base);
 }
 
-Bytes begin_of_elements(BytesView root, Kind kind) {
-  return begin_of_elements(root) + static_cast<char>(kind);
+Bytes begin_of_elements(BytesView base, Kind kind) {
+  return begin_of_elements(base) + static_cast<char>(kind);
 }
 
-Bytes encode_element(BytesView root, Kind kind, BytesView sub_key) {
+Bytes encode_element(BytesView base, Kind kind, BytesView sub_key) {
   STARLING_ASSERT(sub_key.size() <= limits::sub_key_bytes_max);
   Bytes key;
-  key.reserve(root.size() + sub_key.size() + 4);
+  key.reserve(base.size() + sub_key.size() + 4);
   key.push_back(static_cast<char>(first_space + elements));
-  key.append(root).push_back(static_cast<char>(kind));
+  key.append(base).push_back(static_cast<char>(kind));
   append_escaped(key, sub_key);
   key.append(end_mark);
   return key;
@@ -149,17 +149,17 @@ Bytes encode_share(BytesView element, NodeId origin, std::uint64_t series) {
 
 ElementKey split_element(BytesView encoded) {
   STARLING_ASSERT(is_element(encoded));
-  return split_element(encoded, root_at(encoded.substr(1)).size());
+  return split_element(encoded, base_at(encoded.substr(1)).size());
 }
 
-ElementKey split_element(BytesView encoded, std::size_t root_bytes) {
-  const auto root = encoded.substr(1, root_bytes);
-  const auto begin = root.size() + 2;
+ElementKey split_element(BytesView encoded, std::size_t base_bytes) {
+  const auto base = encoded.substr(1, base_bytes);
+  const auto begin = base.size() + 2;
   const auto end = encoded.find(end_mark, begin);
   STARLING_ASSERT(end != BytesView::npos);
   const auto element = encoded.substr(0, end + end_mark.size());
   const Kind kind{encoded[begin - 1]};
-  return {root, kind, encoded.substr(begin, end - begin), kind == Kind::number ? encoded : element,
+  return {base, kind, encoded.substr(begin, end - begin), kind == Kind::number ? encoded : element,
           element.size() < encoded.size()};
 }
 
@@ -173,16 +173,16 @@ Bytes unescape(BytesView escaped) {
   return text;
 }
 
-Bytes directory_key(BytesView root) {
+Bytes metadata_key(BytesView base) {
   Bytes key;
-  key.reserve(directory_prefix.size() + root.size());
-  key.append(directory_prefix).append(root);
+  key.reserve(metadata_prefix.size() + base.size());
+  key.append(metadata_prefix).append(base);
   return key;
 }
 
-BytesView root_of_derived(BytesView derived) {
+BytesView base_of_derived(BytesView derived) {
   STARLING_ASSERT(is_derived(derived));
-  return root_at(derived.substr(directory_prefix.size()));
+  return base_at(derived.substr(metadata_prefix.size()));
 }
 
 Result<Bytes> decode_key(BytesView encoded) {

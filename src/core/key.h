@@ -1,10 +1,11 @@
 #pragma once
 // The encoded key identifies a record in the pure layers, in the store and on the wire: one byte of
 // key space, the user's key (escaped so that order is preserved and its end is recognised), then
-// 's'. This record is the root of the key. The elements of a key (types/README.md) follow its root:
+// 's'. This record is the base record of the key. The elements of a key (types/README.md) follow
+// its base record:
 //
-//   root      'u' + database  user key, 0x00 as 0x00 0xFF  0x00 0x01  's'
-//   element   'u' + elements  root  kind  sub-key, escaped likewise  0x00 0x01
+//   base record      'u' + database  user key, 0x00 as 0x00 0xFF  0x00 0x01  's'
+//   element   'u' + elements  base record  kind  sub-key, escaped likewise  0x00 0x01
 //   share     the key of its element, then 8 bytes for its node and 8 for its series
 //
 // Within a space, encoded keys sort like user keys, so ranges, scans and diffs are in user-key
@@ -48,7 +49,7 @@ Bytes encode_sibling(BytesView encoded, NodeId origin);
 // The encoded key of the record. Requires that space_of(sibling) is `siblings`.
 BytesView record_of_sibling(BytesView sibling);
 // The encoded key under which users know a record: that of the record itself, of the one whose
-// sibling it is, or of its root.
+// sibling it is, or of its base record.
 BytesView key_for_users(BytesView encoded);
 
 enum class Kind : char {
@@ -58,17 +59,17 @@ enum class Kind : char {
   scored = 'z',  // A member of a sorted set.
 };
 
-// What the keys of all elements of a root begin with; of those of one kind.
-Bytes begin_of_elements(BytesView root);
-Bytes begin_of_elements(BytesView root, Kind kind);
+// What the keys of all elements of a base record begin with; of those of one kind.
+Bytes begin_of_elements(BytesView base);
+Bytes begin_of_elements(BytesView base, Kind kind);
 // Requires: `sub_key` is at most limits::sub_key_bytes_max long.
-Bytes encode_element(BytesView root, Kind kind, BytesView sub_key);
+Bytes encode_element(BytesView base, Kind kind, BytesView sub_key);
 inline constexpr std::size_t share_bytes = 16;  // What a share adds to the key of its element.
 Bytes encode_share(BytesView element, NodeId origin, std::uint64_t series);
 
 // The parts of a key in the space `elements`. They refer to its bytes.
 struct ElementKey {
-  BytesView root;
+  BytesView base;
   Kind kind;
   BytesView escaped;  // The sub-key as it is encoded: see unescape().
   // The whole key, without what a share adds. But each share of a counter is an element by itself.
@@ -77,8 +78,8 @@ struct ElementKey {
 };
 // Requires that is_encoded_key() holds for the key, and that it is in the space `elements`.
 ElementKey split_element(BytesView encoded);
-// The same, but faster, if the length of the root is known.
-ElementKey split_element(BytesView encoded, std::size_t root_bytes);
+// The same, but faster, if the length of the base record is known.
+ElementKey split_element(BytesView encoded, std::size_t base_bytes);
 Bytes unescape(BytesView escaped);
 
 // The user's key of an encoded key. Fails with `malformed` for bytes that encode_key cannot have
@@ -101,15 +102,15 @@ inline bool is_share(BytesView encoded) {
 }
 
 // A node derives some entries from its records, and stores them like records. They lie outside the
-// tree and never leave the node: the directory, and the orders of elements (types/README.md).
-inline constexpr BytesView directory_prefix = "sd";
-inline constexpr BytesView order_prefix = "sz";
+// tree and never leave the node: the key metadata, and the orders of elements (types/README.md).
+inline constexpr BytesView metadata_prefix = "sd";
+inline constexpr BytesView index_prefix = "sz";
 constexpr bool is_derived(BytesView bytes) {
-  return bytes.starts_with(directory_prefix) || bytes.starts_with(order_prefix);
+  return bytes.starts_with(metadata_prefix) || bytes.starts_with(index_prefix);
 }
-Bytes directory_key(BytesView root);
-// The root of the key that a derived entry belongs to.
-BytesView root_of_derived(BytesView derived);
+Bytes metadata_key(BytesView base);
+// The base record of the key that a derived entry belongs to.
+BytesView base_of_derived(BytesView derived);
 
 // The smallest encoded key of any user key at or above `user_key`: the begin of a range of user
 // keys. All user keys with prefix P are in [begin_of_user_keys(P),

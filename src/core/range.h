@@ -41,13 +41,13 @@ inline Range range_beginning(Bytes prefix) {
   return {std::move(prefix), std::move(end)};
 }
 
-// The elements of the keys in `range`, and their entries of the directory. The range begins and
+// The elements of the keys in `range`, and their key metadata. The range begins and
 // ends between user keys.
 inline Range elements_of(const Range& range) {
   return {begin_of_elements(range.begin), begin_of_elements(range.end)};
 }
-inline Range directory_of(const Range& range) {
-  return {directory_key(range.begin), directory_key(range.end)};
+inline Range metadata_of(const Range& range) {
+  return {metadata_key(range.begin), metadata_key(range.end)};
 }
 
 // All records of one space whose user key starts with `prefix`.

@@ -21,9 +21,10 @@
 
 namespace starling::core {
 
-// The root of a key with elements may have a stamp that no node has issued: types/floors.h. Such a
-// root is an amended tombstone, and its stamp has one of these origins. They are small, so that the
-// root loses against a write with the same reading. Ids of nodes are 64 random bits.
+// The base record of a key with elements may have a stamp that no node has issued: types/floors.h.
+// Such a base record is an amended tombstone, and its stamp has one of these origins. They are
+// small, so that the base record loses against a write with the same reading. Ids of nodes are 64
+// random bits.
 inline constexpr NodeId origin_without_floor{0x51A0};
 inline constexpr NodeId origin_of_expiry{0x51A1};
 constexpr bool is_reserved(NodeId origin) {

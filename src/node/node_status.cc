@@ -65,7 +65,7 @@ Status Node::status(core::Now now, Members members) {
   status.expiring_records = replica_.records.expiring_records();
   status.keys = replica_.keys();
   status.max_ttl_seconds = replica_.max_ttl_job.seconds();
-  status.directory_entries = replica_.records.directory().entries();
+  status.metadata_entries = replica_.records.metadata_filter().entries();
   status.pending_sweeps = replica_.sweeper.pending();
   status.cached_record_bytes = replica_.records.cached_bytes();
   status.document_changes = replica_.records.document_changes();

@@ -63,7 +63,7 @@ struct RecordChange {
   // index for the old entry, which blocks.
   bool is_before_unreadable = false;
   bool is_ours = false;  // Written by this node, not received from a peer. The store ignores it.
-  // The record deletes a key that had an entry in the directory. The store ignores this, too.
+  // The record deletes a key that had an entry in the key metadata. The store ignores this, too.
   bool may_end_elements = false;
 };
 

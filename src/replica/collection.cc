@@ -37,33 +37,35 @@ ScoreRange ScoreRange::all() {
   return {{-infinity}, {infinity, std::nullopt, true}};
 }
 
-Collection::Collection(Replica& replica, Transaction& transaction, core::BytesView root)
-    : replica_{replica}, transaction_{transaction}, key_{root}, now_ms_{transaction.now_ms()} {
+Collection::Collection(Replica& replica, Transaction& transaction, core::BytesView base)
+    : replica_{replica}, transaction_{transaction}, key_{base}, now_ms_{transaction.now_ms()} {
   const auto* stored = transaction.read(key_, ports::Want::heads);
-  if (stored != nullptr && stored->presence == ports::Presence::found) root_ = stored->record.head;
-  if (replica.records.directory().may_have(key_)) {
-    stored = transaction.read(core::directory_key(key_), ports::Want::values);
+  if (stored != nullptr && stored->presence == ports::Presence::found) base_ = stored->record.head;
+  if (replica.records.metadata_filter().may_have(key_)) {
+    stored = transaction.read(core::metadata_key(key_), ports::Want::values);
     is_stored_ = stored != nullptr && stored->presence != ports::Presence::absent;
   }
   if (is_stored_) {
-    entry_ = types::DirectoryEntry::decode(stored->record.value);
+    entry_ = types::KeyMetadata::decode(stored->record.value);
     was_key_ = entry_.is_key();
   }
-  // Nothing tells which generations of orders are stored. Following the root may end the doubt.
+  // Nothing tells which generations of orders are stored. Following the base record may end the
+  // doubt.
   if (entry_.is_doubted) entry_.generation = std::max(entry_.generation, replica.hlc().value);
-  follow_root();
+  follow_base();
   if (entry_.is_doubted) entry_.begin_count(entry_.counted_above);
   if (entry_.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
 }
 
-void Collection::follow_root() { entry_.follow(root_, now_ms_, replica_.stability.horizon()); }
+void Collection::follow_base() { entry_.follow(base_, now_ms_, replica_.stability.horizon()); }
 
-// A change of the root by this node brings nothing back, and ends either nothing or everything.
-void Collection::follow_own_root() {
-  const auto floors = entry_.floors_under(root_, now_ms_);
-  if (root_ && root_->is_expired(now_ms_)) entry_.count_nothing(floors);
+// A change of the base record by this node brings nothing back, and ends either nothing or
+// everything.
+void Collection::follow_own_base() {
+  const auto floors = entry_.floors_under(base_, now_ms_);
+  if (base_ && base_->is_expired(now_ms_)) entry_.count_nothing(floors);
   entry_.counted_above = floors;
-  follow_root();
+  follow_base();
   is_changed_ = true;
 }
 
@@ -72,20 +74,20 @@ void Collection::flush() {
       is_stored_ || entry_.has_elements || entry_.has_shares || entry_.removed_at != core::Hlc{};
   is_changed_ &= is_needed;
   if (!is_changed_) return;
-  transaction_.set_derived(core::directory_key(key_),
+  transaction_.set_derived(core::metadata_key(key_),
                            is_dropped_ ? std::nullopt : std::optional{entry_.encode()},
                            is_stored_ ? Transaction::Known::nothing : Transaction::Known::absent);
 }
 
 // ---- reading ------------------------------------------------------------------------------------
 
-core::Bytes Collection::begin_of_order(Kind kind) const {
-  return types::begin_of_order(key_, entry_.generation, kind);
+core::Bytes Collection::begin_of_index(Kind kind) const {
+  return types::begin_of_index(key_, entry_.generation, kind);
 }
 
 core::Range Collection::expired_fields() const {
-  auto begin = begin_of_order(Kind::field);
-  auto end = types::order_key(begin, now_ms_ + 1);
+  auto begin = begin_of_index(Kind::field);
+  auto end = types::index_key(begin, now_ms_ + 1);
   return {std::move(begin), std::move(end)};
 }
 
@@ -98,10 +100,10 @@ std::uint64_t Collection::size_of(Type type) {
 KeyState Collection::state() {
   const auto fields = size_of(Type::hash);
   auto type = entry_.newest_type(fields > 0);
-  if (type == Type::none && root_ && root_->is_live(now_ms_)) type = Type::string;
+  if (type == Type::none && base_ && base_->is_live(now_ms_)) type = Type::string;
   if (type == Type::none) return {};
   const auto size = type == Type::string ? 0 : type == Type::hash ? fields : size_of(type);
-  return {type, root_ && !root_->is_expired(now_ms_) ? root_->expiry_ms : 0, size};
+  return {type, base_ && !base_->is_expired(now_ms_) ? base_->expiry_ms : 0, size};
 }
 
 std::uint64_t Collection::version() {
@@ -193,11 +195,11 @@ void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit
 }
 
 core::Range Collection::range_of(const ScoreRange& range) const {
-  const auto begin = begin_of_order(Kind::scored);
+  const auto begin = begin_of_index(Kind::scored);
   const auto key_of = [&](const ScorePlace& place) {
     const auto rank = types::rank_of_score(place.score);
-    if (!place.name) return types::order_key(begin, rank + (place.is_behind ? 1 : 0));
-    auto key = types::order_key(begin, rank, types::sub_key_of(*place.name));
+    if (!place.name) return types::index_key(begin, rank + (place.is_behind ? 1 : 0));
+    auto key = types::index_key(begin, rank, types::sub_key_of(*place.name));
     return place.is_behind ? key + '\0' : key;
   };
   return {key_of(range.begin), key_of(range.end)};
@@ -206,9 +208,9 @@ core::Range Collection::range_of(const ScoreRange& range) const {
 void Collection::each_by_score(const ScoreRange& range, Direction direction, std::uint64_t skip,
                                Visit visit) {
   if (entry_.of(Type::zset).count == 0) return;
-  const auto begin = begin_of_order(Kind::scored);
+  const auto begin = begin_of_index(Kind::scored);
   transaction_.each(range_of(range), direction, skip, [&](const Row& row) {
-    const auto [rank, name] = types::split_order(begin, row);
+    const auto [rank, name] = types::split_index_entry(begin, row);
     return visit({.name = name, .score = types::score_of_rank(rank)});
   });
 }
@@ -225,11 +227,11 @@ std::optional<types::Decimal> Collection::gain() {
 // ---- following a change of one element ----------------------------------------------------------
 
 // Where the element stands in an order; none: in none.
-std::optional<core::Bytes> Collection::place_in_order(const core::ElementKey& key,
+std::optional<core::Bytes> Collection::place_in_index(const core::ElementKey& key,
                                                       const Reading& reading) const {
   const bool is_scored = key.kind == Kind::scored;
   if (!reading.is_counted || (!is_scored && reading.expiry_ms == 0)) return std::nullopt;
-  return types::order_key(begin_of_order(key.kind),
+  return types::index_key(begin_of_index(key.kind),
                           is_scored ? types::rank_of_score(reading.score) : reading.expiry_ms,
                           core::unescape(key.escaped));
 }
@@ -243,7 +245,7 @@ bool Collection::has_place(core::BytesView place) {
 
 void Collection::uncount(const core::ElementKey& key, const Reading& reading) {
   if (!reading.is_counted) return;
-  if (const auto place = place_in_order(key, reading)) {
+  if (const auto place = place_in_index(key, reading)) {
     if (key.kind == Kind::field && !has_place(*place)) return;
     if (key.kind == Kind::field) --entry_.expiring;
     transaction_.set_derived(*place, std::nullopt, Transaction::Known::present);
@@ -261,14 +263,14 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
   entry_.newest_element = std::max(entry_.newest_element, reading.written);
   entry_.newest_share = std::max(entry_.newest_share, reading.newest_share);
   if (reading.written.origin) note_writer(entry_.writers, reading.written);
-  if (const auto place = place_in_order(key, reading)) {
+  if (const auto place = place_in_index(key, reading)) {
     core::Bytes long_name{key.kind == Kind::scored ? reading.long_name : core::BytesView{}};
     if (key.kind == Kind::field) {
       if (has_place(*place)) return;
       ++entry_.expiring;
       entry_.last_expiry_ms = std::max(entry_.last_expiry_ms, reading.expiry_ms);
     }
-    entry_.has_order = true;
+    entry_.has_index = true;
     transaction_.set_derived(*place, std::move(long_name), Transaction::Known::absent);
   }
   if (key.kind == Kind::number) entry_.gain = entry_.gain + *reading.gain;
@@ -303,25 +305,25 @@ bool Collection::change_element(core::BytesView element,
 
 core::Hlc Collection::stamps_above() const {
   return std::max({entry_.counted_above.highest(), entry_.newest_element.hlc, entry_.newest_share,
-                   root_ ? root_->made().hlc : core::Hlc{}});
+                   base_ ? base_->made().hlc : core::Hlc{}});
 }
 
 // A key that is created anew has no TTL. But if nothing shows that the key was emptied, its
 // elements may still be on their way here.
 void Collection::before_creating() {
-  if (!root_ || root_->expiry_ms == 0 || root_->is_expired(now_ms_)) return;
+  if (!base_ || base_->expiry_ms == 0 || base_->is_expired(now_ms_)) return;
   if (state().type != Type::none) return;
-  const auto set_at = root_->made().hlc;
+  const auto set_at = base_->made().hlc;
   const bool was_emptied =
       entry_.removed_at > set_at || entry_.expiring > 0 || replica_.stability.horizon() >= set_at;
   if (was_emptied) amend(0);
 }
 
 // While the common clock is ahead of the wall clock, a stamp can lie beyond the expiry of its key.
-// A later amendment of the root ends that element, too.
+// A later amendment of the base record ends that element, too.
 void Collection::after_writing() {
-  const bool is_running = root_ && root_->expiry_ms != 0 && !root_->is_expired(now_ms_);
-  if (is_running && replica_.hlc().ms() >= root_->expiry_ms) amend(root_->expiry_ms);
+  const bool is_running = base_ && base_->expiry_ms != 0 && !base_->is_expired(now_ms_);
+  if (is_running && replica_.hlc().ms() >= base_->expiry_ms) amend(base_->expiry_ms);
 }
 
 void Collection::write_element(core::BytesView element, core::Record record) {
@@ -499,42 +501,42 @@ double Collection::add_to_score(core::BytesView name, double amount) {
   return score == wanted || transaction_.lacks_records() ? score : add(wanted - score);
 }
 
-void Collection::replace(core::Record root) {
+void Collection::replace(core::Record base) {
   const bool needs_sweep = entry_.is_clearing() || has_many_shares();
   needs_sweep ? transaction_.answer_after_sweep(key_) : take_shares(range_of_shares());
   // A write of which this node may lack earlier ones does not count as seen.
   for (const auto& [hlc, origin] : entry_.writers) {
-    root.context.push_back({std::min(hlc, replica_.heard_up_to(origin)), origin});
+    base.context.push_back({std::min(hlc, replica_.heard_up_to(origin)), origin});
   }
-  if (root_ && types::keeps_ended_shares(*root_, now_ms_, replica_.stability.horizon())) {
-    root.context.push_back(types::stamp_of_ended_shares(*root_));
+  if (base_ && types::keeps_ended_shares(*base_, now_ms_, replica_.stability.horizon())) {
+    base.context.push_back(types::stamp_of_ended_shares(*base_));
   }
-  const auto* const written = transaction_.write(key_, std::move(root), stamps_above());
+  const auto* const written = transaction_.write(key_, std::move(base), stamps_above());
   if (written == nullptr) return;
-  root_ = written->head;
-  if (needs_sweep) entry_.clears_up_to = root_->stamp.hlc;
+  base_ = written->head;
+  if (needs_sweep) entry_.clears_up_to = base_->stamp.hlc;
   entry_.count_nothing({});
-  follow_own_root();
+  follow_own_base();
 }
 
 void Collection::amend(std::uint64_t expiry_ms) {
   const auto held = std::min(replica_.stability.horizon(), replica_.stability.completeness());
-  const auto stamp = types::stamp_to_amend(root_, now_ms_, held);
-  if (root_ && stamp == root_->stamp) {
+  const auto stamp = types::stamp_to_amend(base_, now_ms_, held);
+  if (base_ && stamp == base_->stamp) {
     const auto* const amended = transaction_.amend(key_, expiry_ms, stamps_above());
-    if (amended != nullptr) root_ = amended->head;
+    if (amended != nullptr) base_ = amended->head;
   } else {
     // Otherwise they would stay for as long as the key is given new TTLs.
     if (stamp.origin == core::origin_of_expiry && !has_many_shares()) {
       take_shares(range_of_shares(), stamp.hlc);
     }
-    root_ = {.stamp = stamp,
+    base_ = {.stamp = stamp,
              .tombstone = true,
              .expiry_ms = expiry_ms,
              .amended = transaction_.stamp_above(std::max(stamps_above(), stamp.hlc))};
-    transaction_.write_stamped(key_, {*root_});
+    transaction_.write_stamped(key_, {*base_});
   }
-  follow_own_root();
+  follow_own_base();
 }
 
 // ---- records of peers ---------------------------------------------------------------------------
@@ -557,7 +559,7 @@ void Collection::journal(core::BytesView key, core::Record loser, core::Record w
 }
 
 // Bare if its value is not in memory.
-core::Record Collection::root_record() {
+core::Record Collection::base_record() {
   const auto* const stored = transaction_.read(key_, ports::Want::heads);
   if (stored == nullptr) return {};
   auto record = stored->record;
@@ -567,16 +569,16 @@ core::Record Collection::root_record() {
 
 void Collection::journal_dead(core::BytesView key, const core::Record& dead) {
   const auto& stamp = dead.head.stamp;
-  const bool is_deleted = root_ && !core::is_reserved(root_->stamp.origin) && stamp < root_->stamp;
+  const bool is_deleted = base_ && !core::is_reserved(base_->stamp.origin) && stamp < base_->stamp;
   if (!is_deleted || core::is_share(key) || dead.head.is_expired(now_ms_)) return;
   // A context leaves out what all members hold. Such a write has met the delete on the node that
   // made it, or on its own.
   const auto& stability = replica_.stability;
   const auto held =
-      std::max(stability.horizon(), stability.held_by_all(root_->stamp.origin, stamp.origin));
+      std::max(stability.horizon(), stability.held_by_all(base_->stamp.origin, stamp.origin));
   if (stamp.hlc <= held && stability.membership_history().covers(stamp.origin, stamp.hlc)) return;
-  auto root = root_record();
-  if (!core::has_seen(root, stamp)) journal(key, dead, std::move(root));
+  auto base = base_record();
+  if (!core::has_seen(base, stamp)) journal(key, dead, std::move(base));
 }
 
 void Collection::journal_if_dead(core::BytesView key) {
@@ -626,8 +628,8 @@ void Collection::foresee(core::BytesView key, const core::Record& record) {
   if (!core::is_element(key)) {
     const bool had_two_types = entry_.has_two_types();
     transaction_.foresee(key, record);
-    root_ = record.head;
-    follow_root();
+    base_ = record.head;
+    follow_base();
     entry_.is_doubted |= !had_two_types && entry_.has_two_types();
     if (!record.is_bare) journal_gains(core::encode_element(key_, Kind::number, {}));
     return;

@@ -1,6 +1,6 @@
 #pragma once
 // One key with its elements and shares, within a transaction. Applies the rules of `types/`, and
-// keeps the directory entry and the orders of the key in step with each change.
+// keeps the metadata entry and the orders of the key in step with each change.
 //
 // If the transaction lacks records, any function may answer as if there were none, and changes
 // nothing that counts: the run is dropped and repeated. Callers must end, but need not check.
@@ -10,8 +10,8 @@
 
 #include "core/function_ref.h"
 #include "core/range.h"
-#include "types/directory_entry.h"
 #include "types/element.h"
+#include "types/key_metadata.h"
 
 namespace starling::replica {
 
@@ -46,7 +46,7 @@ struct ScoreRange {
   static ScoreRange all();
 };
 
-// How far a sweep has come in a phase that the directory entry does not record.
+// How far a sweep has come in a phase that the metadata entry does not record.
 struct SweepProgress {
   core::Bytes cleared_to{};
   types::Floors removing{};
@@ -59,8 +59,8 @@ class Collection {
   // Returns false to end the visit. It may read, but must not change any record.
   using Visit = core::FunctionRef<bool(const Element&)>;
 
-  // Transaction::collection() makes them. `root`: the encoded key.
-  Collection(Replica& replica, Transaction& transaction, core::BytesView root);
+  // Transaction::collection() makes them. `base`: the encoded key.
+  Collection(Replica& replica, Transaction& transaction, core::BytesView base);
 
   // A key whose only values are siblings (core/siblings.h) counts as absent here.
   KeyState state();
@@ -96,49 +96,50 @@ class Collection {
   // What the shares add to the string; none: the key has no live share.
   std::optional<types::Decimal> gain();
 
-  // ---- the root ---------------------------------------------------------------------------------
-  // Replaces the whole key by this string or tombstone, which gets its stamp here. If the key has
-  // very many shares, a sweep amends them.
-  void replace(core::Record root);
+  // ---- the base record
+  // --------------------------------------------------------------------------------- Replaces the
+  // whole key by this string or tombstone, which gets its stamp here. If the key has very many
+  // shares, a sweep amends them.
+  void replace(core::Record base);
   // Changes the TTL of the key, which exists.
   void amend(std::uint64_t expiry_ms);
   // Differs after each change of an element, and after the key has expired.
   std::uint64_t version();
 
   // ---- records of peers -------------------------------------------------------------------------
-  // The element or share must not be taken: the root has ended it for good.
+  // The element or share must not be taken: the base record has ended it for good.
   bool is_dead(const core::ElementKey& key, const core::RecordHead& head) const;
-  // It reads as absent because of the root, even if that may change.
+  // It reads as absent because of the base record, even if that may change.
   bool is_covered(const core::ElementKey& key, const core::RecordHead& head) const;
   // Puts a dead element into the journal, if the delete that has ended it had not seen it.
   void journal_dead(core::BytesView key, const core::Record& dead);
   // Removes the record at this place from the node.
   void remove_dead(core::BytesView key);
-  // The caller is about to store this root, element or share.
+  // The caller is about to store this base record, element or share.
   void foresee(core::BytesView key, const core::Record& record);
 
   // ---- sweeps (collection_sweep.cc) -------------------------------------------------------------
   // Does the next part of what the entry needs, at most core::limits::run_rows elements. True: all
   // is done.
   bool sweep(SweepProgress& progress);
-  const types::DirectoryEntry& entry() const { return entry_; }
+  const types::KeyMetadata& entry() const { return entry_; }
 
  private:
   friend class Transaction;
   using VisitReading = core::FunctionRef<bool(const core::ElementKey&, const types::Reading&)>;
 
-  // Gives the transaction the directory entry, if that has changed.
+  // Gives the transaction the metadata entry, if that has changed.
   void flush();
   // By how much the changes so far raise the number of keys: -1, 0 or 1.
   int keys_added() const { return int{entry_.is_key()} - int{was_key_}; }
-  void follow_root();
-  void follow_own_root();
+  void follow_base();
+  void follow_own_base();
 
   types::Reading read(core::BytesView element);
   void each_reading(const core::Range& range, std::uint64_t skip, VisitReading visit);
   static Element element_of(const core::ElementKey& key, const types::Reading& reading,
                             core::Bytes& name, core::Bytes& text);
-  core::Bytes begin_of_order(core::Kind kind) const;
+  core::Bytes begin_of_index(core::Kind kind) const;
   core::Range range_of(const ScoreRange& range) const;
   core::Range expired_fields() const;
   std::uint64_t size_of(types::Type type);
@@ -147,7 +148,7 @@ class Collection {
   // Returns whether the element was live before.
   bool change_element(core::BytesView element,
                       core::FunctionRef<void(const types::Reading& before)> change);
-  std::optional<core::Bytes> place_in_order(const core::ElementKey& key,
+  std::optional<core::Bytes> place_in_index(const core::ElementKey& key,
                                             const types::Reading& reading) const;
   bool has_place(core::BytesView place);
   void uncount(const core::ElementKey& key, const types::Reading& reading);
@@ -169,7 +170,7 @@ class Collection {
   bool has_many_shares();
 
   static core::Record record_of(const types::Row& row);
-  core::Record root_record();
+  core::Record base_record();
   core::Record winning_type() const;
   void journal(core::BytesView key, core::Record loser, core::Record winner);
   void journal_if_dead(core::BytesView key);
@@ -178,8 +179,8 @@ class Collection {
   void clear_some(SweepProgress& progress);
   void count_some();
   void remove_some(SweepProgress& progress);
-  std::size_t remove_orders(const core::Range& range);
-  void remove_old_orders();
+  std::size_t remove_index_entries(const core::Range& range);
+  void remove_old_indexes();
   bool reap();
   void journal_hidden(SweepProgress& progress);
   void drop_if_unused();
@@ -188,8 +189,8 @@ class Collection {
   Transaction& transaction_;
   const core::Bytes key_;
   const std::uint64_t now_ms_;
-  std::optional<core::RecordHead> root_;
-  types::DirectoryEntry entry_;
+  std::optional<core::RecordHead> base_;
+  types::KeyMetadata entry_;
   bool is_stored_ = false;  // The entry.
   bool was_key_ = false;
   bool is_changed_ = false;

@@ -26,8 +26,8 @@ class Part {
   std::size_t bytes_ = 0;
 };
 
-core::Range elements_from(core::BytesView root, const core::Bytes& from) {
-  auto range = core::range_beginning(core::begin_of_elements(root));
+core::Range elements_from(core::BytesView base, const core::Bytes& from) {
+  auto range = core::range_beginning(core::begin_of_elements(base));
   if (!from.empty()) range.begin = from;
   return range;
 }
@@ -60,8 +60,8 @@ bool Collection::sweep(SweepProgress& progress) {
     count_some();
   } else if (entry_.is_removing) {
     remove_some(progress);
-  } else if (entry_.has_old_orders) {
-    remove_old_orders();
+  } else if (entry_.has_old_indexes) {
+    remove_old_indexes();
   } else if (entry_.needs_sweep()) {
     journal_hidden(progress);
   } else if (!reap()) {
@@ -80,7 +80,7 @@ void Collection::clear_some(SweepProgress& progress) {
   if (!progress.cleared_to.empty()) return;
   // No share that began earlier has a gain now, so nothing comes back without this floor.
   entry_.clears_up_to = {};
-  entry_.counted_above = entry_.floors_under(root_, now_ms_);
+  entry_.counted_above = entry_.floors_under(base_, now_ms_);
 }
 
 void Collection::count_some() {
@@ -103,13 +103,13 @@ void Collection::count_some() {
   entry_.counted_to = std::move(next);
 }
 
-// A root that an expiry has made is in the cuts from its amendment on.
+// A base record that an expiry has made is in the cuts from its amendment on.
 void Collection::remove_dead(core::BytesView key) {
   const auto& floor = entry_.dead.elements;
   const bool is_of_expiry =
-      root_ && root_->stamp.origin == core::origin_of_expiry && root_->stamp.hlc == floor.hlc;
-  const bool has_passed = root_ && replica_.index.has_passed(key_, *root_);
-  transaction_.remove(key, is_of_expiry && !has_passed ? root_->made().hlc : floor.hlc);
+      base_ && base_->stamp.origin == core::origin_of_expiry && base_->stamp.hlc == floor.hlc;
+  const bool has_passed = base_ && replica_.index.has_passed(key_, *base_);
+  transaction_.remove(key, is_of_expiry && !has_passed ? base_->made().hlc : floor.hlc);
 }
 
 void Collection::remove_some(SweepProgress& progress) {
@@ -129,7 +129,7 @@ void Collection::remove_some(SweepProgress& progress) {
 }
 
 // Removes the next part of the entries in `range`. Returns how many.
-std::size_t Collection::remove_orders(const core::Range& range) {
+std::size_t Collection::remove_index_entries(const core::Range& range) {
   std::vector<core::Bytes> keys;
   visit_part(transaction_, range, [&](const types::Row& row) { keys.emplace_back(row.key); });
   for (const auto& key : keys) {
@@ -138,12 +138,12 @@ std::size_t Collection::remove_orders(const core::Range& range) {
   return keys.size();
 }
 
-void Collection::remove_old_orders() {
-  const auto all = core::range_beginning(core::Bytes{core::order_prefix} + key_);
-  entry_.has_old_orders =
-      remove_orders({all.begin, begin_of_order(core::Kind::field)}) > 0 ||
-      remove_orders(
-          {types::begin_of_order(key_, entry_.generation + 1, core::Kind::field), all.end}) > 0;
+void Collection::remove_old_indexes() {
+  const auto all = core::range_beginning(core::Bytes{core::index_prefix} + key_);
+  entry_.has_old_indexes =
+      remove_index_entries({all.begin, begin_of_index(core::Kind::field)}) > 0 ||
+      remove_index_entries(
+          {types::begin_of_index(key_, entry_.generation + 1, core::Kind::field), all.end}) > 0;
 }
 
 // Takes expired fields out of the count. False: there were none.
@@ -152,8 +152,8 @@ bool Collection::reap() {
   // Until the horizon has passed it, a field lives again if the clock is set back.
   auto passed = expired_fields();
   passed.end =
-      std::min(passed.end, types::order_key(passed.begin, replica_.stability.horizon().ms() + 1));
-  const auto reaped = remove_orders(passed);
+      std::min(passed.end, types::index_key(passed.begin, replica_.stability.horizon().ms() + 1));
+  const auto reaped = remove_index_entries(passed);
   if (reaped == 0) return false;
   entry_.expiring -= std::min<std::uint64_t>(entry_.expiring, reaped);
   auto& fields = entry_.of(types::Type::hash).count;
@@ -164,8 +164,8 @@ bool Collection::reap() {
 
 void Collection::journal_hidden(SweepProgress& progress) {
   const auto type = entry_.newest_type();
-  if (progress.journaled_to.empty() && type != types::Type::string && root_ &&
-      root_->is_live(now_ms_)) {
+  if (progress.journaled_to.empty() && type != types::Type::string && base_ &&
+      base_->is_live(now_ms_)) {
     const auto* const string = transaction_.hold(key_, ports::Want::values);
     if (string != nullptr) journal(key_, string->record, winning_type());
   }

@@ -52,7 +52,7 @@ bool ExpiryWatch::is_told(const core::Bytes& key, const core::RecordHead& head) 
 
 // The TTL of a key stays when its last element is removed.
 void ExpiryWatch::tell(const core::Bytes& key, const core::RecordHead& head) {
-  if (!head.tombstone || replica_.records.directory().may_have(key)) tell_(key);
+  if (!head.tombstone || replica_.records.metadata_filter().may_have(key)) tell_(key);
 }
 
 void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::RecordHead>& before,

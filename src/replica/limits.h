@@ -25,11 +25,12 @@ inline constexpr std::size_t held_rows_bytes_free = 16 * 1024;
 inline constexpr std::size_t held_rows_bytes_least = 4 * 1024 * 1024;
 // Elements that are counted or removed in the background in one turn: some milliseconds.
 inline constexpr std::size_t sweep_rows_per_turn = 512;
-// Keys that wait for that. At half of it clients and purges pause. Beyond it the directory is read
-// again to find them.
+// Keys that wait for that. At half of it clients and purges pause. Beyond it the key metadata is
+// read again to find them.
 inline constexpr std::size_t sweeps_max = 8 * 1024;
-// The roots of nodes differ until both have removed the elements of a deleted key. If that takes
-// longer than this, a node sends no roots meanwhile: a repair would list all these elements.
+// The base records of nodes differ until both have removed the elements of a deleted key. If that
+// takes longer than this, a node sends no base records meanwhile: a repair would list all these
+// elements.
 inline constexpr auto sweep_timeout = 500ms;
 
 // ---- clock ------------------------------------------------------------------------------------

@@ -166,8 +166,8 @@ void MaxTtlJob::begin_walk() {
   walking_ = seconds();
   for (const auto& [space, database] : databases_) {
     if (walked_[space] == walking_[space]) continue;
-    const auto roots = core::range_of_prefix({}, space);
-    to_walk_.insert(to_walk_.end(), {roots, core::siblings_of(roots), core::elements_of(roots)});
+    const auto bases = core::range_of_prefix({}, space);
+    to_walk_.insert(to_walk_.end(), {bases, core::siblings_of(bases), core::elements_of(bases)});
   }
   // The listings must have all that was written before the limit was known. And a shortened record
   // may leave this node at once, so its value must be durable.
@@ -279,8 +279,8 @@ void MaxTtlJob::on_aged_listed(core::Space space, core::Hlc up_to, ports::PurgeL
     }
     ++replica_.counters.purged;
     if (!head.tombstone) ++replica_.counters.expired;
-    const auto root = core::key_for_users(key);
-    if (records.directory().may_have(root)) replica_.sweeper.visit(root);
+    const auto base = core::key_for_users(key);
+    if (records.metadata_filter().may_have(base)) replica_.sweeper.visit(base);
   }
   const bool has_removed = replica_.counters.purged > purged_before;
   auto reached = listing.is_complete ? core::PurgePoint::end_of(up_to) : std::move(listing.covered);

@@ -110,7 +110,7 @@ void Merger::merge_when_readable(Work work, ports::Want want) {
     const auto of_users = core::key_for_users(key);
     std::ranges::move(records.siblings().of(of_users), std::back_inserter(keys));
     if (of_users.size() != key.size()) keys.emplace_back(of_users);
-    if (records.directory().may_have(of_users)) keys.push_back(core::directory_key(of_users));
+    if (records.metadata_filter().may_have(of_users)) keys.push_back(core::metadata_key(of_users));
     bytes += key.size() + record.value.size();
   }
   auto ranges = std::exchange(work.lacks, {}).ranges;
@@ -125,8 +125,8 @@ void Merger::merge_when_readable(Work work, ports::Want want) {
 
 void Merger::take_slice(Work work) {
   for (auto& record : std::exchange(work.records, {})) take(work, std::move(record));
-  if (const auto root = std::exchange(work.lacks.count, std::nullopt)) {
-    return replica_.sweeper.when_counted(*root, [this, work = std::move(work)]() mutable {
+  if (const auto base = std::exchange(work.lacks.count, std::nullopt)) {
+    return replica_.sweeper.when_counted(*base, [this, work = std::move(work)]() mutable {
       merge_when_readable(std::move(work), ports::Want::values);
     });
   }
@@ -158,7 +158,7 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
     ++work.merged.refused;
   } else if (core::space_of(incoming.key) == core::siblings) {
     take_sibling(work, std::move(incoming));
-  } else if (!core::is_element(incoming.key) && !records.directory().may_have(incoming.key)) {
+  } else if (!core::is_element(incoming.key) && !records.metadata_filter().may_have(incoming.key)) {
     take_record(work, std::move(incoming));
   } else {
     if (stored.presence == ports::Presence::corrupt) {
@@ -171,7 +171,7 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
       return take_again(work, std::move(incoming));
     }
     core::is_element(incoming.key) ? take_element(work, std::move(incoming))
-                                   : take_root(work, std::move(incoming));
+                                   : take_base(work, std::move(incoming));
   }
 }
 
@@ -182,7 +182,7 @@ void Merger::take_again(Work& work, ports::KeyedRecord incoming) {
   work.records.push_back(std::move(incoming));
 }
 
-void Merger::take_root(Work& work, ports::KeyedRecord incoming) {
+void Merger::take_base(Work& work, ports::KeyedRecord incoming) {
   auto& transaction = replica_.transaction;
   auto& collection = transaction.collection(incoming.key);
   const auto& stored = replica_.records.pinned(incoming.key);
@@ -204,7 +204,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
   auto& [key, record] = incoming;
   auto& transaction = replica_.transaction;
   const auto split = core::split_element(key);
-  auto& collection = transaction.collection(split.root);
+  auto& collection = transaction.collection(split.base);
   const auto* const stored = transaction.hold(key, ports::Want::values);
   if (transaction.lacks_records()) return take_again(work, std::move(incoming));
   if (collection.is_dead(split, record.head)) return refuse_dead(work, incoming, collection);
@@ -245,17 +245,17 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
   }
   if (!transaction.finish()) return take_again(work, incoming);
   transaction.commit();
-  // A root that the horizon has passed is hidden from the peer. If the current members hold an
-  // element that it ends, they have dropped it, or never knew it. The next session brings the
+  // A base record that the horizon has passed is hidden from the peer. If the current members hold
+  // an element that it ends, they have dropped it, or never knew it. The next session brings the
   // element.
-  const core::Bytes root{core::key_for_users(incoming.key)};
-  const auto& stored = replica_.records.pinned(root);
+  const core::Bytes base{core::key_for_users(incoming.key)};
+  const auto& stored = replica_.records.pinned(base);
   if (stored.presence != ports::Presence::found || !knows_better(work) ||
-      !replica_.index.has_passed(root, stored.record.head)) {
+      !replica_.index.has_passed(base, stored.record.head)) {
     return;
   }
   if (stored.bytes_left_out > 0) return work.records.push_back(incoming);
-  replica_.leave_unknown(root, core::RecordHead{stored.record.head}, replica_.stability.horizon());
+  replica_.leave_unknown(base, core::RecordHead{stored.record.head}, replica_.stability.horizon());
 }
 
 // Versions of a share are no conflict: they join, or the later one has begun the share again.

@@ -2,8 +2,8 @@
 // Merges records from peers. The rules for deletes decide which of them may be taken, at the moment
 // of the merge, since horizon and roster may change while records wait for the disk. Where two
 // writes meet that had not seen each other, the loser goes into the conflict journal. If they were
-// made under a conflict rule, it also stays as a sibling: see core/siblings.h. Elements, and roots
-// that have some, are merged together with their directory entry.
+// made under a conflict rule, it also stays as a sibling: see core/siblings.h. Elements, and base
+// records that have some, are merged together with their metadata entry.
 
 #include <cstddef>
 #include <cstdint>
@@ -74,7 +74,7 @@ class Merger {
   void take(Work& work, ports::KeyedRecord incoming);
   // False: nothing was stored. `is_stored_dead`: the stored record is no conflict for this one.
   bool take_record(Work& work, ports::KeyedRecord incoming, bool is_stored_dead = false);
-  void take_root(Work& work, ports::KeyedRecord incoming);
+  void take_base(Work& work, ports::KeyedRecord incoming);
   void take_element(Work& work, ports::KeyedRecord incoming);
   void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection);
   bool take_share(Work& work, ports::KeyedRecord incoming);

@@ -15,11 +15,11 @@
 #include "core/stamp.h"
 #include "core/time.h"
 #include "ports/store.h"
-#include "replica/directory.h"
 #include "replica/disk_watch.h"
 #include "replica/limits.h"
+#include "replica/metadata_filter.h"
 #include "replica/sibling_places.h"
-#include "types/directory_entry.h"
+#include "types/key_metadata.h"
 
 namespace starling::replica {
 
@@ -61,14 +61,14 @@ struct Persisted {
   // A former id of this store under which another process may have written with a copy of it; zero:
   // there was none. Certain for stamps since then; an hlc of zero: for no stamp.
   core::Stamp shared_since{};
-  Directory directory{};
+  MetadataFilter metadata_filter{};
   bool needs_sweeps = false;
   core::BySpace max_ttl_seconds{};  // See Meta::max_ttl.
 
-  // Call it for each entry of the directory, when `horizon` is set.
+  // Call it for each key metadata, when `horizon` is set.
   void note_entry(core::BytesView key, core::BytesView value) {
-    directory.on_change(core::root_of_derived(key), std::nullopt, value);
-    needs_sweeps = needs_sweeps || types::DirectoryEntry::decode(value).may_need_sweep(horizon);
+    metadata_filter.on_change(core::base_of_derived(key), std::nullopt, value);
+    needs_sweeps = needs_sweeps || types::KeyMetadata::decode(value).may_need_sweep(horizon);
   }
 };
 

@@ -87,7 +87,7 @@ void Purger::on_step_listed(core::Hlc up_to, ports::PurgeListing listing) {
   for (const auto& [key, head] : listing.records) {
     const bool has_expired = head.expiry_ms != 0 || head.stamp.origin == core::origin_of_expiry;
     const bool ends_elements = has_expired && core::space_of(key) < core::databases;
-    if (ends_elements && replica_.records.directory().may_have(key)) {
+    if (ends_elements && replica_.records.metadata_filter().may_have(key)) {
       replica_.sweeper.visit(key, true);
     }
   }
@@ -129,9 +129,9 @@ void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::Pur
     if (is_free && replica_.records.remove(key, head)) {
       ++removed;
       if (head.expiry_ms != 0 && !core::is_element(key)) ++expired_;
-      // Its directory entry may have nothing to tell any more.
-      const auto root = core::key_for_users(key);
-      if (replica_.records.directory().may_have(root)) replica_.sweeper.visit(root);
+      // Its metadata entry may have nothing to tell any more.
+      const auto base = core::key_for_users(key);
+      if (replica_.records.metadata_filter().may_have(base)) replica_.sweeper.visit(base);
     } else {
       has_left_some_ = true;
     }

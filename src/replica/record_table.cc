@@ -39,7 +39,7 @@ RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
       index_{index},
       recent_{recent_bytes_max},
       siblings_{persisted.siblings},
-      directory_{persisted.directory},
+      metadata_filter_{persisted.metadata_filter},
       live_{persisted.live_records},
       live_saved_{persisted.live_records},
       expiring_{persisted.purgeable.expiring},
@@ -49,9 +49,9 @@ RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
       passed_{persisted.purgeable.passed},
       oldest_waiting_{persisted.purgeable.next} {}
 
-void RecordTable::expect(core::BytesView root, core::BytesView element) {
-  expect(root);
-  recent_.expect(hashed(core::directory_key(root)).hash, RecentRecords::Lane::directory);
+void RecordTable::expect(core::BytesView base, core::BytesView element) {
+  expect(base);
+  recent_.expect(hashed(core::metadata_key(base)).hash, RecentRecords::Lane::metadata);
   recent_.expect(hashed(element).hash, RecentRecords::Lane::element);
 }
 
@@ -129,7 +129,7 @@ void RecordTable::release(BusyRecord at) {
   if (busy.pins > 0 || busy.moves > 0 || busy.batch > written_) return;
   const bool is_removed = busy.batch > 0 && busy.stored.presence == ports::Presence::absent;
   if (busy.is_in_ranges) changed_in_ranges_.erase(place.key);
-  if (is_removed || place.key.starts_with(core::order_prefix)) {
+  if (is_removed || place.key.starts_with(core::index_prefix)) {
     recent_.forget({place.hash, place.key});  // Probably nobody asks for it.
   } else if (busy.stored.bytes_left_out == 0) {
     // If only the head was read, the cache may have the whole record.
@@ -199,14 +199,14 @@ void RecordTable::write_derived(Pin pin, ports::ReadResult after) {
     if (entry.presence == ports::Presence::absent) return std::nullopt;
     return entry.record.value;
   };
-  const bool is_order = key.starts_with(core::order_prefix);
-  if (!is_order) {
-    directory_.on_change(core::root_of_derived(key), value_of(busy.stored), value_of(after));
+  const bool is_index_entry = key.starts_with(core::index_prefix);
+  if (!is_index_entry) {
+    metadata_filter_.on_change(core::base_of_derived(key), value_of(busy.stored), value_of(after));
   }
   if (!missing_.empty()) missing_.erase(key);
   const bool was_there = holds_value(busy.stored);
   busy.stored = std::move(after);
-  if (is_order) note_in_ranges(pin.at_, was_there);
+  if (is_index_entry) note_in_ranges(pin.at_, was_there);
   // However often it changes, the batch gets it once: see take_batch().
   if (std::exchange(busy.batch, open_batch_) == open_batch_) return;
   batch_.bytes += key.size() + busy.stored.record.value.size() + core::record_header_bytes_max;
@@ -343,7 +343,7 @@ void RecordTable::change(Pin pin, const std::optional<core::RecordHead>& before,
   busy.stored = {ports::Presence::found, after};
   busy.batch = open_batch_;
   if (core::is_element(key)) note_in_ranges(pin.at_, before && !before->tombstone);
-  const bool may_end_elements = after.head.tombstone && directory_.may_have(key);
+  const bool may_end_elements = after.head.tombstone && metadata_filter_.may_have(key);
   batch_.records.push_back(
       {key, replaced, std::move(after), replaced_bytes, is_unreadable, is_ours, may_end_elements});
 }

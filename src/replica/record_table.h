@@ -69,10 +69,10 @@ class RecordTable {
   // See RecentRecords::expect.
   void expect(core::BytesView key) {
     recent_.expect(hashed(key).hash);
-    directory_.expect(key);
+    metadata_filter_.expect(key);
   }
-  // The same for a root, its directory entry and one of its elements.
-  void expect(core::BytesView root, core::BytesView element);
+  // The same for a base record, its metadata entry and one of its elements.
+  void expect(core::BytesView base, core::BytesView element);
   // Sets `result` to the newest version of the record, found or absent, and reuses its memory.
   // False if the record must be fetched from disk, or is unreadable. Sets `is_unwritten` if the
   // store does not have this version yet.
@@ -110,7 +110,7 @@ class RecordTable {
   // The removals of this turn take every record in `span`: see ports::Batch.
   void note_purged(core::PurgeSpan span) { batch_.purged = std::move(span); }
   const SiblingPlaces& siblings() const { return siblings_; }
-  const Directory& directory() const { return directory_; }
+  const MetadataFilter& metadata_filter() const { return metadata_filter_; }
   // Removes a sibling or an element that another write has replaced, even one that was written in
   // this turn. If a corrupt one is still needed, a peer will send its copy. Requires that the key
   // is pinned.
@@ -184,7 +184,8 @@ class RecordTable {
   // Without tombstones, with all changes so far. In database 0, only records that the index has
   // counted.
   core::BySpace live_records() const;
-  // Records with an expiry, also roots that are tombstones. They count until they are purged.
+  // Records with an expiry, also base records that are tombstones. They count until they are
+  // purged.
   const core::BySpace& expiring_records() const { return expiring_; }
   bool has_expiring() const { return expiring_ != core::BySpace{}; }
   // How often the system's documents have changed since the start.
@@ -242,8 +243,8 @@ class RecordTable {
   std::deque<IndexMove> moves_;
   std::set<core::Bytes, std::less<>> missing_;  // Corrupt in the store, absent from the index.
   merkle::Watch watch_;
-  SiblingPlaces siblings_;  // With all changes so far.
-  Directory directory_;     // Likewise.
+  SiblingPlaces siblings_;          // With all changes so far.
+  MetadataFilter metadata_filter_;  // Likewise.
   RangeCache ranges_;
   std::size_t ranges_bytes_max_ = 0;
   std::list<RangeWatch> range_watches_;

@@ -144,11 +144,11 @@ void Replica::on_large_call(std::size_t bytes) {
   limit_cache();
 }
 
-void Replica::expect(core::BytesView root, types::Type type, core::BytesView name) {
+void Replica::expect(core::BytesView base, types::Type type, core::BytesView name) {
   const bool is_counter = type == types::Type::string;
-  auto element = types::element_key(root, types::kind_of(type), is_counter ? "" : name);
+  auto element = types::element_key(base, types::kind_of(type), is_counter ? "" : name);
   if (is_counter) element = core::encode_share(element, options.id, 0);
-  records.expect(root, element);
+  records.expect(base, element);
 }
 
 // The lease is a bound above all stamps of the turn. It is written in the same batch as the records
@@ -209,7 +209,7 @@ void Replica::list(const core::Range& range, ports::ListOptions list_options, On
   auto on_listed = [this, done = std::move(done)](ports::Listing listing) mutable {
     for (const auto& key : listing.corrupt) {
       // look_again() may answer after the caller has run. The caller must not combine the old
-      // directory and orders with rows that lack this element.
+      // key metadata and orders with rows that lack this element.
       if (core::is_element(key) && !records.is_missing(key)) doubt(core::key_for_users(key));
       look_again(key);
     }
@@ -411,21 +411,21 @@ std::uint64_t Replica::series() {
   return is_confirmed_ ? 0 : started_at_->value;
 }
 
-void Replica::doubt(core::BytesView root, bool may_lack_entry) {
-  if (!may_lack_entry && !records.directory().may_have(root)) return;
-  const auto key = core::directory_key(root);
+void Replica::doubt(core::BytesView base, bool may_lack_entry) {
+  if (!may_lack_entry && !records.metadata_filter().may_have(base)) return;
+  const auto key = core::metadata_key(base);
   when_readable({key}, ports::Want::values, key.size(), [this, key, may_lack_entry] {
     const auto pin = records.pin_of(key);
     if (!may_lack_entry && pin.stored().presence == ports::Presence::absent) return;
     // An empty entry knows nothing.
     records.write_derived(pin, {ports::Presence::found, {}});
-    sweeper.visit(core::root_of_derived(key));
+    sweeper.visit(core::base_of_derived(key));
   });
 }
 
 core::BySpace Replica::keys() const {
   auto keys = records.live_records();
-  std::ranges::transform(keys, records.directory().keys(), keys.begin(), std::plus{});
+  std::ranges::transform(keys, records.metadata_filter().keys(), keys.begin(), std::plus{});
   return keys;
 }
 
@@ -471,12 +471,13 @@ core::Context Replica::context_of(const RecordTable::Pin& pin,
   return context;
 }
 
-// The key got its TTL on a node that was behind, so the root is as old as what that node held
-// then. Now a current member has shown that there is no delete which that root had not seen.
-void Replica::keep_ttl(const core::Bytes& key, core::RecordHead root) {
-  root.stamp = types::stamp_without_floor(stability.horizon());
-  root.amended = *issue_above(root.amended.hlc);
-  store_own(records.pin_of(key), {root}, false);
+// The key got its TTL on a node that was behind, so the base record is as old as what that node
+// held then. Now a current member has shown that there is no delete which that base record had not
+// seen.
+void Replica::keep_ttl(const core::Bytes& key, core::RecordHead base) {
+  base.stamp = types::stamp_without_floor(stability.horizon());
+  base.amended = *issue_above(base.amended.hlc);
+  store_own(records.pin_of(key), {base}, false);
 }
 
 void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head,
@@ -487,7 +488,7 @@ void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head
   if (stored.presence != ports::Presence::found || stored.record.head != head) return;
   // Without its value the record cannot go to the rescue list; a later session asks again.
   if (stored.bytes_left_out > 0) return;
-  // A share holds the increments up to its amendment. Some roots have nothing but their TTL.
+  // A share holds the increments up to its amendment. Some base records have nothing but their TTL.
   const bool is_ttl = core::is_reserved(head.stamp.origin) && head.expiry_ms != 0;
   const auto& written = core::is_share(key) || is_ttl ? head.made() : head.stamp;
   const auto covers = [this](const core::Stamp& stamp) {
@@ -550,7 +551,7 @@ void Replica::look_again(const core::Bytes& key) {
 
 void Replica::note_corrupt(const core::Bytes& key, const core::RecordHead& head) {
   if (core::is_derived(key)) {
-    if (records.on_corrupt(key, {})) doubt(core::root_of_derived(key));
+    if (records.on_corrupt(key, {})) doubt(core::base_of_derived(key));
     return;
   }
   if (!records.on_corrupt(key, head)) return;

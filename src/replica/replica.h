@@ -186,7 +186,7 @@ class Replica {
   // The same for a run that has needed so much for its elements: more such runs will follow.
   void on_large_call(std::size_t bytes);
   // As RecordTable::expect, for a call on the element `name`. Type::string: on a counter.
-  void expect(core::BytesView root, types::Type type, core::BytesView name);
+  void expect(core::BytesView base, types::Type type, core::BytesView name);
   // For Transaction. None: `floor` is too far ahead.
   std::optional<core::Stamp> issue_above(core::Hlc floor);
   // For Transaction: stores a record whose newest stamp this node has just issued. `is_write`: it
@@ -196,7 +196,7 @@ class Replica {
   std::uint64_t series();
   // Has the elements of this key counted again, because they have changed without its entry.
   // `may_lack_entry`: the key has elements, and gets an entry if it has none.
-  void doubt(core::BytesView root, bool may_lack_entry = false);
+  void doubt(core::BytesView base, bool may_lack_entry = false);
   // For each database, its strings and its keys with elements. Expired ones count until they are
   // purged.
   core::BySpace keys() const;
@@ -299,7 +299,7 @@ class Replica {
   // `beside`: further writes that the record replaces.
   core::Context context_of(const RecordTable::Pin& pin, std::span<const core::Record* const> seen,
                            const core::Context& beside);
-  void keep_ttl(const core::Bytes& key, core::RecordHead root);
+  void keep_ttl(const core::Bytes& key, core::RecordHead base);
   // All members have held the writes of `origin` up to here for a while, so the contexts of our own
   // writes leave them out.
   core::Hlc context_bound(core::NodeId origin) const;

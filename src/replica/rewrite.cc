@@ -9,7 +9,7 @@ namespace {
 void erase_by_key(Collection& collection, const core::ElementKey& key, core::Bytes begin) {
   const auto type = types::type_of(key.kind);
   const auto is_meant = [&](core::BytesView name) {
-    return types::element_key(key.root, key.kind, name) == key.element;
+    return types::element_key(key.base, key.kind, name) == key.element;
   };
   auto name = begin;
   if (!is_meant(name)) {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "core/limits.h"
-#include "replica/directory_check.h"
+#include "replica/metadata_check.h"
 #include "replica/replica.h"
 
 namespace starling::replica {
@@ -35,10 +35,10 @@ void Scrub::cancel() {
 
 void Scrub::end_turn() {
   if (!replica_.is_loaded() || replica_.lifecycle() == Lifecycle::stopping) return;
-  const bool is_of_directory = order_ && core::is_derived(order_->range.begin);
-  if (is_of_directory && !order_->directory_check) begin_directory_check();
+  const bool is_of_metadata = order_ && core::is_derived(order_->range.begin);
+  if (is_of_metadata && !order_->metadata_check) begin_metadata_check();
   if (!job_) {
-    if (order_ && !is_of_directory) {
+    if (order_ && !is_of_metadata) {
       begin(order_->range.begin, true);
     } else if (take_due()) {
       begin(next_, false);
@@ -58,9 +58,9 @@ void Scrub::begin(core::BytesView key, bool is_ordered) {
              .metrics = {.leaves = 1}};
 }
 
-void Scrub::begin_directory_check() {
-  order_->directory_check =
-      check_directory(replica_, order_->range, order_->repairs, [this](CheckedCounts checked) {
+void Scrub::begin_metadata_check() {
+  order_->metadata_check =
+      check_metadata(replica_, order_->range, order_->repairs, [this](CheckedCounts checked) {
         auto order = *std::exchange(order_, std::nullopt);
         order.done({.counts = checked.keys, .counts_wrong = checked.wrong, .rest = checked.rest});
       });
@@ -126,7 +126,7 @@ void Scrub::mend(const Job& job) {
 }
 
 void Scrub::report(const Job& job) {
-  auto& [range, repairs, done, metrics, directory_check] = *order_;
+  auto& [range, repairs, done, metrics, metadata_check] = *order_;
   metrics.leaves += job.metrics.leaves;
   metrics.leaves_wrong += job.metrics.leaves_wrong;
   metrics.records += job.metrics.records;

@@ -36,8 +36,8 @@ class Scrub {
 
   using OnVerified = std::move_only_function<void(Verified)>;
   // Checks a bounded part of `range` at once, for an operator. `repairs`: wrong leaves are counted
-  // again. False, and nothing happens, if such a check is running. A range of the directory is
-  // checked as directory_check.h says.
+  // again. False, and nothing happens, if such a check is running. A range of the key metadata is
+  // checked as metadata_check.h says.
   bool verify(core::Range range, bool repairs, OnVerified done);
   // Ends the operator's check; its `done` does not run.
   void cancel();
@@ -63,14 +63,14 @@ class Scrub {
     bool repairs;
     OnVerified done;
     Verified metrics;
-    std::shared_ptr<void> directory_check{};
+    std::shared_ptr<void> metadata_check{};
   };
 
   void begin(core::BytesView key, bool is_ordered);
   // Whether the next leaf is due. If so, that one counts as begun.
   bool take_due();
   void read_on();
-  void begin_directory_check();
+  void begin_metadata_check();
   void on_listed(const ports::Listing& listing);
   bool is_wrong(const Job& job) const;
   void mend(const Job& job);

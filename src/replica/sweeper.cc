@@ -11,31 +11,31 @@ namespace starling::replica {
 namespace {
 
 constexpr core::Duration sweep_pause = std::chrono::milliseconds{10};  // While the disk is behind.
-constexpr std::uint64_t rows_per_step_least = 4;                       // Root and entry cost, too.
+constexpr std::uint64_t rows_per_step_least = 4;  // Base record and entry cost, too.
 constexpr std::size_t jobs_on_disk_max = 64;
 constexpr std::size_t searched_entries_max = 1024;
 
 }
 
-Sweeper::Jobs::iterator Sweeper::add(core::BytesView root) {
-  auto at = jobs_.find(root);
+Sweeper::Jobs::iterator Sweeper::add(core::BytesView base) {
+  auto at = jobs_.find(base);
   if (at != jobs_.end()) return at;
-  at = jobs_.emplace(root, Job{replica_.present().instant}).first;
+  at = jobs_.emplace(base, Job{replica_.present().instant}).first;
   queue_.push_back(at);
   return at;
 }
 
-void Sweeper::visit(core::BytesView root, bool has_passed) {
-  if (jobs_.size() >= limits::sweeps_max && !jobs_.contains(root)) {
+void Sweeper::visit(core::BytesView base, bool has_passed) {
+  if (jobs_.size() >= limits::sweeps_max && !jobs_.contains(base)) {
     must_search_ = true;
     return;
   }
-  auto& job = add(root)->second;
+  auto& job = add(base)->second;
   if (has_passed) set_overdue(job, true);
 }
 
-void Sweeper::when_counted(core::BytesView root, Continuation done) {
-  const auto at = add(root);
+void Sweeper::when_counted(core::BytesView base, Continuation done) {
+  const auto at = add(base);
   auto& job = at->second;
   job.waiting.push_back(std::move(done));
   if (job.waiting.size() > 1) return;
@@ -84,11 +84,11 @@ void Sweeper::on_time() {
 }
 
 std::uint64_t Sweeper::step(Jobs::iterator at) {
-  auto& [root, job] = *at;
+  auto& [base, job] = *at;
   auto& transaction = replica_.transaction;
   transaction.begin(Transaction::Role::upkeep);
   auto progress = job.progress;
-  auto& collection = transaction.collection(root);
+  auto& collection = transaction.collection(base);
   // Amending shares is a write of this node.
   const bool is_refused = collection.entry().is_clearing() &&
                           (replica_.refusal({.needs_room = false}) || replica_.index.is_full() ||
@@ -128,7 +128,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
 
 void Sweeper::search() {
   if (!search_) {
-    search_ = core::directory_of(core::all_databases());
+    search_ = core::metadata_of(core::all_databases());
     must_search_ = false;
   }
   is_listing_ = true;
@@ -140,9 +140,9 @@ void Sweeper::search() {
                     is_listing_ = false;
                     const auto horizon = replica_.stability.horizon();
                     for (const auto& [key, record, bytes] : listing.records) {
-                      const auto entry = types::DirectoryEntry::decode(record.value);
+                      const auto entry = types::KeyMetadata::decode(record.value);
                       // It counts as overdue until its first step has looked.
-                      if (entry.may_need_sweep(horizon)) visit(core::root_of_derived(key), true);
+                      if (entry.may_need_sweep(horizon)) visit(core::base_of_derived(key), true);
                     }
                     search_->begin = listing.covered.end;
                     if (search_->is_empty()) search_.reset();

@@ -1,6 +1,6 @@
 #pragma once
 // Works on keys with elements in the background (Collection::sweep), a bounded part in each turn.
-// The directory says what each key needs, so the work goes on after a crash. Keys take turns.
+// The key metadata says what each key needs, so the work goes on after a crash. Keys take turns.
 
 #include <cstdint>
 #include <deque>
@@ -25,10 +25,11 @@ class Sweeper {
   // `replica` outlives this. `has_work`: the previous process has left some.
   Sweeper(Replica& replica, bool has_work) : replica_{replica}, must_search_{has_work} {}
 
-  // The key with this root may need a sweep. `has_passed`: the horizon has passed its expired root.
-  void visit(core::BytesView root, bool has_passed = false);
-  // Runs `done` when the key blocks no calls any more (DirectoryEntry::blocks_calls).
-  void when_counted(core::BytesView root, Continuation done);
+  // The key with this base record may need a sweep. `has_passed`: the horizon has passed its
+  // expired base record.
+  void visit(core::BytesView base, bool has_passed = false);
+  // Runs `done` when the key blocks no calls any more (KeyMetadata::blocks_calls).
+  void when_counted(core::BytesView base, Continuation done);
 
   void on_time();
   std::optional<core::Instant> next_deadline() const;
@@ -51,7 +52,7 @@ class Sweeper {
   };
   using Jobs = std::map<core::Bytes, Job, std::less<>>;
 
-  Jobs::iterator add(core::BytesView root);
+  Jobs::iterator add(core::BytesView base);
   void set_overdue(Job& job, bool is_overdue);
   bool must_wait() const;
   bool may_search() const;
@@ -65,7 +66,7 @@ class Sweeper {
   core::Instant paused_until_{};
   std::size_t overdue_ = 0;
   std::size_t awaited_ = 0;  // Jobs with calls that wait.
-  // Not all keys that need a sweep are in `jobs_`. A search of the directory finds them.
+  // Not all keys that need a sweep are in `jobs_`. A search of the key metadata finds them.
   bool must_search_;
   std::optional<core::Range> search_;  // What is left of it.
   bool is_listing_ = false;

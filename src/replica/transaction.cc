@@ -81,15 +81,15 @@ void Transaction::refuse(Refusal why) {
   if (!std::exchange(has_lacks_, true)) lacks_.refusal = why;
 }
 
-void Transaction::wait_for_count(core::BytesView root) {
+void Transaction::wait_for_count(core::BytesView base) {
   if (role_ == Role::upkeep) return;
   has_lacks_ = true;
-  lacks_.count = root;
+  lacks_.count = base;
 }
 
-void Transaction::answer_after_sweep(core::BytesView root) {
-  if (role_ == Role::newcomer) lack(root);  // Only a call that has waited can be answered later.
-  being_cleared_.emplace_back(root);
+void Transaction::answer_after_sweep(core::BytesView base) {
+  if (role_ == Role::newcomer) lack(base);  // Only a call that has waited can be answered later.
+  being_cleared_.emplace_back(base);
 }
 
 Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known) {
@@ -161,10 +161,10 @@ std::vector<std::pair<core::Bytes, const ports::ReadResult*>> Transaction::sibli
   return siblings;
 }
 
-Collection& Transaction::collection(core::BytesView root) {
-  if (const auto at = collections_.find(root); at != collections_.end()) return *at->second;
+Collection& Transaction::collection(core::BytesView base) {
+  if (const auto at = collections_.find(base); at != collections_.end()) return *at->second;
   if (collections_.size() >= core::limits::call_records_max) refuse(Refusal::too_many_elements);
-  auto opened = std::make_unique<Collection>(replica_, *this, root);
+  auto opened = std::make_unique<Collection>(replica_, *this, base);
   const core::BytesView key = opened->key_;
   return *collections_.emplace(key, std::move(opened)).first->second;
 }
@@ -337,7 +337,7 @@ const core::Record* Transaction::change(Slot& slot, How how, core::Record&& afte
   if (core::is_element(key) || how == How::derived) {
     ++rows_used_;
   } else if (was_there != is_there(slot.after)) {
-    roots_added_[core::space_of(key)] += was_there ? ~std::uint64_t{0} : 1;
+    bases_added_[core::space_of(key)] += was_there ? ~std::uint64_t{0} : 1;
   }
   return &slot.after.record;
 }
@@ -411,9 +411,9 @@ void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> va
 }
 
 std::uint64_t Transaction::keys_added(core::Space database) const {
-  auto added = roots_added_[database];
-  for (const auto& [root, collection] : collections_) {
-    if (core::space_of(root) != database) continue;
+  auto added = bases_added_[database];
+  for (const auto& [base, collection] : collections_) {
+    if (core::space_of(base) != database) continue;
     added += static_cast<std::uint64_t>(collection->keys_added());
   }
   return added;
@@ -422,7 +422,7 @@ std::uint64_t Transaction::keys_added(core::Space database) const {
 // ---- ending -------------------------------------------------------------------------------------
 
 void Transaction::flush_collections() {
-  for (const auto& [root, collection] : collections_) collection->flush();
+  for (const auto& [base, collection] : collections_) collection->flush();
 }
 
 core::Hlc Transaction::apply() {
@@ -444,9 +444,9 @@ core::Hlc Transaction::apply() {
     ++replica_.counters.conflicts;
     records_.journal(std::move(conflict));
   }
-  for (const auto& [root, collection] : collections_) {
+  for (const auto& [base, collection] : collections_) {
     if (collection->is_changed_ && !collection->is_dropped_ && collection->entry_.needs_sweep()) {
-      replica_.sweeper.visit(root);
+      replica_.sweeper.visit(base);
     }
   }
   close();
@@ -490,7 +490,7 @@ void Transaction::clear() {
   }
   if (element_memory_ > limits::large_call_bytes) replica_.on_large_call(element_memory_);
   element_slots_ = element_memory_ = bytes_ = 0;
-  roots_added_ = {};
+  bases_added_ = {};
 }
 
 }

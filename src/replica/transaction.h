@@ -34,7 +34,7 @@ constexpr std::size_t memory_for(core::BytesView key) { return 600 + 6 * key.siz
 struct Lacks {
   std::set<core::Bytes, std::less<>> keys;  // To be read.
   std::vector<RangeWanted> ranges;          // To be listed.
-  std::optional<core::Bytes> count;         // The root of a key that must be counted first.
+  std::optional<core::Bytes> count;         // The base record of a key that must be counted first.
   std::optional<Refusal> refusal;           // No later run would count either.
 };
 
@@ -93,9 +93,9 @@ class Transaction {
                      Visit visit);
   std::uint64_t count(const core::Range& range);
   // Valid until the run ends.
-  Collection& collection(core::BytesView root);
-  bool has_collection(core::BytesView root) const {
-    return !collections_.empty() && collections_.contains(root);
+  Collection& collection(core::BytesView base);
+  bool has_collection(core::BytesView base) const {
+    return !collections_.empty() && collections_.contains(base);
   }
   // The run does not count, and the next one has this key among those that it has waited for.
   void lack(core::BytesView key);
@@ -151,8 +151,8 @@ class Transaction {
   const core::Record* change(Slot& slot, How how, core::Record&& after,
                              ports::Presence presence = ports::Presence::found);
   RangeCache::Run* run_at(const Span& rest, core::Direction direction, bool needs_rows);
-  void wait_for_count(core::BytesView root);
-  void answer_after_sweep(core::BytesView root);
+  void wait_for_count(core::BytesView base);
+  void answer_after_sweep(core::BytesView base);
   void refuse(Refusal why);
   void flush_collections();
   core::Hlc apply();
@@ -179,7 +179,7 @@ class Transaction {
   std::size_t listed_ = 0;           // See limits::listed_at_once_max.
   std::uint64_t rows_to_clear_ = 0;  // What is left of limits::cleared_at_once_max.
   std::vector<core::Bytes> being_cleared_;
-  core::BySpace roots_added_{};
+  core::BySpace bases_added_{};
   std::vector<ports::Conflict> conflicts_;
   std::map<core::BytesView, std::unique_ptr<Collection>> collections_;  // By their own keys.
 };

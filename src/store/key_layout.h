@@ -3,7 +3,7 @@
 //
 //   'u' … or above                           a record, under its encoded key (core/key.h)
 //   's' 'p' <HLC, 8 bytes, big-endian> <key> the purge index: the head of the record
-//   's' 'd' …, 's' 'z' …                     derived entries: directory and orders (core/key.h)
+//   's' 'd' …, 's' 'z' …                     derived entries: key metadata and orders (core/key.h)
 //
 // The purge index holds one entry for each tombstone and each expiring record, ordered by the
 // horizon from which they may be purged. Purging reads only entries that it may drop, and no

@@ -276,7 +276,7 @@ class Copy {
     if (!core::is_in_a_space(key)) return {};  // Purge index and derived entries are made anew.
     if (core::is_element(key) && core::is_encoded_key(key)) {
       // An empty entry has the key counted again.
-      auto entry = core::directory_key(core::key_for_users(key));
+      auto entry = core::metadata_key(core::key_for_users(key));
       if (batch_.derived.empty() || batch_.derived.back().key != entry) {
         batch_.derived.push_back({std::move(entry), core::Bytes{}});
       }
@@ -379,7 +379,7 @@ core::Result<Salvage> salvage(const RocksOptions& options, const Progress& progr
   auto damaged_store = DamagedStore::open(options);
   if (!damaged_store) return std::unexpected(damaged_store.error());
   auto beside = options;
-  beside.path = mended_directory(options.path);
+  beside.path = mended_metadata(options.path);
   const auto copy = [&]() -> core::Result<Salvage> {
     auto fresh = RocksStore::open(beside);
     if (!fresh) return std::unexpected(fresh.error());

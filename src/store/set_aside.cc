@@ -63,7 +63,7 @@ class SetAside {
 
   // An empty entry of the directory has the key counted again.
   core::Result<void> doubt_entry_of(core::BytesView key) {
-    auto place = core::directory_key(core::key_for_users(key));
+    auto place = core::metadata_key(core::key_for_users(key));
     const auto entry = store_.fetch(place, ports::Want::heads);
     if (!entry) return std::unexpected(entry.error());
     if (entry->presence != ports::Presence::absent) {

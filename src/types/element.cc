@@ -59,9 +59,9 @@ core::Bytes sub_key_of(core::BytesView name) {
   return sub_key;
 }
 
-core::Bytes element_key(core::BytesView root, Kind kind, core::BytesView name) {
-  if (name.size() <= short_name_bytes_max) return core::encode_element(root, kind, name);
-  return core::encode_element(root, kind, sub_key_of(name));
+core::Bytes element_key(core::BytesView base, Kind kind, core::BytesView name) {
+  if (name.size() <= short_name_bytes_max) return core::encode_element(base, kind, name);
+  return core::encode_element(base, kind, sub_key_of(name));
 }
 
 core::Range range_of_element(core::BytesView element) {
@@ -167,16 +167,16 @@ std::optional<core::Bytes> sum_of(std::optional<core::BytesView> text, Decimal g
 
 // ---- orders -------------------------------------------------------------------------------------
 
-core::Bytes begin_of_order(core::BytesView root, std::uint64_t generation, Kind kind) {
+core::Bytes begin_of_index(core::BytesView base, std::uint64_t generation, Kind kind) {
   core::Bytes begin;
-  begin.reserve(core::order_prefix.size() + root.size() + 9);
-  begin.append(core::order_prefix).append(root);
+  begin.reserve(core::index_prefix.size() + base.size() + 9);
+  begin.append(core::index_prefix).append(base);
   append_big_endian(begin, generation);
   begin.push_back(static_cast<char>(kind));
   return begin;
 }
 
-core::Bytes order_key(core::BytesView begin, std::uint64_t rank, core::BytesView sub_key) {
+core::Bytes index_key(core::BytesView begin, std::uint64_t rank, core::BytesView sub_key) {
   core::Bytes key;
   key.reserve(begin.size() + 8 + sub_key.size());
   key.append(begin);
@@ -185,7 +185,7 @@ core::Bytes order_key(core::BytesView begin, std::uint64_t rank, core::BytesView
   return key;
 }
 
-OrderEntry split_order(core::BytesView begin, const Row& row) {
+IndexEntry split_index_entry(core::BytesView begin, const Row& row) {
   const auto rest = row.key.substr(begin.size());
   return {std::byteswap(core::little_endian_at(rest.substr(0, 8).data())),
           row.value.empty() ? rest.substr(8) : row.value};

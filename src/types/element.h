@@ -31,7 +31,7 @@ core::Kind kind_of(Type type);
 
 // ---- single records -----------------------------------------------------------------------------
 core::Bytes sub_key_of(core::BytesView name);
-core::Bytes element_key(core::BytesView root, core::Kind kind, core::BytesView name);
+core::Bytes element_key(core::BytesView base, core::Kind kind, core::BytesView name);
 // The record of an element, and its shares.
 core::Range range_of_element(core::BytesView element);
 core::Bytes element_value(core::BytesView name, core::BytesView payload);
@@ -87,16 +87,16 @@ struct Reading {
 std::optional<core::Bytes> sum_of(std::optional<core::BytesView> text, Decimal gain);
 
 // ---- orders -------------------------------------------------------------------------------------
-// The key of an entry: core::order_prefix, root, generation, kind, rank, sub-key. The rank of a
-// field is its expiry. The value is empty, or a long name.
-core::Bytes begin_of_order(core::BytesView root, std::uint64_t generation, core::Kind kind);
-// `begin`: from begin_of_order().
-core::Bytes order_key(core::BytesView begin, std::uint64_t rank, core::BytesView sub_key = {});
-struct OrderEntry {
+// The key of an entry: core::index_prefix, base record, generation, kind, rank, sub-key. The rank
+// of a field is its expiry. The value is empty, or a long name.
+core::Bytes begin_of_index(core::BytesView base, std::uint64_t generation, core::Kind kind);
+// `begin`: from begin_of_index().
+core::Bytes index_key(core::BytesView begin, std::uint64_t rank, core::BytesView sub_key = {});
+struct IndexEntry {
   std::uint64_t rank;
   core::BytesView name;
 };
-OrderEntry split_order(core::BytesView begin, const Row& row);
+IndexEntry split_index_entry(core::BytesView begin, const Row& row);
 // Ranks are in the order of the scores, and none is the largest number.
 std::uint64_t rank_of_score(double score);
 double score_of_rank(std::uint64_t rank);

@@ -1,7 +1,7 @@
 #pragma once
-// What the root of a key means for its elements and shares.
+// What the base record of a key means for its elements and shares.
 //
-//   root                                 dead elements          dead shares
+//   base record                                 dead elements          dead shares
 //   SET or DEL at s                      stamped up to s        none: it has amended those it saw
 //   origin_without_floor                 none                   none
 //   origin_of_expiry, at s               stamped up to s        begun up to s
@@ -36,28 +36,30 @@ inline Floors higher(const Floors& a, const Floors& b) {
 
 // What reads as dead at this time. Another host may have prolonged the TTL, so these floors
 // can fall again.
-Floors floors_at(const core::RecordHead& root, std::uint64_t now_ms);
+Floors floors_at(const core::RecordHead& base, std::uint64_t now_ms);
 
 // What is dead for good: it is removed, and not taken if it arrives. A share goes only when the
-// horizon has passed the root. Until then a SET may replace the root, and must find the share.
-Floors final_floors(const core::RecordHead& root, core::Hlc horizon);
+// horizon has passed the base record. Until then a SET may replace the base record, and must find
+// the share.
+Floors final_floors(const core::RecordHead& base, core::Hlc horizon);
 
-// The stamp of the root that a change of the TTL amends. If it is not that of `root`, the new
-// root is a tombstone. `held`: the node holds everything up to there, and the horizon has passed
-// it.
-core::Stamp stamp_to_amend(const std::optional<core::RecordHead>& root, std::uint64_t now_ms,
+// The stamp of the base record that a change of the TTL amends. If it is not that of `base`, the
+// new base record is a tombstone. `held`: the node holds everything up to there, and the horizon
+// has passed it.
+core::Stamp stamp_to_amend(const std::optional<core::RecordHead>& base, std::uint64_t now_ms,
                            core::Hlc held);
 
-// The stamp of a root that ends no element.
+// The stamp of a base record that ends no element.
 constexpr core::Stamp stamp_without_floor(core::Hlc horizon) {
   return {{horizon.value + 1}, core::origin_without_floor};
 }
 
-// The root says that no delete above its writer's horizon is known. A node with an older horizon
-// must not take its rumour: it would give up a delete, and take late elements from below that.
-constexpr bool is_beyond(const core::RecordHead& root, core::Hlc horizon) {
-  return root.stamp.origin == core::origin_without_floor &&
-         root.stamp > stamp_without_floor(horizon);
+// The base record says that no delete above its writer's horizon is known. A node with an older
+// horizon must not take its rumour: it would give up a delete, and take late elements from below
+// that.
+constexpr bool is_beyond(const core::RecordHead& base, core::Hlc horizon) {
+  return base.stamp.origin == core::origin_without_floor &&
+         base.stamp > stamp_without_floor(horizon);
 }
 
 }

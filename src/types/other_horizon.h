@@ -2,10 +2,10 @@
 // Rumours whose writer had another horizon than their receiver. That happens at each of its steps.
 //
 // A SET or DEL has no floor for shares: it amends those that its node holds. But a node whose
-// horizon has passed an expired root has removed the shares that it ended, and amends none of them.
-// On a node that has not heard of this horizon yet, that SET would let them count again. So a SET
-// or DEL tells in its context that it has amended the shares of an expired root. Without that its
-// rumour waits for the next horizon, as does one for which is_beyond() holds.
+// horizon has passed an expired base record has removed the shares that it ended, and amends none
+// of them. On a node that has not heard of this horizon yet, that SET would let them count again.
+// So a SET or DEL tells in its context that it has amended the shares of an expired base record.
+// Without that its rumour waits for the next horizon, as does one for which is_beyond() holds.
 
 #include <algorithm>
 
@@ -15,18 +15,19 @@
 
 namespace starling::types {
 
-// The entry of a context that stands for the shares which this root ends sooner or later.
-inline core::Stamp stamp_of_ended_shares(const core::RecordHead& root) {
-  return {floors_at(root, ~std::uint64_t{0}).shares, core::origin_of_expiry};
+// The entry of a context that stands for the shares which this base record ends sooner or later.
+inline core::Stamp stamp_of_ended_shares(const core::RecordHead& base) {
+  return {floors_at(base, ~std::uint64_t{0}).shares, core::origin_of_expiry};
 }
 
-// The root has ended shares by `now_ms`, and this horizon has not had them removed.
-inline bool keeps_ended_shares(const core::RecordHead& root, std::uint64_t now_ms,
+// The base record has ended shares by `now_ms`, and this horizon has not had them removed.
+inline bool keeps_ended_shares(const core::RecordHead& base, std::uint64_t now_ms,
                                core::Hlc horizon) {
-  return floors_at(root, now_ms).shares > final_floors(root, horizon).shares;
+  return floors_at(base, now_ms).shares > final_floors(base, horizon).shares;
 }
 
-// `theirs` would replace the root `ours`. `complete`: no node's horizon is above this reading.
+// `theirs` would replace the base record `ours`. `complete`: no node's horizon is above this
+// reading.
 inline bool may_revive_shares(const core::Record& theirs, const core::RecordHead& ours,
                               core::Hlc horizon, core::Hlc complete) {
   const auto ended = stamp_of_ended_shares(ours);

@@ -34,8 +34,9 @@ void put_bytes(Json& json, const std::string& name, core::BytesView bytes);
 void put_key(Json& json, core::BytesView encoded, const MemberNames& names = {},
              core::BytesView value = {});
 // One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its TTL
-// was changed later. Its age is that at `now`. A root that only holds a TTL has `life_time_only`.
-// Of such a root and of a share, stamp and age are those of the last change.
+// was changed later. Its age is that at `now`. A base record that only holds a TTL has
+// `life_time_only`. Of such a base record and of a share, stamp and age are those of the last
+// change.
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
                  const MemberNames& names, core::Hlc now);
 

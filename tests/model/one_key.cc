@@ -14,14 +14,14 @@ namespace starling::model::one_key {
 namespace {
 
 constexpr std::uint64_t wait_ms = 100;
-constexpr std::size_t root_place = 0;
+constexpr std::size_t base_place = 0;
 
 constexpr std::size_t place_of(Item item) { return item * places_of_item; }
 constexpr bool is_share(std::size_t place) { return place % places_of_item != 0; }
 
 core::ElementKey key_at(std::size_t place) {
   const auto kind = place < places_of_item ? core::Kind::number : core::Kind::field;
-  return {.root = {}, .kind = kind, .escaped = {}, .element = {}, .is_share = is_share(place)};
+  return {.base = {}, .kind = kind, .escaped = {}, .element = {}, .is_share = is_share(place)};
 }
 
 struct Placed {
@@ -68,20 +68,20 @@ class State::Turn {
     entry_.has_elements = entry_.has_shares = true;
     entry_.dead = host_.dead;
     entry_.is_removing = host_.is_removing != 0;
-    entry_.root_expiry_ms = host_.root_expiry_ms;
-    entry_.root_made = host_.root_made;
-    follow_root();
+    entry_.base_expiry_ms = host_.base_expiry_ms;
+    entry_.base_made = host_.base_made;
+    follow_base();
   }
 
   Commands read(Item item) const {
     const auto now_ms = state_.now_ms();
-    const auto floors = entry_.floors_under(root(), now_ms);
+    const auto floors = entry_.floors_under(base(), now_ms);
     types::Reading reading;
     for (auto place = place_of(item); place < place_of(item) + places_of_item; ++place) {
       if (host_.records[place] == 0) continue;
       const auto& [head, value, is_bare, context] = pool[host_.records[place]].record;
-      if (place == root_place && head.is_live(now_ms)) reading.payload = value;
-      if (place == root_place || head.tombstone) continue;
+      if (place == base_place && head.is_live(now_ms)) reading.payload = value;
+      if (place == base_place || head.tombstone) continue;
       reading.add(key_at(place), {{}, value, head.stamp, head.expiry_ms}, floors, now_ms);
     }
     if (!reading.payload && !reading.gain) return 0;
@@ -107,7 +107,7 @@ class State::Turn {
                  at_ms,
                  0,
                  host_.seen,
-                 host_.roots_seen,
+                 host_.bases_seen,
                  read(item),
                  false,
                  std::countr_one(host_.held) == state_.rumours_sent_};
@@ -115,7 +115,7 @@ class State::Turn {
     if (writes_value && !is_set && !is_hash && !is_string) before_creating();
     write(step, item, std::int64_t{1} << index);
     host_.seen |= static_cast<Commands>(1u << index);
-    if (command_->has_root) host_.roots_seen |= static_cast<Commands>(1u << index);
+    if (command_->has_base) host_.bases_seen |= static_cast<Commands>(1u << index);
     ++state_.commands_run_;
     return true;
   }
@@ -133,12 +133,12 @@ class State::Turn {
         !stability::takes_rumour(host_.horizon, record.head.stamp.hlc, amends_ours, true)) {
       return false;
     }
-    if (place == root_place) {
-      if (holds(Rule::root_beyond_horizon) && types::is_beyond(record.head, host_.horizon)) {
+    if (place == base_place) {
+      if (holds(Rule::base_beyond_horizon) && types::is_beyond(record.head, host_.horizon)) {
         return false;
       }
-      if (holds(Rule::set_beyond_horizon) && root() &&
-          types::may_revive_shares(record, *root(), host_.horizon, state_.complete_)) {
+      if (holds(Rule::set_beyond_horizon) && base() &&
+          types::may_revive_shares(record, *base(), host_.horizon, state_.complete_)) {
         return false;
       }
     }
@@ -166,32 +166,33 @@ class State::Turn {
     }
     forget_dead_shares();
     entry_.is_removing = false;
-    follow_root();
+    follow_base();
   }
 
  private:
   bool holds(Rule rule) const { return rule != left_out_; }
 
-  std::optional<core::RecordHead> root() const {
-    const auto id = host_.records[root_place];
+  std::optional<core::RecordHead> base() const {
+    const auto id = host_.records[base_place];
     return id == 0 ? std::nullopt : std::optional{head_of(id)};
   }
 
-  void follow_root() {
-    entry_.follow(root(), state_.now_ms(), host_.horizon);
+  void follow_base() {
+    entry_.follow(base(), state_.now_ms(), host_.horizon);
     host_.dead = entry_.dead;
     host_.is_removing = entry_.is_removing;
-    host_.root_expiry_ms = entry_.root_expiry_ms;
-    host_.root_made = entry_.root_made;
+    host_.base_expiry_ms = entry_.base_expiry_ms;
+    host_.base_made = entry_.base_made;
   }
 
   bool is_dead(RecordId id) const {
     const auto& [place, record] = pool[id];
-    return place != root_place && !record.head.tombstone &&
+    return place != base_place && !record.head.tombstone &&
            entry_.dead.ends(is_share(place), record.head.stamp);
   }
 
-  // Another root may let them count again. Then the trees differ until the host has them back.
+  // Another base record may let them count again. Then the trees differ until the host has them
+  // back.
   void forget_dead_shares() {
     for (std::size_t i = 0; i < state_.rumours_sent_; ++i) {
       const auto id = state_.rumours_[i];
@@ -211,8 +212,8 @@ class State::Turn {
       const auto at = core::Hlc::from_ms(command.at_ms);
       const auto bit = static_cast<Commands>(1u << i);
       if (at == record.head.stamp.hlc) host_.seen |= bit;
-      if (at == record.head.made().hlc && place == root_place) {
-        host_.roots_seen |= bit | command.roots_seen;
+      if (at == record.head.made().hlc && place == base_place) {
+        host_.bases_seen |= bit | command.bases_seen;
       }
     }
   }
@@ -233,7 +234,7 @@ class State::Turn {
   void store(RecordId id) {
     const auto& [place, record] = pool[id];
     host_.records[place] = id;
-    if (place == root_place) return follow_root();
+    if (place == base_place) return follow_base();
     if (record.head.tombstone) {
       host_.removed_at = std::max(host_.removed_at, record.head.made().hlc);
     }
@@ -242,7 +243,7 @@ class State::Turn {
   void send(std::size_t place, core::Record record) {
     const auto id = pool.id_of(place, std::move(record));
     store(id);
-    if (place == root_place) command_->has_root = true;
+    if (place == base_place) command_->has_base = true;
     STARLING_ASSERT(state_.rumours_sent_ < rumours_max);
     host_.held |= std::uint64_t{1} << state_.rumours_sent_;
     state_.rumours_[state_.rumours_sent_++] = id;
@@ -257,9 +258,9 @@ class State::Turn {
     }
     core::Record record{{.stamp = stamp_, .tombstone = step.act == Act::erase}};
     if (step.act == Act::set) record.value = std::to_string(amount);
-    if (item == number && root() &&
-        types::keeps_ended_shares(*root(), state_.now_ms(), host_.horizon)) {
-      record.context = {types::stamp_of_ended_shares(*root())};
+    if (item == number && base() &&
+        types::keeps_ended_shares(*base(), state_.now_ms(), host_.horizon)) {
+      record.context = {types::stamp_of_ended_shares(*base())};
     }
     const auto end = item == number ? places : place_of(item) + places_of_item;
     take_shares(place_of(item), end);
@@ -291,7 +292,7 @@ class State::Turn {
     if (const auto id = host_.records[place]; id != 0) {
       const auto old = *types::Share::decode(pool[id].record.value);
       if (old.has_gain() &&
-          !entry_.floors_under(root(), state_.now_ms()).ends(true, head_of(id).stamp)) {
+          !entry_.floors_under(base(), state_.now_ms()).ends(true, head_of(id).stamp)) {
         share = old;
         since = head_of(id).stamp;
       }
@@ -302,22 +303,22 @@ class State::Turn {
   }
 
   void amend(std::uint64_t expiry_ms) {
-    const auto old = root();
+    const auto old = base();
     auto stamp = types::stamp_to_amend(old, state_.now_ms(), host_.horizon);
     if (stamp.origin == core::origin_of_expiry && stamp != old->stamp) {
       if (holds(Rule::expire_takes_shares)) take_shares(0, places, stamp.hlc);
       if (!holds(Rule::floor_after_expiry) && old->tombstone) stamp = old->stamp;
     }
     core::Record record{{.stamp = stamp, .tombstone = true}};
-    if (old && old->stamp == stamp) record = pool[host_.records[root_place]].record;
+    if (old && old->stamp == stamp) record = pool[host_.records[base_place]].record;
     record.head.expiry_ms = expiry_ms;
     record.head.amended = stamp_;
-    send(root_place, std::move(record));
+    send(base_place, std::move(record));
   }
 
   void before_creating() {
     if (state_.expiry_ms(index_) == 0 || !holds(Rule::creation_ends_ttl)) return;
-    const auto amended = root()->made().hlc;
+    const auto amended = base()->made().hlc;
     if (host_.removed_at > amended || host_.horizon >= amended) amend(0);
   }
 
@@ -325,7 +326,7 @@ class State::Turn {
   Host& host_;
   const std::size_t index_;
   const Rule left_out_;
-  types::DirectoryEntry entry_;
+  types::KeyMetadata entry_;
   core::Stamp stamp_;  // Of the command that runs.
   Command* command_ = nullptr;
 };
@@ -334,7 +335,7 @@ class State::Turn {
 std::uint64_t State::now_ms() const { return waits_ * wait_ms + 2u * commands_run_ + 1; }
 
 std::uint64_t State::expiry_ms(std::size_t host) const {
-  const auto id = hosts_[host].records[root_place];
+  const auto id = hosts_[host].records[base_place];
   return id == 0 || head_of(id).is_expired(now_ms()) ? 0 : head_of(id).expiry_ms;
 }
 
@@ -375,7 +376,7 @@ bool State::apply(const Step& step, Rule left_out) {
       Turn{*this, step.host, left_out}.sweep();
       return true;
     case Act::purge:
-      // The store purges without a look at the directory.
+      // The store purges without a look at the key metadata.
       std::ranges::replace_if(
           host.records, [&](RecordId id) { return id != 0 && is_passed(id, host.horizon); }, 0);
       return true;
@@ -405,7 +406,7 @@ bool State::repair(const Step& step, Rule left_out) {
   }
   one.held = other.held = one.held | other.held;
   one.seen = other.seen = one.seen | other.seen;
-  one.roots_seen = other.roots_seen = one.roots_seen | other.roots_seen;
+  one.bases_seen = other.bases_seen = one.bases_seen | other.bases_seen;
   return true;
 }
 
@@ -429,7 +430,7 @@ void State::finish(Rule left_out) {
   for_all(Act::sweep);
   for_all(Act::repair);
   if (are_equal()) return;
-  // A share may be dead only on the hosts that still have the root.
+  // A share may be dead only on the hosts that still have the base record.
   for_all(Act::purge);
   for_all(Act::sweep);
   for_all(Act::repair);

@@ -1,6 +1,6 @@
 #pragma once
 // Three hosts and one key with elements and shares. The real code of src/types decides what is
-// dead, what a key reads as, which root EXPIRE writes, and how shares join. The model adds
+// dead, what a key reads as, which base record EXPIRE writes, and how shares join. The model adds
 // commands, rumours that arrive late or twice, sessions, and a horizon that each host hears of at
 // its own time.
 //
@@ -12,7 +12,7 @@
 
 #include "core/record.h"
 #include "stability/settling.h"
-#include "types/directory_entry.h"
+#include "types/key_metadata.h"
 
 namespace starling::model::one_key {
 
@@ -23,14 +23,15 @@ inline constexpr std::size_t rumours_max = 64;
 // What can be read: the key as a string, and two fields. The model lets both types live side by
 // side.
 enum Item : std::uint8_t { number, field_f, field_g, items };
-// Each item has a record of its own, and one share for each host. That of `number` is the root.
+// Each item has a record of its own, and one share for each host. That of `number` is the base
+// record.
 inline constexpr std::size_t places_of_item = 1 + hosts;
 inline constexpr std::size_t places = items * places_of_item;
 
 enum class Rule : std::uint8_t {
   none,
   settled_horizon,
-  root_beyond_horizon,
+  base_beyond_horizon,
   floor_after_expiry,
   expire_takes_shares,
   set_beyond_horizon,
@@ -72,9 +73,10 @@ struct Command {
   std::uint16_t at_ms;
   std::uint16_t expiry_ms;  // Of EXPIRE.
   Commands seen;            // Its host had got their values, removals or increments.
-  Commands roots_seen;  // Its host had got their roots, or roots of commands that had seen these.
+  Commands bases_seen;  // Its host had got their base records, or base records of commands that had
+                        // seen these.
   Commands read;        // These counted for its item.
-  bool has_root;        // It has written the root.
+  bool has_base;        // It has written the base record.
   bool held_all;        // Its host held all records that had been written.
 };
 
@@ -106,12 +108,12 @@ class State {
     core::Hlc horizon;
     std::uint64_t held;  // Rumours: it holds these records, or what has replaced them.
     Commands seen;
-    Commands roots_seen;
-    // The parts of its directory entry that decide about floors.
+    Commands bases_seen;
+    // The parts of its metadata entry that decide about floors.
     std::uint32_t is_removing;
     types::Floors dead;
-    std::uint64_t root_expiry_ms;
-    core::Hlc root_made;
+    std::uint64_t base_expiry_ms;
+    core::Hlc base_made;
     core::Hlc removed_at;
   };
   class Turn;

@@ -57,8 +57,8 @@ class Laws {
  private:
   const Command& at(std::size_t index) const { return state_.command(index); }
   Act act(std::size_t index) const { return at(index).step.act; }
-  bool has_seen_root(std::size_t later, std::size_t earlier) const {
-    return contains(at(later).roots_seen, earlier);
+  bool has_seen_base(std::size_t later, std::size_t earlier) const {
+    return contains(at(later).bases_seen, earlier);
   }
   bool replaces(std::size_t r) const { return act(r) == Act::set || act(r) == Act::erase; }
   bool replaces_key(std::size_t r) const { return replaces(r) && item(r) == number; }
@@ -84,11 +84,11 @@ class Laws {
   // Another command has taken the place of the TTL, and no host has acted on its end.
   bool is_cancelled(std::size_t e) const {
     return any([&](std::size_t c) {
-      const bool is_in_time = at(c).has_root && at(c).at_ms < at(e).expiry_ms;
+      const bool is_in_time = at(c).has_base && at(c).at_ms < at(e).expiry_ms;
       const auto is_unaware = [&](std::size_t o) {
-        return at(o).at_ms > at(e).expiry_ms && has_seen_root(o, e) && !has_seen_root(o, c);
+        return at(o).at_ms > at(e).expiry_ms && has_seen_base(o, e) && !has_seen_base(o, c);
       };
-      return is_in_time && (has_seen_root(c, e) || beats_unseen(c, e)) && !any(is_unaware);
+      return is_in_time && (has_seen_base(c, e) || beats_unseen(c, e)) && !any(is_unaware);
     });
   }
 
@@ -97,16 +97,16 @@ class Laws {
   bool beats_unseen(std::size_t c, std::size_t e) const {
     const auto is_later = [&](std::size_t o) {
       const bool has_ended = at(c).at_ms < at(o).expiry_ms && at(o).expiry_ms < at(e).at_ms;
-      return has_seen_root(e, o) && (has_ended || (replaces_key(o) && o >= c));
+      return has_seen_base(e, o) && (has_ended || (replaces_key(o) && o >= c));
     };
     return replaces_key(c) && !any(is_later);
   }
 
-  // Its host had seen all earlier changes of the root, and all others came after its end.
+  // Its host had seen all earlier changes of the base record, and all others came after its end.
   bool is_unopposed(std::size_t e) const {
     return !any([&](std::size_t c) {
-      const bool is_after_end = has_seen_root(c, e) && at(c).at_ms > at(e).expiry_ms;
-      return c != e && at(c).has_root && !has_seen_root(e, c) && !is_after_end;
+      const bool is_after_end = has_seen_base(c, e) && at(c).at_ms > at(e).expiry_ms;
+      return c != e && at(c).has_base && !has_seen_base(e, c) && !is_after_end;
     });
   }
 

@@ -227,8 +227,9 @@ TEST_CASE("without any one of the rules for one key, a law of types is broken") 
                                            {repair, 1, 0, 2},
                                            {acknowledge}}});
   }
-  SUBCASE("a root without a floor replaces a delete, and a late rumour brings the field back") {
-    expect_needed(Rule::root_beyond_horizon,
+  SUBCASE(
+      "a base record without a floor replaces a delete, and a late rumour brings the field back") {
+    expect_needed(Rule::base_beyond_horizon,
                   {{{set, 0, field_f}, {erase, 0, number}},
                    {{hear, 1, 0}, {hear, 2, 0}},
                    all_talk,

@@ -34,7 +34,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       auto& floor = floors_[{key, host}];
       if (before) floor = std::max(floor, types::floors_at(*before, soon_ms).elements);
       floor = std::max(floor, types::floors_at(head, soon_ms).elements);
-      roots_[{key, host}] = head;
+      bases_[{key, host}] = head;
     }
     // One transaction may write a record and amend it.
     const bool is_new =
@@ -54,7 +54,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       if (newest != core::Stamp{}) add(newest);
       newest = head.stamp;
     }
-    // A root that has only a TTL is no write: the host has still seen the one before it.
+    // A base record that has only a TTL is no write: the host has still seen the one before it.
     if (!core::is_reserved(head.stamp.origin)) held_[{key, host}] = head.stamp;
     // A corrupt record may be replaced by an older one.
     if (is_ours || !before || before->stamp >= head.stamp || before->is_expired(soon_ms)) continue;
@@ -74,13 +74,13 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
   }
 }
 
-// Then the element has lost to the root of its key before. TypeBook checks that.
+// Then the element has lost to the base record of its key before. TypeBook checks that.
 bool ConflictBook::has_ended(std::size_t host, const core::Bytes& key, const core::RecordHead& head,
                              std::uint64_t now_ms) const {
   if (!core::is_element(key)) return false;
-  const auto root = roots_.find({core::Bytes{core::key_for_users(key)}, host});
-  return root != roots_.end() && (head.stamp <= floors_.at(root->first) ||
-                                  types::floors_at(root->second, now_ms).ends(false, head.stamp));
+  const auto base = bases_.find({core::Bytes{core::key_for_users(key)}, host});
+  return base != bases_.end() && (head.stamp <= floors_.at(base->first) ||
+                                  types::floors_at(base->second, now_ms).ends(false, head.stamp));
 }
 
 bool ConflictBook::has_seen(const Write& later, const core::Stamp& earlier) const {

@@ -34,7 +34,7 @@ class ConflictBook {
   std::map<Write, std::set<core::Stamp>> seen_;  // Of each write: all that its writer had seen.
   std::map<std::pair<core::Bytes, core::NodeId>, core::Stamp> newest_;  // By key and writer.
   std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> held_;  // By key and host: the last.
-  std::map<std::pair<core::Bytes, std::size_t>, core::RecordHead> roots_;  // Likewise.
+  std::map<std::pair<core::Bytes, std::size_t>, core::RecordHead> bases_;  // Likewise.
   std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> floors_;      // The highest so far.
   std::map<Write, core::Stamp> expected_;                                  // Loser to winner.
   std::map<std::size_t, core::Hlc> clocks_;                                // By host.

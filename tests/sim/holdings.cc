@@ -64,19 +64,19 @@ bool Holdings::is_back(const Node& node, const ports::RecordChange& change) {
   const auto& head = change.after.head;
   // A share counts again under a SET that had not seen it.
   if (!core::is_element(change.key) || core::is_share(change.key) || head.tombstone) return false;
-  const auto root = node.newest.find(core::Bytes{core::key_for_users(change.key)});
-  if (root == node.newest.end()) return false;
+  const auto base = node.newest.find(core::Bytes{core::key_for_users(change.key)});
+  if (base == node.newest.end()) return false;
   const auto held = std::min(node.horizon, node.completeness);
-  return higher(root->second.ended_for_good, types::final_floors(root->second.head, held))
+  return higher(base->second.ended_for_good, types::final_floors(base->second.head, held))
       .ends(false, head.stamp);
 }
 
 bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
                        const core::RecordHead& head) {
   if (!core::is_element(key) || head.tombstone) return false;
-  const auto root = versions.find(core::Bytes{core::key_for_users(key)});
-  if (root == versions.end()) return false;
-  return higher(root->second.ended, types::final_floors(root->second.head, horizon))
+  const auto base = versions.find(core::Bytes{core::key_for_users(key)});
+  if (base == versions.end()) return false;
+  return higher(base->second.ended, types::final_floors(base->second.head, horizon))
       .ends(core::is_share(key), head.stamp);
 }
 
@@ -87,8 +87,8 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
   const Rank rank{head};
   // The element that has replaced a tombstone may have been dead before the store got it.
   const core::RecordHead element{.stamp = head.stamp};
-  const auto ends_it = [&](const ports::RecordChange& root) {
-    return is_dead({{root.key, {{}, {}, root.after.head}}}, node.horizon, key, element);
+  const auto ends_it = [&](const ports::RecordChange& base) {
+    return is_dead({{base.key, {{}, {}, base.after.head}}}, node.horizon, key, element);
   };
   const bool is_swept =
       core::is_element(key) && (is_dead(node.newest, node.horizon, key, element) ||

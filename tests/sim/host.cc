@@ -490,8 +490,8 @@ ports::Listing Host::derived() {
     const core::Range range{core::Bytes{prefix}, core::Bytes{prefix} + '\xFF'};
     return store.snapshot()->list(range, {ports::Want::values, all, all}).value();
   };
-  auto listing = list(core::directory_prefix);
-  std::ranges::move(list(core::order_prefix).records, std::back_inserter(listing.records));
+  auto listing = list(core::metadata_prefix);
+  std::ranges::move(list(core::index_prefix).records, std::back_inserter(listing.records));
   return listing;
 }
 

@@ -73,7 +73,7 @@ void TypeBook::ran(std::size_t host, std::span<const std::optional<Writes>> read
     entry.read = read[i].value_or(0);
     entry.held = key.stored[host];
     entry.heard_of = entry.held | key.received[host];
-    if (key.roots.contains(host)) note_ttl(host, key, key.roots.at(host));
+    if (key.bases.contains(host)) note_ttl(host, key, key.bases.at(host));
     if (entry.has_run && entry.act == Act::expire) key.expiring_fields.insert(entry.place);
   }
 }
@@ -115,8 +115,8 @@ bool TypeBook::is_in(const Entry& entry, core::BytesView place, const core::Reco
 
 void TypeBook::on_start(std::size_t host, const Contents& contents) {
   for (auto& [name, key] : keys_) {
-    key.roots.erase(host);
-    if (contents.contains(name)) key.roots[host] = contents.at(name).head;
+    key.bases.erase(host);
+    if (contents.contains(name)) key.bases[host] = contents.at(name).head;
   }
 }
 
@@ -131,8 +131,8 @@ void TypeBook::on_received(std::size_t host, std::span<const ports::KeyedRecord>
   }
 }
 
-void TypeBook::note_ttl(std::size_t host, Key& key, const core::RecordHead& root) {
-  const auto floors = types::floors_at(root, clocks_[host].ms() + clock_slack_ms);
+void TypeBook::note_ttl(std::size_t host, Key& key, const core::RecordHead& base) {
+  const auto floors = types::floors_at(base, clocks_[host].ms() + clock_slack_ms);
   key.seen_expired = std::max(key.seen_expired, floors.shares);
 }
 
@@ -191,16 +191,16 @@ void TypeBook::on_record(std::size_t host, std::uint64_t batch, const ports::Rec
     key.stored[host] |= entry.amount;
     unsynced_[host].emplace_back(batch, &entry);
   }
-  if (!core::is_element(change.key)) on_root(host, key, head);
+  if (!core::is_element(change.key)) on_base(host, key, head);
 }
 
-void TypeBook::on_root(std::size_t host, Key& key, const core::RecordHead& root) {
-  if (key.roots.contains(host)) note_ttl(host, key, key.roots.at(host));
-  note_ttl(host, key, root);
-  key.roots[host] = root;
-  if (key.newest_root < root) key.newest_root_on = 0;
-  key.newest_root = std::max(key.newest_root, std::optional{root});
-  if (key.newest_root == root) key.newest_root_on |= host_bit(host);
+void TypeBook::on_base(std::size_t host, Key& key, const core::RecordHead& base) {
+  if (key.bases.contains(host)) note_ttl(host, key, key.bases.at(host));
+  note_ttl(host, key, base);
+  key.bases[host] = base;
+  if (key.newest_base < base) key.newest_base_on = 0;
+  key.newest_base = std::max(key.newest_base, std::optional{base});
+  if (key.newest_base == base) key.newest_base_on |= host_bit(host);
 }
 
 void TypeBook::on_conflict(const ports::Conflict& conflict) {
@@ -244,7 +244,7 @@ void TypeBook::on_down(std::size_t host, std::uint64_t batches_left) {
     entry.has_run = false;
     entry.stamp.reset();
   }
-  for (auto& [name, key] : keys_) key.newest_root_on &= ~host_bit(host);
+  for (auto& [name, key] : keys_) key.newest_base_on &= ~host_bit(host);
 }
 
 std::vector<core::Bytes> TypeBook::keys() const {
@@ -274,8 +274,8 @@ class TypeBook::Judge {
     };
     has_two_types_ = any(has_other_type);
     may_be_expired_ = key.seen_expired;
-    for (const auto& [host, root] : key.roots) {
-      may_be_expired_ = std::max(may_be_expired_, types::floors_at(root, now_ms).shares);
+    for (const auto& [host, base] : key.bases) {
+      may_be_expired_ = std::max(may_be_expired_, types::floors_at(base, now_ms).shares);
     }
   }
 
@@ -351,9 +351,9 @@ class TypeBook::Judge {
   }
 
   bool has_expired(const Entry& write) const {
-    const auto& root = key_.newest_root;
-    return root && (key_.newest_root_on & trusted_) != 0 && root->is_expired(now_ms_) &&
-           write.stamp && write.stamp->hlc.ms() < root->expiry_ms;
+    const auto& base = key_.newest_base;
+    return base && (key_.newest_base_on & trusted_) != 0 && base->is_expired(now_ms_) &&
+           write.stamp && write.stamp->hlc.ms() < base->expiry_ms;
   }
 
   const Hosts trusted_;

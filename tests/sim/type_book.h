@@ -117,18 +117,18 @@ class TypeBook {
     std::deque<Entry> entries;
     std::map<std::size_t, Writes> stored;  // By host.
     std::map<std::size_t, Writes> received;
-    std::map<std::size_t, core::RecordHead> roots;
-    std::optional<core::RecordHead> newest_root;
-    Hosts newest_root_on{};
+    std::map<std::size_t, core::RecordHead> bases;
+    std::optional<core::RecordHead> newest_base;
+    Hosts newest_base_on{};
     core::Hlc seen_expired;  // Some host has held a TTL that ends everything up to here.
     std::set<core::Bytes> expiring_fields;
   };
   class Judge;
 
   void on_record(std::size_t host, std::uint64_t batch, const ports::RecordChange& change);
-  void on_root(std::size_t host, Key& key, const core::RecordHead& root);
+  void on_base(std::size_t host, Key& key, const core::RecordHead& base);
   void on_conflict(const ports::Conflict& conflict);
-  void note_ttl(std::size_t host, Key& key, const core::RecordHead& root);
+  void note_ttl(std::size_t host, Key& key, const core::RecordHead& base);
   static std::string text_of(const Entry& write);
   static bool is_in(const Entry& entry, core::BytesView place, const core::Record& record);
 

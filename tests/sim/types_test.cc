@@ -3,10 +3,10 @@
 #include <doctest/doctest.h>
 
 #include "core/key.h"
-#include "sim/directory_check.h"
 #include "sim/holdings.h"
+#include "sim/metadata_check.h"
 #include "sim/type_book.h"
-#include "types/directory_entry.h"
+#include "types/key_metadata.h"
 
 namespace starling::sim::types_test {
 namespace {
@@ -15,9 +15,9 @@ using Act = Command::Act;
 using core::Kind;
 using types::Type;
 
-const auto root = core::encode_key("typed-key");
+const auto base = core::encode_key("typed-key");
 const Item field{Type::hash, "f"};
-const auto field_key = types::element_key(root, Kind::field, "f");
+const auto field_key = types::element_key(base, Kind::field, "f");
 
 core::Stamp stamp_of(std::uint64_t ms, std::size_t host = 0) {
   return {core::Hlc::from_ms(ms), {0x10000 + host}};
@@ -34,10 +34,10 @@ struct Story {
 
   ports::KeyedRecord run(std::size_t host, const Command& command, Writes read = 0) {
     ports::KeyedRecord made{
-        root, {{.stamp = stamp_of(++ms, host), .tombstone = command.act == Act::erase}}};
+        base, {{.stamp = stamp_of(++ms, host), .tombstone = command.act == Act::erase}}};
     const auto kind = types::kind_of(command.item.type);
     if (command.item != Item{} || command.act == Act::add) {
-      made.key = types::element_key(root, kind, command.item.name);
+      made.key = types::element_key(base, kind, command.item.name);
     }
     if (command.act == Act::add) {
       made.key = core::encode_share(made.key, made.record.head.stamp.origin, ms);
@@ -56,7 +56,7 @@ struct Story {
     book.on_batch(host, ms, batch, {});
     book.on_synced(host, ms);
   }
-  std::string judge(const KeyView& view) const { return first_of(book.check(root, view, 100'000)); }
+  std::string judge(const KeyView& view) const { return first_of(book.check(base, view, 100'000)); }
 };
 
 KeyView hash(Writes value) { return {Type::hash, {{"f", value}}}; }
@@ -66,12 +66,12 @@ KeyView counter(Writes value) { return {Type::string, {{"", value}}}; }
 
 TEST_CASE("a field must have its last value, and a delete of its key ends it") {
   Story story;
-  story.run(0, {root, Act::put, field, 1});
-  story.run(1, {root, Act::put, field, 2});
+  story.run(0, {base, Act::put, field, 1});
+  story.run(1, {base, Act::put, field, 2});
   CHECK(story.judge(hash(2)) == "");
   CHECK(story.judge(hash(1)) == "order of stamps");
   CHECK(story.judge({}) == "order of stamps");
-  story.run(0, {root, Act::erase});
+  story.run(0, {base, Act::erase});
   CHECK(story.judge({}) == "");
   CHECK(story.judge(hash(2)) == "order of stamps");
   story.book.distrust(0);
@@ -80,41 +80,41 @@ TEST_CASE("a field must have its last value, and a delete of its key ends it") {
 
 TEST_CASE("a removed member must not come back") {
   Story story;
-  story.run(0, {root, Act::put, {Type::set, "m"}, 1});
+  story.run(0, {base, Act::put, {Type::set, "m"}, 1});
   CHECK(story.judge({Type::set, {{"m", 0}}}) == "");
-  story.run(1, {root, Act::erase, {Type::set, "m"}});
+  story.run(1, {base, Act::erase, {Type::set, "m"}});
   CHECK(story.judge({Type::set, {{"m", 0}}}) == "order of stamps");
 }
 
 TEST_CASE("a TTL must end the older fields, and no others") {
   Story story;
-  story.run(0, {root, Act::put, field, 1});
+  story.run(0, {base, Act::put, field, 1});
   const auto without_floor = types::stamp_without_floor({});
-  story.store(0, {root, {{without_floor, 0, true, 5, stamp_of(2)}}});
+  story.store(0, {base, {{without_floor, 0, true, 5, stamp_of(2)}}});
   CHECK(story.judge({}) == "");
   CHECK(story.judge(hash(1)) == "order of stamps");
   story.ms = 5;
-  story.run(0, {root, Act::put, field, 2});
+  story.run(0, {base, Act::put, field, 2});
   CHECK(story.judge({}) == "order of stamps");
 }
 
 TEST_CASE("an increment counts until a GETSET has seen it, and is collected once") {
   Story story;
-  story.run(0, {root, Act::add, {}, 1});
-  story.run(1, {root, Act::add, {}, 2});
-  story.run(0, {root, Act::put, {}, 4}, 1);
+  story.run(0, {base, Act::add, {}, 1});
+  story.run(1, {base, Act::add, {}, 2});
+  story.run(0, {base, Act::put, {}, 4}, 1);
   CHECK(story.judge(counter(2 + 4)) == "");
   CHECK(story.judge(counter(4)) == "every increment counts once");
   CHECK(story.judge(counter(1 + 2 + 4)) == "every increment counts once");
-  story.run(0, {root, Act::put, {}, 8}, 1 + 4);
+  story.run(0, {base, Act::put, {}, 8}, 1 + 4);
   CHECK(story.judge(counter(2 + 8)) == "every increment counts once");
-  story.book.on_read(0, root, counter(16));
+  story.book.on_read(0, base, counter(16));
   CHECK(first_of(story.book.violations()) == "reads genuine");
 }
 
 TEST_CASE("an acknowledged command must have been stored") {
   TypeBook book;
-  book.begin(0, {{root, Act::put, field, 1}});
+  book.begin(0, {{base, Act::put, field, 1}});
   book.ran(0, std::array{std::optional<Writes>{0}});
   book.acknowledged(0, node::Ack::fast);
   CHECK(first_of(book.violations()) == "no write lost");
@@ -122,30 +122,31 @@ TEST_CASE("an acknowledged command must have been stored") {
 
 TEST_CASE("a field that loses to a delete or to another type must be in a journal") {
   Story story;
-  const auto loser = story.run(0, {root, Act::put, field, 1});
+  const auto loser = story.run(0, {base, Act::put, field, 1});
   KeyView view;
   bool is_seen = false;
   ports::KeyedRecord winner;
-  SUBCASE("a delete") { winner = story.run(1, {root, Act::erase}); }
+  SUBCASE("a delete") { winner = story.run(1, {base, Act::erase}); }
   SUBCASE("a delete that has seen it: the entry is false") {
     is_seen = true;
     story.store(1, loser);
-    winner = story.run(1, {root, Act::erase});
+    winner = story.run(1, {base, Act::erase});
   }
   SUBCASE("another type") {
-    winner = story.run(1, {root, Act::put, {Type::set, "m"}, 2});
+    winner = story.run(1, {base, Act::put, {Type::set, "m"}, 2});
     view = {Type::set, {{"m", 0}}};
   }
-  CHECK(first_of(story.book.check_journals(root, view, 100)) ==
+  CHECK(first_of(story.book.check_journals(base, view, 100)) ==
         (is_seen ? "" : "no loser in silence"));
   ports::Batch batch;
   batch.conflicts = {{loser.key, loser.record, winner.record}};
   story.book.on_batch(0, 9, batch, {});
-  CHECK(story.book.check_journals(root, view, 100).empty());
+  CHECK(story.book.check_journals(base, view, 100).empty());
   CHECK(story.book.false_ones() == (is_seen ? 1 : 0));
 }
 
-TEST_CASE("a node may remove an element only if its root ends it, and never takes it again") {
+TEST_CASE(
+    "a node may remove an element only if its base record ends it, and never takes it again") {
   const core::NodeId node{1};
   const core::Record element{{.stamp = stamp_of(5)}};
   ports::Batch write;
@@ -154,7 +155,7 @@ TEST_CASE("a node may remove an element only if its root ends it, and never take
   removal.removals = {{field_key, element.head}};
   const auto violation_after = [&](std::uint64_t deleted_at_ms, const ports::Batch& last) {
     ports::Batch erase;
-    erase.records = {{root, {}, {{.stamp = stamp_of(deleted_at_ms), .tombstone = true}}}};
+    erase.records = {{base, {}, {{.stamp = stamp_of(deleted_at_ms), .tombstone = true}}}};
     Holdings holdings;
     std::uint64_t number = 0;
     for (const auto& batch : {write, erase, removal, last})
@@ -166,28 +167,28 @@ TEST_CASE("a node may remove an element only if its root ends it, and never take
   CHECK(violation_after(6, write) == "nothing dead comes back");
 }
 
-TEST_CASE("the directory and the order of scores must be what the records say") {
-  const auto member = types::element_key(root, Kind::scored, "m");
+TEST_CASE("the key metadata and the order of scores must be what the records say") {
+  const auto member = types::element_key(base, Kind::scored, "m");
   const auto place = [](double score, std::uint64_t generation = 0) {
-    return types::order_key(types::begin_of_order(root, generation, Kind::scored),
+    return types::index_key(types::begin_of_index(base, generation, Kind::scored),
                             types::rank_of_score(score), "m");
   };
-  types::DirectoryEntry entry;
+  types::KeyMetadata entry;
   entry.of(Type::zset).count = 1;
   Stored stored{{{member, {{.stamp = stamp_of(5)}, types::encode_score(2)}}},
-                {{place(2), {}}, {core::directory_key(root), {{}, entry.encode()}}}};
-  REQUIRE(check_directory(0, stored).empty());
+                {{place(2), {}}, {core::metadata_key(base), {{}, entry.encode()}}}};
+  REQUIRE(check_metadata(0, stored).empty());
   REQUIRE(check_swept(0, stored).empty());
-  SUBCASE("no entry") { stored.derived.erase(core::directory_key(root)); }
+  SUBCASE("no entry") { stored.derived.erase(core::metadata_key(base)); }
   SUBCASE("a wrong count") {
-    stored.records[types::element_key(root, Kind::member, "m")].head.stamp = stamp_of(6);
+    stored.records[types::element_key(base, Kind::member, "m")].head.stamp = stamp_of(6);
   }
   SUBCASE("a wrong score") { stored.records[member].value = types::encode_score(3); }
   SUBCASE("an old order") { stored.derived[place(2, 7)]; }
   SUBCASE("a deleted member") {
-    stored.records[root].head = {.stamp = stamp_of(6), .tombstone = true};
+    stored.records[base].head = {.stamp = stamp_of(6), .tombstone = true};
   }
-  CHECK(check_directory(0, stored).size() + check_swept(0, stored).size() > 0);
+  CHECK(check_metadata(0, stored).size() + check_swept(0, stored).size() > 0);
 }
 
 }

@@ -184,7 +184,7 @@ void World::look_at_directories() {
   if (plan_.knobs.typed_think_time == core::Duration{}) return;
   if (timeline_.time() > began_ + plan_.trouble) return;
   const auto host = directories_seen_++ % hosts_.size();
-  if (const auto stored = stored_on(host)) add(check_directory(host, *stored));
+  if (const auto stored = stored_on(host)) add(check_metadata(host, *stored));
   timeline_.after(directories_seen_every, [this] { look_at_directories(); });
 }
 
@@ -216,7 +216,7 @@ void World::check_types() {
       if (!has_acts()) add(book.check_journals(key, view, snapshot.now_ms));
     }
     if (const auto stored = stored_on(host)) {
-      add(check_directory(host, *stored));
+      add(check_metadata(host, *stored));
       add(check_swept(host, *stored));
     }
     if (outcome_.violations.size() > violations_before) break;  // The others hold the same records.

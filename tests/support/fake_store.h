@@ -104,7 +104,7 @@ inline replica::Persisted FakeStore::tree(core::Hlc horizon) const {
   }
   for (const auto& [begin, bytes] : leaves) found.leaves.push_back({begin, bytes});
   for (const auto& [key, record] : records) {
-    if (key.starts_with(core::directory_prefix)) found.note_entry(key, record.value);
+    if (key.starts_with(core::metadata_prefix)) found.note_entry(key, record.value);
     const auto from = core::purgeable_from(record.head);
     if (!from) continue;
     auto& count = found.purgeable;

@@ -135,7 +135,7 @@ struct Status {
   core::BySpace expiring_records{};     // Of live_records, those with an expiry.
   core::BySpace keys{};                 // For each database, as DBSIZE counts them.
   core::BySpace max_ttl_seconds{};      // For each database; 0: it has none.
-  std::uint64_t directory_entries = 0;
+  std::uint64_t metadata_entries = 0;
   std::uint64_t pending_sweeps = 0;
   std::uint64_t cached_record_bytes = 0;
   std::uint64_t document_changes = 0;  // How often the documents of the fleet have changed.

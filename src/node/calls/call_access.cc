@@ -51,7 +51,7 @@ bool CallAccess::add_key(core::BytesView key) {
 
 // ---- reading ------------------------------------------------------------------------------------
 
-const core::Record* CallAccess::root_of(core::BytesView key, Want want) {
+const core::Record* CallAccess::base_of(core::BytesView key, Want want) {
   const auto* const stored = transaction_.read(key, want);
   if (stored == nullptr) return nullptr;
   // A read must not answer "absent": the next run is refused.
@@ -64,8 +64,8 @@ std::vector<const core::Record*> CallAccess::concurrent_writes(core::BytesView k
   for (const auto& [place, stored] : transaction_.siblings_of(key, want)) {
     writes.push_back(&stored->record);
   }
-  const auto* const root = writes.empty() ? nullptr : root_of(key, want);
-  if (root != nullptr) writes.push_back(root);
+  const auto* const base = writes.empty() ? nullptr : base_of(key, want);
+  if (base != nullptr) writes.push_back(base);
   return writes;
 }
 
@@ -79,8 +79,8 @@ const core::Record* CallAccess::string_of(core::BytesView key, Want want) {
     }
   }
   // Without a rule the newest write wins. If it was a delete, it may have been purged.
-  const auto* const root = root_of(key, want);
-  return root != nullptr && root->head.is_live(now_ms()) ? root : nullptr;
+  const auto* const base = base_of(key, want);
+  return base != nullptr && base->head.is_live(now_ms()) ? base : nullptr;
 }
 
 const core::Record* CallAccess::get(core::BytesView key) {
@@ -108,7 +108,7 @@ KeyState CallAccess::describe(core::BytesView key) {
 
 core::Stamp CallAccess::last_change(core::BytesView key) {
   auto writes = concurrent_writes(key, Want::heads);
-  if (writes.empty()) writes.push_back(root_of(key, Want::heads));
+  if (writes.empty()) writes.push_back(base_of(key, Want::heads));
   // The sum changes whenever a write comes, goes or expires.
   core::Stamp state;
   for (const auto* write : writes) {
@@ -130,12 +130,12 @@ core::Bytes CallAccess::take_value(core::BytesView key) {
 
 // ---- changing -----------------------------------------------------------------------------------
 
-void CallAccess::replace(core::BytesView key, core::Record&& root) {
+void CallAccess::replace(core::BytesView key, core::Record&& base) {
   STARLING_ASSERT(call_->is_write);
   if (is_plain(key)) {
-    transaction_.write(key, std::move(root));
+    transaction_.write(key, std::move(base));
   } else {
-    collection(key).replace(std::move(root));
+    collection(key).replace(std::move(base));
   }
 }
 
@@ -157,7 +157,7 @@ bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
   if (describe(key).type == Type::none) return false;
   if (!is_plain(key) && collection(key).state().type != Type::none) {
     collection(key).amend(expiry_ms);
-  } else if (const auto* root = root_of(key, Want::heads); root && root->head.is_live(now_ms())) {
+  } else if (const auto* base = base_of(key, Want::heads); base && base->head.is_live(now_ms())) {
     if (!transaction_.set_written_expiry(key, expiry_ms)) transaction_.amend(key, expiry_ms);
   }
   // Amends every concurrent write, so that a delete that had seen them all removes them all.

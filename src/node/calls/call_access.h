@@ -32,7 +32,7 @@ class CallAccess final : public RecordAccess {
 
   KeyState describe(core::BytesView key) override;
   bool is_plain(core::BytesView key) const override {
-    return !replica_.records.directory().may_have(key) && !transaction_.has_collection(key);
+    return !replica_.records.metadata_filter().may_have(key) && !transaction_.has_collection(key);
   }
   core::Stamp last_change(core::BytesView key) override;
   bool amend(core::BytesView key, std::uint64_t expiry_ms) override;
@@ -52,12 +52,12 @@ class CallAccess final : public RecordAccess {
   std::uint64_t now_ms() const override { return transaction_.now_ms(); }
 
  private:
-  const core::Record* root_of(core::BytesView key, ports::Want want);
+  const core::Record* base_of(core::BytesView key, ports::Want want);
   // The string without its shares.
   const core::Record* string_of(core::BytesView key, ports::Want want);
-  // The root and its siblings; nothing for a key without siblings.
+  // The base record and its siblings; nothing for a key without siblings.
   std::vector<const core::Record*> concurrent_writes(core::BytesView key, ports::Want want);
-  void replace(core::BytesView key, core::Record&& root);
+  void replace(core::BytesView key, core::Record&& base);
 
   replica::Replica& replica_;
   replica::Transaction& transaction_;

@@ -292,10 +292,10 @@ void LocalCalls::answer_write(Asker asker, Ack ack, Answer answer,
     return ack == Ack::durable ? out_.after_synced(std::move(reply))
                                : out_.after_written(std::move(reply));
   }
-  const auto root = std::move(being_cleared.back());
+  const auto base = std::move(being_cleared.back());
   being_cleared.pop_back();
   replica_.sweeper.when_counted(
-      root, [this, asker = std::move(asker), ack, answer = std::move(answer),
+      base, [this, asker = std::move(asker), ack, answer = std::move(answer),
              others = std::move(being_cleared)]() mutable {
         answer.written = replica_.last_stamp();  // WAIT covers what the sweep has written.
         answer_write(std::move(asker), ack, std::move(answer), std::move(others));

@@ -47,17 +47,17 @@ class LocalCalls {
   struct Scan {
     LocalScan call;
     core::Range range;
-    std::vector<ScannedKey> found{};  // These replace what the roots say.
+    std::vector<ScannedKey> found{};  // These replace what the base records say.
     std::uint64_t cursor_of_end = 0;  // Of `range`, if it ends where a leaf of elements begins.
   };
   enum class Outcome : std::uint8_t { has_run, lacks_records, must_wait };
 
   void begin_scan(LocalScan scan);
   Scan next_part(LocalScan call) const;
-  void list_directory(Scan scan);
+  void list_metadata(Scan scan);
   void list_siblings(Scan scan);
-  void list_roots(Scan scan);
-  Scanned result_of(Scan scan, ports::Listing roots) const;
+  void list_bases(Scan scan);
+  Scanned result_of(Scan scan, ports::Listing bases) const;
 
   Outcome run_at_once(LocalCall& call, Ran& ran);
   // The call has run in this turn. Returns the number for Ran::turn.

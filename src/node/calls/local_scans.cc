@@ -1,4 +1,5 @@
-// The scans of LocalCalls. A key exists because of its root, of a sibling, or of its elements.
+// The scans of LocalCalls. A key exists because of its base record, of a sibling, or of its
+// elements.
 
 #include <algorithm>
 #include <utility>
@@ -30,10 +31,10 @@ void LocalCalls::begin_scan(LocalScan scan) {
   ++scans_running_;
   // The listing must have everything that clients have seen.
   out_.after_written(
-      [this, scan = std::move(scan)]() mutable { list_directory(next_part(std::move(scan))); });
+      [this, scan = std::move(scan)]() mutable { list_metadata(next_part(std::move(scan))); });
 }
 
-// The part ends where a leaf of the tree begins, among the roots or among the elements.
+// The part ends where a leaf of the tree begins, among the base records or among the elements.
 LocalCalls::Scan LocalCalls::next_part(LocalScan call) const {
   const auto& index = replica_.index;
   auto& [begin, end] = call.range;
@@ -44,7 +45,7 @@ LocalCalls::Scan LocalCalls::next_part(LocalScan call) const {
   }
   const auto wanted = std::min(call.records, core::limits::scan_records_max);
   Scan scan{call, {begin, std::min(end, index.boundary_behind(begin, wanted))}};
-  if (replica_.records.directory().entries() == 0) return scan;
+  if (replica_.records.metadata_filter().entries() == 0) return scan;
   // One key is one step, however many elements it has.
   auto elements = core::begin_of_elements(begin);
   if (core::is_encoded_key(begin)) elements = core::end_of_prefix(elements);
@@ -56,20 +57,20 @@ LocalCalls::Scan LocalCalls::next_part(LocalScan call) const {
   return scan;
 }
 
-void LocalCalls::list_directory(Scan scan) {
-  if (replica_.records.directory().entries() == 0) return list_siblings(std::move(scan));
-  const auto entries = core::directory_of(scan.range);
+void LocalCalls::list_metadata(Scan scan) {
+  if (replica_.records.metadata_filter().entries() == 0) return list_siblings(std::move(scan));
+  const auto entries = core::metadata_of(scan.range);
   replica_.list(
       entries, scan_limits(ports::Want::values),
       [this, entries, scan = std::move(scan)](const ports::Listing& listing) mutable {
         for (const auto& [key, record, bytes] : listing.records) {
           const auto type =
-              types::DirectoryEntry::decode(record.value).type_at(replica_.expiry_now().ms());
+              types::KeyMetadata::decode(record.value).type_at(replica_.expiry_now().ms());
           if (type == types::Type::none) continue;
-          scan.found.push_back({core::Bytes{core::root_of_derived(key)}, type});
+          scan.found.push_back({core::Bytes{core::base_of_derived(key)}, type});
         }
         if (listing.covered.end < entries.end) {
-          scan.range.end = listing.covered.end.substr(core::directory_prefix.size());
+          scan.range.end = listing.covered.end.substr(core::metadata_prefix.size());
           scan.cursor_of_end = 0;
         }
         list_siblings(std::move(scan));
@@ -78,7 +79,7 @@ void LocalCalls::list_directory(Scan scan) {
 
 // Finds the keys that exist because of a sibling, although their newest write was a delete.
 void LocalCalls::list_siblings(Scan scan) {
-  if (replica_.records.siblings().is_empty()) return list_roots(std::move(scan));
+  if (replica_.records.siblings().is_empty()) return list_bases(std::move(scan));
   const auto siblings = core::siblings_of(scan.range);
   replica_.list(siblings, scan_limits(ports::Want::heads),
                 [this, siblings, scan = std::move(scan)](const ports::Listing& listing) mutable {
@@ -92,11 +93,11 @@ void LocalCalls::list_siblings(Scan scan) {
                     scan.range.end = core::record_of_sibling(listing.covered.end);
                     scan.cursor_of_end = 0;
                   }
-                  list_roots(std::move(scan));
+                  list_bases(std::move(scan));
                 });
 }
 
-void LocalCalls::list_roots(Scan scan) {
+void LocalCalls::list_bases(Scan scan) {
   const auto range = scan.range;
   replica_.list(range, scan_limits(ports::Want::heads),
                 [this, scan = std::move(scan)](ports::Listing listing) mutable {
@@ -111,9 +112,9 @@ void LocalCalls::list_roots(Scan scan) {
                 });
 }
 
-Scanned LocalCalls::result_of(Scan scan, ports::Listing roots) const {
+Scanned LocalCalls::result_of(Scan scan, ports::Listing bases) const {
   const auto& index = replica_.index;
-  const auto& covered = roots.covered;
+  const auto& covered = bases.covered;
   const bool ends_at_elements = scan.cursor_of_end != 0 && covered.end == scan.range.end;
   // A limit may have ended the listing within a leaf.
   const auto last_leaf = index.leaf_at(covered.end).first.begin;
@@ -126,7 +127,7 @@ Scanned LocalCalls::result_of(Scan scan, ports::Listing roots) const {
   scanned.looked_at = live.size();
   const bool has_others = !live.empty();
   const auto now_ms = replica_.expiry_now().ms();
-  for (auto& listed : roots.records) {
+  for (auto& listed : bases.records) {
     if (listed.key >= end) break;
     ++scanned.looked_at;
     if (listed.record.head.is_live(now_ms)) live.push_back({std::move(listed.key)});

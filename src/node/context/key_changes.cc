@@ -21,7 +21,7 @@ void KeyChanges::on_changed(const ports::RecordChange& change) {
     return;
   }
   if (core::space_of(key) >= core::databases) return;
-  after.tombstone ? on_root_tombstone(change) : on_string(key, before, after);
+  after.tombstone ? on_base_tombstone(change) : on_string(key, before, after);
 }
 
 void KeyChanges::on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
@@ -37,7 +37,7 @@ void KeyChanges::on_string(const core::Bytes& key, const std::optional<core::Rec
 }
 
 // It is a delete, the TTL of a key with elements, or both: see types/floors.h.
-void KeyChanges::on_root_tombstone(const ports::RecordChange& change) {
+void KeyChanges::on_base_tombstone(const ports::RecordChange& change) {
   const auto& key = change.key;
   const auto& before = change.before;
   const auto& after = change.after.head;
@@ -60,12 +60,12 @@ void KeyChanges::on_element(const core::ElementKey& key,
                             const core::RecordHead& after) {
   const auto since_ms = replica_.written_since_ms();
   if (key.is_share && after.expiry_ms == types::Share::taken_expiry_ms) {
-    taken_.emplace(key.root, types::type_of(key.kind));
+    taken_.emplace(key.base, types::type_of(key.kind));
   } else if (after.tombstone) {
     // A field or score may have consisted of shares only.
     const bool may_have_lived =
         (before && before->is_live(since_ms)) ||
-        (key.kind != core::Kind::member && replica_.records.directory().may_have(key.root));
+        (key.kind != core::Kind::member && replica_.records.metadata_filter().may_have(key.base));
     if (may_have_lived) add_of_element(key, How::element_removed);
   } else if (after.is_expired(since_ms)) {
     return;  // See on_expired().
@@ -79,12 +79,12 @@ void KeyChanges::on_element(const core::ElementKey& key,
 }
 
 void KeyChanges::add_of_element(const core::ElementKey& key, How how) {
-  if (how == How::element_removed || how == How::field_expired) shrunk_.emplace(key.root);
+  if (how == How::element_removed || how == How::field_expired) shrunk_.emplace(key.base);
   const auto type = types::type_of(key.kind);
   auto& changes = changed_.changes;
-  const bool is_repeated = !changes.empty() && changes.back().key == key.root &&
+  const bool is_repeated = !changes.empty() && changes.back().key == key.base &&
                            changes.back().how == how && changes.back().type == type;
-  if (!is_repeated) changes.push_back({core::Bytes{key.root}, how, 0, type});
+  if (!is_repeated) changes.push_back({core::Bytes{key.base}, how, 0, type});
 }
 
 void KeyChanges::on_expired(const core::Bytes& key) {
@@ -102,22 +102,22 @@ KeysChanged KeyChanges::take() {
   changed_.has_more |= replica_.take_missed_expiries();
   if (!taken_.empty()) {
     for (const auto& change : changed_.changes) taken_.erase(change.key);
-    for (const auto& [root, type] : std::exchange(taken_, {})) {
-      changed_.changes.push_back({root, How::incremented, 0, type});
+    for (const auto& [base, type] : std::exchange(taken_, {})) {
+      changed_.changes.push_back({base, How::incremented, 0, type});
     }
   }
   while (!shrunk_.empty()) {
-    auto root = std::move(shrunk_.extract(shrunk_.begin()).value());
-    if (is_absent(root)) changed_.changes.push_back({std::move(root), How::deleted});
+    auto base = std::move(shrunk_.extract(shrunk_.begin()).value());
+    if (is_absent(base)) changed_.changes.push_back({std::move(base), How::deleted});
   }
   return std::exchange(changed_, {});
 }
 
 // False if that cannot be told from memory.
-bool KeyChanges::is_absent(core::BytesView root) {
+bool KeyChanges::is_absent(core::BytesView base) {
   auto& transaction = replica_.transaction;
   transaction.begin(replica::Transaction::Role::newcomer);
-  const bool is_none = transaction.collection(root).state().type == types::Type::none &&
+  const bool is_none = transaction.collection(base).state().type == types::Type::none &&
                        !transaction.lacks_records();
   transaction.drop();
   return is_none;

@@ -32,13 +32,13 @@ class KeyChanges {
 
   void on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                  const core::RecordHead& after);
-  void on_root_tombstone(const ports::RecordChange& change);
+  void on_base_tombstone(const ports::RecordChange& change);
   void on_element(const core::ElementKey& key, const std::optional<core::RecordHead>& before,
                   const core::RecordHead& after);
   void add_of_element(const core::ElementKey& key, How how);
   bool is_ruled(core::BytesView key) const;
   bool has_siblings(core::BytesView key) const;
-  bool is_absent(core::BytesView root);
+  bool is_absent(core::BytesView base);
   void note_end_of_one(const core::Bytes& key, const core::Bytes& record,
                        const std::vector<core::Bytes>& writes);
 

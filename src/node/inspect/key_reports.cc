@@ -226,7 +226,7 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
             tell(std::move(finding), std::move(done));
           });
         };
-        if (core::is_element(key) || !replica_.records.directory().may_have(key)) {
+        if (core::is_element(key) || !replica_.records.metadata_filter().may_have(key)) {
           return then(finding_of(stored));
         }
         // The listing must have all that clients have seen.

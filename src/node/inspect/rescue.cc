@@ -170,10 +170,10 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Lis
   return entry;
 }
 
-bool Rescue::is_delete(const core::RecordHead& root) const {
+bool Rescue::is_delete(const core::RecordHead& base) const {
   // Repeating such an old delete would end the elements on the list that were written after it.
-  const bool is_old = root.is_amended() && root.stamp.hlc <= replica_.stability.horizon();
-  return root.tombstone && !core::is_reserved(root.stamp.origin) && !is_old;
+  const bool is_old = base.is_amended() && base.stamp.hlc <= replica_.stability.horizon();
+  return base.tombstone && !core::is_reserved(base.stamp.origin) && !is_old;
 }
 
 // Whether this node holds something newer, which writing the record would replace or bring back.
@@ -223,13 +223,13 @@ RescueOutcome Rescue::write_element(const ports::Listed& listed) {
         present->record.head.stamp == record.head.stamp) {
       record = beyond_present(key, std::move(record), present->record);
     }
-    const auto* const root = transaction.hold(key.root, ports::Want::values);
-    if (root != nullptr && root->presence == ports::Presence::found &&
-        root->record.head.is_live(transaction.now_ms())) {
-      string = &root->record;
+    const auto* const base = transaction.hold(key.base, ports::Want::values);
+    if (base != nullptr && base->presence == ports::Presence::found &&
+        base->record.head.is_live(transaction.now_ms())) {
+      string = &base->record;
     }
   }
-  const auto done = replica::rewrite(transaction.collection(key.root), listed.key, record, string);
+  const auto done = replica::rewrite(transaction.collection(key.base), listed.key, record, string);
   return done == replica::Rewritten::done ? RescueOutcome::written : RescueOutcome::misfit;
 }
 

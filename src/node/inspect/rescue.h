@@ -59,8 +59,8 @@ class Rescue {
   RescueOutcome judge(const RescueEntry& entry);
   RescueOutcome write(const ports::Listed& listed);
   RescueOutcome write_element(const ports::Listed& listed);
-  // The root deletes its key. Otherwise a tombstone only holds a TTL.
-  bool is_delete(const core::RecordHead& root) const;
+  // The base record deletes its key. Otherwise a tombstone only holds a TTL.
+  bool is_delete(const core::RecordHead& base) const;
   void drop(const core::Bytes& key);
   void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.asker, why); }
 

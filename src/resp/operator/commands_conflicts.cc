@@ -57,10 +57,10 @@ std::optional<core::Record> element_with(const ports::Conflict& lost, core::Byte
 
 // Returns why the element was not written; empty: it was.
 core::Bytes restore_element(node::RecordAccess& records, const ports::Conflict& lost) {
-  const auto root = core::key_for_users(lost.key);
+  const auto base = core::key_for_users(lost.key);
   std::optional<core::Record> string;
-  if (const auto* found = core::is_share(lost.key) ? records.get(root) : nullptr) string = *found;
-  switch (replica::rewrite(records.collection(root), lost.key, lost.loser,
+  if (const auto* found = core::is_share(lost.key) ? records.get(base) : nullptr) string = *found;
+  switch (replica::rewrite(records.collection(base), lost.key, lost.loser,
                            string ? &*string : nullptr)) {
     case replica::Rewritten::other_type:
       return "the key has another type now; delete it first";
@@ -132,9 +132,9 @@ class ConflictsOperation final : public AskingOperation {
   bool is_meant(core::BytesView key) const {
     if (!core::is_element(key)) return !options_.element && options_.range.contains(key);
     const auto found = core::split_element(key);
-    if (options_.precedent || !options_.range.contains(found.root)) return false;
+    if (options_.precedent || !options_.range.contains(found.base)) return false;
     return !options_.element ||
-           found.element == types::element_key(found.root, found.kind, *options_.element);
+           found.element == types::element_key(found.base, found.kind, *options_.element);
   }
 
   // Whether the key would have read differently under the precedent.
@@ -185,13 +185,13 @@ class ConflictsOperation final : public AskingOperation {
     return false;
   }
 
-  node::LocalCall call_for(core::BytesView root, ports::Want want) const {
+  node::LocalCall call_for(core::BytesView base, ports::Want want) const {
     node::LocalCall call;
     call.asker = asker_;
     call.is_write = true;
     call.may_run_again = true;
     call.ack = ack_;
-    call.keys = {core::Bytes{root}};
+    call.keys = {core::Bytes{base}};
     call.want = want;
     return call;
   }

@@ -25,9 +25,9 @@ using Act = node::LocalRescue::Act;
 
 struct RescueOptions {
   Act act = Act::list;
-  std::string name;  // The name of `act`.
-  std::deque<core::Range>
-      ranges;  // One range with all keys, or two for each named key: its root, then its elements.
+  std::string name;                // The name of `act`.
+  std::deque<core::Range> ranges;  // One range with all keys, or two for each named key: its base
+                                   // record, then its elements.
   bool names_keys = false;
   std::size_t shown_max = limits::diff_entries_default;
   std::size_t records_max = SIZE_MAX;  // LIST stops after so many records.

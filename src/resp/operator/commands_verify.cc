@@ -36,13 +36,13 @@ class VerifyOperation final : public AskingOperation {
   }
 
  private:
-  // After the roots of the keys come their elements, then their entries of the directory.
+  // After the base records of the keys come their elements, then their key metadata.
   core::Range next_stage() const {
     const auto status = service_.world.status();
-    const bool has_elements = status.live_records[core::elements] + status.directory_entries > 0;
+    const bool has_elements = status.live_records[core::elements] + status.metadata_entries > 0;
     if (!has_elements || core::is_derived(range_.begin)) return {};
-    if (keys_ == core::all_keys()) return core::directory_of(core::all_databases());
-    return range_.end == keys_.end ? core::elements_of(keys_) : core::directory_of(keys_);
+    if (keys_ == core::all_keys()) return core::metadata_of(core::all_databases());
+    return range_.end == keys_.end ? core::elements_of(keys_) : core::metadata_of(keys_);
   }
 
   const core::Range keys_;

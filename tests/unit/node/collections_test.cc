@@ -154,7 +154,7 @@ TEST_CASE("cuts before a DEL keep the fields, so that a host which has not got i
   hosts.hold();
   del(hosts.a);
   hosts.pass(100ms, 10ms);
-  REQUIRE(hosts.a.store.records.size() == 1);  // The root.
+  REQUIRE(hosts.a.store.records.size() == 1);  // The base record.
   CHECK(root_of(hosts.a).value() == root_of(hosts.b).value());
 }
 
@@ -306,7 +306,7 @@ TEST_CASE("a field with a TTL of its own leaves the count when that ends") {
   CHECK(hosts.read_both() == "hash 1 stays=1");
   hosts.pass(until_purged);
   CHECK(hosts.read_both() == "hash 1 stays=1");
-  CHECK(hosts.a.store.records.size() == 2);  // The field, and the entry of the directory.
+  CHECK(hosts.a.store.records.size() == 2);  // The field, and key metadata.
 }
 
 TEST_CASE("ranks and offsets in a sorted set of many runs") {
@@ -366,14 +366,14 @@ TEST_CASE("the removal of a deleted key goes on after a restart") {
   second.start();
   CHECK(read(second) == "hash 1 f=1");
   for (int turns = 0; turns < 100; ++turns) second.pass(1ms);
-  CHECK(second.store.records.size() == 3);  // Root, field, entry.
+  CHECK(second.store.records.size() == 3);  // Base record, field, entry.
 }
 
-TEST_CASE("a directory entry that is unreadable is made anew") {
+TEST_CASE("a metadata entry that is unreadable is made anew") {
   FakeHost host{1};
   host.start();
   fill(host, Type::set, 300);
-  host.store.corrupt.insert(core::directory_key(k));
+  host.store.corrupt.insert(core::metadata_key(k));
   CHECK(read(host).starts_with("set 300 0= 1= 10="));
 }
 

@@ -109,18 +109,18 @@ TEST_CASE("applying writes the record or tombstone again, unless the present one
 }
 
 TEST_CASE("a rescued share adds only what the present version of it lacks, and only once") {
-  const auto root = core::encode_key("hits");
+  const auto base = core::encode_key("hits");
   const auto number = [](std::int64_t one) { return types::Decimal::from_integer(one); };
   Place place{{}};
   auto& host = place.host;
   const auto add = [&](std::int64_t amount) {
-    host.call({root}, true, [&](RecordAccess& records) {
-      records.collection(root).add(number(amount));
+    host.call({base}, true, [&](RecordAccess& records) {
+      records.collection(base).add(number(amount));
       return core::Bytes{};
     });
   };
   add(100);
-  auto [key, rescued] = *host.store.records.lower_bound(core::begin_of_elements(root));
+  auto [key, rescued] = *host.store.records.lower_bound(core::begin_of_elements(base));
   auto share = types::Share::decode(rescued.value).value();
   rescued.head.amended = {{share.added_at.value + 1}, rescued.head.stamp.origin};
   share = {.sum = number(105), .added_at = rescued.head.amended.hlc};
@@ -138,12 +138,12 @@ TEST_CASE("a rescued share adds only what the present version of it lacks, and o
 }
 
 TEST_CASE("a rescued string does not replace newer elements, nor an element a newer delete") {
-  const auto root = core::encode_key("a");
+  const auto base = core::encode_key("a");
   Place place{{{"a", record(early, "old")}}};
   place.host.store.rescued.emplace(
       core::encode_element(core::encode_key("b"), core::Kind::field, "f"), record(early, "old"));
-  place.host.call({root}, true, [&](RecordAccess& records) {
-    records.collection(root).put(types::Type::set, {.name = "m"});
+  place.host.call({base}, true, [&](RecordAccess& records) {
+    records.collection(base).put(types::Type::set, {.name = "m"});
     return core::Bytes{};
   });
   place.host.set("b", "v");

@@ -55,26 +55,26 @@ TEST_CASE_FIXTURE(Fixture, "the scrub reads every record exactly once per period
 
 TEST_CASE_FIXTURE(
     Fixture, "verify finds a wrong count and a missing entry of the directory, and mends both") {
-  const auto directory = core::directory_of(core::all_databases());
+  const auto metadata = core::metadata_of(core::all_databases());
   for (const auto* name : {"lost", "right", "wrong"}) {
-    const auto root = core::encode_key(name);
-    host.call({root}, true, [&](RecordAccess& records) {
+    const auto base = core::encode_key(name);
+    host.call({base}, true, [&](RecordAccess& records) {
       for (const auto* member : {"a", "b"}) {
-        records.collection(root).put(types::Type::set, {.name = member});
+        records.collection(base).put(types::Type::set, {.name = member});
       }
       return core::Bytes{};
     });
   }
-  CHECK(verify(directory, false).counts_wrong == 0);
+  CHECK(verify(metadata, false).counts_wrong == 0);
   auto& records = host.store.records;
-  records.erase(core::directory_key(core::encode_key("lost")));
+  records.erase(core::metadata_key(core::encode_key("lost")));
   records.erase(core::encode_element(core::encode_key("wrong"), core::Kind::member, "a"));
 
-  CHECK(verify(directory, false).counts == 3);
-  CHECK(verify(directory, false).counts_wrong == 2);
-  CHECK(verify(directory, true).counts_wrong == 2);
+  CHECK(verify(metadata, false).counts == 3);
+  CHECK(verify(metadata, false).counts_wrong == 2);
+  CHECK(verify(metadata, true).counts_wrong == 2);
   host.pass(1s);
-  CHECK(verify(directory, false).counts_wrong == 0);
+  CHECK(verify(metadata, false).counts_wrong == 0);
 }
 
 TEST_CASE_FIXTURE(Fixture, "a leaf that does not match its records is counted again") {

@@ -1,4 +1,4 @@
-// Numbers, shares, keys of elements, floors and entries of the directory, each by itself. How they
+// Numbers, shares, keys of elements, floors and key metadata, each by itself. How they
 // work together between hosts is in tests/model/one_key_test.cc.
 
 #include <doctest/doctest.h>
@@ -9,8 +9,8 @@
 
 #include "core/limits.h"
 #include "core/prng.h"
-#include "types/directory_entry.h"
 #include "types/element.h"
+#include "types/key_metadata.h"
 #include "types/other_horizon.h"
 
 namespace starling::types::types_test {
@@ -100,20 +100,20 @@ TEST_CASE("a replacement takes the increments that it has seen, and no later one
   CHECK(join(seen, later).record_expiry_ms() == 0);
 }
 
-TEST_CASE("keys of elements sort by root, kind and name, and shares follow their element") {
+TEST_CASE("keys of elements sort by base record, kind and name, and shares follow their element") {
   core::Bytes before;
   for (const auto key : {""sv, "\0"sv, "a"sv, "a\0"sv, "a\x01"sv}) {
-    const auto root = core::encode_key(key);
+    const auto base = core::encode_key(key);
     for (const auto kind : {Kind::field, Kind::member, Kind::scored}) {
       for (const auto name : {""sv, "\0"sv, "\0\x01"sv, "a"sv, "a\xFF"sv}) {
-        const auto element = element_key(root, kind, name);
+        const auto element = element_key(base, kind, name);
         const auto share = core::encode_share(element, node_a, 0x0100);
         CHECK(before < element);
         CHECK(range_of_element(element).contains(share));
         CHECK(core::is_encoded_key(element));
         CHECK_FALSE(core::is_share(element));
         CHECK(core::split_element(share).element == element);
-        CHECK(core::key_for_users(share) == root);
+        CHECK(core::key_for_users(share) == base);
         CHECK(name_of(core::split_element(element), "") == name);
         before = share;
       }
@@ -151,14 +151,14 @@ TEST_CASE("ranks are in the order of their scores") {
 }
 
 TEST_CASE("an expiry ends what is older at once, and for good when the horizon has passed it") {
-  const core::RecordHead root{
+  const core::RecordHead base{
       .stamp = at(20), .tombstone = true, .expiry_ms = 32, .amended = at(22)};
-  CHECK(floors_at(root, 31) == Floors{at(20), {}});
-  CHECK(floors_at(root, 32).ends(false, at(31)));
-  CHECK(floors_at(root, 32).ends(true, at(31)));
-  CHECK_FALSE(floors_at(root, 32).ends(false, at(32)));
-  CHECK(final_floors(root, Hlc::from_ms(31)) == floors_at(root, 31));
-  CHECK(final_floors(root, Hlc::from_ms(32)) == floors_at(root, 32));
+  CHECK(floors_at(base, 31) == Floors{at(20), {}});
+  CHECK(floors_at(base, 32).ends(false, at(31)));
+  CHECK(floors_at(base, 32).ends(true, at(31)));
+  CHECK_FALSE(floors_at(base, 32).ends(false, at(32)));
+  CHECK(final_floors(base, Hlc::from_ms(31)) == floors_at(base, 31));
+  CHECK(final_floors(base, Hlc::from_ms(32)) == floors_at(base, 32));
 }
 
 TEST_CASE("the rumour of a SET waits if its writer may have removed expired shares") {
@@ -179,9 +179,10 @@ TEST_CASE("the rumour of a SET waits if its writer may have removed expired shar
 }
 
 TEST_CASE(
-    "an entry ends the shares of an old expiry, also if the root was purged before the sweep") {
+    "an entry ends the shares of an old expiry, also if the base record was purged before the "
+    "sweep") {
   const auto expired_at = Hlc{Hlc::from_ms(32).value - 1};
-  DirectoryEntry entry;
+  KeyMetadata entry;
   entry.has_shares = true;
   entry.follow(
       core::RecordHead{
@@ -192,29 +193,29 @@ TEST_CASE(
   CHECK(entry.dead.shares == expired_at);
 }
 
-TEST_CASE("an entry of the directory survives encoding, and a cut one has its key counted again") {
-  DirectoryEntry entry;
+TEST_CASE("key metadata survives encoding, and a cut one has its key counted again") {
+  KeyMetadata entry;
   entry.of(Type::zset) = {3, at(9)};
   entry.counted_above = {at(4), Hlc{5}};
   entry.dead = {at(2), Hlc{3}};
   entry.writers = {at(7), at(9, node_b)};
-  entry.root_made = Hlc{6};
+  entry.base_made = Hlc{6};
   entry.generation = 2;
-  entry.has_elements = entry.has_old_orders = entry.is_counting = true;
+  entry.has_elements = entry.has_old_indexes = entry.is_counting = true;
   entry.counted_to = "key";
   entry.journaled_for = Type::hash;
   const auto bytes = entry.encode();
-  const auto read = DirectoryEntry::decode(bytes);
+  const auto read = KeyMetadata::decode(bytes);
   CHECK(read.encode() == bytes);
   CHECK(read.of(Type::zset).count == 3);
   CHECK(read.counted_above == entry.counted_above);
   CHECK(read.dead == entry.dead);
   CHECK(read.writers == entry.writers);
   CHECK(read.counted_to == "key");
-  CHECK(DirectoryEntry::is_key(bytes));
+  CHECK(KeyMetadata::is_key(bytes));
   CHECK_FALSE(read.is_doubted);
   for (std::size_t size = 0; size < bytes.size() - entry.counted_to.size(); ++size) {
-    REQUIRE(DirectoryEntry::decode(bytes.substr(0, size)).is_doubted);
+    REQUIRE(KeyMetadata::decode(bytes.substr(0, size)).is_doubted);
   }
 }
 

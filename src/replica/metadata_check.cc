@@ -1,4 +1,4 @@
-#include "replica/directory_check.h"
+#include "replica/metadata_check.h"
 
 #include <algorithm>
 #include <array>
@@ -9,7 +9,7 @@
 
 #include "core/limits.h"
 #include "replica/replica.h"
-#include "types/directory_entry.h"
+#include "types/key_metadata.h"
 
 namespace starling::replica {
 namespace {
@@ -18,26 +18,26 @@ constexpr std::size_t checked_entries_max = 512;  // For one answer.
 constexpr std::size_t checked_rows_at_once = 2048;
 
 // A listing's callback holds the check weakly, so that its owner can end it at any time.
-class DirectoryCheck : public std::enable_shared_from_this<DirectoryCheck> {
+class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
  public:
-  DirectoryCheck(Replica& replica, core::Range range, bool repairs,
-                 std::move_only_function<void(CheckedCounts)> done)
+  MetadataCheck(Replica& replica, core::Range range, bool repairs,
+                std::move_only_function<void(CheckedCounts)> done)
       : replica_{replica}, range_{std::move(range)}, repairs_{repairs}, done_{std::move(done)} {}
 
-  void begin() { list(range_, checked_entries_max, &DirectoryCheck::on_entries); }
+  void begin() { list(range_, checked_entries_max, &MetadataCheck::on_entries); }
 
  private:
   struct Key {
     std::optional<core::Bytes> stored{};  // Its entry in the first listing.
-    types::DirectoryEntry entry{};
-    types::DirectoryEntry found{};  // Only the counts. Fields with a TTL are in `expiring`.
+    types::KeyMetadata entry{};
+    types::KeyMetadata found{};  // Only the counts. Fields with a TTL are in `expiring`.
     bool is_unreadable = false;
 
     bool is_wrong() const;
   };
 
   void list(const core::Range& range, std::size_t records_max,
-            void (DirectoryCheck::*then)(const ports::Listing&)) {
+            void (MetadataCheck::*then)(const ports::Listing&)) {
     replica_.list(range, {ports::Want::values, records_max, core::limits::batch_bytes_max},
                   [weak = weak_from_this(), then](const ports::Listing& listing) {
                     if (const auto check = weak.lock()) ((*check).*then)(listing);
@@ -46,16 +46,16 @@ class DirectoryCheck : public std::enable_shared_from_this<DirectoryCheck> {
 
   void on_entries(const ports::Listing& listing) {
     for (const auto& [key, record, bytes] : listing.records) {
-      keys_[core::Bytes{core::root_of_derived(key)}] = {
-          record.value, types::DirectoryEntry::decode(record.value)};
+      keys_[core::Bytes{core::base_of_derived(key)}] = {record.value,
+                                                        types::KeyMetadata::decode(record.value)};
     }
     if (listing.covered.end < range_.end && !listing.records.empty()) {
       rest_ = {core::end_of_prefix(listing.records.back().key), range_.end};
       range_.end = rest_.begin;
     }
-    const auto prefix = core::directory_prefix.size();
+    const auto prefix = core::metadata_prefix.size();
     elements_ = core::elements_of({range_.begin.substr(prefix), range_.end.substr(prefix)});
-    list(elements_, checked_rows_at_once, &DirectoryCheck::on_elements);
+    list(elements_, checked_rows_at_once, &MetadataCheck::on_elements);
   }
 
   void on_elements(const ports::Listing& listing) {
@@ -72,16 +72,16 @@ class DirectoryCheck : public std::enable_shared_from_this<DirectoryCheck> {
     } else if (keys_.size() > 2 * checked_entries_max) {
       end_before_last_key();  // Many keys lack their entries.
     } else {
-      return list(elements_, checked_rows_at_once, &DirectoryCheck::on_elements);
+      return list(elements_, checked_rows_at_once, &MetadataCheck::on_elements);
     }
-    list(range_, 4 * checked_entries_max, &DirectoryCheck::on_entries_again);
+    list(range_, 4 * checked_entries_max, &MetadataCheck::on_entries_again);
   }
 
   void take(core::BytesView encoded, const core::Record& record) {
     const auto key = core::split_element(encoded);
     if (key.element != element_) end_element();
     element_ = key.element;
-    const auto& floors = keys_[core::Bytes{key.root}].entry.counted_above;
+    const auto& floors = keys_[core::Bytes{key.base}].entry.counted_above;
     reading_.add(key, {encoded, record.value, record.head.stamp, record.head.expiry_ms}, floors,
                  replica_.expiry_now().ms());
   }
@@ -90,7 +90,7 @@ class DirectoryCheck : public std::enable_shared_from_this<DirectoryCheck> {
     const auto reading = std::exchange(reading_, {});
     if (!reading.is_counted) return;
     const auto key = core::split_element(element_);
-    auto& found = keys_[core::Bytes{key.root}].found;
+    auto& found = keys_[core::Bytes{key.base}].found;
     if (reading.expiry_ms == 0) {
       ++found.of(types::type_of(key.kind)).count;
     } else if (reading.is_live) {
@@ -100,23 +100,23 @@ class DirectoryCheck : public std::enable_shared_from_this<DirectoryCheck> {
 
   // The next answer begins with the key that is being counted.
   void end_before_last_key() {
-    const core::Bytes root{core::split_element(element_).root};
-    keys_.erase(keys_.lower_bound(root), keys_.end());
+    const core::Bytes base{core::split_element(element_).base};
+    keys_.erase(keys_.lower_bound(base), keys_.end());
     if (rest_.is_empty()) rest_.end = range_.end;
-    range_.end = rest_.begin = core::directory_key(root);
+    range_.end = rest_.begin = core::metadata_key(base);
   }
 
   void on_entries_again(const ports::Listing& listing) {
     std::map<core::BytesView, core::BytesView> again;
     for (const auto& listed : listing.records) again.emplace(listed.key, listed.record.value);
     CheckedCounts checked{.keys = keys_.size(), .rest = rest_};
-    for (const auto& [root, key] : keys_) {
-      const auto place = core::directory_key(root);
+    for (const auto& [base, key] : keys_) {
+      const auto place = core::metadata_key(base);
       const auto now = again.find(place);
       const bool is_same = now == again.end() ? !key.stored : key.stored == now->second;
       if (!is_same || !listing.covered.contains(place) || !key.is_wrong()) continue;
       ++checked.wrong;
-      if (repairs_) replica_.doubt(root, true);
+      if (repairs_) replica_.doubt(base, true);
     }
     if (repairs_ && checked.wrong > 0) {
       replica_.notice(core::Severity::alarm, "scrub",
@@ -127,17 +127,17 @@ class DirectoryCheck : public std::enable_shared_from_this<DirectoryCheck> {
   }
 
   Replica& replica_;
-  core::Range range_;  // Of the directory: what this answer is about.
+  core::Range range_;  // Of the key metadata: what this answer is about.
   core::Range rest_;
   const bool repairs_;
   std::move_only_function<void(CheckedCounts)> done_;
-  std::map<core::Bytes, Key> keys_;  // By root.
+  std::map<core::Bytes, Key> keys_;  // By base record.
   core::Range elements_;             // Still to be counted.
   core::Bytes element_;              // Its shares may follow in the next listing.
   types::Reading reading_;           // Of `element_`. Its views are not used.
 };
 
-bool DirectoryCheck::Key::is_wrong() const {
+bool MetadataCheck::Key::is_wrong() const {
   if (is_unreadable || entry.is_counting || entry.is_doubted) return false;
   // An expired field counts until it is reaped, and its record may be purged before that.
   if (found.expiring > entry.expiring) return true;
@@ -150,10 +150,9 @@ bool DirectoryCheck::Key::is_wrong() const {
 
 }
 
-std::shared_ptr<void> check_directory(Replica& replica, core::Range range, bool repairs,
-                                      std::move_only_function<void(CheckedCounts)> done) {
-  auto check =
-      std::make_shared<DirectoryCheck>(replica, std::move(range), repairs, std::move(done));
+std::shared_ptr<void> check_metadata(Replica& replica, core::Range range, bool repairs,
+                                     std::move_only_function<void(CheckedCounts)> done) {
+  auto check = std::make_shared<MetadataCheck>(replica, std::move(range), repairs, std::move(done));
   check->begin();
   return check;
 }

@@ -1,17 +1,17 @@
-#include "sim/directory_check.h"
+#include "sim/metadata_check.h"
 
 #include <algorithm>
 #include <format>
 #include <ranges>
 
 #include "core/key.h"
-#include "types/directory_entry.h"
+#include "types/key_metadata.h"
 
 namespace starling::sim {
 namespace {
 
 using core::Kind;
-using types::DirectoryEntry;
+using types::KeyMetadata;
 using types::Type;
 
 auto beginning_with(const Contents& contents, const core::Bytes& prefix) {
@@ -25,10 +25,10 @@ std::set<core::Bytes> keys_beginning(const Contents& contents, const core::Bytes
 }
 
 // By the key of the element.
-std::map<core::Bytes, types::Reading> readings_of(const Stored& stored, const core::Bytes& root,
+std::map<core::Bytes, types::Reading> readings_of(const Stored& stored, const core::Bytes& base,
                                                   const types::Floors& floors) {
   std::map<core::Bytes, types::Reading> readings;
-  for (const auto& [key, record] : beginning_with(stored.records, core::begin_of_elements(root))) {
+  for (const auto& [key, record] : beginning_with(stored.records, core::begin_of_elements(base))) {
     if (record.head.tombstone) continue;
     const auto split = core::split_element(key);
     readings[core::Bytes{split.element}].add(
@@ -39,25 +39,25 @@ std::map<core::Bytes, types::Reading> readings_of(const Stored& stored, const co
 
 // Empty: nothing is wrong. A field that has expired is counted for as long as it has its place in
 // the order, with or without its record.
-std::string fault_of(const Stored& stored, const core::Bytes& root, const DirectoryEntry& entry) {
-  const auto by_score = types::begin_of_order(root, entry.generation, Kind::scored);
-  const auto by_expiry = types::begin_of_order(root, entry.generation, Kind::field);
+std::string fault_of(const Stored& stored, const core::Bytes& base, const KeyMetadata& entry) {
+  const auto by_score = types::begin_of_index(base, entry.generation, Kind::scored);
+  const auto by_expiry = types::begin_of_index(base, entry.generation, Kind::field);
   const auto expiring = keys_beginning(stored.derived, by_expiry);
   std::map<Type, std::uint64_t> counts{{Type::hash, expiring.size()}};
   std::set<core::Bytes> scored;
   types::Decimal gain;
-  for (const auto& [element, reading] : readings_of(stored, root, entry.counted_above)) {
+  for (const auto& [element, reading] : readings_of(stored, base, entry.counted_above)) {
     if (!reading.is_counted) continue;
     const auto key = core::split_element(element);
     const auto sub_key = core::unescape(key.escaped);
     if (key.kind == Kind::number) gain = gain + *reading.gain;
     if (key.kind == Kind::scored) {
-      scored.insert(types::order_key(by_score, types::rank_of_score(reading.score), sub_key));
+      scored.insert(types::index_key(by_score, types::rank_of_score(reading.score), sub_key));
     }
     if (reading.expiry_ms == 0) {
       ++counts[types::type_of(key.kind)];
     } else if (reading.expiry_ms > stored.now_ms &&
-               !expiring.contains(types::order_key(by_expiry, reading.expiry_ms, sub_key))) {
+               !expiring.contains(types::index_key(by_expiry, reading.expiry_ms, sub_key))) {
       return "a field is missing in the order of expiries";
     }
   }
@@ -71,46 +71,45 @@ std::string fault_of(const Stored& stored, const core::Bytes& root, const Direct
   return scored == keys_beginning(stored.derived, by_score) ? "" : "its order of scores is wrong";
 }
 
-std::set<core::Bytes> roots_in(const Stored& stored) {
-  std::set<core::Bytes> roots;
+std::set<core::Bytes> bases_in(const Stored& stored) {
+  std::set<core::Bytes> bases;
   for (const auto& [key, record] : stored.records) {
-    if (core::is_element(key) && !record.head.tombstone) roots.emplace(core::key_for_users(key));
+    if (core::is_element(key) && !record.head.tombstone) bases.emplace(core::key_for_users(key));
   }
-  for (const auto& [key, record] : stored.derived) roots.emplace(core::root_of_derived(key));
-  return roots;
+  for (const auto& [key, record] : stored.derived) bases.emplace(core::base_of_derived(key));
+  return bases;
 }
 
 Violations for_each_entry(std::size_t host, const Stored& stored, const auto& fault_of_entry) {
   Violations violations;
-  for (const auto& root : roots_in(stored)) {
-    const auto found = stored.derived.find(core::directory_key(root));
-    const std::string fault =
-        found == stored.derived.end()
-            ? "it has elements or an order, but no entry"
-            : fault_of_entry(root, DirectoryEntry::decode(found->second.value));
+  for (const auto& base : bases_in(stored)) {
+    const auto found = stored.derived.find(core::metadata_key(base));
+    const std::string fault = found == stored.derived.end()
+                                  ? "it has elements or an order, but no entry"
+                                  : fault_of_entry(base, KeyMetadata::decode(found->second.value));
     if (fault.empty()) continue;
     violations.push_back({"the directory follows the records",
-                          std::format("host {}, {}: {}", host, text_of_key(root), fault)});
+                          std::format("host {}, {}: {}", host, text_of_key(base), fault)});
   }
   return violations;
 }
 
 }
 
-Violations check_directory(std::size_t host, const Stored& stored) {
-  return for_each_entry(host, stored, [&](const core::Bytes& root, const DirectoryEntry& entry) {
-    return entry.is_doubted || entry.is_counting ? "" : fault_of(stored, root, entry);
+Violations check_metadata(std::size_t host, const Stored& stored) {
+  return for_each_entry(host, stored, [&](const core::Bytes& base, const KeyMetadata& entry) {
+    return entry.is_doubted || entry.is_counting ? "" : fault_of(stored, base, entry);
   });
 }
 
 Violations check_swept(std::size_t host, const Stored& stored) {
-  return for_each_entry(host, stored, [&](const core::Bytes& root, const DirectoryEntry& entry) {
+  return for_each_entry(host, stored, [&](const core::Bytes& base, const KeyMetadata& entry) {
     if (entry.needs_sweep()) return "its sweep has not ended";
-    const auto orders = keys_beginning(stored.derived, core::Bytes{core::order_prefix} + root);
+    const auto orders = keys_beginning(stored.derived, core::Bytes{core::index_prefix} + base);
     if (orders.size() != entry.of(Type::zset).count + entry.expiring) return "an old order is left";
-    const auto found = stored.records.find(root);
+    const auto found = stored.records.find(base);
     if (found == stored.records.end()) return "";
-    const auto readings = readings_of(stored, root, types::final_floors(found->second.head, {}));
+    const auto readings = readings_of(stored, base, types::final_floors(found->second.head, {}));
     const bool has_dead =
         std::ranges::any_of(readings | std::views::values, &types::Reading::has_dead);
     return has_dead ? "a deleted element is left" : "";

@@ -1,6 +1,6 @@
 #pragma once
-// Compares the directory and the orders of one store with its records. They change in one batch, so
-// they must agree at any time.
+// Compares the key metadata and the orders of one store with its records. They change in one batch,
+// so they must agree at any time.
 
 #include <cstddef>
 #include <cstdint>
@@ -15,7 +15,7 @@ struct Stored {
   std::uint64_t now_ms = 0;  // No node has seen a later time.
 };
 
-Violations check_directory(std::size_t host, const Stored& stored);
+Violations check_metadata(std::size_t host, const Stored& stored);
 // After a long quiet time: no sweep is left, and no element that a delete has ended.
 Violations check_swept(std::size_t host, const Stored& stored);
 

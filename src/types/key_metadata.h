@@ -1,7 +1,7 @@
 #pragma once
 // What a node knows of the elements of one key without reading them. The entry exists for as long
 // as the key has an element or a share other than a tombstone, dead ones included. It changes in
-// the batch that changes one of them, or the root.
+// the batch that changes one of them, or the base record.
 
 #include <array>
 #include <cstdint>
@@ -13,7 +13,7 @@
 
 namespace starling::types {
 
-struct DirectoryEntry {
+struct KeyMetadata {
   struct OfType {
     std::uint64_t count = 0;  // Fields whose own TTL is over count until they are reaped.
     core::Stamp newest{};     // No counted element was written or incremented later.
@@ -37,12 +37,12 @@ struct DirectoryEntry {
   bool has_shares = false;
   bool has_element_shares = false;  // Of fields or scores.
   bool has_uncounted = false;       // At or below `counted_above`.
-  bool has_order = false;           // Of this generation.
+  bool has_index = false;           // Of this generation.
 
-  // ---- the root
+  // ---- the base record
   bool has_string = false;  // Expired or not.
-  std::uint64_t root_expiry_ms = 0;
-  core::Hlc root_made{};
+  std::uint64_t base_expiry_ms = 0;
+  core::Hlc base_made{};
 
   // ---- what a sweep has to do
   // A SET or DEL of this node has yet to amend the shares that began up to here; zero: none.
@@ -52,7 +52,7 @@ struct DirectoryEntry {
   core::Bytes counted_to{};
   Floors dead{};                    // See final_floors().
   bool is_removing = false;         // Dead elements may still be stored.
-  bool has_old_orders = false;      // Of earlier generations.
+  bool has_old_indexes = false;     // Of earlier generations.
   Type journaled_for = Type::none;  // The elements that this type hides are in the journal.
 
   OfType& of(Type type) { return types[static_cast<std::size_t>(type) - 1]; }
@@ -62,7 +62,7 @@ struct DirectoryEntry {
   bool has_two_types() const;
   // The type that was written last. `has_fields`: not all fields have expired.
   Type newest_type(bool has_fields = true) const;
-  // The key counts for DBSIZE, and its root does not.
+  // The key counts for DBSIZE, and its base record does not.
   bool is_key() const { return !has_string && !is_empty(); }
   bool is_clearing() const { return clears_up_to != core::Hlc{}; }
   // Calls on the key must wait for a sweep.
@@ -70,15 +70,15 @@ struct DirectoryEntry {
   bool needs_sweep() const;
   // A sweep may find something to do now, even if no change has asked for one.
   bool may_need_sweep(core::Hlc horizon) const;
-  // The type for SCAN, which has no root at hand. None: the root alone decides.
+  // The type for SCAN, which has no base record at hand. None: the base record alone decides.
   Type type_at(std::uint64_t now_ms) const;
-  // The TTL of the root as it was last seen, as the head of a root without a floor.
-  core::RecordHead remembered_root() const;
+  // The TTL of the base record as it was last seen, as the head of a base record without a floor.
+  core::RecordHead remembered_base() const;
 
-  // Follows the root: none if the key has none. May begin a new count or a removal.
-  void follow(const std::optional<core::RecordHead>& root, std::uint64_t now_ms, core::Hlc horizon);
+  // Follows the base record: none if the key has none. May begin a new count or a removal.
+  void follow(const std::optional<core::RecordHead>& base, std::uint64_t now_ms, core::Hlc horizon);
   // The floors under which the key reads.
-  Floors floors_under(const std::optional<core::RecordHead>& root, std::uint64_t now_ms) const;
+  Floors floors_under(const std::optional<core::RecordHead>& base, std::uint64_t now_ms) const;
   // Nothing above these floors is stored.
   void count_nothing(const Floors& floors);
   void begin_count(const Floors& floors);
@@ -86,12 +86,12 @@ struct DirectoryEntry {
   core::Bytes encode() const;
   // Anything that encode() cannot have made, such as no bytes at all, gives an entry that knows
   // nothing: the key is counted again.
-  static DirectoryEntry decode(core::BytesView bytes);
+  static KeyMetadata decode(core::BytesView bytes);
   // is_key() of an encoded entry.
   static bool is_key(core::BytesView bytes) { return !bytes.empty() && (bytes[0] & 1) != 0; }
 
  private:
-  bool root_has_ended() const;
+  bool base_has_ended() const;
   void follow_final(const Floors& final);
   bool is_affected(const Floors& before, const Floors& after) const;
 };

@@ -1,6 +1,7 @@
 #pragma once
 // For `starling verify`: counts the elements of keys from their stored records, and compares the
-// result with the directory. It finds entries with a wrong count, and keys that lack their entry.
+// result with the key metadata. It finds entries with a wrong count, and keys that lack their
+// entry.
 //
 //   list some entries ─▶ list and count their elements ─▶ list the entries again ─▶ report
 //
@@ -22,9 +23,9 @@ struct CheckedCounts {
   core::Range rest{};  // Still to be checked; empty at the end of the range.
 };
 
-// Checks the first keys of `range`, which is a core::directory_of(). `repairs`: wrong keys are
+// Checks the first keys of `range`, which is a core::metadata_of(). `repairs`: wrong keys are
 // counted again. The check ends, and `done` does not run, when the returned handle is dropped.
-[[nodiscard]] std::shared_ptr<void> check_directory(
+[[nodiscard]] std::shared_ptr<void> check_metadata(
     Replica& replica, core::Range range, bool repairs,
     std::move_only_function<void(CheckedCounts)> done);
 

@@ -1,4 +1,4 @@
-#include "types/directory_entry.h"
+#include "types/key_metadata.h"
 
 #include <algorithm>
 #include <utility>
@@ -17,8 +17,8 @@ constexpr std::size_t numbers_max = 32;
 
 auto flags_of(auto& entry) {
   return std::array{&entry.has_elements,      &entry.has_shares,  &entry.has_uncounted,
-                    &entry.has_order,         &entry.has_string,  &entry.is_doubted,
-                    &entry.is_counting,       &entry.is_removing, &entry.has_old_orders,
+                    &entry.has_index,         &entry.has_string,  &entry.is_doubted,
+                    &entry.is_counting,       &entry.is_removing, &entry.has_old_indexes,
                     &entry.has_element_shares};
 }
 
@@ -41,36 +41,36 @@ void visit_numbers(auto& entry, std::array<std::uint64_t, 2>& gain, const auto& 
   visit(gain[1]);
   for (auto* number : {&entry.newest_share.value, &entry.expiring, &entry.last_expiry_ms,
                        &entry.removed_at.value, &entry.generation, &entry.changes,
-                       &entry.root_expiry_ms, &entry.root_made.value, &entry.clears_up_to.value}) {
+                       &entry.base_expiry_ms, &entry.base_made.value, &entry.clears_up_to.value}) {
     visit(*number);
   }
 }
 
-DirectoryEntry unknown_entry() {
-  DirectoryEntry entry;
-  entry.has_elements = entry.has_shares = entry.has_uncounted = entry.has_order = true;
+KeyMetadata unknown_entry() {
+  KeyMetadata entry;
+  entry.has_elements = entry.has_shares = entry.has_uncounted = entry.has_index = true;
   entry.has_element_shares = entry.is_doubted = true;
   return entry;
 }
 
 }
 
-bool DirectoryEntry::is_empty() const {
+bool KeyMetadata::is_empty() const {
   return std::ranges::all_of(types, [](const OfType& one) { return one.count == 0; });
 }
 
-bool DirectoryEntry::has_two_types() const {
+bool KeyMetadata::has_two_types() const {
   const auto is_there = [this](Type type) {
-    return of(type).count > 0 || (type == Type::string && has_string && !root_has_ended());
+    return of(type).count > 0 || (type == Type::string && has_string && !base_has_ended());
   };
   return std::ranges::count_if(all_types, is_there) > 1;
 }
 
-bool DirectoryEntry::root_has_ended() const {
-  return root_expiry_ms != 0 && counted_above.shares > root_made;
+bool KeyMetadata::base_has_ended() const {
+  return base_expiry_ms != 0 && counted_above.shares > base_made;
 }
 
-Type DirectoryEntry::newest_type(bool has_fields) const {
+Type KeyMetadata::newest_type(bool has_fields) const {
   auto found = Type::none;
   for (const auto type : all_types) {
     if (of(type).count == 0 || (type == Type::hash && !has_fields)) continue;
@@ -79,63 +79,63 @@ Type DirectoryEntry::newest_type(bool has_fields) const {
   return found;
 }
 
-bool DirectoryEntry::needs_sweep() const {
-  return is_doubted || blocks_calls() || is_removing || has_old_orders ||
+bool KeyMetadata::needs_sweep() const {
+  return is_doubted || blocks_calls() || is_removing || has_old_indexes ||
          (has_two_types() && journaled_for != newest_type());
 }
 
-bool DirectoryEntry::may_need_sweep(core::Hlc horizon) const {
-  const bool has_ended = root_expiry_ms != 0 && root_expiry_ms <= horizon.ms();
+bool KeyMetadata::may_need_sweep(core::Hlc horizon) const {
+  const bool has_ended = base_expiry_ms != 0 && base_expiry_ms <= horizon.ms();
   return needs_sweep() || has_ended || is_empty() ||
          (expiring > 0 && last_expiry_ms <= horizon.ms());
 }
 
-core::RecordHead DirectoryEntry::remembered_root() const {
-  return {.stamp = {root_made, core::origin_without_floor},
+core::RecordHead KeyMetadata::remembered_base() const {
+  return {.stamp = {base_made, core::origin_without_floor},
           .tombstone = true,
-          .expiry_ms = root_expiry_ms};
+          .expiry_ms = base_expiry_ms};
 }
 
-Type DirectoryEntry::type_at(std::uint64_t now_ms) const {
+Type KeyMetadata::type_at(std::uint64_t now_ms) const {
   // A key that is being counted is listed, even if that may find nothing.
   if (is_empty() && (is_counting || is_doubted)) return has_elements ? Type::hash : Type::string;
-  const auto floors = floors_at(remembered_root(), now_ms);
+  const auto floors = floors_at(remembered_base(), now_ms);
   if (newest_element <= floors.elements && newest_share <= floors.shares) return Type::none;
   return newest_type(expiring < of(Type::hash).count || now_ms < last_expiry_ms);
 }
 
-bool DirectoryEntry::is_affected(const Floors& before, const Floors& after) const {
+bool KeyMetadata::is_affected(const Floors& before, const Floors& after) const {
   return (has_elements && after.elements > before.elements) ||
          (has_shares && after.shares > before.shares);
 }
 
-// What is being removed stays dead, even if another root has come meanwhile.
-void DirectoryEntry::follow_final(const Floors& final) {
+// What is being removed stays dead, even if another base record has come meanwhile.
+void KeyMetadata::follow_final(const Floors& final) {
   is_removing |= is_affected(dead, final);
   dead = is_removing ? higher(dead, final) : final;
 }
 
-Floors DirectoryEntry::floors_under(const std::optional<core::RecordHead>& root,
-                                    std::uint64_t now_ms) const {
+Floors KeyMetadata::floors_under(const std::optional<core::RecordHead>& base,
+                                 std::uint64_t now_ms) const {
   const auto own = higher(dead, {{}, clears_up_to});
-  return root ? higher(floors_at(*root, now_ms), own) : own;
+  return base ? higher(floors_at(*base, now_ms), own) : own;
 }
 
-void DirectoryEntry::follow(const std::optional<core::RecordHead>& root, std::uint64_t now_ms,
-                            core::Hlc horizon) {
-  // The store may have purged an expired root before the sweep came to this key.
-  if (!root && root_expiry_ms != 0) follow_final(final_floors(remembered_root(), horizon));
-  follow_final(root ? final_floors(*root, horizon) : Floors{});
-  has_string = root && !root->tombstone;
-  root_expiry_ms = root ? root->expiry_ms : 0;
-  root_made = root_expiry_ms != 0 ? root->made().hlc : core::Hlc{};
-  if (root && root_expiry_ms == 0 && root->stamp.origin == core::origin_of_expiry) {
+void KeyMetadata::follow(const std::optional<core::RecordHead>& base, std::uint64_t now_ms,
+                         core::Hlc horizon) {
+  // The store may have purged an expired base record before the sweep came to this key.
+  if (!base && base_expiry_ms != 0) follow_final(final_floors(remembered_base(), horizon));
+  follow_final(base ? final_floors(*base, horizon) : Floors{});
+  has_string = base && !base->tombstone;
+  base_expiry_ms = base ? base->expiry_ms : 0;
+  base_made = base_expiry_ms != 0 ? base->made().hlc : core::Hlc{};
+  if (base && base_expiry_ms == 0 && base->stamp.origin == core::origin_of_expiry) {
     // The old expiry still ends shares. A TTL that had ended at once has the same floors.
-    root_expiry_ms = 1;
-    root_made = {root->stamp.hlc.value - 1};
+    base_expiry_ms = 1;
+    base_made = {base->stamp.hlc.value - 1};
   }
 
-  const auto floors = floors_under(root, now_ms);
+  const auto floors = floors_under(base, now_ms);
   const bool may_revive = has_uncounted && counted_above.exceeds(floors);
   const bool may_end = is_affected(counted_above, floors);
   if (!may_revive && !may_end) {
@@ -147,7 +147,7 @@ void DirectoryEntry::follow(const std::optional<core::RecordHead>& root, std::ui
   ends_all ? count_nothing(floors) : begin_count(floors);
 }
 
-void DirectoryEntry::count_nothing(const Floors& floors) {
+void KeyMetadata::count_nothing(const Floors& floors) {
   types = {};
   gain = {};
   counted_above = floors;
@@ -157,18 +157,18 @@ void DirectoryEntry::count_nothing(const Floors& floors) {
   ++generation;
   ++changes;
   has_uncounted = true;
-  has_old_orders |= std::exchange(has_order, false);
+  has_old_indexes |= std::exchange(has_index, false);
   is_doubted = is_counting = false;
   counted_to.clear();
 }
 
-void DirectoryEntry::begin_count(const Floors& floors) {
+void KeyMetadata::begin_count(const Floors& floors) {
   count_nothing(floors);
   has_uncounted = false;  // Until the count meets one.
   is_counting = true;
 }
 
-core::Bytes DirectoryEntry::encode() const {
+core::Bytes KeyMetadata::encode() const {
   const auto write = [this](char* const begin, std::size_t) {
     std::uint64_t fixed = is_key() ? 1 : 0;
     int bit = 1;
@@ -194,7 +194,7 @@ core::Bytes DirectoryEntry::encode() const {
   return out;
 }
 
-DirectoryEntry DirectoryEntry::decode(core::BytesView bytes) {
+KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
   bool is_whole = true;
   const auto take = [&] {
     is_whole &= bytes.size() >= 8;
@@ -203,7 +203,7 @@ DirectoryEntry DirectoryEntry::decode(core::BytesView bytes) {
     bytes.remove_prefix(8);
     return number;
   };
-  DirectoryEntry entry;
+  KeyMetadata entry;
   const auto fixed = take();
   int bit = 1;
   for (auto* flag : flags_of(entry)) *flag = (fixed >> bit++ & 1) != 0;

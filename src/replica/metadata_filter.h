@@ -1,5 +1,5 @@
 #pragma once
-// What a node keeps in memory of its directory (types/directory_entry.h). It tells at once whether
+// What a node keeps in memory of its key metadata (types/key_metadata.h). It tells at once whether
 // a key may have an entry, so that strings cost nothing more. It is a counting Bloom filter of 1
 // MiB: it errs for 3 % of the strings beside 100,000 entries, and each error costs one read.
 
@@ -12,16 +12,16 @@
 
 namespace starling::replica {
 
-class Directory {
+class MetadataFilter {
  public:
-  // `root`: an encoded key.
-  bool may_have(core::BytesView root) const { return entries_ != 0 && is_in_filter(root); }
+  // `base`: an encoded key.
+  bool may_have(core::BytesView base) const { return entries_ != 0 && is_in_filter(base); }
   // Loads what may_have() needs into the processor's cache.
-  void expect(core::BytesView root) const {
-    if (entries_ != 0) load_filter(root);
+  void expect(core::BytesView base) const {
+    if (entries_ != 0) load_filter(base);
   }
   // The entry of a key has changed. None: there is no entry.
-  void on_change(core::BytesView root, std::optional<core::BytesView> before,
+  void on_change(core::BytesView base, std::optional<core::BytesView> before,
                  std::optional<core::BytesView> after);
 
   std::uint64_t entries() const { return entries_; }
@@ -29,8 +29,8 @@ class Directory {
   const core::BySpace& keys() const { return keys_; }
 
  private:
-  bool is_in_filter(core::BytesView root) const;
-  void load_filter(core::BytesView root) const;
+  bool is_in_filter(core::BytesView base) const;
+  void load_filter(core::BytesView base) const;
 
   std::vector<std::uint8_t> cells_;  // A cell that has reached its maximum stays there.
   std::uint64_t entries_ = 0;
