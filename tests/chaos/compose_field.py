@@ -1,7 +1,7 @@
 """A field of containers of the runtime image, with the same restrictions as in deploy/compose.
 
 Each node has two containers. The host container, of the toolchain image, keeps the network and the disk, and may change
-the firewall. The node's own container has no privileges and shares both. So addresses, cuts and data survive the death
+the firewall. The node's own container has no privileges and shares both. So addresses, partitions and data survive the death
 of the process. All names carry a label of the field, so that it never touches the cluster of `tools/dev up`. Needs a
 container engine on this machine, and the image starling:dev (`tools/dev image`) or the one named by STARLING_IMAGE.
 """

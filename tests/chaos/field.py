@@ -2,15 +2,15 @@
 
     with open_field("namespaces", folder) as field:     # or "compose"; stopped and removed at the end
         field.start(5, {"*": {"resp.ack": "durable"}}, clocks=True)
-        field.cut("edge-a", "edge-b")
+        field.partition("edge-a", "edge-b")
         field.heal()
-        assert field.fault_counters()["cut"] > 0
+        assert field.fault_counters()["partition"] > 0
 
 Call `how(fault)` first: None means that the fault is not available here, and `why_not(fault)` says why. A fault is in
 effect when its method returns. `fault_counters()` counts real effects, such as packets dropped by the kernel, and not
 calls.
 
-The test program's own connections are never cut, lost or delayed, except by rate(). All errors are FieldErrors.
+The test program's own connections are never partitioned, lost or delayed, except by rate(). All errors are FieldErrors.
 """
 import abc
 import pathlib
@@ -19,7 +19,7 @@ import sys
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TOP / "tools/harness"))
-FAULTS = ("cut", "loss", "delay", "reorder", "rate", "kill", "pause", "clock", "fill_disk", "wipe",
+FAULTS = ("partition", "loss", "delay", "reorder", "rate", "kill", "pause", "clock", "fill_disk", "wipe",
           "put_back", "clone", "corrupt_sst", "upgrade")
 RESP_PORT, HTTP_PORT, PEER_PORT = 7379, 7380, 7381
 
@@ -115,12 +115,12 @@ class Field(abc.ABC):
 
     # ---- network ------------------------------------------------------------------------------
     @abc.abstractmethod
-    def cut(self, source, destination):
-        """Drops all packets from `source` to `destination`. The other direction needs its own cut."""
+    def partition(self, source, destination):
+        """Drops all packets from `source` to `destination`. The other direction needs its own partition."""
 
     @abc.abstractmethod
     def heal(self):
-        """Ends every cut, loss, delay and rate on all nodes."""
+        """Ends every partition, loss, delay and rate on all nodes."""
 
     @abc.abstractmethod
     def loss(self, node, ratio):
@@ -210,7 +210,7 @@ class Field(abc.ABC):
     # ---- proof --------------------------------------------------------------------------------
     @abc.abstractmethod
     def fault_counters(self):
-        """{fault: number} over the life of the field, for each of FAULTS. Packets dropped (cut, loss), delayed
+        """{fault: number} over the life of the field, for each of FAULTS. Packets dropped (partition, loss), delayed
         (delay), that overtook (reorder) or that had to wait (rate); processes killed, paused; clock changes;
         bytes filled (fill_disk); directories emptied, put back, cloned; bits flipped (corrupt_sst); upgrades.
         heal() and restarts do not reset the counters."""

@@ -38,14 +38,14 @@ class Check:
         assert self.redis(node, "GET", key) is None, f"{key} reached {node}"
 
     # ---- network ------------------------------------------------------------------------------
-    def cut(self):
-        self.field.cut("edge-a", "edge-b")
-        self.field.cut("edge-c", "edge-b")
-        self.redis("edge-a", "SET", "cut", "1")
-        self.appears("edge-c", "cut")
-        self.stays_away("edge-b", "cut")
+    def partition(self):
+        self.field.partition("edge-a", "edge-b")
+        self.field.partition("edge-c", "edge-b")
+        self.redis("edge-a", "SET", "partition", "1")
+        self.appears("edge-c", "partition")
+        self.stays_away("edge-b", "partition")
         self.field.heal()
-        self.appears("edge-b", "cut")
+        self.appears("edge-b", "partition")
 
     def loss(self):
         self.field.loss("edge-b", 0.3)
@@ -147,7 +147,7 @@ class Check:
         self.field.kill("edge-b")
         self.field.put_back("edge-b", token)
         for other in ("edge-a", "edge-c"):
-            self.field.cut(other, "edge-b")
+            self.field.partition(other, "edge-b")
         self.field.start_node("edge-b")
         assert self.redis("edge-b", "GET", "after") is None
         self.field.heal()

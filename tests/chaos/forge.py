@@ -23,7 +23,7 @@ class Forge:
         self.clock_bound = clock_bound
         self.operations, self.events = [], []
         self.finals = {node: {} for node in NODES}
-        self.evidence = {"cut": 7}
+        self.evidence = {"partition": 7}
         self.count = {}  # key -> writes so far
         self.healed_at, self.equal_at = None, None
         self.sessions = {}  # node -> sessions in each second of quiet
@@ -61,7 +61,7 @@ class Forge:
 
     def heal(self, took=2.5, **fields):
         """All faults are over now; all nodes show one root `took` seconds later (None: never)."""
-        self.event("healed", fault="cut", **fields)
+        self.event("healed", fault="partition", **fields)
         self.healed_at, self.equal_at = self.now, None if took is None else self.now + took
 
     def ends(self, **state):

@@ -220,9 +220,9 @@ class HostsField(Field):
         return "\n".join(self.log(node).splitlines()[-lines:])
 
     # ---- network ------------------------------------------------------------------------------
-    def cut(self, source, destination):
-        self._demand("cut")
-        self._host(destination).weather.cut(self._host(source).address)
+    def partition(self, source, destination):
+        self._demand("partition")
+        self._host(destination).weather.partition(self._host(source).address)
 
     def heal(self):
         with field_errors():

@@ -17,11 +17,11 @@ from field import FieldError
 
 # The faults of the field, and the commands of `starling`, that each fault needs.
 NEEDS = {
-    "halves": ("cut",), "one_way": ("cut",), "isolate": ("cut",), "bridge": ("cut",), "ring": ("cut",), "flap": ("cut",),
+    "halves": ("partition",), "one_way": ("partition",), "isolate": ("partition",), "bridge": ("partition",), "ring": ("partition",), "flap": ("partition",),
     "slow": ("rate",), "loss": ("loss",), "delay": ("delay",),
     "kill": ("kill",), "storm": ("kill",), "pause": ("pause",), "clock": ("clock",), "disk_full": ("fill_disk",),
     "wipe": ("wipe",), "put_back": ("put_back",), "clone": ("clone",), "corrupt_sst": ("corrupt_sst",),
-    "upgrade": ("upgrade",), "forget": ("cut",), "restore": ("wipe",),
+    "upgrade": ("upgrade",), "forget": ("partition",), "restore": ("wipe",),
 }
 COMMANDS = {"forget": ("forget",), "restore": ("backup", "restore")}
 # Seconds for a node to notice that it must give up its id, and to restart.
@@ -131,8 +131,8 @@ class Nemesis:
     def _apart(self, group, others):
         for a in group:
             for b in others:
-                self.field.cut(a, b)
-                self.field.cut(b, a)
+                self.field.partition(a, b)
+                self.field.partition(b, a)
 
     def _halves(self, _):
         group = self._choose(0.4)
@@ -143,7 +143,7 @@ class Nemesis:
         """No node receives from the victim; with `back`, the victim receives from no node."""
         for victim in victims:
             for other in self._others(victims):
-                self.field.cut(*((other, victim) if back else (victim, other)))
+                self.field.partition(*((other, victim) if back else (victim, other)))
         yield from until_over()
 
     def _isolate(self, victims):
@@ -161,20 +161,20 @@ class Nemesis:
         for i, a in enumerate(nodes):
             for j, b in enumerate(nodes):
                 if (i - j) % len(nodes) not in (0, 1, len(nodes) - 1):
-                    self.field.cut(a, b)
+                    self.field.partition(a, b)
         yield from until_over()
 
     def _flap(self, victims):
-        is_cut, until = False, 0.0
+        is_partitioned, until = False, 0.0
         while (yield):
             if time.monotonic() < until:
                 continue
-            if is_cut:
+            if is_partitioned:
                 self.field.heal()
             else:
                 self._apart(victims, self._others(victims))
-            is_cut = not is_cut
-            until = time.monotonic() + (FLAP_DOWN if is_cut else FLAP_UP)
+            is_partitioned = not is_partitioned
+            until = time.monotonic() + (FLAP_DOWN if is_partitioned else FLAP_UP)
 
     def _slow(self, victims, kbit):
         for victim in victims:

@@ -45,7 +45,7 @@ class Nodes(Case):
         self.finds("memory")
 
     def test_refused_for_no_reason(self):
-        self.h.event("begin", fault="cut", nodes=["a"])
+        self.h.event("begin", fault="partition", nodes=["a"])
         for _ in range(10):
             self.h.set("a", "k", "fail")
         self.finds("refused")
@@ -114,7 +114,7 @@ class Unknown(Case):
         self.is_unknown("no fault")
 
     def test_fault_never_hit(self):
-        self.h.evidence = {"cut": 5, "loss": 0}
+        self.h.evidence = {"partition": 5, "loss": 0}
         self.is_unknown("'loss' had no effect")
 
     def test_nothing_stable(self):

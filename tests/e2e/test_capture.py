@@ -1,4 +1,4 @@
-"""All traffic between the members of a cluster is captured while clients write and the network is cut, and nodes are killed
+"""All traffic between the members of a cluster is captured while clients write and the network is partitioned, and nodes are killed
 and join. No key, value or name is in it. The same capture shows them when they are sent in clear, so the test can see."""
 import collections
 import pathlib
@@ -42,10 +42,10 @@ def write(node, first, count=300):
 
 
 def trouble(cluster):
-    """Writes, cuts, a kill under load, and repair of what was missed."""
+    """Writes, partitions, a kill under load, and repair of what was missed."""
     a, b, c = cluster.nodes
     write(a, 0)
-    cluster.cut([a.name], [b.name, c.name])
+    cluster.partition([a.name], [b.name, c.name])
     write(a, 300)
     write(b, 600)
     cluster.heal()

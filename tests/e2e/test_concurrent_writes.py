@@ -24,21 +24,21 @@ def both(cluster, key):
     return {node.redis("GET", key) for node in cluster.nodes[:2]}
 
 
-def change_beside_touches(cluster, is_cut, rounds=100):
+def change_beside_touches(cluster, is_partitioned, rounds=100):
     """Node b writes or deletes; up to 40 ms later node a, which may not know, changes the TTL."""
     a, b = cluster.nodes[:2]
     near, far = a.connect(), b.connect()
-    prefix = "cut" if is_cut else "linked"
+    prefix = "partition" if is_partitioned else "linked"
     keys = [f"{prefix}:{number}" for number in range(rounds)]
     for key in keys:
         near.command("SET", key, "old", "EX", "900")
     cluster.wait_equal()
-    if is_cut:
-        cluster.cut([a.name], [node.name for node in cluster.nodes[1:]])
+    if is_partitioned:
+        cluster.partition([a.name], [node.name for node in cluster.nodes[1:]])
     dice = random.Random(7)
     for number, key in enumerate(keys):
         far.command(*(("DEL", key) if number % 2 else ("SET", key, "new")))
-        time.sleep(0 if is_cut else dice.random() * 0.04)  # The moment is what the case is about.
+        time.sleep(0 if is_partitioned else dice.random() * 0.04)  # The moment is what the case is about.
         touch(near, key, TOUCHES[number % len(TOUCHES)])
     cluster.heal()
     cluster.wait_linked()
@@ -80,7 +80,7 @@ def journal_and_restore(cluster):
     a.redis("SET", "seen", "1")
     a.redis("SET", "gone", "1")
     cluster.wait_equal()
-    cluster.cut([a.name], [node.name for node in cluster.nodes[1:]])
+    cluster.partition([a.name], [node.name for node in cluster.nodes[1:]])
     a.redis("SET", "cart", "apples")
     a.redis("SET", "same", "x")
     a.redis("DEL", "gone")
@@ -120,9 +120,9 @@ def main():
         with checks.case("a write that lost unseen is in the journal, and can be restored"):
             journal_and_restore(cluster)
         with checks.case("a change of TTL takes back no write or delete of a linked node"):
-            change_beside_touches(cluster, is_cut=False)
+            change_beside_touches(cluster, is_partitioned=False)
         with checks.case("nor of a node that cannot be reached"):
-            change_beside_touches(cluster, is_cut=True)
+            change_beside_touches(cluster, is_partitioned=True)
         with checks.case("renewing a large session does not send it again"):
             renew_a_large_session(cluster)
     checks.end()

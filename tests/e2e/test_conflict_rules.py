@@ -1,4 +1,4 @@
-"""Conflict rules by key prefix: after a cut all nodes read the same value, made of the writes that nobody had seen. One write
+"""Conflict rules by key prefix: after a partition all nodes read the same value, made of the writes that nobody had seen. One write
 by anybody settles them. Rules are added, tried, ended, and kept from an operator's own decisions."""
 import json
 import pathlib
@@ -47,7 +47,7 @@ def clock(node):
 def apart(cluster, here, there):
     """Runs commands on edge-a while it is cut off, then later ones on edge-b, and waits until all hold the same."""
     a, b = cluster.nodes[:2]
-    cluster.cut([a.name], [node.name for node in cluster.nodes[1:]])
+    cluster.partition([a.name], [node.name for node in cluster.nodes[1:]])
     for command in here:
         a.redis(*command)
     written = clock(a)

@@ -46,7 +46,7 @@ def main():
         cluster.wait_equal()
         equal(len(present(b, gone)), len(gone), "keys on edge-b before it goes away")
 
-        cluster.cut(["edge-a"], ["edge-b"])
+        cluster.partition(["edge-a"], ["edge-b"])
         half = len(gone) // 2
         equal(sum(pipelined(a, [["DEL", key] for key in gone[:half]])), half, "deleted")
         a.kill()

@@ -86,7 +86,7 @@ def among_members(cluster, folder):
     expect("a member whose data differs", a, 0, "edge-b differs")
     b.cli("thaw", check=True)
     cluster.wait_equal()
-    cluster.cut([a.name], [b.name, c.name])
+    cluster.partition([a.name], [b.name, c.name])
     a.redis("SET", "k", "2")
     b.redis("SET", "k", "3")
     cluster.heal()
@@ -105,7 +105,7 @@ def among_members(cluster, folder):
     cluster.wait_equal()
     a.redis("MSET", *(word for number in range(120) for word in (f"c{number}", "1")))
     cluster.wait_equal()
-    cluster.cut([a.name], [b.name, c.name])
+    cluster.partition([a.name], [b.name, c.name])
     for node, value in ((a, "2"), (b, "3")):
         node.redis("MSET", *(word for number in range(120) for word in (f"c{number}", value)))
     cluster.heal()

@@ -115,7 +115,7 @@ def strangers(a):
 
 
 def rotation(a, b, c):
-    with checks.case("all keys are changed twice, under load and with cuts: no connection breaks, no write is lost"):
+    with checks.case("all keys are changed twice, under load and with partitions: no connection breaks, no write is lost"):
         ids = {node.name: node.status()["id"] for node in (a, b, c)}
         is_over, written, errors = threading.Event(), {}, []
 
@@ -134,10 +134,10 @@ def rotation(a, b, c):
         for writer in writers:
             writer.start()
         for away, *others in ((a, b, c), (b, c, a), (c, a, b)):
-            cluster.cut([away.name], [node.name for node in others])
+            cluster.partition([away.name], [node.name for node in others])
             for node in (away, others[0]):  # While they cannot tell each other.
                 contains(node.cli("rotate-key", check=True).stdout, "has a new key")
-            time.sleep(0.5)  # Some load during the cut.
+            time.sleep(0.5)  # Some load during the partition.
             cluster.heal()
             cluster.wait_linked()
         is_over.set()
@@ -153,7 +153,7 @@ def rotation(a, b, c):
                         for key, value in zip(keys[at:at + 1000], node.redis("MGET", *keys[at:at + 1000])) if value is None]
                 equal(lost, [], f"lost on {node.name}, of {count} writes")
     with checks.case("a node that has changed its key while it was cut off, and then restarted, is accepted"):
-        cluster.cut(["edge-b"], ["edge-a", "edge-c"])
+        cluster.partition(["edge-b"], ["edge-a", "edge-c"])
         b.cli("rotate-key", check=True)
         b.stop()
         b.start().wait_ready()
@@ -222,7 +222,7 @@ def forgotten(a, b, c):
         wait_until(lambda: c.redis("GET", "later") == b"1", 20, "what the others wrote")
         cluster.wait_equal()
     with checks.case("two forgotten hosts return one after the other, although they are still linked with each other"):
-        cluster.cut(["edge-a"], ["edge-b", "edge-c"])
+        cluster.partition(["edge-a"], ["edge-b", "edge-c"])
         for name in ("edge-b", "edge-c"):
             contains(a.cli("forget", name, "--expel", "--yes", check=True).stdout, "starling join --keep-data INVITATION")
         cluster.heal()
@@ -239,7 +239,7 @@ def copied(a, b, c):
         cluster.stop()
         shutil.rmtree(c.folder / "data")
         shutil.copytree(b.folder / "data", c.folder / "data")
-        cluster.cut(["edge-b"], ["edge-c"])
+        cluster.partition(["edge-b"], ["edge-c"])
         for node in (b, c):  # They write before a member meets both.
             node.start(peers__advertise=b.peer_address).wait_ready()
             equal(node.redis("SET", "copied", f"by {node.name}"), "OK")

@@ -128,9 +128,9 @@ def main(folder):
             equal(json.loads(a.cli("top", "--once", "--json").stdout)["type"], "monitor")
 
         terminal = Terminal(a)
-        with checks.case("in a terminal: the cut member is named, keys open details, q ends it"):
+        with checks.case("in a terminal: the partitioned member is named, keys open details, q ends it"):
             terminal.wait("edge-a", "3 / 3", "equal with 2 of 2 members")
-            cluster.cut(["edge-c"], ["edge-a", "edge-b"])
+            cluster.partition(["edge-c"], ["edge-a", "edge-b"])
             terminal.wait("edge-c at 127.0.0.103:7381 is silent for", "switch the host on")
             terminal.press("h")
             terminal.wait("largest offset")

@@ -123,7 +123,7 @@ def differing():
     return monitor([worst, *(member(index, f"edge-{letter}") for index, letter in ((1, "b"), (2, "c"), (4, "e")))])
 
 
-def cut():
+def partitioned():
     away = member(4, "edge-e", state="dead", linked=False, verdict="unknown", unequal_ms=7980000, heard_ago_ms=7980000,
                   rtt_ms=None, offset_ms=None, difference=None)
     return monitor([away, *(member(index, f"edge-{letter}") for index, letter in enumerate("bcd", 1))],
@@ -154,7 +154,7 @@ def report_of_members(total):
 
 
 def history(minutes=1440, end=NOON // 1000):
-    """A day with a gap of half an hour, and a cut of edge-d and edge-e from 02:50 to 03:25."""
+    """A day with a gap of half an hour, and a partition of edge-d and edge-e from 02:50 to 03:25."""
     dice = random.Random(2)
     rows = []
     for minute in range(end // 60 - minutes + 1, end // 60 + 1):
@@ -288,7 +288,7 @@ def states(browser, server):
         page.close()
 
     with checks.case("a member was cut off: since when, and nobody is told to forget it after two hours"):
-        server.answers["monitor"] = cut()
+        server.answers["monitor"] = partitioned()
         page = browser.open(server.url)
         page.wait(heading("edge-e does not answer: last heard 2 h 13 min ago"))
         equal(commands(page), ["starling members"])
@@ -433,7 +433,7 @@ def silence(browser, server):
 
 def day(browser, server):
     server.answers.update(monitor=busy(), history=history())
-    with checks.case("what happened at three: the table by hour names the cut, and a gap is unknown"):
+    with checks.case("what happened at three: the table by hour names the partition, and a gap is unknown"):
         page = browser.open(server.url, width=375, scheme="dark")
         page.wait(CHARTS)
         rows = page.evaluate("Object.fromEntries([...document.querySelectorAll('#hours-table tbody tr')].map("

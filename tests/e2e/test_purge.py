@@ -88,7 +88,7 @@ def main():
                 [(node.name, node.status()["tombstones"]) for node in (a, b)]), 0.5)
 
         with checks.case("the member returns with its old data: no key comes back, and its own writes go to the rescue list"):
-            cluster.cut(["edge-c"], ["edge-a", "edge-b"])
+            cluster.partition(["edge-c"], ["edge-a", "edge-b"])
             c.start().wait_ready()  # It cannot know that it was forgotten.
             write(c, ["own:1", "own:2"], "of the absent one")
             written, former = c.status()["hlc"], c.status()["id"]

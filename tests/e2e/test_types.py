@@ -14,7 +14,7 @@ from cluster import Cluster  # noqa: E402
 from resp import ReplyError  # noqa: E402
 
 LATER = int(time.time()) + 100_000
-# A sentence; commands before the cut; during it, on host a; then on host b; a command, and its reply on both hosts afterwards.
+# A sentence; commands before the partition; during it, on host a; then on host b; a command, and its reply on both hosts afterwards.
 AT_ONCE = [
     ("writes of different fields are all kept", "", "HSET k a 1", "HSET k b 2", "HGETALL k", "a 1 b 2"),
     ("of two writes of a field the later one wins", "", "HSET k f 1", "HSET k f 2", "HGETALL k", "f 2"),
@@ -57,7 +57,7 @@ def act_at_once(checks, cluster):
     for number, (_, before, *_) in enumerate(AT_ONCE):
         run(a, number, before)
     cluster.wait_equal()
-    cluster.cut([a.name], [node.name for node in cluster.nodes[1:]])
+    cluster.partition([a.name], [node.name for node in cluster.nodes[1:]])
     for node, column in ((a, 2), (b, 3)):
         for number, row in enumerate(AT_ONCE):
             run(node, number, row[column])
@@ -104,7 +104,7 @@ def disturb(cluster):
     end = time.monotonic() + STORM_SECONDS
     while time.monotonic() < end:
         names = dice.sample([node.name for node in cluster.nodes], len(cluster.nodes))
-        cluster.cut(names[:2], names[2:])
+        cluster.partition(names[:2], names[2:])
         time.sleep(dice.uniform(0.3, 1.5))
         victim = dice.choice(cluster.nodes[1:])
         victim.kill()
@@ -186,7 +186,7 @@ def main():
             Cluster(pathlib.Path(folder, "c"), 5, settings={"resp.ack": "durable"}) as cluster:
         checks.nodes = cluster.nodes
         act_at_once(checks, cluster)
-        with checks.case("five hosts increment during cuts and kills while one collects: each increment counts once"):
+        with checks.case("five hosts increment during partitions and kills while one collects: each increment counts once"):
             count_in_a_storm(cluster)
     checks.end()
 

@@ -229,12 +229,12 @@ void World::begin(const Fault& fault) {
     case FaultKind::isolation:
     case FaultKind::one_way:
     case FaultKind::detour:
-      return cut(fault, true);
+      return partition(fault, true);
     case FaultKind::no_datagrams:
       for (const auto each : fault.hosts) network_.mute(each);
       return;
     case FaultKind::late_addresses:
-      cut(fault, true);
+      partition(fault, true);
       for (const auto each : fault.hosts) {
         hosts_[each]->set_connected(false);
         if (!hosts_[each]->is_up()) continue;
@@ -243,7 +243,7 @@ void World::begin(const Fault& fault) {
       }
       return;
     case FaultKind::other_addresses:
-      return cut(fault, true);
+      return partition(fault, true);
     case FaultKind::thin_links:
       for (const auto each : fault.hosts) network_.narrow(each);
       return;
@@ -291,7 +291,7 @@ void World::end(const Fault& fault) {
     case FaultKind::isolation:
     case FaultKind::one_way:
     case FaultKind::detour:
-      return cut(fault, false);
+      return partition(fault, false);
     case FaultKind::no_datagrams:
       for (const auto each : fault.hosts) network_.unmute(each);
       return;
@@ -344,7 +344,7 @@ void World::set_ahead(const Fault& fault) {
   }
 }
 
-void World::cut(const Fault& fault, bool apart) {
+void World::partition(const Fault& fault, bool apart) {
   const auto set = [&](std::size_t from, std::size_t to) {
     apart ? network_.block(from, to) : network_.unblock(from, to);
   };
@@ -799,7 +799,7 @@ void World::connect_late(const Fault& fault) {
       hosts_[host]->deliver(node::AddressChanged{hosts_[host]->address()});
     });
   }
-  cut(fault, false);
+  partition(fault, false);
 }
 
 void World::on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) {

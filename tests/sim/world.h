@@ -117,7 +117,7 @@ class World final : private Receiver, private Surroundings {
   void on_refused(std::size_t host, std::size_t peer, node::LinkRefusal reason, bool is_by_peer);
   void begin(const Fault& fault);
   void end(const Fault& fault);
-  void cut(const Fault& fault, bool apart);
+  void partition(const Fault& fault, bool apart);
   void set_ahead(const Fault& fault);
   // world_acts.cc
   void begin_act(const Fault& fault);

@@ -10,7 +10,7 @@ right to make networks (NET_ADMIN, SYS_ADMIN).
     slow           64 kbit/s, 2 MB are missing          restarted      the same, but only repair can bring them
     late           a delay of 600 ms                    contacts       1 Mbit/s, for 5 s in every minute
     lossy          10 % loss                            together       all four: each contact must bring something
-    cut            away for 15 s while a key changes    tail           20 writes a second, 10 Mbit/s, 50 ms, 3 % loss
+    partition      away for 15 s while a key changes    tail           20 writes a second, 10 Mbit/s, 50 ms, 3 % loss
 """
 import argparse
 import collections
@@ -154,7 +154,7 @@ def bring(cluster, link, options, contacts=None, is_restarted=False, **weather):
     return {"is_good": (is_all and share <= SENT_MAX) or bool(contacts and len(gains) >= contacts and all(gains)), "text": text}
 
 
-def cut(cluster, link, options):
+def partition(cluster, link, options):
     worst = 0
     for number in range(3):
         time.sleep(3)
@@ -201,7 +201,7 @@ MEASUREMENTS = {
     "contacts": lambda *where: bring(*where, kbit=1000, contacts=10),
     "lossy": lambda *where: bring(*where, loss=0.1),
     "together": lambda *where: bring(*where, kbit=64, ms=600, loss=0.1, contacts=6),
-    "cut": cut,
+    "partition": partition,
     "tail": tail,
 }
 

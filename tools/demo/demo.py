@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What `tools/dev up` shows: five nodes receive different data while a network cut separates them, then become equal.
+"""What `tools/dev up` shows: five nodes receive different data while a partition separates them, then become equal.
 
     demo.py fetch    downloads the package indexes that are used as data, if there is a network
     demo.py up       runs the demonstration, and leaves the five nodes running

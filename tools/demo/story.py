@@ -1,4 +1,4 @@
-"""The steps of the demonstration: cut five nodes in two groups, write different data, compare, heal, check every key.
+"""The steps of the demonstration: partition five nodes into two groups, write different data, compare, heal, check every key.
 
 Every printed figure is counted here or read from a node. Every claim is checked, and a false one ends the demonstration
 with a Mismatch.
@@ -40,7 +40,7 @@ class Story:
         self.west, self.east = Side(), Side()
 
     def tell(self):
-        self.cut_apart()
+        self.partition()
         self.load()
         self.change()
         self.compare()
@@ -48,12 +48,12 @@ class Story:
         self.prove()
 
     # ---- chapters -----------------------------------------------------------------------------
-    def cut_apart(self):
+    def partition(self):
         teller = self.teller
-        teller.chapter("Five nodes, cut in two")
+        teller.chapter("Five nodes, partitioned in two")
         self.cluster.wait_linked()
-        self.cluster.cut(WEST, EAST)
-        self.cut_at = time.monotonic()
+        self.cluster.partition(WEST, EAST)
+        self.partitioned_at = time.monotonic()
         teller.fact(f"{' '.join(WEST)}  |  {' '.join(EAST)}    no packet passes between the two")
 
     def load(self):
@@ -94,14 +94,14 @@ class Story:
         teller.fact("the nodes of each side are equal again")
         while any(self.cluster[a].members()[b]["state"] != "dead" for a, b in self.across()):
             teller.progress("waiting until each side has declared the other dead")
-            demand(time.monotonic() - self.cut_at < 120, "a node that cannot be reached is found dead")
+            demand(time.monotonic() - self.partitioned_at < 120, "a node that cannot be reached is found dead")
             time.sleep(0.1)
-        teller.fact(f"{time.monotonic() - self.cut_at:.0f} s after the cut each side has declared the other dead, "
+        teller.fact(f"{time.monotonic() - self.partitioned_at:.0f} s after the partition each side has declared the other dead, "
                     "and still serves its clients")
 
     def compare(self):
         teller = self.teller
-        teller.chapter("The cut ends, but all nodes are frozen first, so that repair waits")
+        teller.chapter("The partition ends, but all nodes are frozen first, so that repair waits")
         for node in self.cluster.nodes:
             self.cli(node.name, "freeze")
         self.cluster.heal()

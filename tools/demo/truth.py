@@ -1,4 +1,4 @@
-"""The expected data of each side of the cut, in dictionaries, and their differences by comparing every key.
+"""The expected data of each side of the partition, in dictionaries, and their differences by comparing every key.
 
 The demonstration checks Starling against this. Nothing here depends on how Starling finds differences.
 """

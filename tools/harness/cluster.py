@@ -1,17 +1,17 @@
 #!/usr/bin/env python3
-"""Starts real nodes on one host, and cuts, kills and heals them.
+"""Starts real nodes on one host, and partitions, kills and heals them.
 
 As a module:
     with Cluster(folder, 3) as cluster:              # Started, ready and linked; stopped at the end.
         cluster["edge-a"].redis("SET", "k", "v")
-        cluster.cut(["edge-a"], ["edge-b", "edge-c"])
+        cluster.partition(["edge-a"], ["edge-b", "edge-c"])
         cluster.heal()
         cluster["edge-b"].kill()
         cluster["edge-b"].start().wait_ready()
 
 As a program, for a cluster that is running:
     cluster.py --dir FOLDER up [--nodes N] | down | status | heal
-    cluster.py --dir FOLDER cut edge-a,edge-b edge-c,edge-d
+    cluster.py --dir FOLDER partition edge-a,edge-b edge-c,edge-d
     cluster.py --dir FOLDER kill edge-a [--signal KILL] | start edge-a
 
 Node i listens for peers on 127.0.0.(101+i):7381, for Redis clients on 127.0.0.1:(7379 + 100 i) and
@@ -365,15 +365,15 @@ class Cluster:
             node.kill(signal.SIGKILL)
 
     def destroy(self):
-        """Stops all nodes, ends all cuts, removes all data."""
+        """Stops all nodes, ends all partitions, removes all data."""
         for node in self.nodes:
             node.kill(signal.SIGKILL)
         remove_chain()
         shutil.rmtree(self.folder, ignore_errors=True)
 
     # ---- network ------------------------------------------------------------------------------
-    def cut(self, group, others, one_way=False):
-        """Drops packets from `group` to `others`, and back unless `one_way`. Earlier cuts remain."""
+    def partition(self, group, others, one_way=False):
+        """Drops packets from `group` to `others`, and back unless `one_way`. Earlier partitions remain."""
         self._demand_own_addresses()
         make_chain()
         for a in group:
@@ -386,7 +386,7 @@ class Cluster:
         remove_chain()
 
     def _demand_own_addresses(self):
-        """Fails if a link starts at 127.0.0.1: a cut between the nodes' addresses would not affect it."""
+        """Fails if a link starts at 127.0.0.1: a partition between the nodes' addresses would not affect it."""
         hosts = {node.host for node in self.nodes}
         for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:]:
             local, remote, state = line.split()[1:4]
@@ -412,7 +412,7 @@ def make_chain():
             iptables("-I", "INPUT", "-j", CHAIN)
     except (subprocess.CalledProcessError, FileNotFoundError) as error:
         detail = getattr(error, "stderr", "") or str(error)
-        raise HarnessError("cuts need a separate network namespace; run this under tools/harness/isolate.py: "
+        raise HarnessError("partitions need a separate network namespace; run this under tools/harness/isolate.py: "
                            + detail.strip()) from error
 
 
@@ -435,10 +435,10 @@ def main():
     acts.add_parser("up").add_argument("--nodes", type=int, default=5)
     for name in ("down", "status", "heal"):
         acts.add_parser(name)
-    cut = acts.add_parser("cut")
-    cut.add_argument("group", type=lambda text: text.split(","))
-    cut.add_argument("others", type=lambda text: text.split(","))
-    cut.add_argument("--one-way", action="store_true")
+    partition = acts.add_parser("partition")
+    partition.add_argument("group", type=lambda text: text.split(","))
+    partition.add_argument("others", type=lambda text: text.split(","))
+    partition.add_argument("--one-way", action="store_true")
     kill = acts.add_parser("kill")
     kill.add_argument("node")
     kill.add_argument("--signal", default="KILL")
@@ -457,8 +457,8 @@ def main():
             state = "ready" if node.is_ready() else "running" if node.is_running() else "stopped"
             print(f"{node.name}  {state:8} redis 127.0.0.1:{node.redis_port}  "
                   f"http 127.0.0.1:{node.http_port}  peers {node.peer_address}")
-    elif options.act == "cut":
-        cluster.cut(options.group, options.others, options.one_way)
+    elif options.act == "partition":
+        cluster.partition(options.group, options.others, options.one_way)
     elif options.act == "heal":
         cluster.heal()
     elif options.act == "kill":

@@ -1,8 +1,8 @@
 """The running cluster of deploy/compose, with the interface of cluster.py.
 
 Its nodes are containers. Requests go to the ports that they publish on the host's loopback. They are killed, started and
-cut through the socket of the container engine (engine.py). A container loses its firewall when it ends, so this module
-remembers the cuts and restores them when the node starts.
+partition through the socket of the container engine (engine.py). A container loses its firewall when it ends, so this module
+remembers the partitions and restores them when the node starts.
 """
 import concurrent.futures
 import contextlib
@@ -33,7 +33,7 @@ class ComposeNode(Node):
             raise HarnessError(f"{self.name} is running already")
         self.write_config(**changes)
         self.cluster.engine.start(self.container)
-        self.cluster.renew_cuts(self)
+        self.cluster.renew_partitions(self)
         return self
 
     def pid(self):
@@ -81,7 +81,7 @@ class ComposeCluster(Cluster):
         self.nodes = [ComposeNode(self, index, found[name]) for index, name in enumerate(sorted(found))]
         if not self.nodes:
             raise HarnessError(f"no container of {project}")
-        self.cuts_path = self.folder / "cuts.json"
+        self.partitions_path = self.folder / "partitions.json"
 
     def start(self, wait=True):
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -97,26 +97,26 @@ class ComposeCluster(Cluster):
         raise HarnessError("tools/dev down removes it")
 
     # ---- network ------------------------------------------------------------------------------
-    def cuts(self):
-        """The cuts: [[source address, destination address], …]"""
+    def partitions(self):
+        """The partitions: [[source address, destination address], …]"""
         with contextlib.suppress(FileNotFoundError):
-            return json.loads(self.cuts_path.read_text())
+            return json.loads(self.partitions_path.read_text())
         return []
 
-    def cut(self, group, others, one_way=False):
+    def partition(self, group, others, one_way=False):
         pairs = [[self[a].host, self[b].host] for a in group for b in others]
         if not one_way:
             pairs += [[b, a] for a, b in pairs]
-        self.cuts_path.write_text(json.dumps(self.cuts() + pairs))
-        self._on_each(self.renew_cuts)
+        self.partitions_path.write_text(json.dumps(self.partitions() + pairs))
+        self._on_each(self.renew_partitions)
 
     def heal(self):
-        self.cuts_path.unlink(missing_ok=True)
-        self._on_each(self.renew_cuts)
+        self.partitions_path.unlink(missing_ok=True)
+        self._on_each(self.renew_partitions)
 
-    def renew_cuts(self, node):
-        """Replaces the rules of the node's firewall by those for cuts()."""
-        from_whom = [source for source, destination in self.cuts() if destination == node.host]
+    def renew_partitions(self, node):
+        """Replaces the rules of the node's firewall by those for partitions()."""
+        from_whom = [source for source, destination in self.partitions() if destination == node.host]
         rules = [f"-A {CHAIN} -s {source} -j DROP" for source in from_whom]
         script = (f"{{ iptables -w -D INPUT -j {CHAIN}; iptables -w -F {CHAIN}; iptables -w -X {CHAIN}; }} 2> /dev/null; "
                   + " && ".join(f"iptables -w {words}" for words in (

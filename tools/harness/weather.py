@@ -1,4 +1,4 @@
-"""Faults for the packets that reach one host from its peers: cuts, loss, delay, reordering, limited bandwidth.
+"""Faults for the packets that reach one host from its peers: partitions, loss, delay, reordering, limited bandwidth.
 
 The rules are set in the host's own network (a namespace, a container) through a given function `run`. Their effects are
 read from the kernel's counters, or from the program that delays packets (delay_queue.py).
@@ -33,7 +33,7 @@ def means(words):
     late = ("a program on NFQUEUE" if "queue" in words else
             "netem, on all that leaves the node" if "netem" in words else None)
     return {
-        "cut": "iptables DROP" if "drop" in words else None,
+        "partition": "iptables DROP" if "drop" in words else None,
         "loss": "iptables statistic" if "statistic" in words else None,
         "delay": late,
         "reorder": late,
@@ -56,9 +56,9 @@ class Weather:
         there. `peers`: the network of all hosts, such as 10.0.0.64/26, without the test program. `folder`: visible to
         the test program and the host. `how`: the result of means()."""
         self.run, self.spawn, self.peers, self.folder, self.how = run, spawn, peers, pathlib.Path(folder), how
-        self.cuts, self.lost, self.late, self.kbit = [], 0.0, None, 0
+        self.partitions, self.lost, self.late, self.kbit = [], 0.0, None, 0
         self.rules = []  # The fault that each rule of the chain implements.
-        self.gone = dict.fromkeys(("cut", "loss", "delay", "reorder", "rate"), 0)  # Packets counted by rules that were removed.
+        self.gone = dict.fromkeys(("partition", "loss", "delay", "reorder", "rate"), 0)  # Packets counted by rules that were removed.
         self.is_queue_running, self.is_shaped = False, False
 
     def prepare(self):
@@ -70,9 +70,9 @@ class Weather:
                   f"ip route change $route dev {DEVICE} congctl reno || :"])
 
     # ---- faults -------------------------------------------------------------------------------
-    def cut(self, address):
-        if address not in self.cuts:
-            self.cuts.append(address)
+    def partition(self, address):
+        if address not in self.partitions:
+            self.partitions.append(address)
             self._make_rules()
 
     def loss(self, ratio):
@@ -106,11 +106,11 @@ class Weather:
 
     def heal(self):
         """Ends all faults; packets that are delayed still arrive when their delay is over."""
-        was_cut = self.cuts or self.lost
-        self.cuts, self.lost, self.kbit = [], 0.0, 0
+        was_partitioned = self.partitions or self.lost
+        self.partitions, self.lost, self.kbit = [], 0.0, 0
         if self.late:
             self.delay(0, 0, 0)
-        elif was_cut:
+        elif was_partitioned:
             self._make_rules()
         if self.is_shaped:
             self._shape()
@@ -131,9 +131,9 @@ class Weather:
     def _make_rules(self):
         """Replaces all rules in one step, and keeps the counts of the old rules."""
         rules, faults = [], []
-        for address in self.cuts:
+        for address in self.partitions:
             rules.append(f"-s {address} -j DROP")
-            faults.append("cut")
+            faults.append("partition")
         if self.lost:
             rules.append(f"-s {self.peers} -m statistic --mode random --probability {self.lost:.6f} -j DROP"
                          if self.lost < 1 else f"-s {self.peers} -j DROP")

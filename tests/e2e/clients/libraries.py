@@ -1,5 +1,5 @@
 """Libraries that applications use with Redis, from PyPI: locks, a cache, messages to the clients of two hosts, and
-counters, sessions and jobs that two hosts change during a cut.
+counters, sessions and jobs that two hosts change during a partition.
 
     libraries.py        with the packages of requirements.txt; tools/dev test clients installs them
 """
@@ -130,10 +130,10 @@ async def channels(here, there):
 
 
 @contextlib.contextmanager
-def cut(cluster):
+def partition(cluster):
     """The hosts hold the same before and after."""
     cluster.wait_equal()
-    cluster.cut(*([node.name] for node in cluster.nodes))
+    cluster.partition(*([node.name] for node in cluster.nodes))
     try:
         yield
     finally:
@@ -155,7 +155,7 @@ def rate_limits(cluster):
     sites = [[limited_site(node, strategy) for node in cluster.nodes] for strategy in ("fixed-window", "sliding-window-counter")]
     # The sliding window counts its first request with SET. Two hosts that did so at once would lose one request.
     equal([ours(1) for ours, _ in sites], [1] * 2)
-    with cut(cluster):
+    with partition(cluster):
         equal([(ours(3), theirs(3)) for ours, theirs in sites], [(3, 3)] * 2)
     equal([ours(5) for ours, _ in sites], [3] * 2, "served of the ten that both hosts may serve together")
     cluster.wait_equal()
@@ -166,7 +166,7 @@ def cached_counter(cluster):
     from django.core.cache import caches
     ours, theirs = caches["default"], caches["there"]
     ours.set("visits", 10, timeout=600)
-    with cut(cluster):
+    with partition(cluster):
         equal((ours.incr("visits"), theirs.incr("visits", 5), theirs.decr("visits")), (11, 15, 14))
     for one in (ours, theirs):
         equal(one.get("visits"), 15)
@@ -187,7 +187,7 @@ def spring_sessions(cluster):
 
     for session in ("shop", "left"):
         save(ours, session, lastAccessedTime=1)
-    with cut(cluster):
+    with partition(cluster):
         save(ours, "shop", lastAccessedTime=2, cart="apples")
         save(ours, "left", lastAccessedTime=2)
         save(ours, "guest", lastAccessedTime=2)
@@ -210,7 +210,7 @@ def rq_jobs(cluster):
     ours, theirs = (redis.Redis.from_url(url_of(node)) for node in cluster.nodes)
     job = rq.job.Job.create("math.sqrt", args=(9,), connection=ours, origin="default")
     job.save()
-    with cut(cluster):
+    with partition(cluster):
         job.meta["progress"] = 50
         job.save_meta()
         other = rq.job.Job.fetch(job.id, connection=theirs)
@@ -232,9 +232,9 @@ def main():
             asyncio.run(socket_io(here, there))
         with checks.case("channels-redis: a group has members on both hosts"):
             asyncio.run(channels(here, there))
-        with checks.case("Flask-Limiter: requests to both hosts count against one limit, also those during a cut"):
+        with checks.case("Flask-Limiter: requests to both hosts count against one limit, also those during a partition"):
             rate_limits(cluster)
-        with checks.case("django-redis: increments on both sides of a cut add up"):
+        with checks.case("django-redis: increments on both sides of a partition add up"):
             cached_counter(cluster)
         with checks.case("Spring Session's commands: attributes of both hosts are kept, and a logout holds"):
             spring_sessions(cluster)

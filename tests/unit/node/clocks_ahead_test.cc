@@ -61,8 +61,8 @@ TEST_CASE("a member that was away while the others were ahead follows them") {
   FakeTrio trio;
   trio.start();
   trio.pass(12s);
-  trio.cut(trio.a, trio.c);
-  trio.cut(trio.b, trio.c);
+  trio.partition(trio.a, trio.c);
+  trio.partition(trio.b, trio.c);
   trio.away.insert(&trio.c);
   const auto pair = {&trio.a, &trio.b};
   step(pair, hour_ms);
@@ -121,7 +121,7 @@ TEST_CASE("a node without other members goes on at once") {
 TEST_CASE("a member that hears no other goes on within seconds, until one shows it was alone") {
   FakePair pair;
   pair.start();
-  pair.cut();
+  pair.partition();
   pair.pass(11s);
   step({&pair.b}, hour_ms);
   CHECK(answer(pair.b.set("k", "early")) == "OK");

@@ -118,7 +118,7 @@ struct Hosts : FakePair {
 
 TEST_CASE("fields that two hosts write at once are all kept") {
   Hosts hosts;
-  hosts.cut();
+  hosts.partition();
   hset(hosts.a, "f", "1");
   hset(hosts.a, "g", "1");
   hset(hosts.then(hosts.b), "g", "2");
@@ -132,7 +132,7 @@ TEST_CASE("DEL ends the earlier fields, and the journal has those that it had no
   Hosts hosts;
   hset(hosts.a, "seen", "1");
   hosts.pass(100ms, 10ms);
-  hosts.cut();
+  hosts.partition();
   hset(hosts.a, "unseen", "2");
   del(hosts.then(hosts.b));
   hset(hosts.then(hosts.a), "later", "3");
@@ -166,7 +166,7 @@ TEST_CASE("a dead field displaces an older tombstone only until its cut has pass
     hset(hosts.a, "g", "1");
     hdel(hosts.a, "f");
     hosts.pass(2s);
-    hosts.cut();
+    hosts.partition();
     hset(hosts.a, "f", "2");
     del(hosts.then(hosts.b));
     if (is_late) hosts.pass(3s);
@@ -183,7 +183,7 @@ TEST_CASE("a TTL ends fields that its host had not seen, but beats no DEL") {
   Hosts hosts;
   hset(hosts.a, "f", "1");
   hosts.pass(1s);
-  hosts.cut();
+  hosts.partition();
   SUBCASE("unseen fields") {
     expire(hosts.a, 40s);
     hset(hosts.then(hosts.b), "g", "2");
@@ -221,7 +221,7 @@ TEST_CASE("a TTL that another host has prolonged just before its end is not lost
   hset(hosts.a, "f", "1");
   expire(hosts.a, 10s);
   hosts.pass(1s);
-  hosts.cut();
+  hosts.partition();
   expire(hosts.b, 0ms);
   hosts.pass(100s);
   CHECK(read(hosts.a) == "none");
@@ -235,7 +235,7 @@ TEST_CASE("SET replaces the increments that its host had seen, and no others") {
   incr(hosts.b, 10);
   hosts.pass(1s);
   CHECK(hosts.read_both() == "string 11");
-  hosts.cut();
+  hosts.partition();
   incr(hosts.a, 100);
   hosts.then(hosts.b).set("k", "1000");
   incr(hosts.b, 10000);
@@ -249,7 +249,7 @@ TEST_CASE("SET replaces the increments that its host had seen, and no others") {
 
 TEST_CASE("DEL takes more shares than one call may change, and none that arrive after it") {
   Hosts hosts;
-  hosts.cut();
+  hosts.partition();
   const auto one = Decimal::from_integer(1);
   for (std::size_t first = 0; first <= core::limits::call_records_max; first += 1000) {
     change(hosts.a, [&](auto& records) {
@@ -274,7 +274,7 @@ TEST_CASE("DEL takes more shares than one call may change, and none that arrive 
 
 TEST_CASE("increments that a text hides are in the journal") {
   Hosts hosts;
-  hosts.cut();
+  hosts.partition();
   incr(hosts.a, 5);
   hosts.then(hosts.b).set("k", "text");
   hosts.rejoin();
@@ -285,7 +285,7 @@ TEST_CASE("increments that a text hides are in the journal") {
 
 TEST_CASE("of two types the newest write decides, and its last removal deletes the key") {
   Hosts hosts;
-  hosts.cut();
+  hosts.partition();
   hosts.a.set("k", "string");
   change(hosts.then(hosts.b), [](auto& records) { records.collection(k).put(Type::set, {"m"}); });
   hosts.rejoin();
@@ -392,7 +392,7 @@ TEST_CASE("an increment does not replace a corrupt share of which a peer has a g
   }
   add(1);
   hosts.pass(1s);
-  hosts.cut();
+  hosts.partition();
   for (const auto& [key, record] : hosts.a.store.records) {
     if (core::is_share(key)) hosts.a.store.corrupt.insert(key);
   }

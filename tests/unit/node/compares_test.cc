@@ -183,7 +183,7 @@ TEST_CASE(
   CHECK(trouble_of(pair.a, 903) == "both are n2: there is nothing to compare");
   pair.a.deliver(LocalCompare{pair.a.asker(904), "n1", core::all_keys()});
   CHECK(trouble_of(pair.a, 904) == "both are n1: there is nothing to compare");
-  pair.cut();
+  pair.partition();
   pair.a.deliver(LocalCompare{pair.a.asker(905), "n2", core::all_keys()});
   CHECK(trouble_of(pair.a, 905) == "no link to n2 at host-2:1");
   pair.a.deliver(LocalCompare{pair.a.asker(906), "n1", core::all_keys(), "n2"});
@@ -194,7 +194,7 @@ TEST_CASE(
 TEST_CASE("an error of the node that drives a comparison is reported under its name") {
   FakeTrio trio;
   start_apart(trio);
-  trio.cut(trio.b, trio.c);
+  trio.partition(trio.b, trio.c);
   trio.a.deliver(LocalCompare{trio.a.asker(901), "n3", core::all_keys(), "n2"});
   trio.carry();
   CHECK(trouble_of(trio.a, 901) == "n2 says: no link to n3 at host-3:1");
@@ -207,7 +207,7 @@ TEST_CASE("a link that goes down ends its comparisons on both sides") {
   trio.a.deliver(LocalCompare{trio.a.asker(901), "n3", core::all_keys(), "n2"});
   trio.pass(2s);
   CHECK(trio.b.node.status(trio.b.now).sessions_open == 1);
-  trio.cut(trio.a, trio.b);
+  trio.partition(trio.a, trio.b);
   CHECK(trouble_of(trio.a, 901) == "the link to n2 went down");
   CHECK(trio.b.node.status(trio.b.now).sessions_open == 0);
 }

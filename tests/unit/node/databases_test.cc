@@ -46,7 +46,7 @@ TEST_CASE("documents and databases reach other nodes by rumours and by repair") 
   const auto late = core::encode_key("late", core::documents);
   const auto key = core::encode_key("k", 3);
   pair.start();
-  pair.cut();
+  pair.partition();
   put(pair.a, early, "1");
   put(pair.a, key, "three");
   pair.link();

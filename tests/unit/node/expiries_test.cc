@@ -192,7 +192,7 @@ TEST_CASE("an end that a peer tells of too late is told when it comes") {
   pair.a.set("key", "value");
   pair.pass(5s);
   listen(pair.b);
-  pair.cut();
+  pair.partition();
   end_at(pair.a, "key", static_cast<std::uint64_t>(pair.a.now.wall.ms) + 1'000);
   pair.pass(30s);
   CHECK(pair.b.changed.empty());

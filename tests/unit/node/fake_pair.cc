@@ -17,7 +17,7 @@ void FakePair::link() {
   carry();
 }
 
-void FakePair::cut() {
+void FakePair::partition() {
   is_cut = true;
   a.deliver(LinkDown{{2}, "cut"});
   b.deliver(LinkDown{{1}, "cut"});

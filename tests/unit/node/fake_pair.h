@@ -15,7 +15,7 @@ class FakePair {
   // Both hosts are started, linked, and in one roster.
   void start();
   void link();
-  void cut();
+  void partition();
   // Frames wait from now on. The hosts notice that with pause(), and the link goes on at resume().
   void hold() { is_held = true; }
   void pause();

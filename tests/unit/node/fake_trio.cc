@@ -31,7 +31,7 @@ void FakeTrio::add(FakeHost& host) {
 void FakeTrio::send_away(FakeHost& host) {
   away.insert(&host);
   for (auto* other : hosts_) {
-    if (!away.contains(other)) cut(host, *other);
+    if (!away.contains(other)) partition(host, *other);
   }
 }
 
@@ -42,7 +42,7 @@ void FakeTrio::bring_back(FakeHost& host) {
   }
 }
 
-void FakeTrio::cut(FakeHost& one, FakeHost& other) {
+void FakeTrio::partition(FakeHost& one, FakeHost& other) {
   one.deliver(LinkDown{id(other), "cut"});
   other.deliver(LinkDown{id(one), "cut"});
   carry();
@@ -51,7 +51,7 @@ void FakeTrio::cut(FakeHost& one, FakeHost& other) {
 void FakeTrio::part(FakeHost& one, FakeHost& other) {
   apart.insert({&one, &other});
   apart.insert({&other, &one});
-  cut(one, other);
+  partition(one, other);
 }
 
 void FakeTrio::freeze_all() {

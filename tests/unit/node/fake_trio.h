@@ -29,7 +29,7 @@ class FakeTrio {
   void send_away(FakeHost& host);
   void bring_back(FakeHost& host);
   // Ends the link between the two.
-  void cut(FakeHost& one, FakeHost& other);
+  void partition(FakeHost& one, FakeHost& other);
   // In addition, no datagram passes between them any more.
   void part(FakeHost& one, FakeHost& other);
   void link(FakeHost& one, FakeHost& other);

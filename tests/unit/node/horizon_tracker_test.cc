@@ -46,7 +46,7 @@ TEST_CASE_FIXTURE(Deleting, "a delete that all members hold is purged from tree 
 }
 
 TEST_CASE_FIXTURE(Deleting, "a member that is away holds the horizon back until it returns") {
-  cut();
+  partition();
   a.del("k");
   pass(10min, 1s);
   CHECK(status(a).horizon == core::Hlc{});

@@ -54,7 +54,7 @@ TEST_CASE("a member that is alive is only forgotten if the operator says that th
     CHECK(said(pair.a, "0000000000000002", true).contains("is forgotten"));
   }
   SUBCASE("or after it was silent for a while") {
-    pair.cut();
+    pair.partition();
     for (int second = 0; second < 60; ++second) pair.a.pass(1s);
     CHECK(said(pair.a, "n2", false).contains("is forgotten"));
   }
@@ -70,8 +70,8 @@ TEST_CASE("a suspect that was silent for as long as a link may be is not alive")
                   {{5}, membership::MemberState::alive, 1, "host-5:1", "n5", {}}};
   trio.a.deliver(DatagramReceived{"host-2:1", {{2}, 1, {}, std::move(part), {}}});
   trio.away = {&trio.b, &trio.c};
-  trio.cut(trio.a, trio.b);
-  trio.cut(trio.a, trio.c);
+  trio.partition(trio.a, trio.b);
+  trio.partition(trio.a, trio.c);
   trio.pass(14s);
   const auto state_of_b = [&] {
     const auto status = trio.a.node.status(trio.a.now);
@@ -573,7 +573,7 @@ constexpr std::int64_t hour_ms = 3'600'000;
 // Host b wrote alone while its clock was an hour ahead, and the clock has been set right since.
 void write_ahead(FakePair& pair) {
   pair.start();
-  pair.cut();
+  pair.partition();
   pair.pass(11s);  // Host b forgets the clock of host a.
   pair.b.now.wall.ms += hour_ms;
   CHECK(answer(pair.b.set("k", "early")) == "OK");

@@ -126,7 +126,7 @@ TEST_CASE("a node tells its new address under a new incarnation, and looks for m
   pair.start();
   pair.pass(1min);  // Nobody is missed.
   CHECK(pair.a.beacons == 0);
-  pair.cut();
+  pair.partition();
   pair.is_cut = false;  // Datagrams pass, but there is no link.
   pair.a.deliver(AddressChanged{"moved:1"});
   pair.pass(10s);

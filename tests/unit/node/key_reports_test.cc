@@ -136,12 +136,12 @@ TEST_CASE("a report contains only durable records") {
 TEST_CASE("a member without a link is reported as such, at once or when the link breaks") {
   FakeTrio trio;
   start_apart(trio);
-  trio.cut(trio.a, trio.b);
+  trio.partition(trio.a, trio.b);
   trio.deaf.insert(&trio.c);
   trio.a.deliver(why(trio.a, "k"));
   trio.carry();
   CHECK_FALSE(report_of(trio.a, 901));
-  trio.cut(trio.a, trio.c);
+  trio.partition(trio.a, trio.c);
   const auto report = report_of(trio.a, 901);
   REQUIRE(report);
   CHECK(report->rows[0].contact == Contact::answered);

@@ -35,7 +35,7 @@ TEST_CASE("a message reaches a member only while that has subscribers") {
   CHECK(pair.a.published.empty());
 
   // The interest is told again on each link.
-  pair.cut();
+  pair.partition();
   pair.a.deliver(Publish{"news", "lost"});
   pair.link();
   pair.a.deliver(Publish{"news", "three"});

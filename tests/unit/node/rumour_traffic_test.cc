@@ -160,7 +160,7 @@ TEST_CASE("after a partition of fifteen seconds rumours alone bring both nodes t
   FakePair pair;
   pair.start();
   pair.pass(5s);
-  pair.cut();
+  pair.partition();
   const auto write = [&](int i) {
     pair.a.set("a" + std::to_string(i), std::string(100, 'v'));
     pair.b.set("b" + std::to_string(i), std::string(100, 'v'));
@@ -188,7 +188,7 @@ TEST_CASE("after a partition of fifteen seconds rumours alone bring both nodes t
 TEST_CASE("records that the log has dropped are repaired after the rumours, and those move once") {
   FakePair pair;
   pair.start();
-  pair.cut();
+  pair.partition();
   for (int i = 0; i < 100; ++i) pair.a.set("k" + std::to_string(i), std::string(60'000, 'v'));
   CHECK(counters(pair.a).rumours_dropped > 0);
   pair.link();

@@ -16,7 +16,7 @@ void drift_apart(FakePair& pair) {
   for (int i = 0; i < 300; ++i) pair.a.set("both" + std::to_string(i), "same");
   pair.carry();
   pair.pass(3s);
-  pair.cut();
+  pair.partition();
   pair.a.set("only-a", "a");
   pair.b.set("only-b", "b");
   pair.a.set("both1", "from a");
@@ -122,7 +122,7 @@ TEST_CASE("only members repair each other, but any node may compare") {
 TEST_CASE("a repair brings a nearly full disk no more than it has room for") {
   FakePair pair;
   pair.start();
-  pair.cut();
+  pair.partition();
   for (int i = 0; i < 20; ++i) pair.a.set("large" + std::to_string(i), std::string(30'000, 'v'));
   pair.b.deliver(
       DiskMeasured{.free_bytes = 150'000, .total_bytes = 100'000'000, .needed_bytes = 100'000});

@@ -54,7 +54,7 @@ struct RuledPair : FakePair {
   }
   // Neither host has seen the write of the other; the second one is later.
   void write_apart(const std::string& name, const std::string& here, const std::string& there) {
-    cut();
+    partition();
     a.set(name, here);
     b.set(name, there);
     rejoin();
@@ -101,7 +101,7 @@ TEST_CASE("a key with several writes expires when the last of them does") {
       return core::Bytes{};
     });
   };
-  pair.cut();
+  pair.partition();
   write(pair.a, 60);
   write(pair.b, 90);
   pair.rejoin();
@@ -120,7 +120,7 @@ TEST_CASE("events tell of a key that a delete had not seen, and of its end") {
   pair.a.set("r:key", "old");
   pair.pass(5s);
   pair.b.deliver(Listen{.to_changes = true});
-  pair.cut();
+  pair.partition();
   pair.a.set("r:key", "new");
   pair.b.del("r:key");
   CHECK(last_event(pair.b, "r:key") == How::deleted);
@@ -137,7 +137,7 @@ TEST_CASE("concurrent writes are combined on all nodes alike, until one write ha
   RuledPair pair{Kind::max};
   pair.a.set("r:n", "5");
   pair.pass(1s);
-  pair.cut();
+  pair.partition();
   pair.a.set("r:n", "8");
   pair.b.set("r:n", "7");
   pair.a.set("plain", "12");
@@ -161,7 +161,7 @@ TEST_CASE("a delete removes what it had seen") {
   RuledPair pair{Kind::together};
   pair.a.set("r:cart", "tea");
   pair.pass(1s);
-  pair.cut();
+  pair.partition();
   pair.a.set("r:cart", "tea\nsalt");
   pair.pass(1s);
   CHECK(answer(pair.b.del("r:cart")) == "1");
@@ -206,7 +206,7 @@ TEST_CASE("without a rule the newest write wins, also while siblings are left") 
 TEST_CASE("a new TTL takes back no delete that it had not seen") {
   RuledPair pair{Kind::together};
   pair.write_apart("r:cart", "tea", "salt");
-  pair.cut();
+  pair.partition();
   CHECK(answer(pair.b.del("r:cart")) == "1");
   const auto key = core::encode_key("r:cart");
   pair.a.call({key}, true, [&](RecordAccess& records) {
@@ -219,7 +219,7 @@ TEST_CASE("a new TTL takes back no delete that it had not seen") {
 
 TEST_CASE("a delete removes siblings that no rule shows") {
   RuledPair pair{Kind::max};
-  pair.cut();
+  pair.partition();
   pair.a.set("r:n", "5");
   pair.b.set("r:n", "2");
   CHECK(answer(pair.b.del("r:n")) == "1");
@@ -235,7 +235,7 @@ TEST_CASE("a delete removes siblings that no rule shows") {
 
 TEST_CASE("a transaction notices a concurrent write that arrives") {
   RuledPair pair{Kind::max};
-  pair.cut();
+  pair.partition();
   pair.a.set("r:n", "9");
   pair.b.set("r:n", "2");
   const auto key = core::encode_key("r:n");

@@ -85,7 +85,7 @@ TEST_CASE("a client that wrote nothing is answered at once with the number of pe
 TEST_CASE("an equal root shows that a peer holds a write, even without its acknowledgement") {
   FakePair pair;
   pair.start();
-  pair.cut();
+  pair.partition();
   const auto stamp = written(pair.a.set("first", "v"));
   for (int i = 0; i < 100; ++i) pair.a.set("k" + std::to_string(i), std::string(60'000, 'v'));
   pair.a.deliver(LocalWait{pair.a.asker(ticket), stamp, 1});

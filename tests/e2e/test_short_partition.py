@@ -1,7 +1,7 @@
-"""A node is cut off for fifteen seconds while all nodes receive writes. After the cut, delayed rumours alone must
+"""A node is cut off for fifteen seconds while all nodes receive writes. After the partition, delayed rumours alone must
 make the nodes equal: repair moves no record.
 
-    test_short_cut.py [--seconds 15] [--rate 100]
+    test_short_partition.py [--seconds 15] [--rate 100]
 """
 import argparse
 import pathlib
@@ -15,7 +15,7 @@ import redis
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from cluster import Cluster  # noqa: E402
 
-LINKED_WITHIN = 5  # Seconds after the cut ends; much less than the backoff has grown to by then.
+LINKED_WITHIN = 5  # Seconds after the partition ends; much less than the backoff has grown to by then.
 EQUAL_WITHIN = 20
 
 
@@ -44,7 +44,7 @@ def total(states, name):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=float, default=15, help="how long the cut lasts")
+    parser.add_argument("--seconds", type=float, default=15, help="how long the partition lasts")
     parser.add_argument("--rate", type=int, default=100, help="writes a second on each node")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
@@ -54,9 +54,9 @@ def main():
         for writer in writers:
             writer.start()
         time.sleep(2)
-        cluster.cut(["a"], ["b", "c"])
+        cluster.partition(["a"], ["b", "c"])
         time.sleep(options.seconds)
-        # Repair may move writes from the very moment at which the cut ended.
+        # Repair may move writes from the very moment at which the partition ended.
         before = total([node.status() for node in cluster.nodes], "exchanged_in")
         held_back = sum(writer.writes for writer in writers) - cluster["a"].redis("DBSIZE")
         cluster.heal()
