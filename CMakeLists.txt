@@ -55,7 +55,7 @@ suite(contract)
 suite(golden)
 suite(sim)
 bounded_model(tests/model src/core/record.cc src/core/context.cc src/stability/stability.cc src/stability/membership_history.cc
-  src/stability/meeting.cc src/stability/clock_vote.cc src/core/assert.cc src/core/prng.cc)
+  src/stability/history_merge.cc src/stability/clock_vote.cc src/core/assert.cc src/core/prng.cc)
 real_processes(tests/e2e ALONE healthy_load memory BUSY against_redis demonstration hostile kill long_commands memory_by_command power_loss strangers)
 chaos(tests/chaos starlingd src/app/starlingd_main.cc)
 source_rules(tools/tidy/selftest.py)

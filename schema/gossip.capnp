@@ -73,11 +73,11 @@ enum Route {
   # The sender had missed these records. The receiver forwards them if it had, too.
 }
 
-struct Wishes {
+struct TreeUpdate {
   # Which messages the receiver is to forward to the sender; at first all. At most 5120 origins each.
-  wanted @0 :List(UInt64);
+  graft @0 :List(UInt64);
   # The sender has no parent in these trees. If it is the receiver's parent, the receiver has none either.
-  unwanted @1 :List(UInt64);
+  prune @1 :List(UInt64);
 }
 
 struct HeartbeatRequest {

@@ -114,7 +114,7 @@ struct MembershipInterval {
 struct Introduction {
   # The sender's position in the cluster. Both sides send it as soon as a link is up, and either
   # side sends it when roster hashes differ. Both apply the same rule to the two introductions:
-  # src/stability/meeting.h. All of it survives power loss at the sender.
+  # src/stability/history_merge.h. All of it survives power loss at the sender.
   self @0 :MemberUpdate;
   horizon @1 :UInt64;
   # hlc; 0 until it has moved.

@@ -78,7 +78,7 @@ struct Frame {
     # Applications of the sender want publications. Until it says so, they do not.
     # In a large cluster every node wants them, since it forwards them.
     claims @21 :Membership.Claims;
-    wishes @22 :Gossip.Wishes;
+    treeUpdate @22 :Gossip.TreeUpdate;
     newHorizon @23 :Gossip.NewHorizon;
     wantsLink @24 :Bool;
     # In a large cluster: the sender has a use for this link. Until it says so, it has none. A link that

@@ -83,8 +83,11 @@ std::string host_of(const std::string& address) {
 }
 
 struct Assembly::Inside {
-  Inside(config::Surroundings surroundings_, config::Orders orders_, observe::Log& log_)
-      : surroundings{std::move(surroundings_)}, orders{std::move(orders_)}, log{log_} {}
+  Inside(config::Surroundings surroundings_, config::StartOptions start_options_,
+         observe::Log& log_)
+      : surroundings{std::move(surroundings_)},
+        start_options{std::move(start_options_)},
+        log{log_} {}
 
   core::Result<void> open_store();
   core::Result<void> open_and_recall();
@@ -111,7 +114,8 @@ struct Assembly::Inside {
   void give_up(const core::Error& error);
   void keep_to_memory();
   void back_up(const node::OnReply& answer, const std::string& folder);
-  void answer_from_worker(const node::OnReply& answer, std::move_only_function<node::Said()> job);
+  void answer_from_worker(const node::OnReply& answer,
+                          std::move_only_function<node::AdminResult()> job);
   void housekeep();
   void measure_load();
   core::Duration look_at_turns();
@@ -137,12 +141,12 @@ struct Assembly::Inside {
   void look_at_addresses();
   wire::Hello hello() const;
   core::Result<std::string> invite(std::uint16_t uses, std::chrono::seconds valid_for) const;
-  void join(const node::Asker& asker, const identity::Invitation& invitation, bool keeps_data);
-  void rotate_key(const node::Asker& asker);
+  void join(const node::ReplyTo& reply_to, const identity::Invitation& invitation, bool keeps_data);
+  void rotate_key(const node::ReplyTo& reply_to);
 
   const config::Surroundings surroundings;
-  config::Orders orders;
-  const config::Settings& settings = orders.settings;
+  config::StartOptions start_options;
+  const config::Settings& settings = start_options.settings;
   const MemorySplit memory = split_memory(settings.memory_bytes);
   core::Instant memory_seen_at{};
   std::size_t resident_least = 0;  // Since memory was last returned.
@@ -360,10 +364,10 @@ core::Result<std::string> Assembly::Inside::invite(std::uint16_t uses,
   return secure_peers->invite(uses, valid_for, texts);
 }
 
-void Assembly::Inside::join(const node::Asker& asker, const identity::Invitation& invitation,
+void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
                             bool keeps_data) {
-  const auto refuse = [answer = asker.answer](const std::string& why) {
-    answer(node::Said{false, why});
+  const auto refuse = [answer = reply_to.answer](const std::string& why) {
+    answer(node::AdminResult{false, why});
   };
   if (invitation.key == secure_peers->credentials().key.hash()) {
     return refuse("this node has made that invitation: type starling join on the new host");
@@ -372,7 +376,8 @@ void Assembly::Inside::join(const node::Asker& asker, const identity::Invitation
   // been forgotten with it, and still be linked.
   const bool is_return = invitation.cluster == secure_peers->cluster();
   if (is_return && node->is_linked_to(invitation.key)) {
-    return asker.answer(node::Said{true, "this node is a member of that cluster already"});
+    return reply_to.answer(
+        node::AdminResult{true, "this node is a member of that cluster already"});
   }
   const auto status = node->status(loop.now());
   const auto& live = status.live_records;
@@ -380,8 +385,8 @@ void Assembly::Inside::join(const node::Asker& asker, const identity::Invitation
   if (records > 0 && !keeps_data) {
     // No member refuses this node, so the inviting member is probably just down.
     if (is_return && std::ranges::none_of(status.refused_peers, &node::RefusedPeer::was_dialled)) {
-      return asker.answer(
-          node::Said{true, "as far as it knows, this node is a member of that cluster already"});
+      return reply_to.answer(node::AdminResult{
+          true, "as far as it knows, this node is a member of that cluster already"});
     }
     return refuse(
         "this node holds data (" + std::to_string(records) +
@@ -389,23 +394,23 @@ void Assembly::Inside::join(const node::Asker& asker, const identity::Invitation
         "otherwise start with an empty data directory");
   }
   secure_peers->join(invitation, hello(), prng.fork("join"),
-                     [this, asker, refuse, is_return](core::Result<SecurePeers::Joined> joined) {
+                     [this, reply_to, refuse, is_return](core::Result<SecurePeers::Joined> joined) {
                        if (!joined) return refuse(joined.error().detail);
                        auto& [key, welcome, address] = *joined;
                        driver->deliver(node::Welcomed{
-                           asker, identity::id_of_key(key), key, std::move(welcome.voucher),
+                           reply_to, identity::id_of_key(key), key, std::move(welcome.voucher),
                            std::move(welcome.roster), address, is_return});
                      });
 }
 
-void Assembly::Inside::rotate_key(const node::Asker& asker) {
-  const auto refuse = [answer = asker.answer](const std::string& why) {
-    answer(node::Said{false, why});
+void Assembly::Inside::rotate_key(const node::ReplyTo& reply_to) {
+  const auto refuse = [answer = reply_to.answer](const std::string& why) {
+    answer(node::AdminResult{false, why});
   };
   if (auto fine = node->may_rotate_key(); !fine) return refuse(fine.error().detail);
-  secure_peers->rotate_key([this, asker, refuse](core::Result<node::KeyRotated> rotated) {
+  secure_peers->rotate_key([this, reply_to, refuse](core::Result<node::KeyRotated> rotated) {
     if (!rotated) return refuse(rotated.error().detail);
-    rotated->asker = asker;
+    rotated->reply_to = reply_to;
     driver->deliver(*std::move(rotated));
   });
 }
@@ -442,9 +447,9 @@ void Assembly::Inside::make_node() {
   driver = std::make_unique<Driver>(loop, *workers, *store, *node, outlets());
   rules = std::make_unique<FleetPolicy>(
       *workers, *store, version,
-      FleetPolicy::Seams{[this](node::Event event) { driver->deliver(std::move(event)); },
-                         secure_peers->credentials().key});
-  monitor.show_rules(rules->keeper());
+      FleetPolicy::Callbacks{[this](node::Event event) { driver->deliver(std::move(event)); },
+                             secure_peers->credentials().key});
+  monitor.show_rules(rules->enforcer());
 }
 
 core::Result<void> Assembly::Inside::open_peers() {
@@ -530,18 +535,18 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this](std::uint16_t uses, std::chrono::seconds valid_for) {
             return invite(uses, valid_for);
           },
-          [this](const node::Asker& asker, const identity::Invitation& invitation,
-                 bool keeps_data) { join(asker, invitation, keeps_data); },
-          [this](const node::Asker& asker) { rotate_key(asker); }, [this] { return look(); },
-          [this] { return monitor.history().json(); },
+          [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
+                 bool keeps_data) { join(reply_to, invitation, keeps_data); },
+          [this](const node::ReplyTo& reply_to) { rotate_key(reply_to); },
+          [this] { return look(); }, [this] { return monitor.history().json(); },
           [this] {
-            return views::rules_json(rules->book(), rules->keeper(), node->status(loop.now()),
-                                     loop.now());
+            return views::rules_json(rules->documents(), rules->enforcer(),
+                                     node->status(loop.now()), loop.now());
           },
-          [this](const node::OnReply& answer, policy::Order order, const std::string& text) {
+          [this](const node::OnReply& answer, policy::Action order, const std::string& text) {
             rules->carry_out(order, text, loop.now(), answer);
           },
-          [this]() -> const policy::Book& { return rules->book(); },
+          [this]() -> const policy::Documents& { return rules->documents(); },
           [this](const node::OnReply& answer, std::size_t minutes) { report(answer, minutes); },
           [this](auto... record) { node->expect(record...); },
           [this](node::LocalCall& call) { return node->run(call, loop.now()); }});
@@ -693,7 +698,7 @@ void Assembly::Inside::reload() {
             "the configuration is not valid and nothing has changed: " + fresh.error().detail});
   } else {
     const auto level = settings.log.level;
-    const auto [applied, need_restart] = config::reload(orders, *fresh);
+    const auto [applied, need_restart] = config::reload(start_options, *fresh);
     clients->reload(resp_settings());
     renew_client_tls();
     const auto listed = [](const std::vector<std::string>& titles) {
@@ -771,22 +776,22 @@ void Assembly::Inside::back_up(const node::OnReply& answer, const std::string& f
   answer_from_worker(answer, [this, folder, manifest = std::move(manifest)] {
     if (folder.empty()) {
       const auto made = back_up_for_client(*store, settings.data_dir, manifest);
-      return made ? node::Said{true, *made} : node::Said{false, made.error().detail};
+      return made ? node::AdminResult{true, *made} : node::AdminResult{false, made.error().detail};
     }
     const auto made = app::back_up(*store, folder, manifest);
-    return made ? node::Said{true, "backed up into " + folder}
-                : node::Said{false, made.error().detail};
+    return made ? node::AdminResult{true, "backed up into " + folder}
+                : node::AdminResult{false, made.error().detail};
   });
 }
 
 void Assembly::Inside::answer_from_worker(const node::OnReply& answer,
-                                          std::move_only_function<node::Said()> job) {
+                                          std::move_only_function<node::AdminResult()> job) {
   // Filled by the worker, read by the loop.
-  auto said = std::make_shared<node::Said>();
+  auto said = std::make_shared<node::AdminResult>();
   const bool is_taken = workers->submit([said, job = std::move(job)]() mutable { *said = job(); },
                                         [said, answer] { answer(std::move(*said)); });
   if (is_taken) return;
-  answer(node::Said{false, "too many operations are waiting, try again"});
+  answer(node::AdminResult{false, "too many operations are waiting, try again"});
 }
 
 // One step of the shutdown: first drains the clients, then stops the node (which syncs and tells
@@ -945,13 +950,14 @@ void Assembly::Inside::report(const node::OnReply& answer, std::size_t minutes) 
   const auto measured = measure();
   auto text = views::report_json({.measured = measured,
                                   .history = monitor.history(),
-                                  .book = rules->book(),
-                                  .keeper = rules->keeper()},
+                                  .documents = rules->documents(),
+                                  .enforcer = rules->enforcer()},
                                  minutes, loop.now());
   answer_from_worker(answer, [text = std::move(text), key = secure_peers->credentials().key] {
     const auto signature = key.sign(text, views::report_use);
-    if (!signature) return node::Said{false, signature.error().detail};
-    return node::Said{true, text + "\n" + views::signature_json(key.public_key(), *signature)};
+    if (!signature) return node::AdminResult{false, signature.error().detail};
+    return node::AdminResult{true,
+                             text + "\n" + views::signature_json(key.public_key(), *signature)};
   });
 }
 
@@ -964,9 +970,9 @@ std::string Assembly::Inside::look() {
 }
 
 core::Result<std::unique_ptr<Assembly>> Assembly::build(config::Surroundings surroundings,
-                                                        config::Orders orders, observe::Log& log,
-                                                        wire::Versions spoken) {
-  auto inside = std::make_unique<Inside>(std::move(surroundings), std::move(orders), log);
+                                                        config::StartOptions start_options,
+                                                        observe::Log& log, wire::Versions spoken) {
+  auto inside = std::make_unique<Inside>(std::move(surroundings), std::move(start_options), log);
   inside->spoken = spoken;
   if (auto opened = inside->open_store(); !opened) return std::unexpected(opened.error());
   inside->make_node();

@@ -17,7 +17,8 @@ class Assembly {
   // failed, where, and what to do. `log` must outlive the assembly. On SIGHUP the configuration is
   // loaded again from `surroundings`.
   static core::Result<std::unique_ptr<Assembly>> build(config::Surroundings surroundings,
-                                                       config::Orders orders, observe::Log& log,
+                                                       config::StartOptions start_options,
+                                                       observe::Log& log,
                                                        wire::Versions spoken = {});
   ~Assembly();
 

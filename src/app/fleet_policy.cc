@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "config/specification.h"
-#include "core/clock.h"
+#include "core/hybrid_clock.h"
 #include "core/key.h"
 #include "core/little_endian.h"
 #include "core/range.h"
@@ -48,30 +48,32 @@ std::optional<policy::Document> document_of(const core::Record& record) {
   return policy::Document{*std::move(parsed), std::move(opened->text), record.head.stamp};
 }
 
-void add(policy::Book& book, core::BytesView key, const core::Record& record) {
+void add(policy::Documents& documents, core::BytesView key, const core::Record& record) {
   const auto parts = core::split(key, '/');  // Such as "answer", HASH, NODE.
   if (parts.size() == 3 && parts[0] == "spec") {
     if (auto document = document_of(record)) {
       const auto version = document->specification.version;
-      book.documents[document->specification.id].insert_or_assign(version, *std::move(document));
+      documents.specifications[document->specification.id].insert_or_assign(version,
+                                                                            *std::move(document));
     }
   } else if (parts.size() == 2 && parts[0] == "state") {
     if (auto state = policy::decode_member_report(record.value)) {
-      book.members.insert_or_assign(node_of(parts[1]), *std::move(state));
+      documents.members.insert_or_assign(node_of(parts[1]), *std::move(state));
     }
   } else if (parts.size() == 2 && parts[0] == "trial") {
-    if (auto document = document_of(record)) book.trials.emplace(parts[1], *std::move(document));
+    if (auto document = document_of(record))
+      documents.trials.emplace(parts[1], *std::move(document));
   } else if (parts.size() == 3 && parts[0] == "answer") {
-    auto& answers = book.answers[std::string{parts[1]}];
+    auto& answers = documents.answers[std::string{parts[1]}];
     answers.emplace(node_of(parts[2]), policy::decode_answer(record.value));
   } else if (parts.size() == 2 && parts[0] == "precedent") {
     auto precedent = views::parse_precedent(identity::text_of_signed(record.value));
     if (!precedent) return;  // Perhaps written by a newer version of the program.
     precedent->written = record.head.stamp;
-    book.precedents.emplace(parts[1], *std::move(precedent));
+    documents.precedents.emplace(parts[1], *std::move(precedent));
   } else if (parts.size() == 2 && parts[0] == "verdict") {
     if (auto decision = views::parse_decision(record.value)) {
-      book.decisions.push_back(*std::move(decision));
+      documents.decisions.push_back(*std::move(decision));
     }
   }
 }
@@ -79,7 +81,7 @@ void add(policy::Book& book, core::BytesView key, const core::Record& record) {
 constexpr const char* kinds[] = {"spec/", "state/", "trial/", "answer/", "precedent/", "verdict/"};
 
 // At most documents_max of each kind, so that none can crowd out another.
-void read_kind(policy::Book& book, const ports::Store& store, const char* kind,
+void read_kind(policy::Documents& documents, const ports::Store& store, const char* kind,
                std::uint64_t now_ms) {
   const auto listing = store.snapshot()->list(core::range_of_prefix(kind, core::documents),
                                               {.want = ports::Want::values,
@@ -88,7 +90,7 @@ void read_kind(policy::Book& book, const ports::Store& store, const char* kind,
   if (!listing) return;  // The driver notices a broken store.
   for (const auto& [encoded, record, bytes] : listing->records) {
     const auto key = core::decode_key(encoded);
-    if (key && record.head.is_live(now_ms)) add(book, *key, record);
+    if (key && record.head.is_live(now_ms)) add(documents, *key, record);
   }
 }
 
@@ -104,20 +106,23 @@ std::string free_id_for(policy::Precedent precedent, const policy::Precedents& k
   }
 }
 
-policy::Book read_book(const ports::Store& store, std::uint64_t now_ms) {
-  policy::Book book;
-  for (const auto* kind : kinds) read_kind(book, store, kind, now_ms);
-  return book;
+policy::Documents read_book(const ports::Store& store, std::uint64_t now_ms) {
+  policy::Documents documents;
+  for (const auto* kind : kinds) read_kind(documents, store, kind, now_ms);
+  return documents;
 }
 
 }
 
 FleetPolicy::FleetPolicy(net::WorkerPool& workers, const ports::Store& store, std::string program,
-                         Seams seams)
-    : workers_{workers}, store_{store}, program_{std::move(program)}, seams_{std::move(seams)} {}
+                         Callbacks callbacks)
+    : workers_{workers},
+      store_{store},
+      program_{std::move(program)},
+      callbacks_{std::move(callbacks)} {}
 
 void FleetPolicy::begin(core::Now now) {
-  read_kind(book_, store_, "precedent/", static_cast<std::uint64_t>(now.wall.ms));
+  read_kind(documents_, store_, "precedent/", static_cast<std::uint64_t>(now.wall.ms));
   follow_precedents(now);
 }
 
@@ -134,14 +139,14 @@ void FleetPolicy::on_time(const views::Measurements& measured, core::Now now) {
     follow_precedents(now);
   }
   auto facts = facts_of(measured, now);
-  if (corrector_.on_time(facts, now.instant) && !book_.documents.empty()) publish(now);
+  if (corrector_.on_time(facts, now.instant) && !documents_.specifications.empty()) publish(now);
   answer_trials(facts, now);
   end_trials(status, now);
 }
 
 std::optional<double> FleetPolicy::score() const {
   std::optional<std::uint64_t> worst;
-  for (const auto& [id, standing] : keeper().standings()) {
+  for (const auto& [id, standing] : enforcer().standings()) {
     const auto& score = standing.compliance.score;
     if (score && (!worst || *score < *worst)) worst = score;
   }
@@ -149,17 +154,17 @@ std::optional<double> FleetPolicy::score() const {
 }
 
 void FleetPolicy::read() {
-  auto book = std::make_shared<policy::Book>();
+  auto documents = std::make_shared<policy::Documents>();
   is_reading_ = workers_.submit(
-      [this, book] {
+      [this, documents] {
         const auto now = std::chrono::system_clock::now().time_since_epoch();
         const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-        *book = read_book(store_, static_cast<std::uint64_t>(ms));
+        *documents = read_book(store_, static_cast<std::uint64_t>(ms));
       },
-      [this, book, waiting = after_reading_] {
+      [this, documents, waiting = after_reading_] {
         is_reading_ = false;
-        book_ = std::move(*book);
-        corrector_.set_book(book_, self_);
+        documents_ = std::move(*documents);
+        corrector_.set_documents(documents_, self_);
         follow_precedents(now_);
         for (const auto& go_on : waiting) go_on();
       });
@@ -169,8 +174,8 @@ void FleetPolicy::read() {
 policy::Facts FleetPolicy::facts_of(const views::Measurements& measured, core::Now now) const {
   auto facts = measured.facts(now.wall);
   for (const auto& member : measured.node.members) {
-    const auto state = book_.members.find(member.id);
-    if (member.is_self || state == book_.members.end()) continue;
+    const auto state = documents_.members.find(member.id);
+    if (member.is_self || state == documents_.members.end()) continue;
     ++facts.members_of_known_version;
     if (state->second.program != program_) ++facts.members_of_other_version;
   }
@@ -182,10 +187,10 @@ void FleetPolicy::write(
     std::move_only_function<void(node::RecordAccess&, const core::Bytes& key)> change,
     bool needs_room, Answered done) {
   node::LocalCall call;
-  call.asker.answer = [done = std::move(done)](const node::LocalReply& reply) {
+  call.reply_to.answer = [done = std::move(done)](const node::LocalReply& reply) {
     const bool is_done = std::holds_alternative<node::Answer>(reply);
-    done(is_done ? node::Said{true, ""}
-                 : node::Said{false, "this node refuses writes now: see starling status"});
+    done(is_done ? node::AdminResult{true, ""}
+                 : node::AdminResult{false, "this node refuses writes now: see starling status"});
   };
   for (const auto& key : keys) call.keys.push_back(core::encode_key(key, core::documents));
   std::ranges::sort(call.keys);
@@ -197,7 +202,7 @@ void FleetPolicy::write(
     for (const auto& key : encoded) change(records, key);
     return core::Bytes{};
   };
-  seams_.submit(std::move(call));
+  callbacks_.submit(std::move(call));
 }
 
 void FleetPolicy::put(std::string key, core::Bytes value, std::uint64_t expiry_ms, Answered done) {
@@ -211,24 +216,24 @@ void FleetPolicy::put(std::string key, core::Bytes value, std::uint64_t expiry_m
 }
 
 void FleetPolicy::publish(core::Now now) {
-  auto state = policy::encode(policy::state_of(keeper(), program_));
+  auto state = policy::encode(policy::state_of(enforcer(), program_));
   const auto passed = now.instant - published_at_;
   const bool is_due = state != published_ ? passed >= state_pause : passed >= state_renewed_after;
   if (!published_.empty() && !is_due) return;
   published_ = state;
   published_at_ = now.instant;
   put(policy::key_of_state(self_), std::move(state), expiry(now.wall, state_ms),
-      [this](const node::Said& said) {
+      [this](const node::AdminResult& said) {
         if (!said.is_done) published_.clear();
       });
 }
 
 // ---- orders of an operator ----------------------------------------------------------------------
 
-void FleetPolicy::carry_out(policy::Order order, const std::string& text, core::Now now,
+void FleetPolicy::carry_out(policy::Action action, const std::string& text, core::Now now,
                             Answered answered) {
-  using policy::Order;
-  answered = [this, tell = std::move(answered)](node::Said said) {
+  using policy::Action;
+  answered = [this, tell = std::move(answered)](node::AdminResult said) {
     if (!said.is_done) return tell(std::move(said));
     after_reading_.emplace_back(std::bind_front(tell, std::move(said)));
     if (!is_reading_) read();
@@ -236,71 +241,72 @@ void FleetPolicy::carry_out(policy::Order order, const std::string& text, core::
   const auto fresh_id = [&] {
     return core::to_hex(now.wall.ms) + core::to_text(self_) + std::to_string(++approvals_);
   };
-  if (order == Order::remove) return erase(text, std::move(answered));
-  if (order == Order::revoke) return revoke(text, now, std::move(answered));
-  if (order == Order::decide) {
+  if (action == Action::remove) return erase(text, std::move(answered));
+  if (action == Action::revoke) return revoke(text, now, std::move(answered));
+  if (action == Action::decide) {
     return put(policy::key_of_decision(fresh_id()), text, expiry(now.wall, decision_ms),
                std::move(answered));
   }
-  if (order != Order::approve) return specify(order, text, now, std::move(answered));
+  if (action != Action::approve) return specify(action, text, now, std::move(answered));
   const auto precedent = views::parse_precedent(text);
   if (!precedent) return answered({false, "this is no precedent"});
   // A tool that sets up hosts again and again adds nothing.
   const auto same =
-      policy::same_in_force(book_.precedents, *precedent, core::hlc_of(now.wall).ms());
+      policy::same_in_force(documents_.precedents, *precedent, core::hlc_of(now.wall).ms());
   if (same) return answered({true, *same});
-  if (book_.precedents.size() >= policy::precedents_max) {
+  if (documents_.precedents.size() >= policy::precedents_max) {
     // Make room: precedents that have ended are kept for people only.
-    const auto ended = policy::first_ended(book_.precedents, core::hlc_of(now.wall).ms());
+    const auto ended = policy::first_ended(documents_.precedents, core::hlc_of(now.wall).ms());
     if (!ended) {
       return answered({false, "there are " + std::to_string(policy::precedents_max) +
                                   " precedents in force, which is the limit: end one with starling "
                                   "precedents revoke ID"});
     }
-    write({policy::key_of_precedent(*ended)}, erase_record, false, [](const node::Said&) {});
+    write({policy::key_of_precedent(*ended)}, erase_record, false, [](const node::AdminResult&) {});
   }
-  const auto id = free_id_for(*precedent, book_.precedents);
-  approve(*precedent, id, 0, [answered = std::move(answered), id](node::Said said) mutable {
-    answered(said.is_done ? node::Said{true, id} : std::move(said));
+  const auto id = free_id_for(*precedent, documents_.precedents);
+  approve(*precedent, id, 0, [answered = std::move(answered), id](node::AdminResult said) mutable {
+    answered(said.is_done ? node::AdminResult{true, id} : std::move(said));
   });
 }
 
 void FleetPolicy::approve(const policy::Precedent& precedent, const std::string& id,
                           std::uint64_t expiry_ms, Answered answered) {
-  auto document = identity::sign_text(seams_.key, views::precedent_text(precedent), precedent_use);
+  auto document =
+      identity::sign_text(callbacks_.key, views::precedent_text(precedent), precedent_use);
   if (!document) return answered({false, document.error().detail});
   put(policy::key_of_precedent(id), *std::move(document), expiry_ms, std::move(answered));
 }
 
 // It stays on the list for a year, with the day on which it ended.
 void FleetPolicy::revoke(const std::string& id, core::Now now, Answered answered) {
-  const auto known = book_.precedents.find(id);
-  if (known == book_.precedents.end() || known->second.revoked_ms != 0) {
+  const auto known = documents_.precedents.find(id);
+  if (known == documents_.precedents.end() || known->second.revoked_ms != 0) {
     return answered({false, "there is no precedent " + id + " in force: see starling precedents"});
   }
   auto precedent = known->second;
   precedent.revoked_ms = static_cast<std::uint64_t>(now.wall.ms);
   approve(precedent, id, expiry(now.wall, ended_ms),
-          [answered = std::move(answered), id](node::Said said) mutable {
-            answered(said.is_done ? node::Said{true, "precedent " + id + " has ended"}
+          [answered = std::move(answered), id](node::AdminResult said) mutable {
+            answered(said.is_done ? node::AdminResult{true, "precedent " + id + " has ended"}
                                   : std::move(said));
           });
 }
 
 void FleetPolicy::follow_precedents(core::Now now) {
   const auto now_ms = core::hlc_of(now.wall).ms();
-  next_end_ms_ = policy::next_end(book_.precedents, now_ms);
-  auto rules = policy::rules_of(book_.precedents, views::combine, now_ms);
-  seams_.submit(node::Combine{std::make_shared<const core::ConflictRules>(std::move(rules))});
+  next_end_ms_ = policy::next_end(documents_.precedents, now_ms);
+  auto rules = policy::rules_of(documents_.precedents, views::combine, now_ms);
+  callbacks_.submit(node::Combine{std::make_shared<const core::ConflictRules>(std::move(rules))});
 }
 
-void FleetPolicy::specify(policy::Order order, const std::string& text, core::Now now,
+void FleetPolicy::specify(policy::Action action, const std::string& text, core::Now now,
                           Answered answered) {
-  using policy::Order;
+  using policy::Action;
   auto parsed = config::parse_specification(text, "document");
   if (!parsed) return answered({false, parsed.error().detail});
-  const auto known = book_.documents.find(parsed->id);
-  if (known != book_.documents.end() && order == Order::apply) {
+  const auto known = documents_.specifications.find(parsed->id);
+  if (known != documents_.specifications.end() && action == Action::apply) {
     const auto newest = known->second.rbegin()->first;
     if (known->second.rbegin()->second.specification == *parsed) {
       return answered({true, parsed->id + " version " + std::to_string(newest) +
@@ -316,26 +322,27 @@ void FleetPolicy::specify(policy::Order order, const std::string& text, core::No
     }
   }
   // Signing takes a millisecond, rarely: an operator has asked for it.
-  auto document = identity::sign_text(seams_.key, text, document_use);
+  auto document = identity::sign_text(callbacks_.key, text, document_use);
   if (!document) return answered({false, document.error().detail});
-  if (order == Order::apply) {
+  if (action == Action::apply) {
     const auto named = parsed->id + " version " + std::to_string(parsed->version);
     return put(policy::key_of_document(parsed->id, parsed->version), *std::move(document), 0,
-               [answered = std::move(answered), named](node::Said said) mutable {
-                 answered(said.is_done ? node::Said{true, named + " is on its way to all members"}
-                                       : std::move(said));
+               [answered = std::move(answered), named](node::AdminResult said) mutable {
+                 answered(said.is_done
+                              ? node::AdminResult{true, named + " is on its way to all members"}
+                              : std::move(said));
                });
   }
   const auto hash = core::to_hex(core::from_little_endian(identity::sha256(text).substr(0, 8))) +
                     core::to_text(self_);
   trials_.push_back({hash, now.instant + trial_timeout, std::move(answered)});
   put(policy::key_of_trial(hash), *std::move(document), expiry(now.wall, trial_ms),
-      [](const node::Said&) {});
+      [](const node::AdminResult&) {});
 }
 
 void FleetPolicy::erase(const std::string& id, Answered answered) {
-  const auto known = book_.documents.find(id);
-  if (known == book_.documents.end()) {
+  const auto known = documents_.specifications.find(id);
+  if (known == documents_.specifications.end()) {
     return answered({false, "there is no specification " + id + ": see starling spec list"});
   }
   std::vector<std::string> keys;
@@ -343,9 +350,9 @@ void FleetPolicy::erase(const std::string& id, Answered answered) {
     keys.push_back(policy::key_of_document(id, version));
   }
   write(std::move(keys), erase_record, false,
-        [answered = std::move(answered), id](node::Said said) mutable {
+        [answered = std::move(answered), id](node::AdminResult said) mutable {
           answered(said.is_done
-                       ? node::Said{true, id + " is removed; no member follows it any more"}
+                       ? node::AdminResult{true, id + " is removed; no member follows it any more"}
                        : std::move(said));
         });
 }
@@ -353,36 +360,36 @@ void FleetPolicy::erase(const std::string& id, Answered answered) {
 // ---- trials -------------------------------------------------------------------------------------
 
 void FleetPolicy::answer_trials(const policy::Facts& facts, core::Now now) {
-  for (const auto& [hash, document] : book_.trials) {
-    auto& answers = book_.answers[hash];
+  for (const auto& [hash, document] : documents_.trials) {
+    auto& answers = documents_.answers[hash];
     if (answers.contains(self_)) continue;
     const auto& specification = document.specification;
     const auto trial = policy::judge(specification, facts);
     const auto answer =
-        policy::answer_of(trial, keeper().would_follow(specification, trial, facts));
+        policy::answer_of(trial, enforcer().would_follow(specification, trial, facts));
     answers.emplace(self_, answer);
     put(policy::key_of_answer(hash, self_), policy::encode(answer), expiry(now.wall, trial_ms),
-        [](const node::Said&) {});
+        [](const node::AdminResult&) {});
   }
 }
 
 // A trial ends when each member that is alive has answered.
 void FleetPolicy::end_trials(const node::Status& status, core::Now now) {
   std::erase_if(trials_, [&](Trial& trial) {
-    const auto found = book_.answers.find(trial.hash);
+    const auto found = documents_.answers.find(trial.hash);
     const auto has_answered = [&](const node::MemberStatus& member) {
       return member.state != membership::MemberState::alive || !member.is_in_roster ||
-             (found != book_.answers.end() && found->second.contains(member.id));
+             (found != documents_.answers.end() && found->second.contains(member.id));
     };
     if (now.instant < trial.until && !std::ranges::all_of(status.members, has_answered)) {
       return false;
     }
-    const auto document = book_.trials.find(trial.hash);
-    if (document == book_.trials.end()) {
+    const auto document = documents_.trials.find(trial.hash);
+    if (document == documents_.trials.end()) {
       trial.answered({false, "this node could not start the trial, try again"});
     } else {
       trial.answered(
-          {true, views::trial_json(document->second, book_.answers[trial.hash], status)});
+          {true, views::trial_json(document->second, documents_.answers[trial.hash], status)});
     }
     return true;
   });

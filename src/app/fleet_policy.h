@@ -14,8 +14,8 @@
 #include "identity/node_key.h"
 #include "net/worker_pool.h"
 #include "node/api/event.h"
-#include "policy/book.h"
 #include "policy/corrector.h"
+#include "policy/documents.h"
 #include "ports/store.h"
 #include "views/measurements.h"
 
@@ -23,29 +23,29 @@ namespace starling::app {
 
 class FleetPolicy {
  public:
-  struct Seams {
+  struct Callbacks {
     std::function<void(node::Event)> submit;
     const identity::NodeKey& key;
   };
   // All references outlive this. `program`: its version.
   FleetPolicy(net::WorkerPool& workers, const ports::Store& store, std::string program,
-              Seams seams);
+              Callbacks callbacks);
 
   // Before clients are served: reads follow the conflict rules from the first one on.
   void begin(core::Now now);
   // About once a second.
   void on_time(const views::Measurements& measured, core::Now now);
 
-  using Answered = std::function<void(node::Said)>;
-  // `text`: a document, or the id of one. Answered by a sentence; `test` by JSON. By then book()
-  // has what the order has changed.
-  void carry_out(policy::Order order, const std::string& text, core::Now now, Answered answered);
+  using Answered = std::function<void(node::AdminResult)>;
+  // `text`: a document, or the id of one. Answered by a sentence; `test` by JSON. By then
+  // documents() has what the order has changed.
+  void carry_out(policy::Action action, const std::string& text, core::Now now, Answered answered);
 
   // The lowest score of this node under any specification, 0 to 1. None: it follows none, or no
   // score is known.
   std::optional<double> score() const;
-  const policy::Book& book() const { return book_; }
-  const policy::Keeper& keeper() const { return corrector_.keeper(); }
+  const policy::Documents& documents() const { return documents_; }
+  const policy::Enforcer& enforcer() const { return corrector_.enforcer(); }
 
  private:
   struct Trial {
@@ -57,7 +57,7 @@ class FleetPolicy {
   void read();
   void put(std::string key, core::Bytes value, std::uint64_t expiry_ms, Answered done);
   void erase(const std::string& id, Answered done);
-  void specify(policy::Order order, const std::string& text, core::Now now, Answered answered);
+  void specify(policy::Action action, const std::string& text, core::Now now, Answered answered);
   void approve(const policy::Precedent& precedent, const std::string& id, std::uint64_t expiry_ms,
                Answered answered);
   void revoke(const std::string& id, core::Now now, Answered answered);
@@ -73,12 +73,13 @@ class FleetPolicy {
   net::WorkerPool& workers_;
   const ports::Store& store_;
   const std::string program_;
-  Seams seams_;
-  policy::Book book_;
-  policy::Corrector corrector_{seams_.submit};
+  Callbacks callbacks_;
+  policy::Documents documents_;
+  policy::Corrector corrector_{callbacks_.submit};
   core::Now now_{};  // As last told.
   core::NodeId self_;
-  std::optional<std::uint64_t> changes_read_;  // Status::document_changes when the book was read.
+  std::optional<std::uint64_t>
+      changes_read_;  // Status::document_changes when the documents was read.
   bool is_reading_ = false;
   std::vector<std::function<void()>> after_reading_;  // Wait for a reading that has not begun.
   std::optional<std::uint64_t> next_end_ms_;          // Of a precedent.

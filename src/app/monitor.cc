@@ -40,7 +40,7 @@ void Monitor::on_time(const views::Measurements& measured, core::Now now) {
     return member == status.members.end() || member->is_equal();
   });
   if (comparison_ && now.instant - comparison_->begun_at > comparison_timeout) {
-    seams_.submit(node::LocalCancel{own_id});
+    callbacks_.submit(node::LocalCancel{own_id});
     comparison_.reset();
   }
   if (!looked_at_ || now.instant - *looked_at_ > attention || !status.is_ready) return;
@@ -53,7 +53,7 @@ void Monitor::on_time(const views::Measurements& measured, core::Now now) {
       auto* const listing = std::get_if<node::ConflictListing>(&reply);
       if (listing != nullptr) sights_.conflicts = std::move(listing->conflicts);
     };
-    seams_.submit(node::LocalConflicts{{{}, show}, {}, conflicts_max});
+    callbacks_.submit(node::LocalConflicts{{{}, show}, {}, conflicts_max});
   }
 }
 
@@ -70,7 +70,7 @@ void Monitor::compare_next(const node::Status& status, core::Now now) {
   }
   if (next == nullptr) return;
   comparison_ = Comparison{.peer = next->id, .begun_at = now.instant};
-  seams_.submit(
+  callbacks_.submit(
       node::LocalCompare{{own_id, [this](const node::LocalReply& reply) { on_compared(reply); }},
                          core::to_text(next->id),
                          core::all_keys()});
@@ -82,7 +82,7 @@ void Monitor::on_compared(const node::LocalReply& reply) {
   } else if (const auto* entry = std::get_if<node::CompareEntry>(&reply)) {
     take(*entry);
   } else if (const auto* summary = std::get_if<node::CompareSummary>(&reply)) {
-    end(*summary, seams_.now());
+    end(*summary, callbacks_.now());
   } else {
     comparison_.reset();  // The node has refused it.
   }
@@ -95,7 +95,7 @@ void Monitor::take(const node::CompareEntry& entry) {
     return;
   }
   ++found.keys;
-  ++found.by_place[seams_.place_of(entry.key, views::cells)];
+  ++found.by_place[callbacks_.place_of(entry.key, views::cells)];
   if (found.sample.size() < sample_max) found.sample.push_back(entry.key);
   const auto made = [](const std::optional<core::RecordHead>& head) {
     return head ? head->made().hlc : core::Hlc{};

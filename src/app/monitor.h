@@ -18,14 +18,14 @@ namespace starling::app {
 
 class Monitor {
  public:
-  struct Seams {
+  struct Callbacks {
     std::function<void(node::Event)> submit;
     // See node::Node::place_of.
     std::function<std::size_t(core::BytesView key, std::size_t parts)> place_of;
     std::function<core::Now()> now;
   };
-  explicit Monitor(Seams seams) : seams_{std::move(seams)} {}
-  void show_rules(const policy::Keeper& rules) { sights_.rules = &rules; }
+  explicit Monitor(Callbacks callbacks) : callbacks_{std::move(callbacks)} {}
+  void show_rules(const policy::Enforcer& rules) { sights_.rules = &rules; }
 
   // About once a second.
   void on_time(const views::Measurements& measured, core::Now now);
@@ -46,7 +46,7 @@ class Monitor {
   void take(const node::CompareEntry& entry);
   void end(const node::CompareSummary& summary, core::Now now);
 
-  Seams seams_;
+  Callbacks callbacks_;
   views::Sights sights_;
   views::History history_;
   std::optional<core::Instant> looked_at_;

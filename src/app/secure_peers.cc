@@ -46,8 +46,8 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                 .workers = workers_,
                 .channels = channels_,
                 .voucher = credentials_.vouchers,
-                .standing_of = [this](core::NodeId id,
-                                      core::BytesView key) { return node_->standing_of(id, key); },
+                .trust_of = [this](core::NodeId id,
+                                   core::BytesView key) { return node_->trust_of(id, key); },
                 .welcome =
                     [this](core::Bytes pass, core::Bytes joiner_key, auto answer) {
                       welcome(std::move(pass), std::move(joiner_key), std::move(answer));

@@ -70,9 +70,9 @@ int restore(int argc, char** argv) {
     auto surroundings = config::surroundings_of(argc, argv, environ, STARLING_VERSION);
     auto& arguments = surroundings.arguments;
     arguments.erase(arguments.begin(), arguments.begin() + 2);
-    const auto orders = config::load(surroundings);
-    if (!orders) return complain(orders.error().detail, exit_bad_configuration);
-    data_dir = orders->settings.data_dir;
+    const auto start_options = config::load(surroundings);
+    if (!start_options) return complain(start_options.error().detail, exit_bad_configuration);
+    data_dir = start_options->settings.data_dir;
   }
   const auto restored = app::restore(argv[2], data_dir);
   if (!restored) return complain(restored.error().detail, exit_code_of(restored.error()));
@@ -93,20 +93,21 @@ int run(int argc, char** argv) {
   namespace observe = starling::observe;
   std::signal(SIGHUP, SIG_IGN);  // Until the daemon runs, there is nothing to reload.
   auto surroundings = config::surroundings_of(argc, argv, environ, STARLING_VERSION);
-  auto orders = config::load(surroundings);
-  if (!orders) return complain(orders.error().detail, exit_bad_configuration);
-  if (orders->to_print) {
-    std::fputs(orders->to_print->c_str(), stdout);
+  auto start_options = config::load(surroundings);
+  if (!start_options) return complain(start_options.error().detail, exit_bad_configuration);
+  if (start_options->to_print) {
+    std::fputs(start_options->to_print->c_str(), stdout);
     return 0;
   }
-  const auto& settings = orders->settings;
+  const auto& settings = start_options->settings;
   const auto format = settings.log.format == config::LogFormat::json ? observe::LogFormat::json
                                                                      : observe::LogFormat::logfmt;
   observe::Log log{{settings.log.level, format, settings.name, app::is_stderr_journal()}};
-  for (const auto& warning : orders->warnings) {
+  for (const auto& warning : start_options->warnings) {
     log.write(core::Severity::warning, warning, {}, wall());
   }
-  auto assembly = app::Assembly::build(std::move(surroundings), *std::move(orders), log, spoken);
+  auto assembly =
+      app::Assembly::build(std::move(surroundings), *std::move(start_options), log, spoken);
   if (!assembly) return complain(assembly.error().detail, exit_code_of(assembly.error()));
   const auto end = (*assembly)->run();
   log.close();  // Writes the queued lines.

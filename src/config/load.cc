@@ -174,12 +174,12 @@ Surroundings surroundings_of(int argc, const char* const* argv, const char* cons
   return surroundings;
 }
 
-core::Result<Orders> load(const Surroundings& surroundings) {
+core::Result<StartOptions> load(const Surroundings& surroundings) {
   const auto flags = parse_flags(surroundings.arguments);
   if (!flags) return std::unexpected(flags.error());
-  if (flags->task == Task::help) return Orders{flags->help, {}, {}, {}};
+  if (flags->task == Task::help) return StartOptions{flags->help, {}, {}, {}};
   if (flags->task == Task::version)
-    return Orders{"starlingd " + surroundings.version + "\n", {}, {}, {}};
+    return StartOptions{"starlingd " + surroundings.version + "\n", {}, {}, {}};
 
   auto effective = gather(*flags, surroundings.environment);
   if (!effective) return std::unexpected(effective.error());
@@ -188,15 +188,16 @@ core::Result<Orders> load(const Surroundings& surroundings) {
   auto warnings = validate(*settings, *effective);
   if (!warnings) return std::unexpected(warnings.error());
 
-  Orders orders{{}, *std::move(settings), *std::move(warnings), *std::move(effective)};
-  if (flags->task == Task::print_config) orders.to_print = printed(orders.assignments);
+  StartOptions start_options{{}, *std::move(settings), *std::move(warnings), *std::move(effective)};
+  if (flags->task == Task::print_config)
+    start_options.to_print = printed(start_options.assignments);
   if (flags->task == Task::check_config) {
-    orders.to_print = checked(orders.assignments, orders.warnings);
+    start_options.to_print = checked(start_options.assignments, start_options.warnings);
   }
-  return orders;
+  return start_options;
 }
 
-Changes reload(Orders& running, const Orders& fresh) {
+Changes reload(StartOptions& running, const StartOptions& fresh) {
   Changes changes;
   auto& password = running.settings.resp.password;
   auto& certificate = running.settings.resp.certificate;

@@ -25,7 +25,7 @@ struct Surroundings {
 Surroundings surroundings_of(int argc, const char* const* argv, const char* const* environment,
                              std::string version);
 
-struct Orders {
+struct StartOptions {
   // If set, print it and exit with 0 instead of running: the user asked for help, the version or
   // the settings (--print-config, check-config).
   std::optional<std::string> to_print;
@@ -36,7 +36,7 @@ struct Orders {
 
 // Reads only the files that the settings name. An error has the code `bad_setting` and one line of
 // text for stderr.
-core::Result<Orders> load(const Surroundings& surroundings);
+core::Result<StartOptions> load(const Surroundings& surroundings);
 
 // What has changed since the configuration was last read, as titles of settings.
 struct Changes {
@@ -45,6 +45,6 @@ struct Changes {
 };
 
 // Copies from `fresh` into `running` the settings that can change while the daemon runs.
-Changes reload(Orders& running, const Orders& fresh);
+Changes reload(StartOptions& running, const StartOptions& fresh);
 
 }

@@ -109,10 +109,10 @@ enum class Route : std::uint8_t {
 };
 
 // Changes which messages the receiver forwards to the sender. At first it forwards all.
-struct Wishes {
-  std::vector<core::NodeId> wanted{};  // The sender has no parent in the trees of these origins.
-  std::vector<core::NodeId> unwanted{};
-  friend bool operator==(const Wishes&, const Wishes&) = default;
+struct TreeUpdate {
+  std::vector<core::NodeId> graft{};  // The sender has no parent in the trees of these origins.
+  std::vector<core::NodeId> prune{};
+  friend bool operator==(const TreeUpdate&, const TreeUpdate&) = default;
 };
 
 // Records that the sender has just accepted, pushed over a link at once. Sequences number the

@@ -33,13 +33,13 @@ Trees::Verdict Trees::on_message(const Arrival& arrival) {
   if (from == origin || (is_new && !is_detour)) tree.parent = from;
   if (!is_new) {
     const bool is_needless = tree.parent && tree.parent != from;
-    if (is_needless && insert_origin(declined, origin)) wishes_[from][origin] = false;
+    if (is_needless && insert_origin(declined, origin)) updates_[from][origin] = false;
     return {};
   }
   Verdict verdict{.is_new = true, .route = is_detour ? Route::detour : Route::tree};
   for (const auto& [peer, other] : links_) {
     if (peer == from || peer == origin) continue;
-    if (!std::ranges::binary_search(other.unwanted, origin)) verdict.receivers.push_back(peer);
+    if (!std::ranges::binary_search(other.pruned, origin)) verdict.receivers.push_back(peer);
   }
   return verdict;
 }
@@ -55,7 +55,7 @@ void Trees::lose_parent(core::NodeId origin, Tree& tree) {
   tree.parent = {};
   for (auto& [peer, link] : links_) {
     std::erase(link.declined, origin);
-    if (peer != origin) wishes_[peer][origin] = true;
+    if (peer != origin) updates_[peer][origin] = true;
   }
 }
 
@@ -74,36 +74,36 @@ void Trees::on_peer_silent(core::NodeId peer) {
 void Trees::on_link_ended(core::NodeId peer) {
   on_peer_silent(peer);
   links_.erase(peer);
-  wishes_.erase(peer);
+  updates_.erase(peer);
 }
 
 void Trees::on_frames_dropped(core::NodeId peer) {
   const auto link = links_.find(peer);
   if (link == links_.end()) return;
   link->second.declined.clear();
-  for (const auto& [origin, tree] : trees_) wishes_[peer][origin] = true;
+  for (const auto& [origin, tree] : trees_) updates_[peer][origin] = true;
 }
 
 void Trees::on_frozen() {
   for (auto& [origin, tree] : trees_) lose_parent(origin, tree);
 }
 
-void Trees::on_wishes(core::NodeId peer, const Wishes& wishes) {
+void Trees::on_update(core::NodeId peer, const TreeUpdate& update) {
   const auto link = links_.find(peer);
   if (link == links_.end()) return;
-  for (const auto origin : wishes.unwanted) insert_origin(link->second.unwanted, origin);
-  for (const auto origin : wishes.wanted) {
-    std::erase(link->second.unwanted, origin);
+  for (const auto origin : update.prune) insert_origin(link->second.pruned, origin);
+  for (const auto origin : update.graft) {
+    std::erase(link->second.pruned, origin);
     const auto tree = trees_.find(origin);
     if (tree != trees_.end() && tree->second.parent == peer) lose_parent(origin, tree->second);
   }
 }
 
-std::map<core::NodeId, Wishes> Trees::take_wishes() {
-  std::map<core::NodeId, Wishes> all;
-  for (const auto& [peer, origins] : std::exchange(wishes_, {})) {
+std::map<core::NodeId, TreeUpdate> Trees::take_updates() {
+  std::map<core::NodeId, TreeUpdate> all;
+  for (const auto& [peer, origins] : std::exchange(updates_, {})) {
     for (const auto& [origin, is_wanted] : origins) {
-      auto& list = is_wanted ? all[peer].wanted : all[peer].unwanted;
+      auto& list = is_wanted ? all[peer].graft : all[peer].prune;
       if (list.size() < core::limits::roster_members_max) list.push_back(origin);
     }
   }

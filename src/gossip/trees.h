@@ -5,9 +5,10 @@
 // Leitão, Pereira, Rodrigues: "Epidemic broadcast trees" (2007), without announcements of single
 // messages: heartbeats show what is missing.
 //
-//   no parent ──a new message──▶ parent ──the same from another neighbour──▶ Wishes::unwanted
+//   no parent ──a new message──▶ parent ──the same from another neighbour──▶ TreeUpdate::prune
 //       ▲                          │
-//       └──────Wishes::wanted──────┘ the parent is lost or has none itself, or a repair was needed
+//       └──────TreeUpdate::graft──────┘ the parent is lost or has none itself, or a repair was
+//       needed
 //
 // Invariant: parents form no cycle. A node takes a parent only with a message that has come from
 // its origin through parents alone; all other messages are marked as detours.
@@ -51,10 +52,10 @@ class Trees {
   void on_frames_dropped(core::NodeId peer);
   // This node forwards nothing for now, so its children must look for other parents.
   void on_frozen();
-  void on_wishes(core::NodeId peer, const Wishes& wishes);
+  void on_update(core::NodeId peer, const TreeUpdate& update);
 
   // To be sent now, in this order with the messages of each link.
-  std::map<core::NodeId, Wishes> take_wishes();
+  std::map<core::NodeId, TreeUpdate> take_updates();
 
  private:
   struct Tree {
@@ -65,14 +66,14 @@ class Trees {
   using Origins = std::vector<core::NodeId>;
   struct Link {
     Origins declined;  // By this node.
-    Origins unwanted;  // By the peer.
+    Origins pruned;    // By the peer.
   };
 
   void lose_parent(core::NodeId origin, Tree& tree);
 
   core::IdMap<Tree> trees_;
   core::IdMap<Link> links_;
-  std::map<core::NodeId, std::map<core::NodeId, bool>> wishes_;  // By peer and origin: is wanted.
+  std::map<core::NodeId, std::map<core::NodeId, bool>> updates_;  // By peer and origin: is wanted.
 };
 
 }

@@ -135,7 +135,7 @@ struct RosterContents {
 };
 
 // Sent over a link when the link comes up and whenever roster hashes differ: the sender's position
-// (stability/meeting.h). All of it survives power loss at the sender.
+// (stability/history_merge.h). All of it survives power loss at the sender.
 struct Introduction {
   MemberUpdate self;
   core::Hlc horizon{};

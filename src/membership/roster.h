@@ -43,7 +43,8 @@ class Roster {
   // What a node that takes a new id keeps of its roster: the forgotten ids. Those that are members
   // in `there` are left out. None counts as expelled: that needs the members, too.
   static Roster of_forgotten(const Roster& roster, const Roster& there = {});
-  // A list of the members and forgotten ids of both. To unite two clusters: stability/meeting.h.
+  // A list of the members and forgotten ids of both. To unite two clusters:
+  // stability/history_merge.h.
   Roster with(const Roster& other) const;
 
   const stability::MembershipHistory& membership_history() const { return shared_->history; }

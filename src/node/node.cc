@@ -455,7 +455,7 @@ void Node::on(LocalAdmin&& event) {
       break;
     case LocalAdmin::Act::adopt: {
       joining_.on_adopted();
-      Effect reply = Reply{event.asker.answer, Adopted{tracker_.adopt()}};
+      Effect reply = Reply{event.reply_to.answer, Adopted{tracker_.adopt()}};
       out_.after_synced(std::move(reply));
       return;
     }
@@ -465,11 +465,11 @@ void Node::on(LocalAdmin&& event) {
       perform(std::move(effects));
       neighbours_.tell_claims();
       replica_.begin_stopping(
-          [this, answer = event.asker.answer] { out_.at_once(Reply{answer, Done{}}); });
+          [this, answer = event.reply_to.answer] { out_.at_once(Reply{answer, Done{}}); });
       return;
     }
   }
-  out_.after_synced(Reply{event.asker.answer, Done{}});
+  out_.after_synced(Reply{event.reply_to.answer, Done{}});
 }
 
 void Node::perform(membership::Effects effects) {

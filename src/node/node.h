@@ -63,9 +63,9 @@ class Node {
   const std::vector<core::NodeId>& neighbours() const { return neighbours_.linked(); }
   bool is_repairing() const { return sessions_.open() > 0; }
   const replica::DiskWatch& disk() const { return replica_.disk; }
-  // See Joining::standing_of.
-  Standing standing_of(core::NodeId id, core::BytesView key) const {
-    return joining_.standing_of(id, key);
+  // See Joining::trust_of.
+  PeerTrust trust_of(core::NodeId id, core::BytesView key) const {
+    return joining_.trust_of(id, key);
   }
   // See Joining.
   bool is_linked_to(core::BytesView key) const { return joining_.is_linked_to(key); }
@@ -123,7 +123,7 @@ class Node {
   void on(LocalCancel&& event);
   void on(LocalAdmin&& event);
   void on(LocalForget&& event) { joining_.on_forget(event); }
-  void on(LocalReunite&& event) { joining_.on_reunite(event); }
+  void on(LocalMeet&& event) { joining_.on_meet(event); }
   void on(Welcomed&& event) { joining_.on_welcomed(std::move(event)); }
   void on(KeyRotated&& event) { joining_.on_key_rotated(std::move(event)); }
 
@@ -158,8 +158,8 @@ class Node {
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, membership::Claims&& claims);
-  core::Result<void> on_body(core::NodeId peer, gossip::Wishes&& wishes) {
-    forwarding_.trees().on_wishes(peer, wishes);
+  core::Result<void> on_body(core::NodeId peer, gossip::TreeUpdate&& update) {
+    forwarding_.trees().on_update(peer, update);
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, gossip::NewHorizon&& news) {

@@ -99,10 +99,10 @@ std::string format_line(const LogOptions& options, core::WallTime at, core::Seve
 }
 
 std::optional<std::uint64_t> RepeatFilter::admit(const std::string& text, core::Instant now) {
-  const auto found = said_.find(text);
-  if (found == said_.end()) {
-    if (said_.size() >= texts_remembered_max) make_room(now);
-    said_.emplace(text, Said{now});
+  const auto found = logged_.find(text);
+  if (found == logged_.end()) {
+    if (logged_.size() >= texts_remembered_max) make_room(now);
+    logged_.emplace(text, Logged{now});
     return 0;
   }
   auto& [at, held_back] = found->second;
@@ -115,8 +115,9 @@ std::optional<std::uint64_t> RepeatFilter::admit(const std::string& text, core::
 }
 
 void RepeatFilter::make_room(core::Instant now) {
-  std::erase_if(said_, [now](const auto& entry) { return now - entry.second.at >= repeat_window; });
-  if (said_.size() >= texts_remembered_max) said_.clear();
+  std::erase_if(logged_,
+                [now](const auto& entry) { return now - entry.second.at >= repeat_window; });
+  if (logged_.size() >= texts_remembered_max) logged_.clear();
 }
 
 // Two loggers with a common queue and thread. When the queue is full, one drops the line and the

@@ -45,11 +45,11 @@ class RepeatFilter {
  private:
   void make_room(core::Instant now);
 
-  struct Said {
+  struct Logged {
     core::Instant at;
     std::uint64_t held_back = 0;
   };
-  std::map<std::string, Said> said_;
+  std::map<std::string, Logged> logged_;
 };
 
 class Log {

@@ -2,22 +2,22 @@
 
 namespace starling::policy {
 
-void Corrector::set_book(const Book& book, core::NodeId self) {
+void Corrector::set_documents(const Documents& documents, core::NodeId self) {
   std::vector<Specification> newest;
-  for (const auto& [id, versions] : book.documents) {
+  for (const auto& [id, versions] : documents.specifications) {
     newest.push_back(versions.rbegin()->second.specification);
   }
   // After a restart: this node has followed a version already, and need not try it again.
-  const auto own = book.members.find(self);
-  if (own != book.members.end() && keeper_.standings().empty()) {
+  const auto own = documents.members.find(self);
+  if (own != documents.members.end() && enforcer_.standings().empty()) {
     for (const auto& followed : own->second.followed) {
-      const auto versions = book.documents.find(followed.id);
-      if (versions == book.documents.end()) continue;
+      const auto versions = documents.specifications.find(followed.id);
+      if (versions == documents.specifications.end()) continue;
       const auto version = versions->second.find(followed.version);
-      if (version != versions->second.end()) keeper_.remember(version->second.specification);
+      if (version != versions->second.end()) enforcer_.remember(version->second.specification);
     }
   }
-  keeper_.set_documents(std::move(newest));
+  enforcer_.set_specifications(std::move(newest));
   judged_at_.reset();
 }
 
@@ -27,12 +27,12 @@ std::optional<std::vector<CorrectionEntry>> Corrector::on_time(Facts& facts, cor
   facts.damage_last_hour = damage_.last_hour();
   if (judged_at_ && now - *judged_at_ < cycle) return std::nullopt;
   judged_at_ = now;
-  const std::pair before{keeper_.must_refuse_writes(), keeper_.must_slow_repair()};
+  const std::pair before{enforcer_.must_refuse_writes(), enforcer_.must_slow_repair()};
   // Also without documents: what removed documents have set must end.
-  auto acts = keeper_.on_cycle(facts, now);
+  auto acts = enforcer_.on_cycle(facts, now);
   for (const auto& act : acts) perform(act);
-  const node::Restrict after{.refuses_writes = keeper_.must_refuse_writes(),
-                             .slows_repair = keeper_.must_slow_repair()};
+  const node::Restrict after{.refuses_writes = enforcer_.must_refuse_writes(),
+                             .slows_repair = enforcer_.must_slow_repair()};
   if (before != std::pair{after.refuses_writes, after.slows_repair}) submit_(after);
   return acts;
 }

@@ -1,6 +1,6 @@
 #pragma once
-// Lets a Keeper judge its node in every cycle, and turns the corrections into events for that node.
-// The daemon and the simulator both run this.
+// Lets a Enforcer judge its node in every cycle, and turns the corrections into events for that
+// node. The daemon and the simulator both run this.
 
 #include <functional>
 #include <optional>
@@ -8,8 +8,8 @@
 
 #include "node/api/conflict_watch.h"
 #include "node/api/event.h"
-#include "policy/book.h"
-#include "policy/keeper.h"
+#include "policy/documents.h"
+#include "policy/enforcer.h"
 
 namespace starling::policy {
 
@@ -20,20 +20,20 @@ class Corrector {
   Corrector(const Corrector&) = delete;
 
   // The node tries the newest version of each document at the next on_time(). After a restart it
-  // goes on with the versions that its own report in the book names.
-  void set_book(const Book& book, core::NodeId self);
+  // goes on with the versions that its own report in the documents names.
+  void set_documents(const Documents& documents, core::NodeId self);
   // At least once in a cycle. Adds the damage of the last hour to `facts`. Returns the corrections
   // that it has begun; none: it was too early to judge again.
   std::optional<std::vector<CorrectionEntry>> on_time(Facts& facts, core::Instant now);
 
-  const Keeper& keeper() const { return keeper_; }
+  const Enforcer& enforcer() const { return enforcer_; }
 
  private:
   void perform(const CorrectionEntry& act);
   void verify(core::Range range);
 
   std::function<void(node::Event)> submit_;
-  Keeper keeper_;
+  Enforcer enforcer_;
   node::ConflictWatch damage_{0};  // Counts damage instead of conflicts.
   std::optional<core::Instant> judged_at_;
   bool is_verifying_ = false;

@@ -31,16 +31,16 @@ core::Bytes line_of(std::string_view what, const MemberReport::Followed& one) {
 
 }
 
-MemberReport state_of(const Keeper& keeper, std::string program) {
+MemberReport state_of(const Enforcer& enforcer, std::string program) {
   MemberReport state{.program = std::move(program), .followed = {}, .refused = {}};
-  for (const auto& [id, standing] : keeper.standings()) {
+  for (const auto& [id, standing] : enforcer.standings()) {
     const auto& [specification, compliance, since, hour] = standing;
     const auto result = !compliance.score                                 ? Result::unknown
                         : compliance.is_at_least(specification.threshold) ? Result::pass
                                                                           : Result::fail;
     state.followed.push_back({id, specification.version, result, failing_of(compliance)});
   }
-  for (const auto& [id, refusal] : keeper.refusals()) {
+  for (const auto& [id, refusal] : enforcer.refusals()) {
     const auto result = refusal.compliance.score ? Result::fail : Result::unknown;
     state.refused.push_back(
         {id, refusal.specification.version, result, failing_of(refusal.compliance)});

@@ -9,7 +9,7 @@
 
 #include "core/bytes.h"
 #include "core/result.h"
-#include "policy/keeper.h"
+#include "policy/enforcer.h"
 
 namespace starling::policy {
 
@@ -29,7 +29,7 @@ struct MemberReport {
   friend bool operator==(const MemberReport&, const MemberReport&) = default;
 };
 
-MemberReport state_of(const Keeper& keeper, std::string program);
+MemberReport state_of(const Enforcer& enforcer, std::string program);
 
 core::Bytes encode(const MemberReport& state);
 // Fails with `malformed`. Unknown lines are ignored: a newer version may add some.

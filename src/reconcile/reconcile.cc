@@ -37,8 +37,8 @@ Reconcile::Reconcile(ReconcileOptions options, const merkle::Index& index, core:
     : options_{options},
       index_{index},
       prng_{prng.fork("sessions")},
-      opening_{prng.fork("opening")},
-      answerer_{index, local_state_, giving_} {
+      scheduler_{prng.fork("opening")},
+      responder_{index, local_state_, bulk_throttle_} {
   if (options.repair_bytes_per_second == 0) return;
   const auto burst = limits::session_credit * core::limits::batch_bytes_max;
   pace_.emplace(pacing::BucketOptions{options.repair_bytes_per_second, burst}, core::Instant{});
@@ -54,7 +54,7 @@ void Reconcile::set_local_state(const LocalState& local_state, core::Instant now
     session->give_up("the roster, horizon, currency or readiness of this node has changed", now,
                      effects);
   }
-  answerer_.close_repairs(effects);
+  responder_.close_repairs(effects);
   reap(now);
 }
 
@@ -62,11 +62,11 @@ void Reconcile::set_local_state(const LocalState& local_state, core::Instant now
 
 void Reconcile::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root,
                               core::Instant now) {
-  if (!has_repair_with(peer)) opening_.on_root_heard({peer, cut, root}, now);
+  if (!has_repair_with(peer)) scheduler_.on_root_heard({peer, cut, root}, now);
 }
 
 bool Reconcile::has_repair_with(core::NodeId peer) const {
-  return answerer_.has_repair_from(peer) || std::ranges::any_of(sessions_, [&](const auto& one) {
+  return responder_.has_repair_from(peer) || std::ranges::any_of(sessions_, [&](const auto& one) {
            return one.second->options().peer == peer &&
                   one.second->options().purpose == Purpose::repair;
          });
@@ -93,7 +93,7 @@ void Reconcile::repair_now(core::NodeId peer, core::Instant now, Effects& effect
 // A candidate that is out of date or cannot be opened now is dropped. While the roots differ, the
 // next heartbeat brings it again.
 void Reconcile::open_due(core::Instant now, Effects& effects) {
-  for (const auto& [peer, cut, root] : opening_.take_due(now)) {
+  for (const auto& [peer, cut, root] : scheduler_.take_due(now)) {
     const bool is_stale = !index_.is_kept(cut) || index_.root(cut) == root;
     if (is_stale || !may_open(peer)) continue;
     open({.id = {prng_.next()}, .peer = peer, .range = core::all_keys(), .cut = cut}, now, effects);
@@ -106,9 +106,9 @@ Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& eff
   options.offers_sketch =
       options.purpose == Purpose::repair &&
       (in_vain == sessions_in_vain_.end() || in_vain->second < sessions_in_vain_max);
-  const SessionSeams seams{index_, local_state_, pace_ ? &*pace_ : nullptr};
+  const SessionContext context{index_, local_state_, pace_ ? &*pace_ : nullptr};
   auto& session = sessions_[id];
-  session = std::make_unique<Session>(std::move(options), seams, prng_.fork("session"));
+  session = std::make_unique<Session>(std::move(options), context, prng_.fork("session"));
   session->start(now, effects);
   return *session;
 }
@@ -148,7 +148,7 @@ core::Result<void> Reconcile::on_message(core::NodeId from, Message message, cor
   const bool is_ours = sessions_.contains(id) && sessions_.at(id)->options().peer == from;
   if (is_ours) return on_reply(from, std::move(message), now, effects);
   if (is_answer(message)) return {};  // The session ended here while the answer was on its way.
-  return answerer_.on_message(from, std::move(message), now, effects);
+  return responder_.on_message(from, std::move(message), now, effects);
 }
 
 core::Result<void> Reconcile::on_reply(core::NodeId from, Message message, core::Instant now,
@@ -161,39 +161,39 @@ core::Result<void> Reconcile::on_reply(core::NodeId from, Message message, core:
   // Only the first answer shows how much a session has to move, so two bulk repairs may have been
   // opened together. One of them must end.
   if (!was_bulk && session.is_bulk() && has_bulk(id)) session.leave_to_others(now, effects);
-  if (!gave_bulk && session.gives_bulk() && !giving_.begin_copy(now)) {
+  if (!gave_bulk && session.gives_bulk() && !bulk_throttle_.begin_copy(now)) {
     session.leave_to_others(now, effects);
   }
-  if (good) opening_.on_heard(from);
+  if (good) scheduler_.on_heard(from);
   reap(now);
   return good;
 }
 
 bool Reconcile::has_bulk(SessionId except) const {
-  return answerer_.has_bulk() || std::ranges::any_of(sessions_, [&](const auto& one) {
+  return responder_.has_bulk() || std::ranges::any_of(sessions_, [&](const auto& one) {
            return one.first != except && one.second->is_bulk() && !one.second->is_paused();
          });
 }
 
-Answerer::Objection Reconcile::objection_to(core::NodeId from, const Probe& probe) const {
-  if (probe.purpose == Purpose::compare) return Answerer::Objection::none;
+Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& probe) const {
+  if (probe.purpose == Purpose::compare) return Responder::Objection::none;
   const bool has_own = std::ranges::any_of(sessions_, [&](const auto& one) {
     return one.second->options().peer == from && one.second->options().purpose == Purpose::repair;
   });
   // When only one side is behind, the session of that side continues.
   const bool is_its_turn = local_state_.is_current && !probe.is_current;
-  if (has_own && options_.self < from && !is_its_turn) return Answerer::Objection::crossed;
-  return has_bulk() ? Answerer::Objection::busy : Answerer::Objection::none;
+  if (has_own && options_.self < from && !is_its_turn) return Responder::Objection::crossed;
+  return has_bulk() ? Responder::Objection::busy : Responder::Objection::none;
 }
 
 void Reconcile::on_probe(core::NodeId from, const Probe& probe, core::Instant now,
                          Effects& effects) {
-  const auto verdict = answerer_.on_probe(from, probe, objection_to(from, probe), now, effects);
+  const auto verdict = responder_.on_probe(from, probe, objection_to(from, probe), now, effects);
   if (verdict == Verdict::behind) on_root_heard(from, probe.basis.cut, probe.root, now);
 }
 
 void Reconcile::on_link_down(core::NodeId peer, core::Instant now, Effects& effects) {
-  answerer_.on_link_down(peer);
+  responder_.on_link_down(peer);
   for (auto& [id, session] : sessions_) {
     if (session->options().peer == peer) session->on_link_down(now, effects);
   }
@@ -201,7 +201,7 @@ void Reconcile::on_link_down(core::NodeId peer, core::Instant now, Effects& effe
 }
 
 void Reconcile::on_link_paused(core::NodeId peer, core::Instant now, Effects& effects) {
-  answerer_.on_link_paused(peer);
+  responder_.on_link_paused(peer);
   for (auto& [id, session] : sessions_) {
     if (session->options().peer != peer) continue;
     if (session->options().purpose == Purpose::repair) {
@@ -214,15 +214,15 @@ void Reconcile::on_link_paused(core::NodeId peer, core::Instant now, Effects& ef
 }
 
 void Reconcile::on_link_up(core::NodeId peer, core::Instant now) {
-  opening_.on_heard(peer);
-  answerer_.on_link_up(peer, now);
+  scheduler_.on_heard(peer);
+  responder_.on_link_up(peer, now);
   for (auto& [id, session] : sessions_) {
     if (session->options().peer == peer) session->go_on(now);
   }
 }
 
 void Reconcile::on_link_moved(core::NodeId peer, core::Instant now) {
-  answerer_.on_link_moved(peer, now);
+  responder_.on_link_moved(peer, now);
   for (auto& [id, session] : sessions_) {
     if (session->options().peer == peer) session->on_link_moved(now);
   }
@@ -231,7 +231,7 @@ void Reconcile::on_link_moved(core::NodeId peer, core::Instant now) {
 // ---- time -------------------------------------------------------------------------------------
 
 void Reconcile::on_time(core::Instant now, Effects& effects) {
-  answerer_.on_time(now);
+  responder_.on_time(now);
   for (auto& [id, session] : sessions_) session->on_time(now, effects);
   reap(now);
   open_due(now, effects);
@@ -239,8 +239,8 @@ void Reconcile::on_time(core::Instant now, Effects& effects) {
 }
 
 std::optional<core::Instant> Reconcile::next_deadline() const {
-  auto next = opening_.next_deadline();
-  core::take_earlier(next, answerer_.next_deadline());
+  auto next = scheduler_.next_deadline();
+  core::take_earlier(next, responder_.next_deadline());
   for (const auto& [id, session] : sessions_) core::take_earlier(next, session->next_deadline());
   return next;
 }
@@ -256,11 +256,11 @@ void Reconcile::reap(core::Instant now) {
     if (session.were_cells_in_vain()) ++sessions_in_vain_[options.peer];
     if (is_done) {
       sessions_in_vain_.erase(options.peer);
-      opening_.on_done(options.peer, session.cut());
+      scheduler_.on_done(options.peer, session.cut());
     } else if (session.outcome() == Outcome::refused && !session.is_for_others()) {
-      opening_.on_refused(options.peer, now);
+      scheduler_.on_refused(options.peer, now);
     } else {  // Also when only a current member can repair the rest: retry less and less often.
-      opening_.on_failed(options.peer, session.was_unreachable(), now);
+      scheduler_.on_failed(options.peer, session.was_unreachable(), now);
     }
     return true;
   });

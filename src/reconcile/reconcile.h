@@ -25,9 +25,9 @@
 #include "reconcile/common/effects.h"
 #include "reconcile/common/local_state.h"
 #include "reconcile/common/options.h"
-#include "reconcile/initiator/opening.h"
+#include "reconcile/initiator/repair_scheduler.h"
 #include "reconcile/initiator/session.h"
-#include "reconcile/responder/answerer.h"
+#include "reconcile/responder/responder.h"
 
 namespace starling::reconcile {
 
@@ -52,10 +52,10 @@ class Reconcile {
   void repair_now(core::NodeId peer, core::Instant now, Effects& effects);
   // This node is about to send a peer so many records in another way, as rumours.
   void on_giving(std::uint64_t records, core::Instant now) {
-    if (local_state_.is_large && records > bulk_records) giving_.begin_copy(now);
+    if (local_state_.is_large && records > bulk_records) bulk_throttle_.begin_copy(now);
   }
   // Any packet from `peer` arrived, so it can be reached again.
-  void on_heard(core::NodeId peer) { opening_.on_heard(peer); }
+  void on_heard(core::NodeId peer) { scheduler_.on_heard(peer); }
 
   // Compares `range` with `peer` at `cut` or a later cut; waits some seconds for the cut. Returns
   // the number that Found and Ended carry.
@@ -88,7 +88,7 @@ class Reconcile {
     if (pace_) pace_->set_rate(bytes_per_second, now);
   }
 
-  std::size_t sessions_open() const { return sessions_.size() + answerer_.sessions(); }
+  std::size_t sessions_open() const { return sessions_.size() + responder_.sessions(); }
 
  private:
   bool has_repair_with(core::NodeId peer) const;
@@ -98,7 +98,7 @@ class Reconcile {
   void open_due(core::Instant now, Effects& effects);
   // Whether a session other than `except` is a bulk repair.
   bool has_bulk(SessionId except = {}) const;
-  Answerer::Objection objection_to(core::NodeId from, const Probe& probe) const;
+  Responder::Objection objection_to(core::NodeId from, const Probe& probe) const;
   void on_probe(core::NodeId from, const Probe& probe, core::Instant now, Effects& effects);
   core::Result<void> on_reply(core::NodeId from, Message message, core::Instant now,
                               Effects& effects);
@@ -110,9 +110,9 @@ class Reconcile {
   core::Prng prng_;
   LocalState local_state_;
   std::optional<pacing::TokenBucket> pace_;  // None: no limit.
-  Opening opening_;
-  Giving giving_;
-  Answerer answerer_;
+  RepairScheduler scheduler_;
+  BulkThrottle bulk_throttle_;
+  Responder responder_;
   std::map<SessionId, std::unique_ptr<Session>> sessions_;
   // For each peer, since the last repair that came to its end: Session::were_cells_in_vain.
   std::map<core::NodeId, std::size_t> sessions_in_vain_;

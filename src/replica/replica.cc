@@ -17,13 +17,13 @@
 namespace starling::replica {
 
 Replica::Replica(const Options& options_, const Persisted& persisted, const ports::StoreView& store,
-                 Seams seams)
+                 Callbacks callbacks)
     : options{options_},
       index{merkle::DigestKey{options.cluster_secret},
             options.cut_sums_bytes_max,
             {.cells = options.sketch_cells}},
       records{store, index, persisted, options.recent_records_bytes},
-      outbox{std::move(seams.leave), options.sync_delay},
+      outbox{std::move(callbacks.leave), options.sync_delay},
       stability{options.id, persisted.horizon, persisted.completeness,
                 options.horizon_step_seconds},
       disk{options.disk},
@@ -32,14 +32,14 @@ Replica::Replica(const Options& options_, const Persisted& persisted, const port
       sweeper{*this, persisted.needs_sweeps},
       max_ttl_job{*this, persisted.max_ttl_seconds},
       clock_{{options.clock_ahead_ms_max, limits::clock_lease_ms}, persisted.clock_lease},
-      on_written_here_{std::move(seams.on_written_here)},
-      on_changed_{std::move(seams.on_changed)},
+      on_written_here_{std::move(callbacks.on_written_here)},
+      on_changed_{std::move(callbacks.on_changed)},
       pending_reads_{records},
       shared_since_{persisted.shared_since},
       durable_below_{persisted.clock_lease},
       merger_{*this},
       purger_{*this},
-      expiry_watch_{*this, std::move(seams.on_expired)},
+      expiry_watch_{*this, std::move(callbacks.on_expired)},
       loader_{*this},
       leaf_saver_{*this, persisted},
       sketch_filler_{*this},

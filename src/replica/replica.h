@@ -16,9 +16,9 @@
 #include <span>
 #include <vector>
 
-#include "core/clock.h"
 #include "core/common_clock.h"
 #include "core/conflict_rules.h"
+#include "core/hybrid_clock.h"
 #include "core/limits.h"
 #include "core/notice.h"
 #include "core/time.h"
@@ -52,7 +52,7 @@ class Replica {
   // `renewing`: the store gets another identity or horizon, and the process restarts when that is
   // durable. Until then this node writes nothing else.
   // Calls of the replica to its owner, in the middle of a turn.
-  struct Seams {
+  struct Callbacks {
     Outbox::Leave leave;  // See outbox.h.
     // A record that this node wrote is in the store. Called in the order of stamps.
     std::move_only_function<void(ports::KeyedRecord&&)> on_written_here;
@@ -64,7 +64,7 @@ class Replica {
 
   // `store` outlives the replica.
   Replica(const Options& options, const Persisted& persisted, const ports::StoreView& store,
-          Seams seams);
+          Callbacks callbacks);
 
   void set_observed(bool is_observed) { expiry_watch_.set_on(is_observed); }
 
@@ -262,7 +262,7 @@ class Replica {
   // Whether a write that this store holds is this node's own, and the newest one under its id that
   // this node has made of that key. Certain for writes since the start of the process.
   bool has_written(const core::Stamp& stamp) const;
-  // See core::Clock::was_ahead_in_vain. The horizon counts like a stamp.
+  // See core::HybridClock::was_ahead_in_vain. The horizon counts like a stamp.
   bool was_clock_ahead_in_vain() const {
     return clock_.was_ahead_in_vain(common_) && stability.horizon() <= newest_acceptable();
   }
@@ -309,12 +309,12 @@ class Replica {
   void limit_cache();
   void look_again(const core::Bytes& key);  // A listing found the key corrupt.
 
-  core::Clock clock_;  // Reads the common clock, not the wall clock.
+  core::HybridClock clock_;  // Reads the common clock, not the wall clock.
   core::CommonClock common_clock_;
   core::WallTime common_;
   std::vector<const core::Record*> seen_;  // By the running write(): its memory is used again.
   std::move_only_function<void(ports::KeyedRecord&&)> on_written_here_;
-  decltype(Seams::on_changed) on_changed_;
+  decltype(Callbacks::on_changed) on_changed_;
   PendingReads pending_reads_;
   core::Now now_;
   Lifecycle lifecycle_ = Lifecycle::starting;

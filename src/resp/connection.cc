@@ -520,7 +520,7 @@ std::vector<core::Bytes> Connection::keys_ahead() {
 }
 
 void Connection::block_for(node::LocalCall& call, const Caller& caller) {
-  call.asker = caller.asker();
+  call.reply_to = caller.reply_to();
   call.takes_ran = true;
   open_slot(caller.ticket).ack = call.ack;
   blocked_by_ = caller.ticket;

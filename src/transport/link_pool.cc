@@ -535,7 +535,7 @@ struct LinkPool::Inside final : LinkOwner {
     const auto found = up.find(peer);
     auto link = std::move(found->second);
     up.erase(found);
-    if (terms.security.standing_of(peer, link->tls().peer_key()) == node::Standing::forgotten) {
+    if (terms.security.trust_of(peer, link->tls().peer_key()) == node::PeerTrust::forgotten) {
       terms.security.channels.close(peer);
     }
     for (auto& [address, entry] : dialled) {

@@ -13,7 +13,7 @@ namespace starling::transport {
 namespace {
 
 using node::LinkRefusal;
-using node::Standing;
+using node::PeerTrust;
 using node::Verdict;
 using Side = PeerLink::Side;
 
@@ -71,7 +71,7 @@ void PeerLink::greet() {
     return answer_hello();
   }
   auto ours = terms_.self;
-  ours.wants_voucher = terms_.security.standing_of({}, tls().peer_key()) == Standing::stranger;
+  ours.wants_voucher = terms_.security.trust_of({}, tls().peer_key()) == PeerTrust::stranger;
   write(wire::encode_hello(ours, terms_.cluster));
 }
 
@@ -390,9 +390,9 @@ void PeerLink::on_second_hello(core::BytesView payload) {
 Verdict PeerLink::judge(bool may_be_asked) {
   node::Greeting greeting{.id = peer_.node, .run = peer_.run, .alive_after = began_at_};
   const auto& key = tls().peer_key();
-  greeting.standing = terms_.security.standing_of(peer_.node, key);
+  greeting.trust = terms_.security.trust_of(peer_.node, key);
   greeting.is_id_of_key = identity::id_of_key(key) == peer_.node;
-  greeting.is_vouched_for = is_vouched_for(greeting.standing);
+  greeting.is_vouched_for = is_vouched_for(greeting.trust);
   greeting.may_be_asked = may_be_asked;
   return terms_.greetings.judge(greeting, loop_.now().instant);
 }
@@ -422,14 +422,14 @@ bool PeerLink::is_welcome(bool may_be_asked) {
   return false;
 }
 
-bool PeerLink::is_vouched_for(Standing standing) {
+bool PeerLink::is_vouched_for(PeerTrust trust) {
   const auto& key = tls().peer_key();
-  if (standing == Standing::member) keys_ = {key};
-  if (standing == Standing::member || standing == Standing::forgotten) return false;
+  if (trust == PeerTrust::member) keys_ = {key};
+  if (trust == PeerTrust::member || trust == PeerTrust::forgotten) return false;
   keys_ = identity::keys_vouched_for(
-      peer_.node, key, peer_.voucher, standing == Standing::other_key,
+      peer_.node, key, peer_.voucher, trust == PeerTrust::other_key,
       [this](const identity::Signer& signer) {
-        if (terms_.security.standing_of(signer.id, signer.key) != Standing::member) return false;
+        if (terms_.security.trust_of(signer.id, signer.key) != PeerTrust::member) return false;
         if (signer.id != peer_.node) inviter_ = signer.id;
         return true;
       });
@@ -437,7 +437,7 @@ bool PeerLink::is_vouched_for(Standing standing) {
 }
 
 bool PeerLink::is_member() const {
-  return terms_.security.standing_of(peer_.node, tls().peer_key()) == Standing::member;
+  return terms_.security.trust_of(peer_.node, tls().peer_key()) == PeerTrust::member;
 }
 
 bool PeerLink::has_key_of(const PeerLink& other) const {
@@ -447,7 +447,7 @@ bool PeerLink::has_key_of(const PeerLink& other) const {
 // Only a member is believed. Of any other peer this node says what it knows itself.
 void PeerLink::on_refusal() {
   const bool is_by_member =
-      is_member() || is_vouched_for(terms_.security.standing_of(peer_.node, tls().peer_key()));
+      is_member() || is_vouched_for(terms_.security.trust_of(peer_.node, tls().peer_key()));
   owner_.on_refused(*this, is_by_member ? peer_.refusal : judge(false).reason, is_by_member);
   fail("the peer has refused the link");
 }

@@ -177,7 +177,7 @@ class PeerLink {
   // Carries out the verdict. If false, the link ends, and both operators are told why.
   bool is_welcome(bool may_be_asked);
   // Sets keys_ if the peer is a member, or if its vouchers say so.
-  bool is_vouched_for(node::Standing standing);
+  bool is_vouched_for(node::PeerTrust trust);
   // Whether the peer's key is that of the member that its hello names.
   bool is_member() const;
   void refuse(node::LinkRefusal reason);

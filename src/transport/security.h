@@ -19,7 +19,7 @@ struct Security {
   SealedChannels& channels;  // Each new link opens one.
   core::Bytes voucher;       // For peers that do not know this node's key yet; may be empty.
   // What the roster says of a node with this key.
-  std::function<node::Standing(core::NodeId id, core::BytesView key)> standing_of;
+  std::function<node::PeerTrust(core::NodeId id, core::BytesView key)> trust_of;
   // Uses an invitation of this node for the host with `joiner_key`, and answers once, later.
   std::function<void(core::Bytes pass, core::Bytes joiner_key,
                      std::move_only_function<void(wire::Welcome)> answer)>

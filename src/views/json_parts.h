@@ -10,8 +10,8 @@
 #include "core/record.h"
 #include "core/stamp.h"
 #include "core/time.h"
-#include "policy/book.h"
-#include "policy/keeper.h"
+#include "policy/documents.h"
+#include "policy/enforcer.h"
 #include "views/json.h"
 
 namespace starling::views {
@@ -50,9 +50,9 @@ Json gauges(const Measurements& from);
 // The others, by name.
 Json counters(const Measurements& from);
 // The specification under which this node has the lowest score; null: it follows none.
-Json rules_summary(const policy::Keeper& keeper, core::Instant now);
+Json rules_summary(const policy::Enforcer& enforcer, core::Instant now);
 // All of them, with their documents, and how every member stands to them.
-Json specifications_json(const policy::Book& book, const policy::Keeper& keeper,
+Json specifications_json(const policy::Documents& documents, const policy::Enforcer& enforcer,
                          const node::Status& status, core::Now now);
 
 }

@@ -5,7 +5,7 @@
 #include <tuple>
 #include <utility>
 
-#include "core/clock.h"
+#include "core/hybrid_clock.h"
 #include "views/findings.h"
 #include "views/json.h"
 #include "views/json_parts.h"

@@ -13,7 +13,7 @@
 #include "core/bytes.h"
 #include "core/ids.h"
 #include "core/time.h"
-#include "policy/keeper.h"
+#include "policy/enforcer.h"
 #include "ports/store.h"
 #include "views/measurements.h"
 
@@ -37,7 +37,7 @@ struct Difference {
 struct Sights {
   std::map<core::NodeId, Difference> differences;
   std::vector<ports::Conflict> conflicts;  // The newest first.
-  const policy::Keeper* rules = nullptr;
+  const policy::Enforcer* rules = nullptr;
 };
 
 // At most so many members are shown, those that need attention first.

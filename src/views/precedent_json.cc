@@ -113,11 +113,11 @@ policy::Decision decision_on(const ports::Conflict& conflict,
   return decision;
 }
 
-std::string precedents_json(const policy::Book& book, const node::Status& status,
+std::string precedents_json(const policy::Documents& documents, const node::Status& status,
                             std::uint64_t now_ms) {
   const auto names = names_of(status);
   auto precedents = Json::array();
-  for (const auto& [id, precedent] : book.precedents) {
+  for (const auto& [id, precedent] : documents.precedents) {
     Json one{{"id", id}, {"rule", core::name_of(precedent.rule.kind)}};
     put_bytes(one, "prefix", precedent.prefix);
     one["database"] = precedent.database;
@@ -132,7 +132,7 @@ std::string precedents_json(const policy::Book& book, const node::Status& status
     precedents.push_back(std::move(one));
   }
   auto advice = Json::array();
-  for (const auto& one : policy::advise(book.decisions, book.precedents, now_ms)) {
+  for (const auto& one : policy::advise(documents.decisions, documents.precedents, now_ms)) {
     Json row{{"rule", one.rule}, {"hits", one.hits}, {"decisions", one.decisions}};
     put_bytes(row, "prefix", one.prefix);
     row["database"] = one.database;

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "node/api/status.h"
-#include "policy/book.h"
+#include "policy/documents.h"
 #include "ports/store.h"
 
 namespace starling::views {
@@ -24,7 +24,7 @@ policy::Decision decision_on(const ports::Conflict& conflict,
                              const std::optional<core::Bytes>& chosen);
 
 // All precedents, and what the decisions of operators advise.
-std::string precedents_json(const policy::Book& book, const node::Status& status,
+std::string precedents_json(const policy::Documents& documents, const node::Status& status,
                             std::uint64_t now_ms);
 
 }

@@ -12,11 +12,11 @@ Json members_of(const Evidence& evidence) {
   auto members = Json::array();
   for (const auto& member : evidence.measured.node.members) {
     auto row = member_json(member);
-    const auto told = evidence.book.members.find(member.id);
+    const auto told = evidence.documents.members.find(member.id);
     row["version"] = {};
     if (member.is_self) {
       row["version"] = evidence.measured.daemon.version;
-    } else if (told != evidence.book.members.end()) {
+    } else if (told != evidence.documents.members.end()) {
       row["version"] = told->second.program;
     }
     members.push_back(std::move(row));
@@ -24,9 +24,9 @@ Json members_of(const Evidence& evidence) {
   return members;
 }
 
-Json violations_of(const policy::Keeper& keeper, std::int64_t since_ms) {
+Json violations_of(const policy::Enforcer& enforcer, std::int64_t since_ms) {
   auto violations = Json::array();
-  for (const auto& [specification, check, from, until, evidence] : keeper.violations()) {
+  for (const auto& [specification, check, from, until, evidence] : enforcer.violations()) {
     if (until && until->ms < since_ms) continue;
     violations.push_back({{"specification", specification},
                           {"check", policy::kind_of(check).name},
@@ -40,7 +40,7 @@ Json violations_of(const policy::Keeper& keeper, std::int64_t since_ms) {
 }
 
 std::string report_json(const Evidence& evidence, std::size_t minutes, core::Now now) {
-  const auto& [measured, history, book, keeper] = evidence;
+  const auto& [measured, history, documents, enforcer] = evidence;
   const auto& node = measured.node;
   const auto begin_ms = now.wall.ms - static_cast<std::int64_t>(minutes) * 60'000;
   Json json{{"type", "report"}, {"begin_ms", begin_ms}, {"end_ms", now.wall.ms}};
@@ -49,8 +49,8 @@ std::string report_json(const Evidence& evidence, std::size_t minutes, core::Now
                   {"version", measured.daemon.version},
                   {"started_ms", now.wall.ms - ms_of(node.uptime)}};
   json["members"] = members_of(evidence);
-  json["specifications"] = specifications_json(book, keeper, node, now);
-  json["violations"] = violations_of(keeper, begin_ms);
+  json["specifications"] = specifications_json(documents, enforcer, node, now);
+  json["violations"] = violations_of(enforcer, begin_ms);
   json["figures"] = gauges(measured);
   json["counters"] = counters(measured);
   json["history"] = Json::parse(history.json(minutes));

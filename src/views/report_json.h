@@ -7,8 +7,8 @@
 
 #include "core/bytes.h"
 #include "core/time.h"
-#include "policy/book.h"
-#include "policy/keeper.h"
+#include "policy/documents.h"
+#include "policy/enforcer.h"
 #include "views/history.h"
 #include "views/measurements.h"
 
@@ -20,8 +20,8 @@ inline constexpr auto report_use = "starling/report/v1";
 struct Evidence {
   const Measurements& measured;
   const History& history;
-  const policy::Book& book;
-  const policy::Keeper& keeper;
+  const policy::Documents& documents;
+  const policy::Enforcer& enforcer;
 };
 
 // One line, without "<", so that it can stand in a web page as it is. `minutes`: how far it looks

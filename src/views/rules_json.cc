@@ -11,7 +11,7 @@ namespace starling::views {
 namespace {
 
 using policy::Compliance;
-using policy::Keeper;
+using policy::Enforcer;
 using policy::MemberReport;
 using policy::Result;
 
@@ -37,9 +37,9 @@ Json checks_of(const Compliance& compliance, const std::vector<core::Instant>& s
   return array;
 }
 
-Json journal_of(const Keeper& keeper, std::string_view id) {
+Json journal_of(const Enforcer& enforcer, std::string_view id) {
   auto array = Json::array();
-  const auto& journal = keeper.journal();
+  const auto& journal = enforcer.journal();
   for (auto act = journal.rbegin(); act != journal.rend(); ++act) {
     if (act->specification != id) continue;
     array.push_back({{"at_ms", act->at.ms},
@@ -52,9 +52,9 @@ Json journal_of(const Keeper& keeper, std::string_view id) {
   return array;
 }
 
-Json standing_object(const Keeper& keeper, const std::string& id, core::Instant now) {
-  const auto found = keeper.standings().find(id);
-  if (found == keeper.standings().end()) return {};
+Json standing_object(const Enforcer& enforcer, const std::string& id, core::Instant now) {
+  const auto found = enforcer.standings().find(id);
+  if (found == enforcer.standings().end()) return {};
   const auto& [specification, compliance, since, hour] = found->second;
   Json json{{"id", id},
             {"version", specification.version},
@@ -63,17 +63,17 @@ Json standing_object(const Keeper& keeper, const std::string& id, core::Instant 
   json["score"] = share(compliance.score);
   json["hour"] = share(hour);
   json["checks"] = checks_of(compliance, since, now);
-  json["corrections"] = journal_of(keeper, id);
+  json["corrections"] = journal_of(enforcer, id);
   return json;
 }
 
 // The failed checks of another member, as far as this node can see them. A member that is cut off
 // or frozen cannot tell by itself.
-Json seen_of(const node::MemberStatus& member, const Keeper& keeper, const std::string& id,
+Json seen_of(const node::MemberStatus& member, const Enforcer& enforcer, const std::string& id,
              const node::Status& status, core::WallTime now) {
   auto failing = Json::array();
-  const auto standing = keeper.standings().find(id);
-  if (member.is_self || standing == keeper.standings().end()) return failing;
+  const auto standing = enforcer.standings().find(id);
+  if (member.is_self || standing == enforcer.standings().end()) return failing;
   const policy::Facts facts{.node = status, .now = now};
   for (const auto& finding : judge(standing->second.specification, facts, member).findings) {
     if (finding.result == Result::fail) failing.push_back(policy::kind_of(finding.check).name);
@@ -82,8 +82,8 @@ Json seen_of(const node::MemberStatus& member, const Keeper& keeper, const std::
 }
 
 // What the members say about this specification, and what this node sees of them.
-Json members_under(const policy::Book& book, const Keeper& keeper, const std::string& id,
-                   const node::Status& status, core::WallTime now) {
+Json members_under(const policy::Documents& documents, const Enforcer& enforcer,
+                   const std::string& id, const node::Status& status, core::WallTime now) {
   auto array = Json::array();
   for (const auto& member : status.members) {
     if (!member.is_in_roster) continue;
@@ -91,9 +91,9 @@ Json members_under(const policy::Book& book, const Keeper& keeper, const std::st
     row["version"] = row["refuses"] = {};
     row["result"] = "unknown";
     row["failing"] = Json::array();
-    row["seen_failing"] = seen_of(member, keeper, id, status, now);
-    const auto state = book.members.find(member.id);
-    if (state != book.members.end()) {
+    row["seen_failing"] = seen_of(member, enforcer, id, status, now);
+    const auto state = documents.members.find(member.id);
+    if (state != documents.members.end()) {
       for (const auto& one : state->second.followed) {
         if (one.id != id) continue;
         row["version"] = one.version;
@@ -113,17 +113,18 @@ Json members_under(const policy::Book& book, const Keeper& keeper, const std::st
 
 }
 
-Json rules_summary(const Keeper& keeper, core::Instant now) {
+Json rules_summary(const Enforcer& enforcer, core::Instant now) {
   const auto score = [](const auto& entry) { return entry.second.compliance.score.value_or(0); };
-  const auto worst = std::ranges::min_element(keeper.standings(), {}, score);
-  return worst == keeper.standings().end() ? Json() : standing_object(keeper, worst->first, now);
+  const auto worst = std::ranges::min_element(enforcer.standings(), {}, score);
+  return worst == enforcer.standings().end() ? Json()
+                                             : standing_object(enforcer, worst->first, now);
 }
 
-Json specifications_json(const policy::Book& book, const Keeper& keeper, const node::Status& status,
-                         core::Now now) {
+Json specifications_json(const policy::Documents& documents, const Enforcer& enforcer,
+                         const node::Status& status, core::Now now) {
   const auto names = names_of(status);
   auto specifications = Json::array();
-  for (const auto& [id, versions] : book.documents) {
+  for (const auto& [id, versions] : documents.specifications) {
     auto history = Json::array();
     for (const auto& [version, document] : versions) {
       history.push_back({{"version", version},
@@ -132,24 +133,24 @@ Json specifications_json(const policy::Book& book, const Keeper& keeper, const n
                          {"text", document.text}});
     }
     Json one{{"id", id}, {"newest", versions.rbegin()->first}};
-    one["here"] = standing_object(keeper, id, now.instant);
+    one["here"] = standing_object(enforcer, id, now.instant);
     one["refused"] = {};
-    if (const auto refusal = keeper.refusals().find(id); refusal != keeper.refusals().end()) {
+    if (const auto refusal = enforcer.refusals().find(id); refusal != enforcer.refusals().end()) {
       one["refused"] = {{"version", refusal->second.specification.version},
                         {"score", share(refusal->second.compliance.score)},
                         {"checks", checks_of(refusal->second.compliance, {}, now.instant)}};
     }
-    one["members"] = members_under(book, keeper, id, status, now.wall);
+    one["members"] = members_under(documents, enforcer, id, status, now.wall);
     one["versions"] = std::move(history);
     specifications.push_back(std::move(one));
   }
   return specifications;
 }
 
-std::string rules_json(const policy::Book& book, const Keeper& keeper, const node::Status& status,
-                       core::Now now) {
-  return dump(
-      {{"type", "rules"}, {"specifications", specifications_json(book, keeper, status, now)}});
+std::string rules_json(const policy::Documents& documents, const Enforcer& enforcer,
+                       const node::Status& status, core::Now now) {
+  return dump({{"type", "rules"},
+               {"specifications", specifications_json(documents, enforcer, status, now)}});
 }
 
 std::string checks_json() {

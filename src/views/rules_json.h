@@ -6,13 +6,13 @@
 #include <string>
 
 #include "node/api/status.h"
-#include "policy/book.h"
-#include "policy/keeper.h"
+#include "policy/documents.h"
+#include "policy/enforcer.h"
 
 namespace starling::views {
 
 // For `starling spec` and `starling health --spec`.
-std::string rules_json(const policy::Book& book, const policy::Keeper& keeper,
+std::string rules_json(const policy::Documents& documents, const policy::Enforcer& enforcer,
                        const node::Status& status, core::Now now);
 // All checks and corrections that a document may name.
 std::string checks_json();

@@ -43,10 +43,10 @@ void fields(auto& pass, Is<gossip::NewHorizon> auto& news) {
   pass(FIELD(RosterHash), news.roster_hash);
 }
 
-void fields(auto& pass, Is<gossip::Wishes> auto& wishes) {
+void fields(auto& pass, Is<gossip::TreeUpdate> auto& update) {
   constexpr AtMost origins{core::limits::roster_members_max, "origins"};
-  pass(FIELD(Wanted), wishes.wanted, origins);
-  pass(FIELD(Unwanted), wishes.unwanted, origins);
+  pass(FIELD(Graft), update.graft, origins);
+  pass(FIELD(Prune), update.prune, origins);
 }
 
 void fields(auto& pass, Is<gossip::HeartbeatRequest> auto& request) {

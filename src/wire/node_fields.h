@@ -41,7 +41,7 @@ void fields(auto& pass, Is<node::StreamBody> auto& body) {
               FIELD(HeartbeatRequest), FIELD(HeartbeatReply), FIELD(Reconcile),
               FIELD(CompareRequest), FIELD(CompareCancel), FIELD(CompareReply), FIELD(WhyRequest),
               FIELD(WhyReply), FIELD(Datagram), FIELD(Publication), FIELD(PublicationAck),
-              FIELD(HasSubscribers), FIELD(Claims), FIELD(Wishes), FIELD(NewHorizon),
+              FIELD(HasSubscribers), FIELD(Claims), FIELD(TreeUpdate), FIELD(NewHorizon),
               FIELD(WantsLink), FIELD(Survey), FIELD(SurveyReply));
 }
 

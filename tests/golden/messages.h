@@ -202,7 +202,7 @@ inline std::vector<NamedFrame> frames() {
   add("gossip/forwarded_rumours",
       gossip::Rumours{81, records(), false, gossip::Route::detour, {82}});
   add("gossip/forwarded_ack", gossip::RumourAck{83, 0, true});
-  add("gossip/wishes", gossip::Wishes{{{84}, {85}}, {{86}}});
+  add("gossip/wishes", gossip::TreeUpdate{{{84}, {85}}, {{86}}});
   add("gossip/new_horizon", gossip::NewHorizon{{87}, 88});
   auto claim = update();
   claim.condition = membership::condition::behind;

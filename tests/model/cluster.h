@@ -16,7 +16,7 @@
 #include "core/record.h"
 #include "core/stamp.h"
 #include "stability/clock_vote.h"
-#include "stability/meeting.h"
+#include "stability/history_merge.h"
 #include "stability/stability.h"
 
 namespace starling::model {

@@ -242,7 +242,7 @@ void Cluster::on_standing(Host& host, const Message& message) {
     return stability::Position{
         {one.from}, one.membership_history, hlc_of(one.horizon), hlc_of(one.since)};
   };
-  auto met = stability::meet(standing(ours), standing(message));
+  auto met = stability::merge_histories(standing(ours), standing(message));
   const int by = host_of(message.from);
   if (met.relation == stability::Relation::we_renew) {
     // The sender counts as one that it is to meet, so this host acknowledges nothing until they

@@ -1,8 +1,6 @@
 // Properties of the hybrid logical clock when the wall clock jumps, peers send wrong readings and
 // the process is killed at any moment: no reading that left the node is ever issued again.
 
-#include "core/clock.h"
-
 #include <doctest/doctest.h>
 #include <rapidcheck.h>
 
@@ -10,8 +8,9 @@
 #include <vector>
 
 #include "core/common_clock.h"
+#include "core/hybrid_clock.h"
 
-namespace starling::core::clock_test {
+namespace starling::core::hybrid_clock_test {
 namespace {
 
 constexpr ClockOptions options{.ahead_ms_max = 500, .lease_ms = 250};
@@ -22,7 +21,7 @@ enum class Act { issue, hear, tick, step, persist, crash };
 // A node that uses the clock as its contract requires: a reading leaves only after a sync, which
 // also makes the lease of the same batch durable.
 struct ClockUser {
-  Clock clock{options, {}};
+  HybridClock clock{options, {}};
   WallTime wall{noon_ms};
   Hlc synced;  // The lease that survives a crash.
   Hlc left;    // The largest reading that has left this node.
@@ -62,7 +61,7 @@ struct ClockUser {
   }
 
   void crash() {
-    clock = Clock{options, synced};
+    clock = HybridClock{options, synced};
     newest = issued = {};
   }
 };
@@ -115,7 +114,7 @@ TEST_CASE("no reading that left the node is issued again") {
 
 TEST_CASE("at any instant of its 48 bits the clock reads, issues and leases without overflow") {
   const auto extreme = [](std::int64_t ms, std::uint64_t lease, std::uint64_t floor) {
-    Clock clock{options, {lease}};
+    HybridClock clock{options, {lease}};
     const auto before = clock.newest();
     RC_ASSERT(clock.read({ms}) >= before);
     if (const auto reading = clock.issue({ms}, {floor})) RC_ASSERT(*reading > Hlc{floor});

@@ -201,7 +201,7 @@ TEST_CASE("two current nodes become equal, and records that one had lost are cou
     const auto stores = draw_stores(prng);
     Pair pair{stores.a, stores.b, {.seed = seed, .horizon = horizon, .sketch_cells = 256}};
     const auto wanted = wanted_of(stores, true, true);
-    // A deletion that only the answerer's store remembers is sent when that side opens a session.
+    // A deletion that only the responder's store remembers is sent when that side opens a session.
     for (auto* side : {&pair.a, &pair.b}) {
       pair.heartbeat(*side);
       REQUIRE(pair.run());

@@ -253,9 +253,9 @@ TEST_CASE("a repair walks at once if one side may not use its sketch") {
   };
   const LocalState tight{.is_ready = true, .has_room = false, .is_current = true};
   SUBCASE("the initiator's sketch is being filled") { fill_again(pair.a); }
-  SUBCASE("the answerer's sketch is being filled") { fill_again(pair.b); }
+  SUBCASE("the responder's sketch is being filled") { fill_again(pair.b); }
   SUBCASE("the initiator's disk is full") { pair.set_local_state(pair.a, tight); }
-  SUBCASE("the answerer's disk is full") { pair.set_local_state(pair.b, tight); }
+  SUBCASE("the responder's disk is full") { pair.set_local_state(pair.b, tight); }
   repair.run();
   CHECK_FALSE(repair.has_cells());
 }

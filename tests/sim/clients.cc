@@ -12,8 +12,8 @@ namespace starling::sim {
 
 using namespace std::chrono_literals;
 
-Clients::Clients(Timeline& timeline, const Plan& plan, core::Prng prng, Seams seams)
-    : timeline_{timeline}, knobs_{plan.knobs}, prng_{prng}, seams_{std::move(seams)} {
+Clients::Clients(Timeline& timeline, const Plan& plan, core::Prng prng, Callbacks callbacks)
+    : timeline_{timeline}, knobs_{plan.knobs}, prng_{prng}, callbacks_{std::move(callbacks)} {
   for (std::size_t host = 0; host < plan.hosts + plan.spares; ++host) {
     for (std::size_t i = 0; i < knobs_.clients_per_host; ++i) {
       clients_.push_back({{clients_.size() + 1}, host});
@@ -156,10 +156,10 @@ void Clients::get(std::size_t client) {
 void Clients::read(std::size_t host, const core::Bytes& key) {
   if (!up_[host]) return;
   node::LocalCall call;
-  call.asker = remember({clients_.size() + 1}, {clients_.size(), host, {}, {}});
+  call.reply_to = remember({clients_.size() + 1}, {clients_.size(), host, {}, {}});
   call.keys = {key};
   call.body = [](node::RecordAccess&) -> core::Bytes { return {}; };
-  seams_.deliver(host, std::move(call));
+  callbacks_.deliver(host, std::move(call));
 }
 
 void Clients::erase(std::size_t host, const core::Bytes& key) {
@@ -169,19 +169,19 @@ void Clients::erase(std::size_t host, const core::Bytes& key) {
   call.needs_room = false;
   call.keys = {key};
   const auto write = history_.begin({.host = host, .key = key, .is_erase = true});
-  call.asker = remember({clients_.size() + 1}, {clients_.size(), host, {write}, {}});
+  call.reply_to = remember({clients_.size() + 1}, {clients_.size(), host, {write}, {}});
   call.body = [this, key, write](node::RecordAccess& transaction) -> core::Bytes {
     const bool has_changed = transaction.erase(key) || transaction.bytes_to_write() > 0;
     has_changed ? history_.ran(write) : history_.did_nothing(write);
     return {};
   };
-  seams_.deliver(host, std::move(call));
+  callbacks_.deliver(host, std::move(call));
 }
 
 void Clients::scan(std::size_t client) {
   const auto [id, host] = clients_[client];
-  seams_.deliver(host, node::LocalScan{remember(id, {client, host, {}, {}}), core::all_keys(),
-                                       1 + prng_.below(50)});
+  callbacks_.deliver(host, node::LocalScan{remember(id, {client, host, {}, {}}), core::all_keys(),
+                                           1 + prng_.below(50)});
 }
 
 // Hangs up without waiting for the reply, and connects again as a new client.
@@ -192,20 +192,20 @@ void Clients::leave(std::size_t client) {
     for (const auto write : entry.second.writes) history_.abandoned(write);
     return true;
   });
-  seams_.deliver(clients_[client].host, node::LocalCancel{gone});
+  callbacks_.deliver(clients_[client].host, node::LocalCancel{gone});
   clients_[client].id.value += 1'000'000;
   act_later(client);
 }
 
 void Clients::submit(std::size_t client, node::LocalCall call, Call record) {
-  call.asker = remember(clients_[client].id, std::move(record));
-  seams_.deliver(clients_[client].host, std::move(call));
+  call.reply_to = remember(clients_[client].id, std::move(record));
+  callbacks_.deliver(clients_[client].host, std::move(call));
 }
 
-node::Asker Clients::remember(node::ClientId client, Call record) {
+node::ReplyTo Clients::remember(node::ClientId client, Call record) {
   const auto host = record.host;
   calls_.emplace(++tickets_, std::move(record));
-  return seams_.asker(host, client, tickets_);
+  return callbacks_.reply_to(host, client, tickets_);
 }
 
 void Clients::on_reply(std::size_t host, std::uint64_t ticket, const node::LocalReply& reply,

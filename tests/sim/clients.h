@@ -19,14 +19,15 @@ namespace starling::sim {
 
 class Clients {
  public:
-  struct Seams {
+  struct Callbacks {
     // Passes an event to the node of a host, if the host is up.
     std::function<void(std::size_t host, node::Event event)> deliver;
-    // Host::asker. Answers must come to on_reply().
-    std::function<node::Asker(std::size_t host, node::ClientId client, std::uint64_t ticket)> asker;
+    // Host::reply_to. Answers must come to on_reply().
+    std::function<node::ReplyTo(std::size_t host, node::ClientId client, std::uint64_t ticket)>
+        reply_to;
   };
 
-  Clients(Timeline& timeline, const Plan& plan, core::Prng prng, Seams seams);
+  Clients(Timeline& timeline, const Plan& plan, core::Prng prng, Callbacks callbacks);
 
   void start();
   void stop() { is_stopped_ = true; }
@@ -79,7 +80,7 @@ class Clients {
   void leave(std::size_t client);
   void submit(std::size_t client, node::LocalCall call, Call record);
   // For the next call. Keeps its record until the answer.
-  node::Asker remember(node::ClientId client, Call record);
+  node::ReplyTo remember(node::ClientId client, Call record);
   core::Bytes some_key();
   std::uint64_t some_ttl_ms();
   node::Ack some_level();
@@ -87,7 +88,7 @@ class Clients {
   Timeline& timeline_;
   Knobs knobs_;
   core::Prng prng_;
-  Seams seams_;
+  Callbacks callbacks_;
   History history_;
   ReadBook reads_;
   std::vector<Client> clients_;

@@ -108,7 +108,7 @@ void Fleet::call(std::size_t host, const core::Bytes& key,
   node::LocalCall call;
   call.is_write = true;
   call.keys = {key};
-  call.asker.answer = [this, host](const node::LocalReply& reply) {
+  call.reply_to.answer = [this, host](const node::LocalReply& reply) {
     if (std::holds_alternative<node::Refused>(reply))
       broken_.push_back(std::format("host {} refuses a write", host));
   };

@@ -48,9 +48,9 @@ class Fleet final : private Receiver, private Surroundings {
   void erase(std::size_t host, std::size_t key);
   // Of the database that these keys are in.
   void set_max_ttl(std::size_t host, std::uint64_t seconds);
-  // The answers to the event, if it has an asker from asker(), are added to `replies`.
+  // The answers to the event, if it has an asker from reply_to(), are added to `replies`.
   void deliver(std::size_t host, node::Event event) { hosts_[host]->deliver(std::move(event)); }
-  node::Asker asker(std::size_t host) { return hosts_[host]->asker({1}, 0); }
+  node::ReplyTo reply_to(std::size_t host) { return hosts_[host]->reply_to({1}, 0); }
 
   void run_for(core::Duration time) { timeline_.run_until(timeline_.time() + time); }
   // Returns the time until `holds` was true, at a quarter second; none: not within `timeout`.

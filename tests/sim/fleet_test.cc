@@ -57,7 +57,7 @@ struct Founded {
     return host;
   }
   void freeze(std::size_t host) {
-    fleet.deliver(host, node::LocalAdmin{fleet.asker(host), node::LocalAdmin::Act::freeze});
+    fleet.deliver(host, node::LocalAdmin{fleet.reply_to(host), node::LocalAdmin::Act::freeze});
   }
 
   Fleet fleet;
@@ -106,7 +106,7 @@ TEST_CASE_FIXTURE(Founded, "why asks every member, also while another why is ope
   fleet.run_for(20s);
   fleet.replies.clear();
   for (int times = 0; times < 2; ++times) {
-    fleet.deliver(0, node::LocalWhy{fleet.asker(0), core::encode_key("key:00000001")});
+    fleet.deliver(0, node::LocalWhy{fleet.reply_to(0), core::encode_key("key:00000001")});
   }
   // Nobody waits for a member that is known to be dead.
   REQUIRE(fleet.run_until([&] { return fleet.replies.size() == 2; }, 2900ms));
@@ -136,7 +136,7 @@ TEST_CASE_FIXTURE(Founded,
   fleet.replies.clear();
   for (std::size_t host = 0; host < fleet.size(); ++host) {
     fleet.deliver(host, node::LocalSurvey{{.answer = [](auto) {}}});
-    fleet.deliver(host, node::LocalWhy{fleet.asker(host), core::encode_key("key:00000001")});
+    fleet.deliver(host, node::LocalWhy{fleet.reply_to(host), core::encode_key("key:00000001")});
   }
   REQUIRE(fleet.run_until([&] { return fleet.replies.size() == fleet.size(); }, 2s));
   using enum node::WhyRow::Contact;
@@ -158,7 +158,7 @@ TEST_CASE("a survey brings the figures of each member that answers in time, once
     fleet.run_for(20s);
     fleet.lose_power(2);
     fleet.replies.clear();
-    for (int times = 0; times < 2; ++times) fleet.deliver(0, node::LocalSurvey{fleet.asker(0)});
+    for (int times = 0; times < 2; ++times) fleet.deliver(0, node::LocalSurvey{fleet.reply_to(0)});
     REQUIRE(fleet.run_until([&] { return fleet.replies.size() == 2; }, 4s));
     const auto& [members, answers] = std::get<node::MetricsReport>(fleet.replies.back());
     CHECK(members.size() == hosts);
@@ -210,7 +210,7 @@ TEST_CASE("a comparison opens a link, also to a host behind a router, and closes
       if (!cluster.member(host).is_distant) continue;
       distant.push_back(host);
       fleet.deliver(
-          0, node::LocalCompare{fleet.asker(0), cluster.member(host).name, core::all_keys()});
+          0, node::LocalCompare{fleet.reply_to(0), cluster.member(host).name, core::all_keys()});
       fleet.run_for(7s);
       CHECK(std::get<node::CompareSummary>(fleet.replies.at(distant.size() - 1)).trouble == "");
     }
@@ -223,7 +223,7 @@ TEST_CASE("a comparison opens a link, also to a host behind a router, and closes
 TEST_CASE_FIXTURE(Founded,
                   "a member that restarts at once is not suspected by a node that it has visited") {
   const auto other = some_distant();
-  fleet.deliver(other, node::LocalCompare{fleet.asker(other), "n0", core::all_keys()});
+  fleet.deliver(other, node::LocalCompare{fleet.reply_to(other), "n0", core::all_keys()});
   fleet.run_for(10s);
   REQUIRE(member(other).is_linked);
   fleet.lose_power(other);

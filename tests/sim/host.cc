@@ -193,8 +193,9 @@ bool Host::join(Host& member) {
   member.deliver(node::HostLetIn{});
   const auto& address = member.place();
   if (is_up()) {
-    deliver(node::Welcomed{asker({}, 0), identity::id_of_key(key), key, std::move(welcome.voucher),
-                           std::move(welcome.roster), address, is_return});
+    deliver(node::Welcomed{reply_to({}, 0), identity::id_of_key(key), key,
+                           std::move(welcome.voucher), std::move(welcome.roster), address,
+                           is_return});
     return true;
   }
   store::MemoryStore store{disk_};
@@ -205,23 +206,23 @@ bool Host::join(Host& member) {
 std::vector<core::Bytes> Host::accepted_keys(const Host& peer) const {
   const auto& node = process_->node;
   const auto& theirs = peer.keys_.present();
-  const auto standing = node.standing_of(peer.id(), theirs.key.hash());
-  if (standing == node::Standing::member) return {theirs.key.hash()};
-  if (standing == node::Standing::forgotten) return {};
+  const auto standing = node.trust_of(peer.id(), theirs.key.hash());
+  if (standing == node::PeerTrust::member) return {theirs.key.hash()};
+  if (standing == node::PeerTrust::forgotten) return {};
   return identity::keys_vouched_for(
-      peer.id(), theirs.key.hash(), theirs.vouchers, standing == node::Standing::other_key,
+      peer.id(), theirs.key.hash(), theirs.vouchers, standing == node::PeerTrust::other_key,
       [&](const identity::Signer& signer) {
-        return node.standing_of(signer.id, signer.key) == node::Standing::member;
+        return node.trust_of(signer.id, signer.key) == node::PeerTrust::member;
       });
 }
 
 void Host::change_key(node::ClientId client, std::uint64_t ticket) {
   if (keys_.is_changing()) return;
   const auto& next = keys_.begin_change();
-  deliver(node::KeyRotated{asker(client, ticket), next.key.hash(), next.vouchers});
+  deliver(node::KeyRotated{reply_to(client, ticket), next.key.hash(), next.vouchers});
 }
 
-node::Asker Host::asker(node::ClientId client, std::uint64_t ticket) {
+node::ReplyTo Host::reply_to(node::ClientId client, std::uint64_t ticket) {
   return {client, [this, client, ticket](node::LocalReply reply) {
             around_.on_reply(options_.index, client, ticket, std::move(reply));
           }};
@@ -236,7 +237,7 @@ void Host::open_channel(const Host& peer, core::BytesView secret, bool has_diall
 // A channel outlives its link, unless the peer was forgotten.
 void Host::on_link_closed(core::NodeId peer) {
   if (!is_up()) return;
-  if (process_->node.standing_of(peer, {}) == node::Standing::forgotten) close_channel(peer);
+  if (process_->node.trust_of(peer, {}) == node::PeerTrust::forgotten) close_channel(peer);
 }
 
 void Host::close_channel(core::NodeId peer) {
@@ -267,7 +268,7 @@ node::Verdict Host::judge(const Host& peer) {
   return process_->greetings.judge(
       {.id = peer.id(),
        .run = peer.run(),
-       .standing = process_->node.standing_of(peer.id(), theirs.key.hash()),
+       .trust = process_->node.trust_of(peer.id(), theirs.key.hash()),
        .is_id_of_key = theirs.key.id() == peer.id(),
        .is_vouched_for = !accepted_keys(peer).empty(),
        .alive_after = timeline_.time()},
@@ -278,7 +279,7 @@ node::Verdict Host::judge_stranger(core::NodeId id, std::uint64_t run) {
   constexpr core::BytesView key = "a key that no roster has";
   return process_->greetings.judge({.id = id,
                                     .run = run,
-                                    .standing = process_->node.standing_of(id, key),
+                                    .trust = process_->node.trust_of(id, key),
                                     .is_id_of_key = false,
                                     .alive_after = timeline_.time()},
                                    timeline_.time());
@@ -328,7 +329,8 @@ void Host::take_turn() {
 void Host::run(node::LocalCall& call) {
   call.before_waiting = [](node::LocalCall&, bool) {};
   call.takes_ran = true;
-  call.asker.answer = [this, answer = call.asker.answer, asked = call.ack](node::LocalReply heard) {
+  call.reply_to.answer = [this, answer = call.reply_to.answer,
+                          asked = call.ack](node::LocalReply heard) {
     const auto* const ran = std::get_if<node::Ran>(&heard);
     if (ran == nullptr) return answer(std::move(heard));
     node::Reply reply{answer, node::Answer{*ran}};
@@ -336,7 +338,7 @@ void Host::run(node::LocalCall& call) {
     const auto ack = ran->written == core::Hlc{} ? node::Ack::fast : asked;
     process_->answers[ack].emplace_back(ran->turn, std::move(reply));
   };
-  if (auto ran = process_->node.run(call, now())) call.asker.answer(*std::move(ran));
+  if (auto ran = process_->node.run(call, now())) call.reply_to.answer(*std::move(ran));
 }
 
 void Host::perform(node::AnswersDue&& effect) {

@@ -36,7 +36,7 @@ class Surroundings {
   virtual void on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) = 0;
   // Its links must be made again with the new key.
   virtual void on_new_key(std::size_t host) = 0;
-  // `client` and `ticket`: of the asker, see Host::asker.
+  // `client` and `ticket`: of the asker, see Host::reply_to.
   virtual void on_reply(std::size_t host, node::ClientId client, std::uint64_t ticket,
                         node::LocalReply&& reply) = 0;
   virtual void on_published(std::size_t, node::Published&&) {}
@@ -124,7 +124,7 @@ class Host {
   // Makes the node change its key.
   void change_key(node::ClientId client, std::uint64_t ticket);
   // For calls to its node. The ticket tells the caller which call is answered.
-  node::Asker asker(node::ClientId client, std::uint64_t ticket);
+  node::ReplyTo reply_to(node::ClientId client, std::uint64_t ticket);
 
   // ---- as transport/ does -----------------------------------------------------------------------
   const merkle::DigestKey& digest_key() const { return digest_key_; }

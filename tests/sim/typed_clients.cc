@@ -33,12 +33,12 @@ Writes writes_in(Type type, const replica::Element& element) {
 }
 
 TypedClients::TypedClients(Timeline& timeline, const Plan& plan, core::Prng prng,
-                           Clients::Seams seams)
+                           Clients::Callbacks callbacks)
     : timeline_{timeline},
       knobs_{plan.knobs},
       hosts_{plan.hosts + plan.spares},
       prng_{prng},
-      seams_{std::move(seams)} {}
+      callbacks_{std::move(callbacks)} {}
 
 void TypedClients::start() {
   if (knobs_.typed_think_time == core::Duration{}) return;
@@ -61,7 +61,7 @@ void TypedClients::act(std::size_t host) {
     add_orders(orders, (slot + 1 + prng_.below(slots_.size() - 1)) % slots_.size());
 
   node::LocalCall call;
-  call.asker = seams_.asker(host, id, ticket_of_commands);
+  call.reply_to = callbacks_.reply_to(host, id, ticket_of_commands);
   call.is_write = call.may_run_again = true;
   call.ack = prng_.chance(1, 3) ? node::Ack::durable : node::Ack::fast;
   std::vector<Command> commands;
@@ -76,7 +76,7 @@ void TypedClients::act(std::size_t host) {
   };
   book_.begin(host, commands);
   waiting_[host] = call.ack;
-  seams_.deliver(host, std::move(call));
+  callbacks_.deliver(host, std::move(call));
 }
 
 // One command, or a transaction that goes on after a DEL or ends with a TTL.
@@ -203,7 +203,7 @@ KeyView TypedClients::view_of(std::size_t host, node::RecordAccess& records,
 
 void TypedClients::read_all(std::size_t host) {
   node::LocalCall call;
-  call.asker = seams_.asker(host, id, ticket_of_snapshot);
+  call.reply_to = callbacks_.reply_to(host, id, ticket_of_snapshot);
   call.may_run_again = true;
   call.body = [this, host](node::RecordAccess& records) -> core::Bytes {
     Snapshot snapshot{.views = {}, .now_ms = records.now_ms()};
@@ -211,7 +211,7 @@ void TypedClients::read_all(std::size_t host) {
     if (!records.lacks_records()) snapshots_[host] = std::move(snapshot);
     return {};
   };
-  seams_.deliver(host, std::move(call));
+  callbacks_.deliver(host, std::move(call));
 }
 
 void TypedClients::on_reply(std::size_t host, std::uint64_t ticket, const node::LocalReply& reply) {

@@ -25,7 +25,7 @@ class TypedClients {
   };
 
   // Answers must come to on_reply().
-  TypedClients(Timeline& timeline, const Plan& plan, core::Prng prng, Clients::Seams seams);
+  TypedClients(Timeline& timeline, const Plan& plan, core::Prng prng, Clients::Callbacks callbacks);
 
   void start();
   void stop() { is_stopped_ = true; }
@@ -65,7 +65,7 @@ class TypedClients {
   Knobs knobs_;
   std::size_t hosts_;
   core::Prng prng_;
-  Clients::Seams seams_;
+  Clients::Callbacks callbacks_;
   TypeBook book_;
   std::array<Slot, 10> slots_;
   std::set<std::size_t> up_;

@@ -58,8 +58,8 @@ World::World(Plan plan, bool story)
       prng_{core::Prng{plan_.seed}.fork("world")},
       network_{timeline_, *this, plan_.knobs, plan_.hosts + plan_.spares + plan_.thieves,
                prng_.fork("network")},
-      clients_{timeline_, plan_, prng_.fork("clients"), seams_of_clients()},
-      typed_{timeline_, plan_, prng_.fork("typed clients"), seams_of_clients()},
+      clients_{timeline_, plan_, prng_.fork("clients"), callbacks_of_clients()},
+      typed_{timeline_, plan_, prng_.fork("typed clients"), callbacks_of_clients()},
       links_(plan_.hosts + plan_.spares + plan_.thieves),
       dials_(links_.size()),
       addresses_had_(links_.size(), 1),
@@ -87,10 +87,10 @@ World::World(Plan plan, bool story)
   }
 }
 
-Clients::Seams World::seams_of_clients() {
+Clients::Callbacks World::callbacks_of_clients() {
   return {[this](std::size_t host, node::Event event) { hosts_[host]->deliver(std::move(event)); },
           [this](std::size_t host, node::ClientId client, std::uint64_t ticket) {
-            return hosts_[host]->asker(client, ticket);
+            return hosts_[host]->reply_to(client, ticket);
           }};
 }
 
@@ -406,7 +406,7 @@ void World::change_keys() {
 }
 
 void World::order(std::size_t host, node::LocalAdmin::Act act) {
-  hosts_[host]->deliver(node::LocalAdmin{hosts_[host]->asker(operator_id, ticket_of(act)), act});
+  hosts_[host]->deliver(node::LocalAdmin{hosts_[host]->reply_to(operator_id, ticket_of(act)), act});
 }
 
 void World::keep_rules() {
@@ -426,9 +426,9 @@ void World::keep_rules() {
       hosts_[host]->deliver(std::move(event));
     };
     auto& corrector = correctors_.try_emplace(host, submit).first->second;
-    policy::Book book;
-    book.documents[rules.id][rules.version].specification = rules;
-    corrector.set_book(book, status->id);
+    policy::Documents book;
+    book.specifications[rules.id][rules.version].specification = rules;
+    corrector.set_documents(book, status->id);
     policy::Facts facts{.node = *status, .now = hosts_[host]->wall()};
     const auto acts = corrector.on_time(facts, timeline_.time());
     for (const auto& act : acts.value()) {

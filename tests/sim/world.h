@@ -207,7 +207,7 @@ class World final : private Receiver, private Surroundings {
   Contents contents_of(std::size_t host);
   // None: a record is unreadable.
   std::optional<Stored> stored_on(std::size_t host);
-  Clients::Seams seams_of_clients();
+  Clients::Callbacks callbacks_of_clients();
 
   // Members, spares and thieves, as the network numbers them.
   Host& at(std::size_t host) {

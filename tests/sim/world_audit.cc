@@ -172,7 +172,7 @@ void World::check_comparison() {
   while (apart_.contains({"n0", "n" + std::to_string(peer)})) ++peer;
   // Repeated, because a moving horizon or a new link can end a comparison early.
   for (int i = 0; i < 5; ++i) {
-    hosts_[0]->deliver(node::LocalCompare{hosts_[0]->asker(operator_id, ++orders_),
+    hosts_[0]->deliver(node::LocalCompare{hosts_[0]->reply_to(operator_id, ++orders_),
                                           core::to_text(hosts_[peer]->id()), core::all_keys()});
     timeline_.run_until(timeline_.time() + 3s);
     if (comparison_ && comparison_->trouble.empty()) break;

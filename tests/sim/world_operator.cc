@@ -132,7 +132,7 @@ void World::invite_missing() {
       const auto& to = *hosts_[goes_out ? *through : i];
       tell(std::format("host {} is told where {} is now", from.index(), to.index()));
       at(from.index())
-          .deliver(node::LocalReunite{at(from.index()).asker(operator_id, ++orders_), to.place()});
+          .deliver(node::LocalMeet{at(from.index()).reply_to(operator_id, ++orders_), to.place()});
       continue;
     }
     is_done = false;
@@ -170,7 +170,7 @@ void World::reunite_apart() {
     is_done = false;
     holdings_.forget_purged(book_of(i));
     hosts_[i]->deliver(
-        node::LocalReunite{hosts_[i]->asker(operator_id, ++orders_), hosts_[*through]->place()});
+        node::LocalMeet{hosts_[i]->reply_to(operator_id, ++orders_), hosts_[*through]->place()});
   }
   settle_losses();  // The other cluster does not know the deletes that the joiners have purged.
   if (!is_done) timeline_.after(reunite_again_after, [this] { reunite_apart(); });
@@ -195,7 +195,7 @@ void World::forget_retired() {
       is_done = false;
       if (retired_.contains(hosts_[i]->id())) continue;
       hosts_[i]->deliver(
-          node::LocalForget{hosts_[i]->asker(operator_id, ++orders_), core::to_text(id), true});
+          node::LocalForget{hosts_[i]->reply_to(operator_id, ++orders_), core::to_text(id), true});
       break;
     }
   }

@@ -24,7 +24,7 @@ inline std::expected<node::Ran, Waits> run_at_once(
   call.before_waiting = [&](node::LocalCall& waiting, bool lacks_records) {
     if (lacks_records) waits = Waits::for_records;
     waiting = {};
-    waiting.asker.answer = [](const node::LocalReply&) {};
+    waiting.reply_to.answer = [](const node::LocalReply&) {};
     waiting.body = [](node::RecordAccess&) { return core::Bytes{}; };
   };
   if (auto ran = node.run(call, now)) return *std::move(ran);

@@ -107,9 +107,9 @@ struct FrameReceived {
   Frame frame;
 };
 // A member has accepted the invitation that this node has shown. This node joins that cluster under
-// a new id. Answered by Said, then the process restarts.
+// a new id. Answered by AdminResult, then the process restarts.
 struct Welcomed {
-  Asker asker;
+  ReplyTo reply_to;
   core::NodeId id;              // Belongs to the key that the member has seen.
   core::Bytes key;              // Its hash.
   core::Bytes voucher;          // For the other members.
@@ -118,10 +118,10 @@ struct Welcomed {
   bool is_return = false;       // Into the cluster that has forgotten this node.
 };
 
-// From now on this node has another key, for which its old key vouches. Answered by Said, after the
-// effect KeyInForce.
+// From now on this node has another key, for which its old key vouches. Answered by AdminResult,
+// after the effect KeyInForce.
 struct KeyRotated {
-  Asker asker;
+  ReplyTo reply_to;
   core::Bytes key;  // Its hash.
   core::Bytes voucher;
 };
@@ -168,8 +168,8 @@ using Event =
                  PeerRefused, CopyFound, HostLetIn, LinkDown, LinkEnded, LinkMoved, FrameReceived,
                  LinkDrained, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
                  LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalRescue,
-                 LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalReunite, Welcomed,
-                 KeyRotated, LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine,
-                 Publish, Listen>;
+                 LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalMeet, Welcomed, KeyRotated,
+                 LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish,
+                 Listen>;
 
 }

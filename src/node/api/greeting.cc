@@ -36,20 +36,20 @@ std::optional<LinkRefusal> refusal_called(std::string_view word) {
 }
 
 Verdict Greetings::judge(const Greeting& theirs, core::Instant now) {
-  switch (theirs.standing) {
-    case Standing::forgotten:
+  switch (theirs.trust) {
+    case PeerTrust::forgotten:
       if (!core::holds(core::Guard::forgotten_refused)) break;
       return refuse(LinkRefusal::forgotten);
-    case Standing::other_key:
+    case PeerTrust::other_key:
       if (!core::holds(core::Guard::other_key_refused)) break;
       [[fallthrough]];
-    case Standing::stranger:
+    case PeerTrust::stranger:
       if (theirs.is_vouched_for) break;
       if (theirs.may_be_asked) return {.act = Verdict::Reaction::ask_for_voucher};
-      return refuse(theirs.standing == Standing::stranger && theirs.is_id_of_key
+      return refuse(theirs.trust == PeerTrust::stranger && theirs.is_id_of_key
                         ? LinkRefusal::stranger
                         : LinkRefusal::other_key);
-    case Standing::member:
+    case PeerTrust::member:
       break;
   }
   // From here on the key is that of a member, or of this node.

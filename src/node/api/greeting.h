@@ -17,9 +17,9 @@
 
 namespace starling::node {
 
-// What the roster says of a node that has proved to own a key (Joining::standing_of). `other_key`:
+// What the roster says of a node that has proved to own a key (Joining::trust_of). `other_key`:
 // the roster has another key for this id.
-enum class Standing : std::uint8_t { member, forgotten, other_key, stranger };
+enum class PeerTrust : std::uint8_t { member, forgotten, other_key, stranger };
 
 // Why there is no link. It travels as a word (word_of); every node shows texts of its own only.
 enum class LinkRefusal : std::uint8_t {
@@ -43,7 +43,7 @@ struct Greeting {
   core::NodeId id;        // As the peer claims.
   std::uint64_t run = 0;  // The number of its process, as it claims.
   // What the roster says of the proven key under this id.
-  Standing standing = Standing::member;
+  PeerTrust trust = PeerTrust::member;
   // For a stranger: whether the id was made from its key; whether a member vouches for it; whether
   // it can still be asked for vouchers. For another key of a member, only signatures with the known
   // key count: otherwise the voucher of its invitation would be valid for ever.

@@ -77,7 +77,7 @@ using ports::ConflictListing;
 using replica::Verified;
 struct Done {};
 // The result of an operator's command, as a sentence.
-struct Said {
+struct AdminResult {
   bool is_done = false;
   std::string text;
 };
@@ -111,11 +111,11 @@ struct RescueChunk {
 
 using LocalReply =
     std::variant<Answer, Refused, Scanned, CompareEntry, CompareSummary, WhyReport, Holders, Done,
-                 Said, Adopted, RescueChunk, ConflictListing, Verified, Ran, MetricsReport>;
+                 AdminResult, Adopted, RescueChunk, ConflictListing, Verified, Ran, MetricsReport>;
 
 // Takes an answer of the node. Some calls are answered several times.
 using OnReply = std::function<void(LocalReply)>;
-struct Asker {
+struct ReplyTo {
   ClientId client{};  // Whose LocalCancel drops the call; zero: it is not cancelled.
   OnReply answer{};
 };
@@ -203,7 +203,7 @@ struct CallTerms {
 // What Node::run() takes. The body runs when its records are in memory and the node accepts it.
 // Answered by Answer with the result of the body, or by Refused.
 struct LocalCall : CallTerms {
-  Asker asker;
+  ReplyTo reply_to;
   // These are read before the body runs. A call that only reads need not name any.
   std::vector<core::Bytes> keys{};
   // Keys that the client will need next. Their records, without large values, are read from disk at
@@ -237,7 +237,7 @@ struct AnswersDue {
 // Lists the live records of a range in key order: about `records` of them, up to the end of a leaf
 // of the tree. All nodes with equal data have the same leaves, so any of them can continue there.
 struct LocalScan {
-  Asker asker;
+  ReplyTo reply_to;
   core::Range range;
   std::size_t records = 10;
   // Scanned::cursor of an earlier answer of any node: the range begins there. If that boundary has
@@ -248,7 +248,7 @@ struct LocalScan {
 // Compares two nodes, read-only. Entries stream as CompareEntry replies; the last reply is a
 // CompareSummary.
 struct LocalCompare {
-  Asker asker;
+  ReplyTo reply_to;
   std::string peer;  // Member name, id in hex, or address.
   core::Range range;
   std::string from = {};  // The node to compare with `peer`, named likewise; empty: this node.
@@ -258,7 +258,7 @@ struct LocalCompare {
 // Answered by Holders with the number of these members, also when the deadline comes first. A zero
 // `written` is answered at once.
 struct LocalWait {
-  Asker asker;
+  ReplyTo reply_to;
   core::Hlc written;
   std::uint64_t peers = 0;
   std::optional<core::Instant> deadline{};
@@ -267,19 +267,19 @@ struct LocalWait {
 // Asks every member of the roster which version of a key it holds. Answered by one WhyReport within
 // some seconds.
 struct LocalWhy {
-  Asker asker;
+  ReplyTo reply_to;
   core::Bytes key;  // Encoded.
 };
 
 // Asks every member for its metrics. Answered by one MetricsReport within limits::survey_timeout.
 struct LocalSurvey {
-  Asker asker;
+  ReplyTo reply_to;
 };
 
 // Lists the conflict journal, the newest loser first. Answered by one ConflictListing, which names
 // the rest.
 struct LocalConflicts {
-  Asker asker;
+  ReplyTo reply_to;
   core::Bytes from;                    // Empty, or the `rest` of the answer before.
   std::size_t records_max = SIZE_MAX;  // Never more than core::limits::scan_records_max.
   ports::Want want = ports::Want::heads;
@@ -293,7 +293,7 @@ struct LocalRescue {
     apply,    // Write each record again and remove it, unless a newer one is present.
     discard,  // Remove the records from the list.
   };
-  Asker asker;
+  ReplyTo reply_to;
   Act act = Act::list;
   core::Range range;
   std::size_t records_max = SIZE_MAX;  // Never more than limits::rescue_chunk_records.
@@ -307,7 +307,7 @@ struct LocalCancel {
 // Checks the stored values of a range against their hashes, and its leaves against their records.
 // Answered by one Verified, which names the rest of the range.
 struct LocalVerify {
-  Asker asker;
+  ReplyTo reply_to;
   core::Range range;
   bool repairs = false;  // Count wrong leaves again; else only report them.
 };
@@ -320,22 +320,22 @@ struct LocalAdmin {
     stop,
     adopt,  // Declares this node complete; answered by Adopted.
   };
-  Asker asker;
+  ReplyTo reply_to;
   Act act;
 };
 
-// Removes a member from the roster for good. Answered by Said.
+// Removes a member from the roster for good. Answered by AdminResult.
 struct LocalForget {
-  Asker asker;
+  ReplyTo reply_to;
   std::string member;         // Name, id in hex, or address.
   bool is_expulsion = false;  // Also if the member is alive.
 };
 
 // Connects to the node at `address`, where this node may not have looked for it. If that node has
 // another roster, this one leaves its own and joins there; if it has been in a roster with other
-// members, it restarts under a new id. Answered by Said.
-struct LocalReunite {
-  Asker asker;
+// members, it restarts under a new id. Answered by AdminResult.
+struct LocalMeet {
+  ReplyTo reply_to;
   std::string address;
   core::NodeId peer{};  // The node at that address, once it is known.
 };

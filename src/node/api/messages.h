@@ -136,7 +136,7 @@ using StreamBody =
                  gossip::FullHeartbeat, gossip::HeartbeatRequest, gossip::HeartbeatReply,
                  reconcile::Message, CompareRequest, CompareCancel, CompareReply, WhyRequest,
                  WhyReply, Datagram, Publication, PublicationAck, Interest, membership::Claims,
-                 gossip::Wishes, gossip::NewHorizon, LinkUse, Survey, SurveyReply>;
+                 gossip::TreeUpdate, gossip::NewHorizon, LinkUse, Survey, SurveyReply>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

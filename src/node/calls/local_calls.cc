@@ -275,30 +275,30 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
   if (call.is_write) {
     const auto& being_cleared = replica_.transaction.being_cleared();
     if (call.takes_ran && being_cleared.empty()) {
-      return out_.at_once(Reply{call.asker.answer, Ran{std::move(answer), tell_when_due(call)}});
+      return out_.at_once(Reply{call.reply_to.answer, Ran{std::move(answer), tell_when_due(call)}});
     }
-    return answer_write(call.asker, call.ack, std::move(answer), being_cleared);
+    return answer_write(call.reply_to, call.ack, std::move(answer), being_cleared);
   }
-  Effect reply = Reply{call.asker.answer, std::move(answer)};
+  Effect reply = Reply{call.reply_to.answer, std::move(answer)};
   // At once if possible, so that reads are answered even while the store takes no batch.
   replica_.transaction.has_read_unwritten() ? out_.after_written(std::move(reply))
                                             : out_.at_once(std::move(reply));
 }
 
-void LocalCalls::answer_write(Asker asker, Ack ack, Answer answer,
+void LocalCalls::answer_write(ReplyTo reply_to, Ack ack, Answer answer,
                               std::vector<core::Bytes> being_cleared) {
   if (being_cleared.empty()) {
-    Effect reply = Reply{asker.answer, std::move(answer)};
+    Effect reply = Reply{reply_to.answer, std::move(answer)};
     return ack == Ack::durable ? out_.after_synced(std::move(reply))
                                : out_.after_written(std::move(reply));
   }
   const auto base = std::move(being_cleared.back());
   being_cleared.pop_back();
   replica_.sweeper.when_counted(
-      base, [this, asker = std::move(asker), ack, answer = std::move(answer),
+      base, [this, reply_to = std::move(reply_to), ack, answer = std::move(answer),
              others = std::move(being_cleared)]() mutable {
         answer.written = replica_.last_stamp();  // WAIT covers what the sweep has written.
-        answer_write(std::move(asker), ack, std::move(answer), std::move(others));
+        answer_write(std::move(reply_to), ack, std::move(answer), std::move(others));
       });
 }
 
@@ -326,7 +326,7 @@ std::optional<core::Instant> LocalCalls::next_deadline() const {
 
 void LocalCalls::on_conflicts(LocalConflicts call) {
   if (scans_ >= limits::pending_scans_max) {
-    return shared_.refuse(call.asker, Refusal::overloaded);
+    return shared_.refuse(call.reply_to, Refusal::overloaded);
   }
   ++scans_;
   const ports::ListOptions limits{call.want,
@@ -335,7 +335,7 @@ void LocalCalls::on_conflicts(LocalConflicts call) {
   // After the batch is written, so that the listing has everything that clients have seen.
   out_.after_written([this, call = std::move(call), limits]() mutable {
     out_.at_once(ListConflicts{std::move(call.from), limits,
-                               [this, answer = call.asker.answer](ConflictListing listing) {
+                               [this, answer = call.reply_to.answer](ConflictListing listing) {
                                  --scans_;
                                  out_.at_once(Reply{answer, std::move(listing)});
                                }});
@@ -345,11 +345,11 @@ void LocalCalls::on_conflicts(LocalConflicts call) {
 void LocalCalls::on_verify(LocalVerify call) {
   if (verifying_ || !replica_.is_loaded()) {
     const auto why = verifying_ ? Refusal::overloaded : Refusal::loading;
-    return shared_.refuse(call.asker, why);
+    return shared_.refuse(call.reply_to, why);
   }
-  verifying_ = call.asker.client;
+  verifying_ = call.reply_to.client;
   replica_.scrub().verify(std::move(call.range), call.repairs,
-                          [this, answer = call.asker.answer](Verified found) {
+                          [this, answer = call.reply_to.answer](Verified found) {
                             verifying_.reset();
                             out_.at_once(Reply{answer, std::move(found)});
                           });
@@ -360,14 +360,14 @@ void LocalCalls::on_cancel(ClientId client) {
     verifying_.reset();
     replica_.scrub().cancel();
   }
-  const auto is_theirs = [client](const LocalCall& call) { return call.asker.client == client; };
+  const auto is_theirs = [client](const LocalCall& call) { return call.reply_to.client == client; };
   std::erase_if(paused_, is_theirs);
   if (!preparing_.empty() && is_theirs(preparing_.front())) keys_prepared_ = 0;
   std::erase_if(preparing_, is_theirs);
   std::erase_if(for_values_,
-                [client](const auto& one) { return one.first.asker.client == client; });
-  scans_ -= std::erase_if(scans_paused_,
-                          [client](const LocalScan& scan) { return scan.asker.client == client; });
+                [client](const auto& one) { return one.first.reply_to.client == client; });
+  scans_ -= std::erase_if(
+      scans_paused_, [client](const LocalScan& scan) { return scan.reply_to.client == client; });
 }
 
 void LocalCalls::resume() {

@@ -67,7 +67,8 @@ class LocalCalls {
   // why. `value_bytes`: as below.
   Outcome run_body(LocalCall& call, std::size_t value_bytes, Answer& answer, replica::Lacks* lacks);
   // `being_cleared`: see replica::Transaction.
-  void answer_write(Asker asker, Ack ack, Answer answer, std::vector<core::Bytes> being_cleared);
+  void answer_write(ReplyTo reply_to, Ack ack, Answer answer,
+                    std::vector<core::Bytes> being_cleared);
   void admit(LocalCall call);
   void supply(LocalCall call, replica::Lacks lacks);
   // `value_bytes`: size of the large values that the call may read now. Zero: only heads and small
@@ -86,7 +87,7 @@ class LocalCalls {
   // Why a call must be refused now; none: it may run or pause.
   std::optional<Refusal> refusal_now(bool is_write, bool needs_room,
                                      std::span<const core::Bytes> keys) const;
-  void refuse(const LocalCall& call, Refusal why) { shared_.refuse(call.asker, why); }
+  void refuse(const LocalCall& call, Refusal why) { shared_.refuse(call.reply_to, why); }
 
   Shared& shared_;
   replica::Replica& replica_;

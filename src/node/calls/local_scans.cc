@@ -20,7 +20,7 @@ constexpr ports::ListOptions scan_limits(ports::Want want) {
 
 void LocalCalls::on_scan(LocalScan scan) {
   if (scans_ >= limits::pending_scans_max) {
-    return shared_.refuse(scan.asker, Refusal::overloaded);
+    return shared_.refuse(scan.reply_to, Refusal::overloaded);
   }
   ++scans_;
   if (scans_running_ < core::limits::scans_at_once_max) return begin_scan(std::move(scan));
@@ -107,7 +107,7 @@ void LocalCalls::list_bases(Scan scan) {
                     begin_scan(std::move(scans_paused_.front()));
                     scans_paused_.pop_front();
                   }
-                  auto answer = scan.call.asker.answer;
+                  auto answer = scan.call.reply_to.answer;
                   out_.at_once(Reply{answer, result_of(std::move(scan), std::move(listing))});
                 });
 }

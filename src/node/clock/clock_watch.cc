@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/clock.h"
+#include "core/hybrid_clock.h"
 #include "core/limits.h"
 #include "node/limits.h"
 

@@ -48,9 +48,9 @@ struct Shared {
   }
 
   // Answers a call of a client with the reason why it is refused.
-  void refuse(const Asker& asker, Refusal why) {
+  void refuse(const ReplyTo& reply_to, Refusal why) {
     ++counters.refused_calls;
-    out.at_once(Reply{asker.answer, Refused{why, replica.amount_of(why)}});
+    out.at_once(Reply{reply_to.answer, Refused{why, replica.amount_of(why)}});
   }
 
   const NodeOptions options;

@@ -63,7 +63,7 @@ class HorizonTracker {
   core::Hlc told() const { return told_; }
   // The horizon, or the one on its way to the disk.
   core::Hlc horizon_to_be() const { return next_horizon_.value_or(replica_.stability.horizon()); }
-  // See stability/meeting.h.
+  // See stability/history_merge.h.
   core::Hlc reach() const { return std::max(replica_.stability.reach(told_), horizon_to_be()); }
   // A horizon that this node has heard proves that a copy of its store is in use.
   bool has_found_copy() const { return has_found_copy_; }

@@ -38,12 +38,13 @@ void Compares::on_compare(LocalCompare call) {
   no.trouble = why_not_between(from, peer);
   no.from_name = from ? from->name : call.from;
   no.peer_name = peer ? peer->name : call.peer;
-  if (!no.trouble.empty()) return tell(call.asker, std::move(no));
-  if (from->id == options_.id) return walk(call.asker, *peer, call.range);
-  when_linked(from->id, call.asker.client, [this, call, from = *from, peer = *peer, no]() mutable {
-    no.trouble = why_not_reach(from);
-    no.trouble.empty() ? forward(call, from, peer) : tell(call.asker, std::move(no));
-  });
+  if (!no.trouble.empty()) return tell(call.reply_to, std::move(no));
+  if (from->id == options_.id) return walk(call.reply_to, *peer, call.range);
+  when_linked(from->id, call.reply_to.client,
+              [this, call, from = *from, peer = *peer, no]() mutable {
+                no.trouble = why_not_reach(from);
+                no.trouble.empty() ? forward(call, from, peer) : tell(call.reply_to, std::move(no));
+              });
 }
 
 void Compares::when_linked(core::NodeId member, ClientId client,
@@ -102,12 +103,12 @@ std::string Compares::why_not_reach(const Side& side) const {
 
 void Compares::on_client_gone(ClientId client) {
   std::erase_if(unlinked_, [client](const Unlinked& one) { return one.client == client; });
-  stop_walks([&](const auto& asker) {
-    const auto* application = std::get_if<Asker>(&asker);
+  stop_walks([&](const auto& reply_to) {
+    const auto* application = std::get_if<ReplyTo>(&reply_to);
     return application != nullptr && application->client == client;
   });
   forwarded_.close_if([&](std::uint64_t number, const Forwarded& forwarded) {
-    if (forwarded.asker.client != client) return false;
+    if (forwarded.reply_to.client != client) return false;
     cancel_forwarded(number, forwarded);
     return true;
   });
@@ -115,11 +116,12 @@ void Compares::on_client_gone(ClientId client) {
 
 // ---- comparisons that this node drives ----------------------------------------------------------
 
-void Compares::walk(std::variant<Asker, Peer> asker, const Side& peer, const core::Range& range) {
+void Compares::walk(std::variant<ReplyTo, Peer> reply_to, const Side& peer,
+                    const core::Range& range) {
   const auto number = ++numbers_;
-  walks_.emplace(
-      number,
-      Walk{.asker = std::move(asker), .peer = peer.id, .told_at = replica_.present().instant});
+  walks_.emplace(number, Walk{.reply_to = std::move(reply_to),
+                              .peer = peer.id,
+                              .told_at = replica_.present().instant});
   when_linked(peer.id, {}, [this, number, peer, range] {
     if (walks_.contains(number)) begin_walk(number, peer, range);
   });
@@ -145,7 +147,7 @@ void Compares::begin_walk(std::uint64_t number, const Side& peer, const core::Ra
 template <typename Predicate>
 void Compares::stop_walks(Predicate is_meant) {
   std::erase_if(walks_, [&](const auto& entry) {
-    if (!is_meant(entry.second.asker)) return false;
+    if (!is_meant(entry.second.reply_to)) return false;
     sessions_.cancel_compare(entry.second.session);
     return true;
   });
@@ -155,7 +157,7 @@ void Compares::on_step(std::uint64_t number, CompareStep step) {
   const auto at = walks_.find(number);
   STARLING_ASSERT(at != walks_.end());
   const bool is_last = std::holds_alternative<CompareSummary>(step);
-  if (const auto* application = std::get_if<Asker>(&at->second.asker)) {
+  if (const auto* application = std::get_if<ReplyTo>(&at->second.reply_to)) {
     tell(*application, std::move(step));
   } else if (is_last) {
     send_gathered(at->second, std::get<CompareSummary>(std::move(step)));
@@ -165,8 +167,8 @@ void Compares::on_step(std::uint64_t number, CompareStep step) {
   if (is_last) walks_.erase(at);
 }
 
-void Compares::tell(const Asker& asker, CompareStep step) {
-  std::visit([&](auto&& one) { out_.at_once(Reply{asker.answer, std::move(one)}); },
+void Compares::tell(const ReplyTo& reply_to, CompareStep step) {
+  std::visit([&](auto&& one) { out_.at_once(Reply{reply_to.answer, std::move(one)}); },
              std::move(step));
 }
 
@@ -178,7 +180,7 @@ void Compares::gather(Walk& walk, CompareEntry entry) {
 }
 
 void Compares::send_gathered(Walk& walk, std::optional<CompareSummary> summary) {
-  const auto& peer = std::get<Peer>(walk.asker);
+  const auto& peer = std::get<Peer>(walk.reply_to);
   if (summary && summary->trouble.size() > core::limits::reason_bytes_max) {
     summary->trouble.resize(core::limits::reason_bytes_max);
   }
@@ -193,12 +195,12 @@ void Compares::send_gathered(Walk& walk, std::optional<CompareSummary> summary) 
 // ---- requests of peers --------------------------------------------------------------------------
 
 core::Result<void> Compares::on_request(core::NodeId peer, const CompareRequest& request) {
-  const Peer asker{peer, request.number};
+  const Peer reply_to{peer, request.number};
   std::size_t of_peer = 0;
   for (const auto& [number, walk] : walks_) {
-    const auto* other = std::get_if<Peer>(&walk.asker);
+    const auto* other = std::get_if<Peer>(&walk.reply_to);
     if (other == nullptr || other->id != peer) continue;
-    if (*other == asker) {
+    if (*other == reply_to) {
       return core::fail(core::Errc::unexpected, "a second comparison with the same number");
     }
     ++of_peer;
@@ -212,10 +214,10 @@ core::Result<void> Compares::on_request(core::NodeId peer, const CompareRequest&
   } else if (of_peer >= limits::compares_for_peer_max) {
     no.trouble = "it already runs " + std::to_string(of_peer) + " comparisons for this node";
   } else {
-    walk(asker, *side, request.range);
+    walk(reply_to, *side, request.range);
     return {};
   }
-  Walk refused{.asker = asker};
+  Walk refused{.reply_to = reply_to};
   no.from_name = options_.name;
   no.peer = request.peer;
   send_gathered(refused, std::move(no));
@@ -223,8 +225,8 @@ core::Result<void> Compares::on_request(core::NodeId peer, const CompareRequest&
 }
 
 void Compares::on_cancel(core::NodeId peer, const CompareCancel& cancel) {
-  stop_walks([&](const auto& asker) {
-    const auto* other = std::get_if<Peer>(&asker);
+  stop_walks([&](const auto& reply_to) {
+    const auto* other = std::get_if<Peer>(&reply_to);
     return other != nullptr && *other == Peer{peer, cancel.number};
   });
 }
@@ -232,8 +234,8 @@ void Compares::on_cancel(core::NodeId peer, const CompareCancel& cancel) {
 // ---- comparisons that another node drives -------------------------------------------------------
 
 void Compares::forward(const LocalCompare& call, const Side& from, const Side& peer) {
-  const auto number =
-      forwarded_.open({call.asker, from, peer, call.range}, {from.id}, replica_.present().instant);
+  const auto number = forwarded_.open({call.reply_to, from, peer, call.range}, {from.id},
+                                      replica_.present().instant);
   out_.at_once(SendFrame{from.id, {replica_.hlc(), CompareRequest{number, peer.id, call.range}}});
 }
 
@@ -251,7 +253,7 @@ core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
   // Every check has passed. From here on nothing can fail.
   forwarded_.on_progress(reply.number, replica_.present().instant);
   forwarded.entries += reply.entries.size();
-  for (auto& entry : reply.entries) tell(forwarded.asker, std::move(entry));
+  for (auto& entry : reply.entries) tell(forwarded.reply_to, std::move(entry));
   if (!reply.summary) return {};
   auto& summary = *reply.summary;
   if (!summary.trouble.empty()) {
@@ -260,7 +262,7 @@ core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
     // A link whose queue is full drops frames.
     summary.trouble = "some differences that " + forwarded.from.name + " found did not arrive";
   }
-  tell(forwarded.asker, std::move(summary));
+  tell(forwarded.reply_to, std::move(summary));
   forwarded_.on_answered(reply.number, peer);
   return {};
 }
@@ -276,14 +278,14 @@ void Compares::abandon(const Forwarded& forwarded, std::string why) {
   no.peer_name = forwarded.peer.name;
   no.peer = forwarded.peer.id;
   no.keys_differ = forwarded.entries;
-  tell(forwarded.asker, std::move(no));
+  tell(forwarded.reply_to, std::move(no));
 }
 
 // ---- links and time -----------------------------------------------------------------------------
 
 void Compares::on_link_down(core::NodeId peer) {
-  stop_walks([&](const auto& asker) {
-    const auto* other = std::get_if<Peer>(&asker);
+  stop_walks([&](const auto& reply_to) {
+    const auto* other = std::get_if<Peer>(&reply_to);
     return other != nullptr && other->id == peer;
   });
   forwarded_.on_link_down(peer, [&](const Forwarded& forwarded) {
@@ -296,9 +298,9 @@ void Compares::on_time() {
   for (auto& [number, walk] : walks_) {
     // A long comparison keeps its links.
     if (walk.peer) neighbours_.visit(walk.peer);
-    const auto* asker = std::get_if<Peer>(&walk.asker);
-    if (asker == nullptr) continue;
-    neighbours_.visit(asker->id);
+    const auto* reply_to = std::get_if<Peer>(&walk.reply_to);
+    if (reply_to == nullptr) continue;
+    neighbours_.visit(reply_to->id);
     if (now >= walk.told_at + limits::compare_keepalive) send_gathered(walk, {});
   }
   forwarded_.on_time(now, [&](std::uint64_t number, const Forwarded& forwarded, core::NodeId) {
@@ -310,7 +312,7 @@ void Compares::on_time() {
 std::optional<core::Instant> Compares::next_deadline() const {
   auto earliest = forwarded_.next_deadline();
   for (const auto& [number, walk] : walks_) {
-    if (!std::holds_alternative<Peer>(walk.asker)) continue;
+    if (!std::holds_alternative<Peer>(walk.reply_to)) continue;
     core::take_earlier(earliest, std::optional{walk.told_at + limits::compare_keepalive});
   }
   return earliest;

@@ -59,7 +59,7 @@ class Compares {
 
   // A comparison that this node drives.
   struct Walk {
-    std::variant<Asker, Peer> asker;
+    std::variant<ReplyTo, Peer> reply_to;
     core::NodeId peer{};
     std::uint64_t session = 0;             // The result of Sessions::compare.
     std::vector<CompareEntry> gathered{};  // Not sent yet; only if a peer asked.
@@ -76,7 +76,7 @@ class Compares {
   };
   // A comparison that another node drives.
   struct Forwarded {
-    Asker asker;
+    ReplyTo reply_to;
     Side from;
     Side peer;
     core::Range range;
@@ -90,7 +90,7 @@ class Compares {
                                      const core::Result<Side>& peer);
   std::string why_not_reach(const Side& side) const;
 
-  void walk(std::variant<Asker, Peer> asker, const Side& peer, const core::Range& range);
+  void walk(std::variant<ReplyTo, Peer> reply_to, const Side& peer, const core::Range& range);
   void begin_walk(std::uint64_t number, const Side& peer, const core::Range& range);
   // Runs `go_on` when there is a link to the member, or no hope for one.
   void when_linked(core::NodeId member, ClientId client, std::move_only_function<void()> go_on);
@@ -101,7 +101,7 @@ class Compares {
   void abandon(const Forwarded& forwarded, std::string why);
 
   void on_step(std::uint64_t walk, CompareStep step);
-  void tell(const Asker& asker, CompareStep step);
+  void tell(const ReplyTo& reply_to, CompareStep step);
   void gather(Walk& walk, CompareEntry entry);
   void send_gathered(Walk& walk, std::optional<CompareSummary> summary);
 

@@ -24,14 +24,14 @@ bool is_complete(const WhyReport& report) {
 // ---- calls of applications ----------------------------------------------------------------------
 
 void KeyReports::on_why(LocalWhy call) {
-  const auto refuse = [&](Refusal why) { shared_.refuse(call.asker, why); };
+  const auto refuse = [&](Refusal why) { shared_.refuse(call.reply_to, why); };
   if (!replica_.is_loaded() || !replica_.has_begun()) return refuse(Refusal::loading);
   if (std::max(reports_.size(), to_survey_.size()) >= limits::key_reports_max)
     return refuse(Refusal::overloaded);
 
   const auto serial = ++serials_;
-  reports_.emplace(
-      serial, KeyReport{call.asker, {call.key, replica_.stability.horizon(), rows_of_members()}});
+  reports_.emplace(serial, KeyReport{call.reply_to,
+                                     {call.key, replica_.stability.horizon(), rows_of_members()}});
   if (!joining_.is_large()) return ask_members(serial, reports_.at(serial).report);
   to_survey_.push_back(serial);
   if (to_survey_.size() == 1) survey_next();
@@ -52,7 +52,7 @@ void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeI
                              const SurveyReply& found) {
   auto waiting = reports_.extract(serial);
   if (waiting.empty()) return;  // Its client has gone.
-  auto& [asker, report] = waiting.mapped();
+  auto& [reply_to, report] = waiting.mapped();
   const auto& versions = found.versions;
   for (auto& row : report.rows) {
     const auto in_roster = std::ranges::lower_bound(roster, row.id);
@@ -74,7 +74,7 @@ void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeI
       row.contact = is_there ? Contact::silent : Contact::unlinked;
     }
   }
-  out_.at_once(Reply{asker.answer, std::move(report)});
+  out_.at_once(Reply{reply_to.answer, std::move(report)});
 }
 
 // The roster: this node first, the others by name.
@@ -144,19 +144,20 @@ void KeyReports::settle(const Purpose& purpose, core::NodeId peer, Contact conta
     requests_.erase(purpose.serial);
     return;
   }
-  auto& [asker, report] = at->second;
+  auto& [reply_to, report] = at->second;
   const auto row =
       std::ranges::find(report.rows, purpose.member ? purpose.member : peer, &WhyRow::id);
   STARLING_ASSERT(row != report.rows.end());
   row->contact = contact;
   row->finding = finding;
   if (!is_complete(report)) return;
-  out_.at_once(Reply{asker.answer, std::move(report)});
+  out_.at_once(Reply{reply_to.answer, std::move(report)});
   reports_.erase(at);
 }
 
 void KeyReports::on_client_gone(ClientId client) {
-  std::erase_if(reports_, [client](const auto& one) { return one.second.asker.client == client; });
+  std::erase_if(reports_,
+                [client](const auto& one) { return one.second.reply_to.client == client; });
   close_needless_questions();
 }
 

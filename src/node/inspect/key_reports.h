@@ -58,7 +58,7 @@ class KeyReports {
 
  private:
   struct KeyReport {
-    Asker asker;
+    ReplyTo reply_to;
     WhyReport report;
   };
   // A request of a peer, while the key is read, or while another member is asked.

@@ -126,7 +126,7 @@ void Rescue::answer(Job job) {
                        .outcome = discards ? RescueOutcome::discarded : RescueOutcome::corrupt});
   }
   left = replica_.records.rescued();
-  Effect reply = Reply{call.asker.answer, std::move(job.chunk)};
+  Effect reply = Reply{call.reply_to.answer, std::move(job.chunk)};
   if (call.act != LocalRescue::Act::list) {
     out_.after_synced(std::move(reply));
   } else {
@@ -252,9 +252,10 @@ void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)
 }
 
 void Rescue::on_client_gone(ClientId client) {
-  std::erase_if(paused_, [client](const LocalRescue& call) { return call.asker.client == client; });
+  std::erase_if(paused_,
+                [client](const LocalRescue& call) { return call.reply_to.client == client; });
   std::erase_if(jobs_,
-                [client](const auto& out) { return out.second.call.asker.client == client; });
+                [client](const auto& out) { return out.second.call.reply_to.client == client; });
 }
 
 void Rescue::resume() {

@@ -62,7 +62,7 @@ class Rescue {
   // The base record deletes its key. Otherwise a tombstone only holds a TTL.
   bool is_delete(const core::RecordHead& base) const;
   void drop(const core::Bytes& key);
-  void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.asker, why); }
+  void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.reply_to, why); }
 
   Shared& shared_;
   replica::Replica& replica_;

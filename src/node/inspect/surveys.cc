@@ -38,13 +38,13 @@ void Surveys::ask_for_key(core::Bytes key, OnAnswers done) {
 }
 
 void Surveys::on_local(LocalSurvey call) {
-  if (!shared_.replica.has_begun()) return shared_.refuse(call.asker, Refusal::loading);
+  if (!shared_.replica.has_begun()) return shared_.refuse(call.reply_to, Refusal::loading);
   if (instant() < metrics_kept_until_)
-    return shared_.out.at_once(Reply{call.asker.answer, metrics_});
+    return shared_.out.at_once(Reply{call.reply_to.answer, metrics_});
   if (metrics_wanted_.size() >= limits::key_reports_max) {
-    return shared_.refuse(call.asker, Refusal::overloaded);
+    return shared_.refuse(call.reply_to, Refusal::overloaded);
   }
-  metrics_wanted_.push_back(std::move(call.asker.answer));
+  metrics_wanted_.push_back(std::move(call.reply_to.answer));
   if (metrics_wanted_.size() > 1) return;
   ask({.asker = shared_.options.id, .topic = Topic::metrics}, [this](auto roster, auto found) {
     metrics_ = {std::move(roster), std::move(found.metrics)};
@@ -119,17 +119,17 @@ void Surveys::answer(const Survey& survey) {
   SurveyReply ours{survey.asker, survey.number};
   switch (survey.topic) {
     case Topic::root:
-      if (const auto is_equal = seams_.has_root(survey.heartbeat)) {
+      if (const auto is_equal = callbacks_.has_root(survey.heartbeat)) {
         (*is_equal ? ours.equal : ours.different) = self;
       }
       return on_reply(ours);
     case Topic::metrics:
-      ours.metrics.emplace_back(seams_.measure()).place = place;
+      ours.metrics.emplace_back(callbacks_.measure()).place = place;
       return on_reply(ours);
     case Topic::key:
       if (looking_up_ >= limits::surveys_max) return;
       ++looking_up_;
-      return seams_.look_up(survey.key, [this, ours, self](KeyFinding finding) mutable {
+      return callbacks_.look_up(survey.key, [this, ours, self](KeyFinding finding) mutable {
         --looking_up_;
         ours.versions = {{finding, self}};
         on_reply(ours);

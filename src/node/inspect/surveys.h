@@ -22,7 +22,7 @@ namespace starling::node {
 class Surveys {
  public:
   // How this node finds its own answers.
-  struct Seams {
+  struct Callbacks {
     std::function<std::optional<bool>(const gossip::Heartbeat&)> has_root;  // None: cannot tell.
     std::function<void(core::Bytes key, std::move_only_function<void(KeyFinding)>)> look_up;
     std::function<MemberMetrics()> measure;
@@ -33,8 +33,11 @@ class Surveys {
 
   // The references outlive this.
   Surveys(Shared& shared, const membership::Membership& members, Neighbours& neighbours,
-          Seams seams)
-      : shared_{shared}, members_{members}, neighbours_{neighbours}, seams_{std::move(seams)} {}
+          Callbacks callbacks)
+      : shared_{shared},
+        members_{members},
+        neighbours_{neighbours},
+        callbacks_{std::move(callbacks)} {}
 
   // The answers appear in result_for(). Does nothing if this node has asked just now.
   void ask_for_root(const gossip::Heartbeat& ours);
@@ -90,7 +93,7 @@ class Surveys {
   Shared& shared_;
   const membership::Membership& members_;
   Neighbours& neighbours_;
-  Seams seams_;
+  Callbacks callbacks_;
   std::map<Series, std::uint64_t> newest_;  // The number of the last survey.
   std::map<Series, Open> open_;
   std::optional<core::Instant> reply_at_;

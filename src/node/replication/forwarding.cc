@@ -111,10 +111,10 @@ void Forwarding::on_cut(core::Cut newest) {
 // Wishes go first. A wish may say that this node has lost its parent, and a message of the same
 // turn that it has a new one. A child must hear of the two in this order.
 void Forwarding::end_turn() {
-  auto all_wishes = trees_.take_wishes();
+  auto all_wishes = trees_.take_updates();
   if (!neighbours_.is_large()) all_wishes.clear();
-  for (auto& [peer, wishes] : all_wishes) {
-    shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(wishes)}});
+  for (auto& [peer, update] : all_wishes) {
+    shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(update)}});
   }
   if (shared_.is_frozen()) return;
   for (auto& [peer, message] : log_.take(instant())) {

@@ -11,8 +11,8 @@ namespace starling::node {
 void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   may_push_ = true;
   // Nobody forwards old records, so the log would send them over every link that returns. A node
-  // gives only a few copies by repair (reconcile/responder/giving.h), and their receivers pass them
-  // on.
+  // gives only a few copies by repair (reconcile/responder/bulk_throttle.h), and their receivers
+  // pass them on.
   if (neighbours_.is_large()) log_.drop_before(forwarding_.oldest_forwarded());
   if (continues) {
     log_.on_link_resumed(peer, replica_.present().instant);

@@ -9,14 +9,14 @@ namespace starling::node {
 void Waits::on_wait(LocalWait wait) {
   if (is_over(wait)) return answer(wait);
   if (waits_.size() >= limits::waits_max) {
-    return shared_.refuse(wait.asker, Refusal::overloaded);
+    return shared_.refuse(wait.reply_to, Refusal::overloaded);
   }
   waits_.push_back(std::move(wait));
   out_.after_synced([] {});  // Starts a sync now: a write is sent to peers only when it is durable.
 }
 
 void Waits::on_cancel(ClientId client) {
-  std::erase_if(waits_, [client](const LocalWait& wait) { return wait.asker.client == client; });
+  std::erase_if(waits_, [client](const LocalWait& wait) { return wait.reply_to.client == client; });
 }
 
 void Waits::review() {
@@ -55,7 +55,7 @@ bool Waits::is_over(const LocalWait& wait) const {
 }
 
 void Waits::answer(const LocalWait& wait) {
-  out_.at_once(Reply{wait.asker.answer, Holders{log_.held_by(wait.written)}});
+  out_.at_once(Reply{wait.reply_to.answer, Holders{log_.held_by(wait.written)}});
 }
 
 }

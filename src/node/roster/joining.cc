@@ -287,18 +287,18 @@ void Joining::set_rejoin_addresses(Addresses rejoin_addresses) {
   replica_.records.write_meta(ports::Meta::rejoin_addresses, encode_meta_lines(rejoin_addresses_));
 }
 
-Standing Joining::standing_of(core::NodeId id, core::BytesView key) const {
-  if (next_roster_.membership_history().is_forgotten(id)) return Standing::forgotten;
+PeerTrust Joining::trust_of(core::NodeId id, core::BytesView key) const {
+  if (next_roster_.membership_history().is_forgotten(id)) return PeerTrust::forgotten;
   for (const auto* const roster : {&next_roster_, &introducers_}) {
     if (!id) {
       const auto has_key = [&](const auto& entry) { return entry.second.key == key; };
-      if (std::ranges::any_of(roster->contacts(), has_key)) return Standing::member;
+      if (std::ranges::any_of(roster->contacts(), has_key)) return PeerTrust::member;
     } else if (const auto* const known = roster->find(id); known && !known->key.empty()) {
       const bool is_newest = core::meets(core::Guard::newest_key, known->key == key);
-      return is_newest ? Standing::member : Standing::other_key;
+      return is_newest ? PeerTrust::member : PeerTrust::other_key;
     }
   }
-  return Standing::stranger;
+  return PeerTrust::stranger;
 }
 
 // The other side may have ended a link long ago, while nothing got through. So the member must be
@@ -488,7 +488,7 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   if (other->has_value()) {
     if (auto fine = forget_invitees(roster); !fine) return fine;
   }
-  const auto met = stability::meet(
+  const auto met = stability::merge_histories(
       position(), {peer, roster.membership_history(), theirs.horizon, theirs.reach});
   std::optional<membership::Roster> next;
   const bool has_news =
@@ -609,7 +609,7 @@ core::Result<void> Joining::forget_invitees(const membership::Roster& theirs) {
   return {};
 }
 
-void Joining::unite(const stability::Met& met, std::optional<membership::Roster> next) {
+void Joining::unite(const stability::MergedHistory& met, std::optional<membership::Roster> next) {
   const auto id = options_.id;
   const auto since = met.membership_history.find(id)->since;
   // Our clock must reach the beginning of our membership interval: earlier stamps would not count.

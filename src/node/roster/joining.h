@@ -1,7 +1,7 @@
 #pragma once
 // Maintains the roster: the replicated list of the members. Nodes that get a link exchange
-// introductions with their rosters. One pure rule (stability/meeting.h) decides how the rosters
-// combine. The result is persisted before it is sent to other nodes.
+// introductions with their rosters. One pure rule (stability/history_merge.h) decides how the
+// rosters combine. The result is persisted before it is sent to other nodes.
 //
 //   no roster ──new store, or a member met, or 10 s──▶ roster ──peers met──▶ larger roster
 //       ▲                                               │ copied store, old copy of the store,
@@ -28,7 +28,7 @@
 #include "node/horizon/horizon_tracker.h"
 #include "node/overlay/discovery.h"
 #include "node/overlay/neighbours.h"
-#include "stability/meeting.h"
+#include "stability/history_merge.h"
 
 namespace starling::node {
 
@@ -64,9 +64,9 @@ class Joining {
   void on_host_let_in();
   // The peer's heartbeat had the hash of another roster: sends it an introduction.
   void on_other_roster(core::NodeId peer);
-  // Commands of an operator. Answered by Said when they are carried out.
+  // Commands of an operator. Answered by AdminResult when they are carried out.
   void on_forget(const LocalForget& order);
-  void on_reunite(const LocalReunite& order);
+  void on_meet(const LocalMeet& order);
   void on_welcomed(Welcomed&& event);
   void on_key_rotated(KeyRotated&& event);
   // Our clock was far ahead when this node wrote, and is right now. This node takes a new id, and
@@ -85,7 +85,7 @@ class Joining {
   const std::set<membership::Address>& rejoin_addresses() const { return rejoin_addresses_; }
   // Whether the node `id`, which has proved to own the key with this hash, may have a link. Zero
   // stands for any id.
-  Standing standing_of(core::NodeId id, core::BytesView key) const;
+  PeerTrust trust_of(core::NodeId id, core::BytesView key) const;
   // Whether there is a link to the member with this key.
   bool is_linked_to(core::BytesView key) const;
   // The error is a sentence for people.
@@ -142,7 +142,7 @@ class Joining {
   // Forgets those that an expelled node has let in, if only one of the two rosters knew of it.
   core::Result<void> forget_invitees(const membership::Roster& theirs);
   // Takes over the common membership history, which `next` has; none: this node has it already.
-  void unite(const stability::Met& met, std::optional<membership::Roster> next);
+  void unite(const stability::MergedHistory& met, std::optional<membership::Roster> next);
   void take_members(membership::Roster next);
   // Takes over a horizon lower than ours, which requires a restart.
   void start_over(core::Hlc horizon);
@@ -184,7 +184,7 @@ class Joining {
   // Another process has used our id since our store was copied.
   void renew_shared(const std::string& why, Addresses rejoin_addresses);
   Addresses rejoin_addresses_from_here() const;
-  void say(const Asker& asker, bool is_done, std::string text);
+  void say(const ReplyTo& reply_to, bool is_done, std::string text);
   // The order that waits for a link is carried out, or has failed.
   void reunite_with(core::NodeId peer);
   void give_up_reunion(std::string why);
@@ -233,7 +233,7 @@ class Joining {
   core::Instant next_loss_at_{};
   core::Instant started_at_;
   struct Reunion {
-    LocalReunite order;
+    LocalMeet order;
     core::Instant until;
   };
   std::optional<Reunion> reunion_;  // Waits for a link to its address.

@@ -76,8 +76,8 @@ void Joining::renew(const std::string& why, Addresses rejoin_addresses, bool is_
 
 // ---- commands of an operator --------------------------------------------------------------------
 
-void Joining::say(const Asker& asker, bool is_done, std::string text) {
-  out_.after_synced(Reply{asker.answer, Said{is_done, std::move(text)}});
+void Joining::say(const ReplyTo& reply_to, bool is_done, std::string text) {
+  out_.after_synced(Reply{reply_to.answer, AdminResult{is_done, std::move(text)}});
 }
 
 // Any member that hears the host says that it is alive.
@@ -104,7 +104,7 @@ bool Joining::may_be_alive(core::NodeId id) const {
 }
 
 void Joining::on_forget(const LocalForget& order) {
-  const auto refuse = [&](std::string why) { say(order.asker, false, std::move(why)); };
+  const auto refuse = [&](std::string why) { say(order.reply_to, false, std::move(why)); };
   if (!replica_.has_begun() || replica_.is_renewing()) return refuse("this node has no roster yet");
   const auto named = next_roster_.called(order.member);
   if (named.empty()) {
@@ -156,12 +156,12 @@ void Joining::on_forget(const LocalForget& order) {
             "): starling members shows who has invited each, so expel those that are not yours";
   }
   out_.notice(core::Severity::info, "roster", text);
-  say(order.asker, true, text);
+  say(order.reply_to, true, text);
 }
 
 void Joining::on_welcomed(Welcomed&& event) {
   if (!replica_.begin_renewing()) {
-    return say(event.asker, false, "this node is restarting already, try again");
+    return say(event.reply_to, false, "this node is restarting already, try again");
   }
   const auto there = membership::Roster::decode(event.introducers).value_or(membership::Roster{});
   tell_vouched_for(there);
@@ -191,7 +191,7 @@ void Joining::on_welcomed(Welcomed&& event) {
   facts.emplace_back(ports::Meta::introducers, std::move(event.introducers));
   facts.emplace_back(ports::Meta::voucher, std::move(event.voucher));
   for (auto& [name, value] : facts) replica_.records.write_meta(name, std::move(value));
-  say(event.asker, true,
+  say(event.reply_to, true,
       "the member at " + event.address + " has accepted this node, which restarts as " +
           core::to_text(event.id) + doubts);
   out_.after_synced(RestartProcess{options_.name + " was invited by the member at " +
@@ -224,7 +224,7 @@ core::Result<void> Joining::may_rotate_key() const {
 
 void Joining::on_key_rotated(KeyRotated&& event) {
   if (auto fine = may_rotate_key(); !fine) {
-    return say(event.asker, false, fine.error().detail);
+    return say(event.reply_to, false, fine.error().detail);
   }
   auto us = *next_roster_.find(options_.id);
   membership::follow_keys(us, std::array{key_, event.key}, membership::KeyChange::unseen);
@@ -234,31 +234,31 @@ void Joining::on_key_rotated(KeyRotated&& event) {
   replica_.records.write_meta(ports::Meta::voucher, std::move(event.voucher));
   out_.after_synced(KeyInForce{});
   put_in_force();
-  say(event.asker, true,
+  say(event.reply_to, true,
       options_.name + " has a new key; its id stays, and members refuse the old key");
 }
 
 void Joining::give_up_reunion(std::string why) {
   const auto order = std::exchange(reunion_, {})->order;
   links_.stop_looking(order.address);
-  say(order.asker, false, std::move(why));
+  say(order.reply_to, false, std::move(why));
 }
 
 void Joining::reunite_with(core::NodeId peer) {
   auto order = std::exchange(reunion_, {})->order;
   links_.stop_looking(order.address);
   order.peer = peer;
-  on_reunite(order);
+  on_meet(order);
 }
 
-void Joining::on_reunite(const LocalReunite& order) {
+void Joining::on_meet(const LocalMeet& order) {
   const auto peer = std::ranges::find_if(links_.up(), [&](core::NodeId linked) {
     const auto* member = members_.members().find(linked);
     return linked == order.peer || (member != nullptr && member->address == order.address) ||
            links_.met_at(linked) == order.address;
   });
   if (replica_.is_renewing() || reunion_) {
-    return say(order.asker, false, "this node is joining already");
+    return say(order.reply_to, false, "this node is joining already");
   }
   if (peer == links_.up().end()) {
     reunion_ = Reunion{order, replica_.present().instant + reunion_timeout};
@@ -267,15 +267,15 @@ void Joining::on_reunite(const LocalReunite& order) {
   }
   const auto whom = core::to_text(*peer) + " at " + order.address;
   if (roster_.contains(*peer) && !replica_.is_clock_far_ahead()) {
-    return say(order.asker, true,
+    return say(order.reply_to, true,
                "this node has a link to " + whom + ", which is a member with it");
   }
   // Peers ignore an introduction whose horizon lies in the future.
   if (!has_past() && !replica_.is_clock_far_ahead() && replica_.lead_ms() == 0) {
     introduce_to(*peer, true);
-    return say(order.asker, true, "asked " + whom + " to take this node in");
+    return say(order.reply_to, true, "asked " + whom + " to take this node in");
   }
-  say(order.asker, true, "this node restarts under a new id and joins through " + whom);
+  say(order.reply_to, true, "this node restarts under a new id and joins through " + whom);
   renew("an operator told it to join " + whom, {order.address}, true);
 }
 

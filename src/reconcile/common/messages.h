@@ -2,12 +2,12 @@
 // The messages of a session. The initiator asks, and every request carries all that its answer
 // needs; only a Seek may continue the one before. The specification is schema/reconcile.capnp.
 //
-//   Probe ─▶ ◀─ ProbeReply      equal, or the answerer's first cells, or its upper fingerprints
+//   Probe ─▶ ◀─ ProbeReply      equal, or the responder's first cells, or its upper fingerprints
 //   MoreCells ─▶ ◀─ CellsReply  after cells: until they can be decoded
 //   Seek ─▶ ◀─ SeekReply        after cells: records of which the initiator knows only a hash
 //   Descend ─▶ ◀─ DescendReply  repeated; each message lists one level deeper than the last
 //   Pull ─▶ ◀─ PullReply        records (or heads) that the initiator lacks
-//   Push ─▶ ◀─ PushReply        records that the answerer lacks
+//   Push ─▶ ◀─ PushReply        records that the responder lacks
 //   Offer ─▶ ◀─ OfferReply      heads of records that an initiator which is behind may not push
 //   Probe ─▶ ◀─ ProbeReply      compares the roots once more
 
@@ -63,14 +63,14 @@ struct Probe {
 enum class Verdict : std::uint8_t {
   equal,
   differ,
-  not_yet,   // The answerer has not reached the cut: ask again in a moment.
-  gone,      // The answerer no longer keeps the cut: take a newer one.
-  busy,      // The answerer has too many sessions.
-  crossed,   // The answerer has a session with the initiator open, and the smaller id.
-  frozen,    // The answerer takes part in no repair.
-  starting,  // The answerer has no root to compare yet.
+  not_yet,   // The responder has not reached the cut: ask again in a moment.
+  gone,      // The responder no longer keeps the cut: take a newer one.
+  busy,      // The responder has too many sessions.
+  crossed,   // The responder has a session with the initiator open, and the smaller id.
+  frozen,    // The responder takes part in no repair.
+  starting,  // The responder has no root to compare yet.
   foreign,   // Another digest version, roster or horizon.
-  behind,    // The answerer is behind, the initiator is not: the answerer will open a session.
+  behind,    // The responder is behind, the initiator is not: the responder will open a session.
 };
 
 // A range, cut into pieces at all boundaries of the sender at `level` or above inside the range.
@@ -92,7 +92,7 @@ struct Cells {
   friend bool operator==(const Cells&, const Cells&) = default;
 };
 
-// How the answerer wants to use the sketches (planner.h), and their first cells.
+// How the responder wants to use the sketches (planner.h), and their first cells.
 struct SketchOpening {
   std::uint32_t expected = 0;      // The estimated number of differences.
   std::uint32_t sketch_cells = 0;  // Both sides keep at least so many.
@@ -106,16 +106,16 @@ struct ProbeReply {
   SessionId session{};
   Verdict verdict = Verdict::equal;
   core::Cut newest_cut{};
-  std::uint64_t count = 0;  // Records of the answerer at the cut.
+  std::uint64_t count = 0;  // Records of the responder at the cut.
   std::uint64_t leaves = 0;
   // The fingerprints of the whole key space, as one division. Empty: list the whole range.
   std::vector<Division> opening_division{};
-  core::Hlc horizon{};  // This and the next two describe the answerer, whatever the verdict.
+  core::Hlc horizon{};  // This and the next two describe the responder, whatever the verdict.
   std::uint64_t roster_hash = 0;
   bool is_current = false;
-  // Asks the initiator to fetch records only: another repair is bringing the answerer many.
+  // Asks the initiator to fetch records only: another repair is bringing the responder many.
   bool gives_only = false;
-  // Asks for no records but deletes: the answerer's disk has no room for others.
+  // Asks for no records but deletes: the responder's disk has no room for others.
   bool takes_deletes_only = false;
   std::optional<SketchOpening> sketch{};  // Instead of the opening division.
   std::uint32_t differences = 0;          // Estimated, in a large cluster only; else 0.
@@ -143,7 +143,7 @@ struct MoreCells {
 struct CellsReply {
   SessionId session{};
   std::uint32_t request = 0;
-  bool gone = false;  // The answerer does not have these cells at the cut; nothing else is set.
+  bool gone = false;  // The responder does not have these cells at the cut; nothing else is set.
   Cells cells{};
   friend bool operator==(const CellsReply&, const CellsReply&) = default;
 };
@@ -189,15 +189,15 @@ struct Descend {
   SessionId session{};
   Basis basis{};
   std::uint32_t request = 0;
-  std::vector<Division> divisions{};   // To be compared with the answerer's tree.
-  std::vector<core::Range> to_list{};  // The answerer lists its items of these.
+  std::vector<Division> divisions{};   // To be compared with the responder's tree.
+  std::vector<core::Range> to_list{};  // The responder lists its items of these.
   friend bool operator==(const Descend&, const Descend&) = default;
 };
 
 struct DescendReply {
   SessionId session{};
   std::uint32_t request = 0;
-  bool gone = false;  // The answerer no longer keeps the cut; nothing else is set.
+  bool gone = false;  // The responder no longer keeps the cut; nothing else is set.
   // Pieces that differ, one level deeper. Equal pieces are left out.
   std::vector<Division> divisions{};
   std::vector<ItemList> lists{};  // Pieces that differ and are leaves here, and `to_list`.
@@ -239,7 +239,7 @@ struct Push {
   friend bool operator==(const Push&, const Push&) = default;
 };
 
-// Sent when the pushed records are in the answerer's store.
+// Sent when the pushed records are in the responder's store.
 struct PushReply {
   SessionId session{};
   std::uint32_t request = 0;
@@ -248,7 +248,7 @@ struct PushReply {
 };
 
 // Heads of records stamped at or below the horizon that the initiator holds but may not push,
-// because it is behind. The answerer is current and decides which of them must leave the
+// because it is behind. The responder is current and decides which of them must leave the
 // initiator's tree.
 struct Offer {
   SessionId session{};
@@ -257,8 +257,8 @@ struct Offer {
   friend bool operator==(const Offer&, const Offer&) = default;
 };
 
-// `leave` are the records that must leave the initiator's tree, because the answerer lacks them or
-// holds an older version. `unreadable` are those that the answerer cannot read: it takes back the
+// `leave` are the records that must leave the initiator's tree, because the responder lacks them or
+// holds an older version. `unreadable` are those that the responder cannot read: it takes back the
 // version that it had, or a newer one. Both are indexes in Offer::heads, ascending.
 struct OfferReply {
   SessionId session{};

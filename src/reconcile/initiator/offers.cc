@@ -17,7 +17,7 @@ void Offers::offer(merkle::KeyHead head, std::uint64_t round, bool is_there) {
 
 bool Offers::has_full_batch() const { return waiting_.size() >= limits::offer_heads_max; }
 
-// In key order, so that the answerer can read neighbouring keys together.
+// In key order, so that the responder can read neighbouring keys together.
 std::optional<Offer> Offers::take_question(std::uint32_t request) {
   if (waiting_.empty()) return std::nullopt;
   Question question;

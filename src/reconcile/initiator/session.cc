@@ -52,13 +52,13 @@ bool is_exchange(const Message& message) {
 
 }
 
-Session::Session(SessionOptions options, SessionSeams seams, core::Prng prng)
+Session::Session(SessionOptions options, SessionContext context, core::Prng prng)
     : options_{std::move(options)},
-      seams_{seams},
+      context_{context},
       prng_{prng},
-      descent_{seams.index, options_.range},
-      leaves_{seams.index, options_.purpose},
-      pulls_{seams.index.digest_key()} {}
+      descent_{context.index, options_.range},
+      leaves_{context.index, options_.purpose},
+      pulls_{context.index.digest_key()} {}
 
 void Session::start(core::Instant now, Effects& effects) {
   started_at_ = moved_at_ = now;
@@ -70,8 +70,8 @@ void Session::start(core::Instant now, Effects& effects) {
 }
 
 bool Session::is_bulk() const {
-  const auto found =
-      stats_.records_received + pulls_.keys_waiting() + (seeking_ ? seeking_->keys_waiting() : 0);
+  const auto found = stats_.records_received + pulls_.keys_waiting() +
+                     (key_lookup_ ? key_lookup_->keys_waiting() : 0);
   const auto estimated = heard_at_ < started_at_ + estimate_counts_for ? estimated_ : 0;
   return options_.purpose == Purpose::repair &&
          std::max({found, lacking_, estimated, decoding_ ? coming_ : 0}) > bulk_records;
@@ -80,11 +80,11 @@ bool Session::is_bulk() const {
 // ---- the probes -------------------------------------------------------------------------------
 
 core::Cut Session::cut_to_probe(State next) const {
-  const auto newest = seams_.index.newest_cut();
-  if (next == State::verifying && seams_.index.is_kept(basis_.cut)) return basis_.cut;
+  const auto newest = context_.index.newest_cut();
+  if (next == State::verifying && context_.index.is_kept(basis_.cut)) return basis_.cut;
   if (!peers_newest_) return newest;
   const auto both = std::max(options_.cut, std::min(newest, *peers_newest_));
-  return seams_.index.is_kept(both) ? both : newest;
+  return context_.index.is_kept(both) ? both : newest;
 }
 
 void Session::probe(State next, core::Instant now, Effects& effects) {
@@ -94,16 +94,16 @@ void Session::probe(State next, core::Instant now, Effects& effects) {
     return;
   }
   basis_ = {.cut = cut_to_probe(next), .salt = prng_.next()};
-  probed_horizon_ = seams_.local_state.horizon;
+  probed_horizon_ = context_.local_state.horizon;
   state_ = next;
   Probe probe{.session = options_.id,
               .purpose = options_.purpose,
               .basis = basis_,
-              .root = seams_.index.root(basis_.cut),
+              .root = context_.index.root(basis_.cut),
               .horizon = probed_horizon_,
-              .roster_hash = seams_.local_state.roster_hash,
+              .roster_hash = context_.local_state.roster_hash,
               .digest_version = merkle::digest_version,
-              .is_current = seams_.local_state.is_current};
+              .is_current = context_.local_state.is_current};
   offer_sketch(probe);
   say(std::move(probe), now, effects);
 }
@@ -120,12 +120,12 @@ void Session::wait(State next, core::Instant now) {
 }
 
 void Session::on_wait_over(core::Instant now, Effects& effects) {
-  if (seams_.local_state.is_ready && seams_.index.newest_cut() >= options_.cut) {
+  if (context_.local_state.is_ready && context_.index.newest_cut() >= options_.cut) {
     if (probes_ == 0) wait_ends_at_ = now + cut_timeout;  // The peer gets the full time as well.
     probe(after_wait_, now, effects);
-  } else if (seams_.local_state.is_ready ? now >= wait_ends_at_ : !awaits_horizon(now)) {
-    const auto* why = seams_.local_state.is_ready ? "this node did not reach the cut in time"
-                                                  : "this node has no root to compare yet";
+  } else if (context_.local_state.is_ready ? now >= wait_ends_at_ : !awaits_horizon(now)) {
+    const auto* why = context_.local_state.is_ready ? "this node did not reach the cut in time"
+                                                    : "this node has no root to compare yet";
     end(Outcome::refused, why, TellPeer::no, now, effects);
   } else {
     wake_at_ = now + cut_poll;
@@ -173,7 +173,7 @@ core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& eff
 }
 
 std::optional<std::string> Session::trouble_with(const ProbeReply& reply) const {
-  const auto& local_state = seams_.local_state;
+  const auto& local_state = context_.local_state;
   if (options_.purpose == Purpose::compare) return std::nullopt;
   const bool is_same =
       reply.horizon == local_state.horizon && reply.roster_hash == local_state.roster_hash;
@@ -195,7 +195,7 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
   const bool begins =
       method_ == Method::none || (method_ == Method::sketch && state_ == State::verifying);
   // The answer came so late that this node has dropped its cut.
-  if (begins && !seams_.index.is_kept(basis_.cut)) {
+  if (begins && !context_.index.is_kept(basis_.cut)) {
     on_answer(now);
     method_ = Method::none;
     look_again(State::probing, now, effects);
@@ -229,14 +229,14 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
   if (!good) return good;
   method_ = reply.sketch ? Method::sketch : Method::walk;
   if (options_.purpose == Purpose::repair) {
-    terms_ = seams_.local_state.terms_with(options_.peer, reply.is_current);
+    terms_ = context_.local_state.terms_with(options_.peer, reply.is_current);
     fetches_only_ = reply.gives_only;
     gives_deletes_only_ = reply.takes_deletes_only;
     leaves_.set_terms(terms_);
-    const auto ours = seams_.index.root(basis_.cut).count;
+    const auto ours = context_.index.root(basis_.cut).count;
     lacking_ = reply.count - std::min(ours, reply.count);
     estimated_ = records_to_get(ours, reply.count, reply.differences);
-    gives_bulk_ = seams_.local_state.is_large && !reply.gives_only &&
+    gives_bulk_ = context_.local_state.is_large && !reply.gives_only &&
                   records_to_get(reply.count, ours, reply.differences) > bulk_records;
   }
   return {};
@@ -290,7 +290,7 @@ void Session::say(Message message, core::Instant now, Effects& effects) {
 // The longest chain of dependent questions, with the first probe and without the others.
 std::uint64_t Session::rounds() const {
   return std::max({descent_.rounds(), pulls_.rounds(), push_rounds_, offers_.rounds(),
-                   decoding_rounds_, seeking_ ? seeking_->rounds() : 0});
+                   decoding_rounds_, key_lookup_ ? key_lookup_->rounds() : 0});
 }
 
 void Session::count_received(const Message& message) {
@@ -319,7 +319,7 @@ void Session::go_on(core::Instant now) {
 
 void Session::on_link_moved(core::Instant now) {
   heard_at_ = now;
-  const auto sought = seeking_ ? seeking_->in_flight() : 0;
+  const auto sought = key_lookup_ ? key_lookup_->in_flight() : 0;
   if (pulls_.in_flight() + pushing_.size() + sought > 0) moved_at_ = now;
 }
 

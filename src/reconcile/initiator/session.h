@@ -33,9 +33,9 @@
 #include "reconcile/initiator/batch_size.h"
 #include "reconcile/initiator/decoding.h"
 #include "reconcile/initiator/descent.h"
+#include "reconcile/initiator/key_lookup.h"
 #include "reconcile/initiator/leaves.h"
 #include "reconcile/initiator/offers.h"
-#include "reconcile/initiator/seeking.h"
 
 namespace starling::reconcile {
 
@@ -50,7 +50,7 @@ struct SessionOptions {
 };
 
 // References that a session gets from Reconcile. All of them outlive the session.
-struct SessionSeams {
+struct SessionContext {
   const merkle::Index& index;
   const LocalState& local_state;
   pacing::TokenBucket* pace;  // Null: no limit.
@@ -60,7 +60,7 @@ class Session {
  public:
   enum class State { waiting, probing, walking, verifying, finished };
 
-  Session(SessionOptions options, SessionSeams seams, core::Prng prng);
+  Session(SessionOptions options, SessionContext context, core::Prng prng);
 
   void start(core::Instant now, Effects& effects);
   // An error leaves the session unchanged.
@@ -144,7 +144,7 @@ class Session {
   core::Result<void> on(PushReply reply, core::Instant now, Effects& effects);
   core::Result<void> on(OfferReply reply, core::Instant now, Effects& effects);
   core::Result<void> on(Abort abort, core::Instant now, Effects& effects);
-  // This side only asks. Questions of the peer go to the answerer, never here.
+  // This side only asks. Questions of the peer go to the responder, never here.
   template <typename Question>
   core::Result<void> on(const Question&, core::Instant, Effects&) {
     return core::fail(core::Errc::unexpected, "a question instead of an answer");
@@ -159,7 +159,9 @@ class Session {
   bool may_spend(std::uint64_t bytes, core::Instant now);
   bool has_enough_waiting() const;
   bool may_list() const;
-  bool is_reading() const { return !leaves_.is_empty() || (seeking_ && seeking_->is_reading()); }
+  bool is_reading() const {
+    return !leaves_.is_empty() || (key_lookup_ && key_lookup_->is_reading());
+  }
   bool has_room_for_what_waits() const;
   bool has_all_moved() const;
   void want_what_is_left();
@@ -177,7 +179,7 @@ class Session {
            Effects& effects);
 
   SessionOptions options_;
-  SessionSeams seams_;
+  SessionContext context_;
   core::Prng prng_;
   State state_ = State::waiting;
   State after_wait_ = State::probing;
@@ -197,7 +199,7 @@ class Session {
   std::uint64_t coming_ = 0;     // While decoding: the records that the peer is expected to send.
   std::optional<Decoding> decoding_;
   std::uint64_t decoding_rounds_ = 0;
-  std::optional<Seeking> seeking_;
+  std::optional<KeyLookup> key_lookup_;
   Descent descent_;
   Leaves leaves_;
   Pulls pulls_;

@@ -15,9 +15,9 @@
 namespace starling::reconcile {
 
 void Session::offer_sketch(Probe& probe) {
-  const auto& index = seams_.index;
+  const auto& index = context_.index;
   has_offered_sketch_ = options_.offers_sketch && method_ == Method::none && !has_used_sketch_ &&
-                        may_use_sketch(index, seams_.local_state, basis_.cut);
+                        may_use_sketch(index, context_.local_state, basis_.cut);
   if (!has_offered_sketch_) return;
   const auto tallies = index.sketch_part(0, 0, basis_.cut)->tallies;
   probe.tallies.assign(tallies.begin(), tallies.end());
@@ -32,8 +32,8 @@ core::Result<void> Session::begin_sketch(const ProbeReply& reply) {
 
   // Every check has passed. From here on nothing can fail.
   has_used_sketch_ = true;
-  decoding_.emplace(seams_.index, *reply.sketch, basis_.cut);
-  const auto ours = seams_.index.root(basis_.cut).count;
+  decoding_.emplace(context_.index, *reply.sketch, basis_.cut);
+  const auto ours = context_.index.root(basis_.cut).count;
   coming_ = records_to_get(ours, reply.count, reply.sketch->expected);
   return {};
 }
@@ -58,7 +58,7 @@ void Session::decode(core::Instant now, Effects& effects) {
   using enum Decoding::State;
   if (decoding_->state() == peeling) decoding_->peel();
   if (decoding_->state() == needs_cells) {
-    if (!seams_.index.is_kept(basis_.cut)) return look_again(State::probing, now, effects);
+    if (!context_.index.is_kept(basis_.cut)) return look_again(State::probing, now, effects);
     if (auto question = decoding_->take_question(basis_.cut, ++requests_)) {
       question->session = options_.id;
       say(*question, now, effects);
@@ -76,7 +76,7 @@ void Session::decode(core::Instant now, Effects& effects) {
       auto result = decoding_->result();
       stats_.keys_differ += result.keys.size();
       decoding_.reset();
-      seeking_.emplace(seams_.index, std::move(result), decoding_rounds_);
+      key_lookup_.emplace(context_.index, std::move(result), decoding_rounds_);
       return;
     }
     case dense: {
@@ -94,8 +94,8 @@ void Session::decode(core::Instant now, Effects& effects) {
 }
 
 void Session::on_searched(core::Instant now, Effects& effects) {
-  const auto round = seeking_->first_round();
-  while (auto found = seeking_->take_ours()) {
+  const auto round = key_lookup_->first_round();
+  while (auto found = key_lookup_->take_ours()) {
     for (auto& [ours, ahead] : *found) {
       if (ahead == Ahead::both) {
         pulls_.want({.wanted = {{ours.key, ours.key + '\0'}, {ours.hash}}, .round = round});
@@ -107,13 +107,13 @@ void Session::on_searched(core::Instant now, Effects& effects) {
 }
 
 void Session::ask_sought(core::Instant now, Effects& effects) {
-  while (seeking_->in_flight() + merging_ < limits::session_credit) {
+  while (key_lookup_->in_flight() + merging_ < limits::session_credit) {
     // The peer drops a session that is silent while we search a large store.
-    const bool is_silent = seeking_->is_reading() && awaited_ == 0 &&
+    const bool is_silent = key_lookup_->is_reading() && awaited_ == 0 &&
                            now >= heard_at_ + core::limits::session_timeout / 4;
-    const auto bytes = seeking_->expected_bytes(pull_size_.bytes());
+    const auto bytes = key_lookup_->expected_bytes(pull_size_.bytes());
     if (bytes == 0 ? !is_silent : !may_spend(bytes, now)) return;
-    auto question = seeking_->take_question(++requests_, pull_size_.bytes());
+    auto question = key_lookup_->take_question(++requests_, pull_size_.bytes());
     question.session = options_.id;
     pull_size_.on_begun(now);
     say(std::move(question), now, effects);
@@ -121,8 +121,8 @@ void Session::ask_sought(core::Instant now, Effects& effects) {
 }
 
 core::Result<void> Session::on(SeekReply reply, core::Instant now, Effects& effects) {
-  if (!seeking_) return core::fail(core::Errc::unexpected, "unrequested records");
-  if (auto good = seeking_->on_reply(reply); !good) return good;
+  if (!key_lookup_) return core::fail(core::Errc::unexpected, "unrequested records");
+  if (auto good = key_lookup_->on_reply(reply); !good) return good;
   on_answer(now);
   std::size_t bytes = 0;
   for (const auto& one : reply.records) {
@@ -131,7 +131,7 @@ core::Result<void> Session::on(SeekReply reply, core::Instant now, Effects& effe
     if (!one.record.head.is_amended()) continue;
     pushes_.offer({.key = one.key,
                    .bytes = one.record.value.size(),
-                   .round = seeking_->rounds(),
+                   .round = key_lookup_->rounds(),
                    .theirs = one.record.head});
   }
   pull_size_.on_done(bytes, now);

@@ -29,7 +29,7 @@ constexpr std::size_t records_without_room_max = 256;
 core::Result<void> Session::on(DescendReply reply, core::Instant now, Effects& effects) {
   const auto cut = descent_.cut_of(reply.request);
   if (!cut) return fail(Errc::unexpected, "an unrequested division");
-  if (reply.gone || !seams_.index.is_kept(*cut)) {
+  if (reply.gone || !context_.index.is_kept(*cut)) {
     on_answer(now);
     descent_.put_back(reply.request);
     if (state_ == State::walking) look_again(State::probing, now, effects);
@@ -219,18 +219,18 @@ void Session::pump(core::Instant now, Effects& effects) {
   if (method_ == Method::none || state_ == State::finished || state_ == State::verifying) return;
   // A leaf of a peer that is nearly empty may cover all our records.
   if (!has_enough_waiting()) leaves_.ask(effects, std::bind_front(&Session::on_listed, this));
-  if (seeking_ && !has_enough_waiting()) {
-    seeking_->ask(effects, std::bind_front(&Session::on_searched, this));
+  if (key_lookup_ && !has_enough_waiting()) {
+    key_lookup_->ask(effects, std::bind_front(&Session::on_searched, this));
   }
   const bool needs_cut =
       descent_.has_pieces() || (options_.purpose == Purpose::compare && pulls_.keys_waiting() > 0);
-  if (state_ == State::walking && needs_cut && !seams_.index.is_kept(basis_.cut)) {
+  if (state_ == State::walking && needs_cut && !context_.index.is_kept(basis_.cut)) {
     look_again(State::probing, now, effects);
   }
   if (state_ == State::finished) return;
   if (state_ == State::walking) ask_divisions(now, effects);
   if (options_.purpose == Purpose::repair || state_ == State::walking) ask_records(now, effects);
-  if (seeking_) ask_sought(now, effects);
+  if (key_lookup_) ask_sought(now, effects);
   fetch_offers(now, effects);
   ask_what_leaves(now, effects);
   if (state_ != State::walking || !has_all_moved()) return;
@@ -248,8 +248,8 @@ void Session::pump(core::Instant now, Effects& effects) {
 }
 
 bool Session::may_spend(std::uint64_t bytes, core::Instant now) {
-  if (seams_.pace == nullptr || seams_.pace->take(bytes, now)) return true;
-  const auto when = seams_.pace->when(bytes, now);
+  if (context_.pace == nullptr || context_.pace->take(bytes, now)) return true;
+  const auto when = context_.pace->when(bytes, now);
   paced_until_ = paced_until_ ? std::min(*paced_until_, when) : when;
   return false;
 }
@@ -265,7 +265,7 @@ bool Session::may_list() const {
 // A full disk has room for a few records. Without them, members that are all full would never be
 // equal again, and nothing that they have deleted could be purged.
 bool Session::has_room_for_what_waits() const {
-  return seams_.local_state.has_room ||
+  return context_.local_state.has_room ||
          stats_.records_received + pulls_.keys_waiting() <= records_without_room_max;
 }
 
@@ -291,7 +291,7 @@ void Session::ask_records(core::Instant now, Effects& effects) {
     question->session = options_.id;
     question->deletes_only = deletes_only;
     // The node may take none of these records.
-    if (is_repair && !seams_.local_state.has_room) ++kept_back_;
+    if (is_repair && !context_.local_state.has_room) ++kept_back_;
     pull_size_.on_begun(now);
     say(std::move(*question), now, effects);
   }
@@ -326,7 +326,7 @@ void Session::ask_what_leaves(core::Instant now, Effects& effects) {
 // Called when all else has moved, because the ranges of one question must not overlap.
 void Session::want_what_is_left() {
   for (const auto& key : want_last_) {
-    const auto hash = short_hash(seams_.index.digest_key().key_hash(key));
+    const auto hash = short_hash(context_.index.digest_key().key_hash(key));
     pulls_.want({.wanted = {{key, key + '\0'}, {hash}}, .round = offers_.rounds()});
   }
   want_last_.clear();
@@ -335,7 +335,7 @@ void Session::want_what_is_left() {
 bool Session::has_all_moved() const {
   return descent_.is_done() && leaves_.is_empty() && pulls_.is_done() && pushes_.waiting() == 0 &&
          fetching_ == 0 && pushing_.empty() && merging_ == 0 && offers_.is_done() &&
-         leaving_ == 0 && !decoding_ && (!seeking_ || seeking_->is_done());
+         leaving_ == 0 && !decoding_ && (!key_lookup_ || key_lookup_->is_done());
 }
 
 }

@@ -167,7 +167,7 @@ class FlushOperation final : public AskingOperation {
 
   void erase() {
     node::LocalCall call;
-    call.asker = asker_;
+    call.reply_to = reply_to_;
     call.is_write = true;
     call.needs_room = false;
     call.ack = ack_;

@@ -69,7 +69,7 @@ struct Caller {
   std::uint64_t ticket = 0;  // Of the command.
 
   // For the calls of the command to the node.
-  node::Asker asker() const { return service.asker(session.id, ticket); }
+  node::ReplyTo reply_to() const { return service.reply_to(session.id, ticket); }
 };
 
 // A command that needs several calls to the node or gives several replies. No later command of its

@@ -3,12 +3,12 @@
 #include <utility>
 #include <variant>
 
-#include "core/clock.h"
+#include "core/hybrid_clock.h"
 
 namespace starling::resp {
 
 void AskingOperation::ask_scan(core::Range range, std::size_t records, std::uint64_t cursor) {
-  service_.world.submit(node::LocalScan{asker_, std::move(range), records, cursor});
+  service_.world.submit(node::LocalScan{reply_to_, std::move(range), records, cursor});
 }
 
 core::Hlc AskingOperation::now() const { return core::hlc_of(service_.world.now().wall); }

@@ -22,7 +22,8 @@ class AskingOperation : public Operation {
     return std::max(gathered, scan_step_bytes) + scan_step_bytes;
   }
 
-  explicit AskingOperation(Caller caller) : service_{caller.service}, asker_{caller.asker()} {}
+  explicit AskingOperation(Caller caller)
+      : service_{caller.service}, reply_to_{caller.reply_to()} {}
 
   void ask_scan(core::Range range, std::size_t records, std::uint64_t cursor = 0);
   core::Hlc now() const;  // The wall clock.
@@ -34,7 +35,7 @@ class AskingOperation : public Operation {
   static Step fail(Reply& reply, core::BytesView text);
 
   Service& service_;
-  const node::Asker asker_;
+  const node::ReplyTo reply_to_;
 
  private:
   std::optional<std::uint64_t> clock_lead_ms_;  // Asked once.

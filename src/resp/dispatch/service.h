@@ -21,7 +21,7 @@
 #include "identity/invitation.h"
 #include "node/api/event.h"
 #include "node/api/status.h"
-#include "policy/book.h"
+#include "policy/documents.h"
 #include "resp/dispatch/cursors.h"
 #include "resp/dispatch/key_events.h"
 #include "resp/dispatch/rates.h"
@@ -82,27 +82,27 @@ struct World {
   std::function<node::Status()> status;
   std::function<core::Now()> now;
   std::function<views::Measurements()> measure;  // Also contains the status.
-  // Copies the store into `folder`. Answered later, by node::Said.
+  // Copies the store into `folder`. Answered later, by node::AdminResult.
   std::function<void(node::OnReply, const std::string& folder)> back_up;
   // A line with which that many hosts can join this node's cluster.
   std::function<core::Result<std::string>(std::uint16_t uses, std::chrono::seconds valid_for)>
       invite;
   // Joins the cluster of the member that made the invitation. Refused if this node holds keys,
-  // unless `keeps_data`. Answered later, by node::Said.
-  std::function<void(node::Asker, const identity::Invitation& invitation, bool keeps_data)> join;
-  // Changes the key of this node. Answered later, by node::Said.
-  std::function<void(node::Asker)> rotate_key;
+  // unless `keeps_data`. Answered later, by node::AdminResult.
+  std::function<void(node::ReplyTo, const identity::Invitation& invitation, bool keeps_data)> join;
+  // Changes the key of this node. Answered later, by node::AdminResult.
+  std::function<void(node::ReplyTo)> rotate_key;
   // What the web page shows, and the last 24 hours: JSON.
   std::function<std::string()> monitor;
   std::function<std::string()> history;
   // The specifications of the fleet, and how the members stand to them: JSON.
   std::function<std::string()> rules;
-  // Answered later, by node::Said.
-  std::function<void(node::OnReply, policy::Order order, const std::string& text)> specify;
+  // Answered later, by node::AdminResult.
+  std::function<void(node::OnReply, policy::Action order, const std::string& text)> specify;
   // The documents of the fleet. Valid until the next event.
-  std::function<const policy::Book&()> book;
+  std::function<const policy::Documents&()> book;
   // What this node has seen in the last minutes, signed by it: lines of JSON. Answered later, by
-  // node::Said.
+  // node::AdminResult.
   std::function<void(node::OnReply, std::size_t minutes)> report;
   // node::Node::expect and run.
   std::function<void(core::BytesView key, types::Type type, core::BytesView name)> expect;
@@ -136,7 +136,7 @@ class Service {
   std::uint64_t next_ticket() { return ++tickets_; }
   node::ClientId next_client() { return {++clients_}; }
   // Hands the answers to a command to `on_reply`.
-  node::Asker asker(node::ClientId client, std::uint64_t ticket) {
+  node::ReplyTo reply_to(node::ClientId client, std::uint64_t ticket) {
     return {client, [this, client, ticket](node::LocalReply reply) {
               on_reply(client, ticket, std::move(reply));
             }};

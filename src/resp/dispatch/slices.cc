@@ -38,7 +38,7 @@ class SlicedCommand final : public AskingOperation {
                   request_.database};
     for (; next_ < end; ++next_) slice.arguments.push_back(std::move(words[next_]));
     auto call = make_call(service_, session_, std::move(slice));
-    call.asker = asker_;
+    call.reply_to = reply_to_;
     call.may_hold = {};  // The whole answer has its memory.
     service_.world.submit(std::move(call));
   }

@@ -93,7 +93,7 @@ class ConflictsOperation final : public AskingOperation {
     constexpr std::size_t rows_min = 256;
     const bool is_filtered = options_.range != core::all_keys() || options_.since != core::Hlc{};
     const auto left = std::max(options_.shown_max - lines_.size(), is_filtered ? rows_min : 1);
-    service_.world.submit(node::LocalConflicts{asker_, from_, left, options_.want});
+    service_.world.submit(node::LocalConflicts{reply_to_, from_, left, options_.want});
   }
 
   std::size_t held_bytes() const override { return bytes_; }
@@ -104,7 +104,7 @@ class ConflictsOperation final : public AskingOperation {
       summary_.is_restored = summary_.trouble.empty();
       if (!decision_) return finish(reply);
       summary_.rules = decision_->rules;
-      service_.world.specify([](const node::LocalReply&) {}, policy::Order::decide,
+      service_.world.specify([](const node::LocalReply&) {}, policy::Action::decide,
                              views::decision_text(*decision_));
       return finish(reply);
     }
@@ -187,7 +187,7 @@ class ConflictsOperation final : public AskingOperation {
 
   node::LocalCall call_for(core::BytesView base, ports::Want want) const {
     node::LocalCall call;
-    call.asker = asker_;
+    call.reply_to = reply_to_;
     call.is_write = true;
     call.may_run_again = true;
     call.ack = ack_;

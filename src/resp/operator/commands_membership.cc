@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "core/clock.h"
+#include "core/hybrid_clock.h"
 #include "core/limits.h"
 #include "identity/invitation.h"
 #include "resp/dispatch/commands.h"
@@ -20,18 +20,18 @@ namespace starling::resp::commands {
 namespace {
 
 // Submits one event and replies with the text that answers it.
-class OrderOperation final : public AskingOperation {
+class AdminOperation final : public AskingOperation {
  public:
-  using Submit = std::function<void(const World&, node::Asker)>;
-  OrderOperation(Caller caller, Submit submit)
+  using Submit = std::function<void(const World&, node::ReplyTo)>;
+  AdminOperation(Caller caller, Submit submit)
       : AskingOperation{caller}, submit_{std::move(submit)} {}
 
-  void ask() override { submit_(service_.world, asker_); }
+  void ask() override { submit_(service_.world, reply_to_); }
 
   std::size_t held_bytes() const override { return sizeof *this; }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
-    const auto* said = std::get_if<node::Said>(&answer);
+    const auto* said = std::get_if<node::AdminResult>(&answer);
     if (said == nullptr) {
       reply.error(trouble_of(answer));
     } else if (said->is_done) {
@@ -102,9 +102,9 @@ std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Repl
   if (words.size() > 3 && !is_expulsion) {
     return refuse(reply, "ERR usage: STARLING FORGET NODE [EXPEL]");
   }
-  return std::make_unique<OrderOperation>(
-      caller, [member = words[2], is_expulsion](const World& world, node::Asker asker) {
-        world.submit(node::LocalForget{std::move(asker), member, is_expulsion});
+  return std::make_unique<AdminOperation>(
+      caller, [member = words[2], is_expulsion](const World& world, node::ReplyTo reply_to) {
+        world.submit(node::LocalForget{std::move(reply_to), member, is_expulsion});
       });
 }
 
@@ -139,15 +139,16 @@ std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply&
     return refuse(reply, "ERR " + (invitation ? "usage: STARLING JOIN INVITATION [KEEPDATA]"
                                               : invitation.error().detail));
   }
-  return std::make_unique<OrderOperation>(caller, [keeps_data, invitation = *std::move(invitation)](
-                                                      const World& world, node::Asker asker) {
-    world.join(std::move(asker), invitation, keeps_data);
+  return std::make_unique<AdminOperation>(caller, [keeps_data, invitation = *std::move(invitation)](
+                                                      const World& world, node::ReplyTo reply_to) {
+    world.join(std::move(reply_to), invitation, keeps_data);
   });
 }
 
 std::unique_ptr<Operation> starling_rotatekey(Caller caller, Request&, Reply&) {
-  return std::make_unique<OrderOperation>(
-      caller, [](const World& world, node::Asker asker) { world.rotate_key(std::move(asker)); });
+  return std::make_unique<AdminOperation>(caller, [](const World& world, node::ReplyTo reply_to) {
+    world.rotate_key(std::move(reply_to));
+  });
 }
 
 void starling_precedents(Caller caller, const Request&, Reply& reply) {
@@ -160,7 +161,7 @@ std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, R
   const auto& words = request.arguments;
   const auto& world = caller.service.world;
   const bool drafts = core::equals_ignoring_case(words[2], "draft");
-  auto order = policy::Order::approve;
+  auto order = policy::Action::approve;
   auto text = words[3];
   if (drafts || core::equals_ignoring_case(words[2], "add")) {
     const auto precedent = precedent_of(request, world.status());
@@ -171,31 +172,31 @@ std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, R
       return nullptr;
     }
   } else if (core::equals_ignoring_case(words[2], "revoke") && words.size() == 4) {
-    order = policy::Order::revoke;
+    order = policy::Action::revoke;
   } else {
     return refuse(reply, precedent_usage);
   }
-  return std::make_unique<OrderOperation>(
-      caller, [order, text = std::move(text)](const World& to, const node::Asker& asker) {
-        to.specify(asker.answer, order, text);
+  return std::make_unique<AdminOperation>(
+      caller, [order, text = std::move(text)](const World& to, const node::ReplyTo& reply_to) {
+        to.specify(reply_to.answer, order, text);
       });
 }
 
 std::unique_ptr<Operation> starling_specify(Caller caller, Request& request, Reply& reply) {
-  constexpr std::pair<std::string_view, policy::Order> orders[] = {
-      {"test", policy::Order::test},
-      {"apply", policy::Order::apply},
-      {"remove", policy::Order::remove}};
+  constexpr std::pair<std::string_view, policy::Action> orders[] = {
+      {"test", policy::Action::test},
+      {"apply", policy::Action::apply},
+      {"remove", policy::Action::remove}};
   const auto* const order = std::ranges::find_if(orders, [&](const auto& one) {
     return core::equals_ignoring_case(request.arguments[2], one.first);
   });
   if (order == std::end(orders)) {
     return refuse(reply, "ERR usage: STARLING SPECIFY TEST|APPLY DOCUMENT, or REMOVE ID");
   }
-  return std::make_unique<OrderOperation>(
+  return std::make_unique<AdminOperation>(
       caller, [act = order->second, text = request.arguments[3]](const World& world,
-                                                                 const node::Asker& asker) {
-        world.specify(asker.answer, act, text);
+                                                                 const node::ReplyTo& reply_to) {
+        world.specify(reply_to.answer, act, text);
       });
 }
 
@@ -208,9 +209,9 @@ std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Repl
   if (!minutes || *minutes == 0 || *minutes > day) {
     return refuse(reply, "ERR usage: STARLING REPORT [MINUTES, 1 to 1440]");
   }
-  return std::make_unique<OrderOperation>(
-      caller, [minutes = *minutes](const World& world, const node::Asker& asker) {
-        world.report(asker.answer, minutes);
+  return std::make_unique<AdminOperation>(
+      caller, [minutes = *minutes](const World& world, const node::ReplyTo& reply_to) {
+        world.report(reply_to.answer, minutes);
       });
 }
 
@@ -220,9 +221,10 @@ std::unique_ptr<Operation> starling_reunite(Caller caller, Request& request, Rep
     return refuse(reply,
                   "ERR invalid address: give HOST:PORT, where the other node listens for peers");
   }
-  return std::make_unique<OrderOperation>(caller, [address](const World& world, node::Asker asker) {
-    world.submit(node::LocalReunite{std::move(asker), address, {}});
-  });
+  return std::make_unique<AdminOperation>(
+      caller, [address](const World& world, node::ReplyTo reply_to) {
+        world.submit(node::LocalMeet{std::move(reply_to), address, {}});
+      });
 }
 
 std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Reply& reply) {
@@ -232,10 +234,10 @@ std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Repl
     return refuse(reply,
                   "ERR a backup needs an absolute path of a directory that does not exist yet");
   }
-  return std::make_unique<OrderOperation>(caller,
-                                          [folder](const World& world, const node::Asker& asker) {
-                                            world.back_up(asker.answer, folder);
-                                          });
+  return std::make_unique<AdminOperation>(
+      caller, [folder](const World& world, const node::ReplyTo& reply_to) {
+        world.back_up(reply_to.answer, folder);
+      });
 }
 
 Rows membership_rows() {

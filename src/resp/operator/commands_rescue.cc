@@ -45,7 +45,8 @@ class RescueOperation final : public AskingOperation {
 
   void ask() override {
     const auto left = options_.records_max - std::min(options_.records_max, looked_at_);
-    service_.world.submit(node::LocalRescue{asker_, options_.act, options_.ranges.front(), left});
+    service_.world.submit(
+        node::LocalRescue{reply_to_, options_.act, options_.ranges.front(), left});
   }
 
   std::size_t held_bytes() const override { return bytes_; }

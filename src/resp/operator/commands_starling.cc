@@ -66,7 +66,8 @@ class CompareOperation final : public AskingOperation {
   }
 
   void ask() override {
-    service_.world.submit(node::LocalCompare{asker_, options_.peer, options_.range, options_.from});
+    service_.world.submit(
+        node::LocalCompare{reply_to_, options_.peer, options_.range, options_.from});
   }
 
   std::size_t held_bytes() const override { return bytes_; }
@@ -117,7 +118,7 @@ class AdminOperation final : public AskingOperation {
  public:
   AdminOperation(Caller caller, node::LocalAdmin::Act act) : AskingOperation{caller}, act_{act} {}
 
-  void ask() override { service_.world.submit(node::LocalAdmin{asker_, act_}); }
+  void ask() override { service_.world.submit(node::LocalAdmin{reply_to_, act_}); }
 
   std::size_t held_bytes() const override { return sizeof *this; }
 

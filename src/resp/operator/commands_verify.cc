@@ -22,7 +22,7 @@ class VerifyOperation final : public AskingOperation {
         range_{std::move(range)},
         repairs_{repairs} {}
 
-  void ask() override { service_.world.submit(node::LocalVerify{asker_, range_, repairs_}); }
+  void ask() override { service_.world.submit(node::LocalVerify{reply_to_, range_, repairs_}); }
 
   std::size_t held_bytes() const override { return sizeof *this; }
 

@@ -17,7 +17,7 @@ class WhyOperation final : public AskingOperation {
  public:
   WhyOperation(Caller caller, core::Bytes key) : AskingOperation{caller}, key_{std::move(key)} {}
 
-  void ask() override { service_.world.submit(node::LocalWhy{asker_, key_}); }
+  void ask() override { service_.world.submit(node::LocalWhy{reply_to_, key_}); }
 
   std::size_t held_bytes() const override { return sizeof *this; }
 
@@ -36,7 +36,7 @@ class SurveyOperation final : public AskingOperation {
  public:
   explicit SurveyOperation(Caller caller) : AskingOperation{caller} {}
 
-  void ask() override { service_.world.submit(node::LocalSurvey{asker_}); }
+  void ask() override { service_.world.submit(node::LocalSurvey{reply_to_}); }
 
   std::size_t held_bytes() const override { return sizeof *this; }
 

@@ -63,7 +63,7 @@ class WaitOperation final : public AskingOperation {
   bool waits_for_peers() const override { return true; }
 
   void ask() override {
-    service_.world.submit(node::LocalWait{asker_, session_.written, peers_, deadline_});
+    service_.world.submit(node::LocalWait{reply_to_, session_.written, peers_, deadline_});
   }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {

@@ -49,7 +49,7 @@ struct Watched {
   void answer(node::LocalReply reply) {
     for (const auto& event : std::views::reverse(asked)) {
       const auto* const compare = std::get_if<node::LocalCompare>(&event);
-      if (compare != nullptr) return compare->asker.answer(std::move(reply));
+      if (compare != nullptr) return compare->reply_to.answer(std::move(reply));
     }
   }
   nlohmann::json look() { return nlohmann::json::parse(monitor.json(measured, now)); }

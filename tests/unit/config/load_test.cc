@@ -13,13 +13,14 @@ using Environment = std::map<std::string, std::string>;
 
 const std::string named = "name = \"edge-a\"\n";
 
-core::Result<Orders> load_with(const std::string& text, std::vector<std::string> arguments = {},
-                               Environment environment = {}) {
+core::Result<StartOptions> load_with(const std::string& text,
+                                     std::vector<std::string> arguments = {},
+                                     Environment environment = {}) {
   const TemporaryFile file{text};
   arguments.insert(arguments.end(), {"--config", file.path()});
-  auto orders = load({std::move(arguments), std::move(environment), "1.2.3"});
-  if (orders) return orders;
-  auto error = orders.error();
+  auto start_options = load({std::move(arguments), std::move(environment), "1.2.3"});
+  if (start_options) return start_options;
+  auto error = start_options.error();
   // Replace the random name of the file by a fixed one.
   for (auto at = error.detail.find(file.path()); at != std::string::npos;
        at = error.detail.find(file.path())) {
@@ -30,16 +31,16 @@ core::Result<Orders> load_with(const std::string& text, std::vector<std::string>
 
 std::string error_of(const std::string& text, std::vector<std::string> arguments = {},
                      Environment environment = {}) {
-  const auto orders = load_with(text, std::move(arguments), std::move(environment));
-  if (orders) return "";
-  CHECK(orders.error().code == core::Errc::bad_setting);
-  CHECK(orders.error().detail.find('\n') == std::string::npos);
-  return orders.error().detail;
+  const auto start_options = load_with(text, std::move(arguments), std::move(environment));
+  if (start_options) return "";
+  CHECK(start_options.error().code == core::Errc::bad_setting);
+  CHECK(start_options.error().detail.find('\n') == std::string::npos);
+  return start_options.error().detail;
 }
 
-bool warns_of(const core::Result<Orders>& orders, std::string_view words) {
-  REQUIRE(orders);
-  for (const auto& warning : orders->warnings) {
+bool warns_of(const core::Result<StartOptions>& start_options, std::string_view words) {
+  REQUIRE(start_options);
+  for (const auto& warning : start_options->warnings) {
     if (warning.contains(words)) return true;
   }
   return false;
@@ -48,9 +49,9 @@ bool warns_of(const core::Result<Orders>& orders, std::string_view words) {
 }
 
 TEST_CASE("the defaults are the documented ones") {
-  const auto orders = load_with(named);
-  REQUIRE(orders);
-  const auto& settings = orders->settings;
+  const auto start_options = load_with(named);
+  REQUIRE(start_options);
+  const auto& settings = start_options->settings;
   CHECK(settings.name == "edge-a");
   CHECK(settings.data_dir == "/var/lib/starling");
   CHECK(settings.memory_bytes == 96 * 1024 * 1024);
@@ -68,18 +69,18 @@ TEST_CASE("the defaults are the documented ones") {
   CHECK(settings.peers.repair_bytes_per_second == 0);
   CHECK(settings.log.level == core::Severity::info);
   CHECK(settings.log.format == LogFormat::logfmt);
-  CHECK_FALSE(orders->to_print);
+  CHECK_FALSE(start_options->to_print);
 }
 
 TEST_CASE("flags take precedence over the environment, then the file, then defaults") {
   const auto text = named + "[resp]\nack = \"durable\"\nmax_clients = 1\nvalue_max = \"2MiB\"\n";
-  const auto orders =
+  const auto start_options =
       load_with(text, {"--resp-max-clients", "3"},
                 {{"STARLING_RESP_MAX_CLIENTS", "2"}, {"STARLING_RESP_ACK", "fast"}});
-  REQUIRE(orders);
-  CHECK(orders->settings.resp.clients_max == 3);
-  CHECK(orders->settings.resp.ack == node::Ack::fast);
-  CHECK(orders->settings.resp.value_bytes_max == 2 * 1024 * 1024);
+  REQUIRE(start_options);
+  CHECK(start_options->settings.resp.clients_max == 3);
+  CHECK(start_options->settings.resp.ack == node::Ack::fast);
+  CHECK(start_options->settings.resp.value_bytes_max == 2 * 1024 * 1024);
 }
 
 TEST_CASE("the largest value must fit into the memory several times") {
@@ -92,12 +93,12 @@ TEST_CASE("the largest value must fit into the memory several times") {
 }
 
 TEST_CASE("a configuration file is not required") {
-  const auto orders =
+  const auto start_options =
       load({{},
             {{"STARLING_NAME", "edge-a"}, {"STARLING_RESP_LISTEN", "127.0.0.1:1,127.0.0.1:2"}},
             "1"});
-  REQUIRE(orders);
-  CHECK(orders->settings.resp.listen.size() == 2);
+  REQUIRE(start_options);
+  CHECK(start_options->settings.resp.listen.size() == 2);
 }
 
 TEST_CASE("an invalid value is reported with its place, its setting and what is allowed") {
@@ -132,9 +133,9 @@ TEST_CASE("empty sections and variables of other programs are accepted") {
 }
 
 TEST_CASE("an error names the file that cannot be read") {
-  const auto orders = load({{"--config", "/nonexistent.toml"}, {}, "1"});
-  REQUIRE_FALSE(orders);
-  CHECK(orders.error().detail ==
+  const auto start_options = load({{"--config", "/nonexistent.toml"}, {}, "1"});
+  REQUIRE_FALSE(start_options);
+  CHECK(start_options.error().detail ==
         "cannot read /nonexistent.toml: No such file or directory; starling init creates a "
         "configuration");
 }
@@ -214,11 +215,11 @@ TEST_CASE(
     "--print-config shows each value with its origin, and its output loads to the same settings") {
   const TemporaryFile secret{std::string(32, 'S')};
   const auto text = named + "[resp]\npassword_file = \"" + secret.path() + "\"\n";
-  const auto orders = load_with(text, {"--print-config", "--resp-ack", "durable"},
-                                {{"STARLING_ADMIN_HOSTS", "b,c"}});
-  REQUIRE(orders);
-  REQUIRE(orders->to_print);
-  const auto& printed = *orders->to_print;
+  const auto start_options = load_with(text, {"--print-config", "--resp-ack", "durable"},
+                                       {{"STARLING_ADMIN_HOSTS", "b,c"}});
+  REQUIRE(start_options);
+  REQUIRE(start_options->to_print);
+  const auto& printed = *start_options->to_print;
   CHECK(printed.contains("ack = \"durable\"                         # --resp-ack\n"));
   CHECK(printed.contains("max_clients = 1000                      # default\n"));
   CHECK(printed.contains("hosts = [\"b\", \"c\"]                      # STARLING_ADMIN_HOSTS\n"));
@@ -228,18 +229,18 @@ TEST_CASE(
   const auto again = load_with(printed, {"--print-config"});
   REQUIRE(again);
   CHECK(again->settings.resp.ack == node::Ack::durable);
-  CHECK(again->settings.admin.hosts == orders->settings.admin.hosts);
+  CHECK(again->settings.admin.hosts == start_options->settings.admin.hosts);
 }
 
 TEST_CASE("check-config confirms a valid configuration and counts the origins of its settings") {
-  const auto orders = load_with(named + "[admin]\nlisten = \"0.0.0.0:7380\"\n", {"check-config"},
-                                {{"STARLING_LOG_LEVEL", "debug"}});
-  REQUIRE(orders);
-  REQUIRE(orders->to_print);
-  CHECK(
-      orders->to_print->starts_with("the configuration is valid: 2 settings from the file, 1 from "
-                                    "the environment, 0 from flags"));
-  CHECK(orders->to_print->contains("warning: "));
+  const auto start_options = load_with(named + "[admin]\nlisten = \"0.0.0.0:7380\"\n",
+                                       {"check-config"}, {{"STARLING_LOG_LEVEL", "debug"}});
+  REQUIRE(start_options);
+  REQUIRE(start_options->to_print);
+  CHECK(start_options->to_print->starts_with(
+      "the configuration is valid: 2 settings from the file, 1 from "
+      "the environment, 0 from flags"));
+  CHECK(start_options->to_print->contains("warning: "));
   CHECK_FALSE(error_of("", {"check-config"}).empty());
 }
 

@@ -15,7 +15,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using Ids = std::vector<core::NodeId>;
-using AllWishes = std::map<core::NodeId, Wishes>;
+using Updates = std::map<core::NodeId, TreeUpdate>;
 
 constexpr core::NodeId a{1}, b{2}, c{3}, origin{9};
 
@@ -30,7 +30,7 @@ struct Fixture {
   void grow() {
     hear(a, 1);
     hear(b, 1);
-    trees.take_wishes();
+    trees.take_updates();
   }
   Trees trees;
 };
@@ -38,18 +38,18 @@ struct Fixture {
 TEST_CASE_FIXTURE(Fixture, "a new message goes to all others, and a second copy is declined once") {
   CHECK(hear(a, 1).receivers == Ids{b, c});
   CHECK_FALSE(hear(b, 1).is_new);
-  CHECK(trees.take_wishes() == AllWishes{{b, {.unwanted = {origin}}}});
+  CHECK(trees.take_updates() == Updates{{b, {.prune = {origin}}}});
   hear(b, 1);
   hear(a, 1);
-  CHECK(trees.take_wishes().empty());
+  CHECK(trees.take_updates().empty());
 }
 
 TEST_CASE_FIXTURE(Fixture, "a neighbour gets only what it wants, until its link is new") {
-  trees.on_wishes(c, {.unwanted = {origin}});
+  trees.on_update(c, {.prune = {origin}});
   CHECK(hear(a, 1).receivers == Ids{b});
-  trees.on_wishes(c, {.wanted = {origin}});
+  trees.on_update(c, {.graft = {origin}});
   CHECK(hear(a, 2).receivers == Ids{b, c});
-  trees.on_wishes(c, {.unwanted = {origin}});
+  trees.on_update(c, {.prune = {origin}});
   trees.on_link_up(c);
   CHECK(hear(a, 3).receivers == Ids{b, c});
 }
@@ -60,30 +60,30 @@ TEST_CASE_FIXTURE(Fixture, "two messages that cross do not make a node decline b
   CHECK(early.is_new);
   CHECK(early.route == Route::detour);
   hear(a, 2);
-  CHECK(trees.take_wishes().empty());
+  CHECK(trees.take_updates().empty());
 }
 
 TEST_CASE_FIXTURE(Fixture, "a detour makes no parent, so that parents form no cycle") {
   CHECK(hear(a, 1, Route::detour).route == Route::detour);
   hear(b, 1);
-  CHECK(trees.take_wishes().empty());
+  CHECK(trees.take_updates().empty());
 }
 
 TEST_CASE_FIXTURE(Fixture, "a node without a parent asks all neighbours, its children included") {
   grow();
   SUBCASE("the parent is silent") { trees.on_peer_silent(a); }
-  SUBCASE("the parent has none") { trees.on_wishes(a, {.wanted = {origin}}); }
+  SUBCASE("the parent has none") { trees.on_update(a, {.graft = {origin}}); }
   SUBCASE("a repair was needed") { trees.on_missed(origin); }
-  const Wishes wanted{.wanted = {origin}};
-  CHECK(trees.take_wishes() == AllWishes{{a, wanted}, {b, wanted}, {c, wanted}});
+  const TreeUpdate wanted{.graft = {origin}};
+  CHECK(trees.take_updates() == Updates{{a, wanted}, {b, wanted}, {c, wanted}});
   CHECK(hear(b, 2).route == Route::tree);
 }
 
 TEST_CASE_FIXTURE(Fixture, "the loss of another neighbour changes nothing") {
   grow();
   trees.on_link_ended(b);
-  trees.on_wishes(c, {.wanted = {origin}});
-  CHECK(trees.take_wishes().empty());
+  trees.on_update(c, {.graft = {origin}});
+  CHECK(trees.take_updates().empty());
 }
 
 TEST_CASE_FIXTURE(Fixture, "publications have marks of their own") {

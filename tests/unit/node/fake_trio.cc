@@ -55,7 +55,7 @@ void FakeTrio::part(FakeHost& one, FakeHost& other) {
 }
 
 void FakeTrio::freeze_all() {
-  for (auto* host : hosts_) host->deliver(LocalAdmin{host->asker(900), LocalAdmin::Act::freeze});
+  for (auto* host : hosts_) host->deliver(LocalAdmin{host->reply_to(900), LocalAdmin::Act::freeze});
   carry();
 }
 

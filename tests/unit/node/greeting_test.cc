@@ -43,14 +43,14 @@ TEST_CASE("a peer that is no member is refused, whatever it claims, and leaves n
   Judge judge;
   for (const auto id : {self, edge_b}) {
     for (const std::uint64_t run : {our_run, our_run + 1}) {
-      Greeting theirs{.id = id, .run = run, .standing = Standing::stranger};
+      Greeting theirs{.id = id, .run = run, .trust = PeerTrust::stranger};
       const auto verdict = [&] { return judge.greetings.judge(theirs, core::Instant{5s}); };
       CHECK(verdict() == Verdict{Reaction::refuse, LinkRefusal::stranger});
       theirs.is_id_of_key = false;
       CHECK(verdict() == Verdict{Reaction::refuse, LinkRefusal::other_key});
       theirs.may_be_asked = true;
       CHECK(verdict() == Verdict{.act = Reaction::ask_for_voucher});
-      theirs.standing = Standing::forgotten;
+      theirs.trust = PeerTrust::forgotten;
       theirs.is_vouched_for = true;
       CHECK(verdict() == Verdict{Reaction::refuse, LinkRefusal::forgotten});
     }
@@ -62,7 +62,7 @@ TEST_CASE("a peer that is no member is refused, whatever it claims, and leaves n
 
 TEST_CASE("another key of a member counts only if the known key has signed it") {
   Judge judge;
-  Greeting theirs{.id = edge_b, .run = 7, .standing = Standing::other_key, .may_be_asked = true};
+  Greeting theirs{.id = edge_b, .run = 7, .trust = PeerTrust::other_key, .may_be_asked = true};
   const auto verdict = [&] { return judge.greetings.judge(theirs, core::Instant{5s}); };
   CHECK(verdict() == Verdict{.act = Reaction::ask_for_voucher});
   theirs.may_be_asked = false;
@@ -73,9 +73,8 @@ TEST_CASE("another key of a member counts only if the known key has signed it") 
 
 TEST_CASE("a stranger for which a member vouches is accepted") {
   Judge judge;
-  CHECK(judge.greetings.judge(
-            {.id = edge_b, .standing = Standing::stranger, .is_vouched_for = true}, {}) ==
-        accepted);
+  CHECK(judge.greetings.judge({.id = edge_b, .trust = PeerTrust::stranger, .is_vouched_for = true},
+                              {}) == accepted);
 }
 
 TEST_CASE("the own key is this process, or another one with a copy of its store") {
@@ -156,12 +155,12 @@ TEST_CASE("without each rule about greetings, somebody gets a link who must not"
     core::left_out = core::Guard::none;
     return verdict;
   };
-  const Greeting older{.id = edge_b, .standing = Standing::other_key};
+  const Greeting older{.id = edge_b, .trust = PeerTrust::other_key};
   CHECK(judged_without(core::Guard::none, older) ==
         Verdict{Reaction::refuse, LinkRefusal::other_key});
   CHECK(judged_without(core::Guard::other_key_refused, older) !=
         Verdict{Reaction::refuse, LinkRefusal::other_key});
-  const Greeting gone{.id = edge_b, .standing = Standing::forgotten};
+  const Greeting gone{.id = edge_b, .trust = PeerTrust::forgotten};
   CHECK(judged_without(core::Guard::none, gone) ==
         Verdict{Reaction::refuse, LinkRefusal::forgotten});
   CHECK(judged_without(core::Guard::forgotten_refused, gone) !=

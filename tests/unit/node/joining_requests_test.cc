@@ -24,10 +24,10 @@ using testing::settled_past;
 // ---- forgetting and returning -------------------------------------------------------------------
 
 std::string said(FakeHost& host, const std::string& member, bool is_expulsion = true) {
-  host.deliver(LocalForget{host.asker(++host.tickets), member, is_expulsion});
+  host.deliver(LocalForget{host.reply_to(++host.tickets), member, is_expulsion});
   const auto reply = host.reply_to(host.tickets);
   REQUIRE(reply.has_value());
-  return std::get<Said>(*reply).text;
+  return std::get<AdminResult>(*reply).text;
 }
 
 TEST_CASE("a forgotten member leaves the roster and the status, and is not dialled any more") {
@@ -236,8 +236,8 @@ struct Keyed {
     const auto name = std::to_string(id);
     host.deliver(LinkUp{{id}, "host-" + name + ":1", "n" + name, {}, std::move(keys)});
   }
-  Standing standing_of(std::uint64_t id, std::uint64_t number) const {
-    return host.node.standing_of({id}, key(number));
+  PeerTrust trust_of(std::uint64_t id, std::uint64_t number) const {
+    return host.node.trust_of({id}, key(number));
   }
 
   FakeHost host{options(1), past()};
@@ -253,7 +253,7 @@ TEST_CASE_FIXTURE(Keyed, "a node that takes a new id still knows which ids were 
   }
   SUBCASE("because it was invited again") {
     const auto there = membership::Roster::from({{1}, {keyed_entry(2), keyed_entry(3)}, {}});
-    host.deliver(Welcomed{.asker = host.asker(1),
+    host.deliver(Welcomed{.reply_to = host.reply_to(1),
                           .id = {9},
                           .key = key(9),
                           .voucher = {},
@@ -270,12 +270,12 @@ TEST_CASE_FIXTURE(Keyed, "a node that takes a new id still knows which ids were 
   persisted.introducers = host.store.meta.at(ports::Meta::introducers);
   FakeHost again{options(9), persisted};
   again.start();
-  CHECK(again.node.standing_of({4}, key(4)) == Standing::forgotten);
-  CHECK(again.node.standing_of({2}, key(2)) == Standing::member);
+  CHECK(again.node.trust_of({4}, key(4)) == PeerTrust::forgotten);
+  CHECK(again.node.trust_of({2}, key(2)) == PeerTrust::member);
   again.pass(11s);
   CHECK(again.node.status(again.now).roster_members == 1);
-  CHECK(again.node.standing_of({4}, key(4)) == Standing::forgotten);
-  CHECK(again.node.standing_of({2}, key(2)) == Standing::member);
+  CHECK(again.node.trust_of({4}, key(4)) == PeerTrust::forgotten);
+  CHECK(again.node.trust_of({2}, key(2)) == PeerTrust::member);
   hear(again, introduction(4, {{}, {keyed_entry(4)}}));
   CHECK(again.node.status(again.now).roster_members == 1);
 }
@@ -299,7 +299,7 @@ TEST_CASE("two hosts that join at once are not home with each other") {
   hear_joiner(8, "host-2:1");
   CHECK(host.node.status(host.now).roster_members == 2);
   CHECK_FALSE(host.node.status(host.now).rejoin_addresses.empty());
-  CHECK(host.node.standing_of({1}, key(1)) == Standing::member);
+  CHECK(host.node.trust_of({1}, key(1)) == PeerTrust::member);
   SUBCASE("but with the member that invited them") {
     hear(host, introduction(1, {{}, {keyed_entry(1)}}));
     CHECK(host.node.status(host.now).roster_members == 3);
@@ -317,14 +317,15 @@ TEST_CASE_FIXTURE(Keyed, "a node that returns counts the members of the other si
   host.start();
   CHECK(said(host, "n2").contains("starling join --keep-data INVITATION"));
   const auto there = membership::Roster::from({{1}, {keyed_entry(2), keyed_entry(5)}, {}});
-  host.deliver(Welcomed{.asker = host.asker(++host.tickets),
+  host.deliver(Welcomed{.reply_to = host.reply_to(++host.tickets),
                         .id = {9},
                         .key = key(9),
                         .voucher = {},
                         .introducers = there->encode(),
                         .address = "host-2:1",
                         .is_return = true});
-  CHECK(std::get<Said>(*host.reply_to(host.tickets)).text.contains("had forgotten n2 (0000"));
+  CHECK(
+      std::get<AdminResult>(*host.reply_to(host.tickets)).text.contains("had forgotten n2 (0000"));
   const auto kept = membership::Roster::decode(host.store.meta.at(ports::Meta::roster));
   CHECK_FALSE(kept->membership_history().is_forgotten({2}));
   CHECK(kept->membership_history().is_forgotten({4}));
@@ -336,8 +337,8 @@ TEST_CASE_FIXTURE(Keyed, "whoever has seen a newer key of a member refuses the o
   link(3, {key(3)});
   SUBCASE("on a link of that member") {
     link(3, {key(3), key(33), key(34)});
-    CHECK(standing_of(3, 34) == Standing::member);
-    CHECK(standing_of(3, 33) == Standing::other_key);
+    CHECK(trust_of(3, 34) == PeerTrust::member);
+    CHECK(trust_of(3, 33) == PeerTrust::other_key);
     CHECK(host.dropped.empty());
   }
   SUBCASE("from another member: a link with the old key ends") {
@@ -348,16 +349,16 @@ TEST_CASE_FIXTURE(Keyed, "whoever has seen a newer key of a member refuses the o
     host.deliver(FrameReceived{{2}, {{}, theirs}});
     REQUIRE_FALSE(host.dropped.empty());
     CHECK(host.dropped[0].peer == core::NodeId{3});
-    CHECK(standing_of(3, 34) == Standing::member);
+    CHECK(trust_of(3, 34) == PeerTrust::member);
   }
-  CHECK(standing_of(3, 3) == Standing::other_key);
-  CHECK(host.node.standing_of({}, key(3)) == Standing::stranger);
+  CHECK(trust_of(3, 3) == PeerTrust::other_key);
+  CHECK(host.node.trust_of({}, key(3)) == PeerTrust::stranger);
 
   auto persisted = past();
   persisted.roster = host.store.meta.at(ports::Meta::roster);
   FakeHost again{options(1), persisted};
   again.start();
-  CHECK(again.node.standing_of({3}, key(3)) == Standing::other_key);
+  CHECK(again.node.trust_of({3}, key(3)) == PeerTrust::other_key);
 }
 
 TEST_CASE_FIXTURE(Keyed,
@@ -375,8 +376,8 @@ TEST_CASE_FIXTURE(Keyed,
   host.start();
   link(3, {key(3)});
   host.deliver(PeerRefused{"host-3:1", {3}, LinkRefusal::copied, false, {key(3), key(33)}});
-  CHECK(standing_of(3, 33) == Standing::member);
-  CHECK(standing_of(3, 3) == Standing::other_key);
+  CHECK(trust_of(3, 33) == PeerTrust::member);
+  CHECK(trust_of(3, 3) == PeerTrust::other_key);
   REQUIRE_FALSE(host.dropped.empty());
   CHECK(host.dropped[0].peer == core::NodeId{3});
 }
@@ -397,7 +398,7 @@ TEST_CASE_FIXTURE(Keyed, "the operator learns who has joined with the key of thi
     CHECK_FALSE(host.has_noticed("forget 0000000000000005"));
   }
   SUBCASE("when this node was refused, and returns with an invitation") {
-    host.deliver(Welcomed{.asker = host.asker(1),
+    host.deliver(Welcomed{.reply_to = host.reply_to(1),
                           .id = {9},
                           .key = key(9),
                           .voucher = {},
@@ -430,7 +431,7 @@ TEST_CASE_FIXTURE(Keyed, "a node that changes its id twice on its way remembers 
 TEST_CASE_FIXTURE(Keyed, "a node that returns by invitation assumes a copy under its former id") {
   host.start();
   const auto there = membership::Roster::from({{1}, {keyed_entry(1), keyed_entry(2)}, {}});
-  host.deliver(Welcomed{.asker = host.asker(1),
+  host.deliver(Welcomed{.reply_to = host.reply_to(1),
                         .id = {9},
                         .key = key(9),
                         .voucher = {},
@@ -460,14 +461,14 @@ TEST_CASE_FIXTURE(Keyed, "what a peer says about its own keys does not count") {
   theirs.roster.entries[2].key_changes = {{34, {1}}};
   host.deliver(FrameReceived{{3}, {{}, theirs}});
   CHECK(host.dropped.empty());
-  CHECK(standing_of(3, 3) == Standing::member);
+  CHECK(trust_of(3, 3) == PeerTrust::member);
 }
 
 TEST_CASE_FIXTURE(Keyed, "a node changes its key a limited number of times") {
   host.start();
   const auto rotate = [&](std::uint64_t number) {
-    host.deliver(KeyRotated{host.asker(++host.tickets), key(number), "voucher"});
-    return std::get<Said>(*host.reply_to(host.tickets)).is_done;
+    host.deliver(KeyRotated{host.reply_to(++host.tickets), key(number), "voucher"});
+    return std::get<AdminResult>(*host.reply_to(host.tickets)).is_done;
   };
   for (std::uint64_t i = 0; i < core::limits::key_changes_max; ++i) REQUIRE(rotate(100 + i));
   CHECK(host.keys_in_force == core::limits::key_changes_max);
@@ -542,24 +543,24 @@ TEST_CASE("what members say about this node's address does not prove that its st
 TEST_CASE("a node with a past that is told to join another node restarts under a new id") {
   FakeHost host{1, {}, settled_past()};
   host.start();
-  host.deliver(LocalReunite{host.asker(77), "host-8:1", {}});
+  host.deliver(LocalMeet{host.reply_to(77), "host-8:1", {}});
   CHECK(std::ranges::contains(host.dialled, "host-8:1"));
   SUBCASE("the named node answers") {
     host.deliver(LinkUp{{8}, "host-8:1", "n8"});
-    CHECK(std::get<Said>(*host.reply_to(77)).is_done);
+    CHECK(std::get<AdminResult>(*host.reply_to(77)).is_done);
     CHECK(host.starts_anew.size() == 1);
     CHECK(host.store.meta.at(ports::Meta::rejoin_addresses) == "host-8:1\n");
   }
   SUBCASE("no node answers") {
     host.pass(10s);
-    CHECK_FALSE(std::get<Said>(*host.reply_to(77)).is_done);
+    CHECK_FALSE(std::get<AdminResult>(*host.reply_to(77)).is_done);
     CHECK(host.starts_anew.empty());
   }
   SUBCASE("the named node refuses the link: the operator learns at once why") {
     host.deliver(PeerRefused{"host-7:1", {}, LinkRefusal::forgotten, true, {}});
     CHECK_FALSE(host.reply_to(77).has_value());
     host.deliver(PeerRefused{"host-8:1", {}, LinkRefusal::other_cluster, false, {}});
-    const auto said = std::get<Said>(*host.reply_to(77));
+    const auto said = std::get<AdminResult>(*host.reply_to(77));
     CHECK_FALSE(said.is_done);
     CHECK(said.text.starts_with("no link to host-8:1: it belongs to another cluster"));
     CHECK_FALSE(std::ranges::contains(host.dialled, "host-8:1"));
@@ -631,7 +632,7 @@ TEST_CASE("a node that is alone and went on above its early stamps joins others 
   host.deliver(LinkUp{{2}, "host-2:1", "n2"});
   host.pass(2s);
   CHECK(host.starts_anew.empty());
-  host.deliver(LocalReunite{host.asker(++host.tickets), "host-2:1"});
+  host.deliver(LocalMeet{host.reply_to(++host.tickets), "host-2:1"});
   host.deliver(DialAnswered{"host-2:1", {2}});
   REQUIRE(host.starts_anew.size() == 1);
   // Whether its stamps are set aside is decided when it hears the others.
@@ -642,7 +643,7 @@ TEST_CASE("while a member does not know whose clock was wrong, an operator can d
   FakePair pair;
   write_ahead(pair);
   pair.link();
-  pair.b.deliver(LocalReunite{pair.b.asker(++pair.b.tickets), "host-1:1"});
+  pair.b.deliver(LocalMeet{pair.b.reply_to(++pair.b.tickets), "host-1:1"});
   REQUIRE(pair.b.starts_anew.size() == 1);
   CHECK(decode_meta_number(pair.b.store.meta.at(ports::Meta::stamped_up_to)) > 0);
 }

@@ -52,7 +52,7 @@ struct Two {
   ProbeReply opening;
 };
 
-TEST_CASE("an opening beyond the limits, or against the answerer's own wishes, is refused") {
+TEST_CASE("an opening beyond the limits, or against the responder's own wishes, is refused") {
   Two two{10'000};
   auto wrong = two.opening;
   SUBCASE("level") { wrong.sketch->level = core::limits::tree_levels; }
@@ -100,7 +100,7 @@ TEST_CASE("a repair that will bring many records asks for no cells before it may
   CHECK(sent<MoreCells>(two.effects).size() == 1);
 }
 
-TEST_CASE("the answerer gives no more cells than it has, and none outside a session with cells") {
+TEST_CASE("the responder gives no more cells than it has, and none outside a session with cells") {
   Two two{200};
   MoreCells more{two.probe.session, two.probe.basis.cut, 1, 0, {0, 4097}, {}};
   REQUIRE(two.to(two.pair.b, more));

@@ -121,7 +121,7 @@ TEST_CASE("WAIT waits for the last write of its connection, after that write is 
   CHECK(wait.deadline == server.service.world.now().instant + std::chrono::milliseconds{1500});
   CHECK_FALSE(server.client->wants_input());
 
-  server.node.answers.emplace_back(wait.asker.answer, node::Holders{1});
+  server.node.answers.emplace_back(wait.reply_to.answer, node::Holders{1});
   CHECK(server.hear() == ":1\r\n" + bulk("1"));
 }
 

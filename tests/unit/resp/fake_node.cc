@@ -30,18 +30,18 @@ World FakeNode::world() {
         return std::to_string(uses) + " for " + std::to_string(valid_for.count());
       },
       .join =
-          [this](const node::Asker& asker, const identity::Invitation& invitation,
+          [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
                  bool keeps_data) {
-            say(asker.answer,
+            say(reply_to.answer,
                 (keeps_data ? "KEEP, JOIN " : "JOIN ") + invitation.addresses.front());
           },
-      .rotate_key = [this](const node::Asker& asker) { say(asker.answer, "ROTATE"); },
+      .rotate_key = [this](const node::ReplyTo& reply_to) { say(reply_to.answer, "ROTATE"); },
       .monitor = [] { return std::string{R"({"type":"monitor"})"}; },
       .history = [] { return std::string{R"({"type":"history"})"}; },
       .rules = [] { return std::string{R"({"type":"rules"})"}; },
-      .specify = [this](node::OnReply answer, policy::Order,
+      .specify = [this](node::OnReply answer, policy::Action,
                         const std::string& text) { say(std::move(answer), "SPECIFY " + text); },
-      .book = [this]() -> const policy::Book& { return book; },
+      .book = [this]() -> const policy::Documents& { return book; },
       .report =
           [this](node::OnReply answer, std::size_t minutes) {
             say(std::move(answer), "REPORT " + std::to_string(minutes));
@@ -181,29 +181,30 @@ void FakeNode::on_event(node::Event event) {
   if (const auto* compare = std::get_if<node::LocalCompare>(&event)) {
     compared = compare->range;
     compared_from = compare->from;
-    on_compared = compare->asker.answer;
-    for (const auto& reply : comparison) answers.emplace_back(compare->asker.answer, reply);
+    on_compared = compare->reply_to.answer;
+    for (const auto& reply : comparison) answers.emplace_back(compare->reply_to.answer, reply);
   }
   if (const auto* forget = std::get_if<node::LocalForget>(&event)) {
-    say(forget->asker.answer, "FORGET " + forget->member + (forget->is_expulsion ? " EXPEL" : ""));
+    say(forget->reply_to.answer,
+        "FORGET " + forget->member + (forget->is_expulsion ? " EXPEL" : ""));
   }
-  if (const auto* join = std::get_if<node::LocalReunite>(&event)) {
-    say(join->asker.answer, "REUNITE " + join->address);
+  if (const auto* join = std::get_if<node::LocalMeet>(&event)) {
+    say(join->reply_to.answer, "REUNITE " + join->address);
   }
   if (const auto* message = std::get_if<node::Publish>(&event)) published.push_back(*message);
   if (const auto* listen = std::get_if<node::Listen>(&event)) listens = *listen;
   if (const auto* wait = std::get_if<node::LocalWait>(&event)) waits.push_back(*wait);
   if (const auto* asked = std::get_if<node::LocalWhy>(&event)) {
     if (auto* report = std::get_if<node::WhyReport>(&why)) report->key = asked->key;
-    answers.emplace_back(asked->asker.answer, why);
+    answers.emplace_back(asked->reply_to.answer, why);
   }
   if (auto* verify = std::get_if<node::LocalVerify>(&event)) {
     verified.push_back(*verify);
-    answers.emplace_back(verify->asker.answer, verifies.front());
+    answers.emplace_back(verify->reply_to.answer, verifies.front());
     verifies.pop_front();
   }
   if (auto* asked = std::get_if<node::LocalConflicts>(&event)) {
-    answers.emplace_back(asked->asker.answer,
+    answers.emplace_back(asked->reply_to.answer,
                          journal.empty() ? node::ConflictListing{} : journal.front());
     if (!journal.empty()) journal.pop_front();
     asked_conflicts.push_back(std::move(*asked));
@@ -211,15 +212,15 @@ void FakeNode::on_event(node::Event event) {
   }
   if (auto* rescue = std::get_if<node::LocalRescue>(&event)) {
     rescued.push_back(*rescue);
-    answers.emplace_back(rescue->asker.answer, rescues.front());
+    answers.emplace_back(rescue->reply_to.answer, rescues.front());
     rescues.pop_front();
   }
   if (const auto* admin = std::get_if<node::LocalAdmin>(&event)) {
     acts.push_back(admin->act);
     if (admin->act == node::LocalAdmin::Act::adopt) {
-      answers.emplace_back(admin->asker.answer, node::Adopted{std::exchange(is_behind, false)});
+      answers.emplace_back(admin->reply_to.answer, node::Adopted{std::exchange(is_behind, false)});
     } else {
-      answers.emplace_back(admin->asker.answer, node::Done{});
+      answers.emplace_back(admin->reply_to.answer, node::Done{});
     }
   }
 }
@@ -228,7 +229,7 @@ void FakeNode::on_call(node::LocalCall call) {
   ++calls;
   keys_ahead = call.keys_ahead;
   if (refuses && !call.asks_first) {
-    return answers.emplace_back(call.asker.answer, node::Refused{*refuses, amount}), void();
+    return answers.emplace_back(call.reply_to.answer, node::Refused{*refuses, amount}), void();
   }
   for (const auto& key : call.keys) {
     if (cold.contains(key)) return blocked_by_.push_back(std::move(call));
@@ -247,7 +248,7 @@ void FakeNode::on_scan(const node::LocalScan& scan) {
   const bool has_more = at != records_.end() && at->first < scan.range.end;
   scanned.rest = {has_more ? at->first : scan.range.end, scan.range.end};
   if (has_more) scanned.cursor = merkle::value_hash(at->first) & core::cursor_max;
-  answers.emplace_back(scan.asker.answer, std::move(scanned));
+  answers.emplace_back(scan.reply_to.answer, std::move(scanned));
 }
 
 void FakeNode::run(node::LocalCall call) {
@@ -260,11 +261,11 @@ void FakeNode::run(node::LocalCall call) {
     return blocked_by_.push_back(std::move(call));
   }
   const core::Hlc written{stamps_ == before ? 0 : stamps_};
-  answers.emplace_back(call.asker.answer, node::Answer{std::move(bytes), written});
+  answers.emplace_back(call.reply_to.answer, node::Answer{std::move(bytes), written});
 }
 
 void FakeNode::say(node::OnReply to, std::string text) {
-  answers.emplace_back(std::move(to), node::Said{obeys, std::move(text)});
+  answers.emplace_back(std::move(to), node::AdminResult{obeys, std::move(text)});
 }
 
 FakeServer::FakeServer(RespSettings settings, Via via)

@@ -57,7 +57,7 @@ class FakeNode final : public node::RecordAccess {
   std::vector<node::LocalRescue> rescued;
   std::deque<node::LocalReply> verifies;  // The reply to each LocalVerify, in order.
   std::vector<node::LocalVerify> verified;
-  policy::Book book;
+  policy::Documents book;
   std::deque<node::LocalReply> journal;  // The reply to each LocalConflicts, in order.
   std::vector<node::LocalConflicts> asked_conflicts;
   core::Range compared;

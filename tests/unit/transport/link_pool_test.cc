@@ -39,11 +39,11 @@ LinkOptions options_for(std::uint64_t id) {
 }
 
 // The ids 1 to 9 are members, each with the key of that index. Zero: any of them.
-node::Standing standing_of(core::NodeId id, core::BytesView key) {
+node::PeerTrust trust_of(core::NodeId id, core::BytesView key) {
   for (std::uint64_t member = 1; member <= 9; ++member) {
-    if ((!id || id.value == member) && key_of(member).hash() == key) return node::Standing::member;
+    if ((!id || id.value == member) && key_of(member).hash() == key) return node::PeerTrust::member;
   }
-  return node::Standing::stranger;
+  return node::PeerTrust::stranger;
 }
 
 // A pool that records its events.
@@ -59,7 +59,7 @@ struct Node {
   std::unique_ptr<identity::Tls> tls;
   net::WorkerPool workers;
   SealedChannels channels;
-  Security security{tls.get(), workers, channels, {}, standing_of, {}};
+  Security security{tls.get(), workers, channels, {}, trust_of, {}};
   LinkPool pool;
   net::SocketAddress address;
 

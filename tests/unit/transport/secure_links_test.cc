@@ -19,7 +19,7 @@ namespace {
 
 using net::testing::run_until;
 using node::LinkRefusal;
-using node::Standing;
+using node::PeerTrust;
 using testing::key_of;
 using testing::Talker;
 using namespace std::chrono_literals;
@@ -56,17 +56,17 @@ struct Node {
                  .workers = workers,
                  .channels = channels,
                  .voucher = std::move(voucher),
-                 .standing_of =
+                 .trust_of =
                      [this](core::NodeId whom, core::BytesView hash) {
-                       if (forgotten.contains(whom)) return Standing::forgotten;
+                       if (forgotten.contains(whom)) return PeerTrust::forgotten;
                        const auto known = members.find(whom);
                        if (known != members.end() && known->second != hash) {
-                         return Standing::other_key;
+                         return PeerTrust::other_key;
                        }
                        const bool is_known = std::ranges::any_of(members, [&](const auto& member) {
                          return member.second == hash && (!whom || member.first == whom);
                        });
-                       return is_known ? Standing::member : Standing::stranger;
+                       return is_known ? PeerTrust::member : PeerTrust::stranger;
                      },
                  .welcome =
                      [this](core::Bytes shown, core::Bytes joiner, auto answer) {

@@ -1,4 +1,4 @@
-#include "policy/keeper.h"
+#include "policy/enforcer.h"
 
 #include <doctest/doctest.h>
 
@@ -6,7 +6,7 @@
 
 #include "policy/member_report.h"
 
-namespace starling::policy::keeper_test {
+namespace starling::policy::enforcer_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -24,10 +24,10 @@ Specification specification(std::uint64_t version = 1, std::int64_t clock_ms = 2
                     {Check::corruption, 0, 2, Correction::verify}}};
 }
 
-// A node with one healthy peer, and its keeper.
+// A node with one healthy peer, and its enforcer.
 struct Kept {
   node::Status status;
-  Keeper keeper;
+  Enforcer enforcer;
   std::uint64_t damage = 0;
   core::Instant now{1h};
 
@@ -43,13 +43,13 @@ struct Kept {
     peer.is_linked = peer.is_in_roster = true;
     peer.equal_at = core::Cut{noon_ms / 1000 - 2};
     peer.offset_ms = 3;
-    keeper.set_documents({specification()});
+    enforcer.set_specifications({specification()});
   }
   std::vector<CorrectionEntry> cycle() {
     now += policy::cycle;
-    return keeper.on_cycle({.node = status, .now = {noon_ms}, .damage_last_hour = damage}, now);
+    return enforcer.on_cycle({.node = status, .now = {noon_ms}, .damage_last_hour = damage}, now);
   }
-  std::uint64_t score() const { return *keeper.standings().at("EDGE").compliance.score; }
+  std::uint64_t score() const { return *enforcer.standings().at("EDGE").compliance.score; }
 };
 
 }
@@ -58,8 +58,8 @@ TEST_CASE("a healthy node follows its document, and corrects nothing in a day") 
   Kept kept;
   for (int i = 0; i < 24 * 360; ++i) REQUIRE(kept.cycle().empty());
   CHECK(kept.score() == 1000);
-  CHECK(kept.keeper.standings().at("EDGE").hour == 1000);
-  CHECK(kept.keeper.journal().empty());
+  CHECK(kept.enforcer.standings().at("EDGE").hour == 1000);
+  CHECK(kept.enforcer.journal().empty());
 }
 
 TEST_CASE("each damage lowers the score in one cycle, is corrected once, and the score returns") {
@@ -86,16 +86,16 @@ TEST_CASE("each damage lowers the score in one cycle, is corrected once, and the
     CHECK(kept.score() < 800);
     REQUIRE(acts.size() == 1);
     CHECK(acts[0].correction == expected);
-    REQUIRE(kept.keeper.violations().size() == 1);
-    CHECK_FALSE(kept.keeper.violations()[0].until.has_value());
+    REQUIRE(kept.enforcer.violations().size() == 1);
+    CHECK_FALSE(kept.enforcer.violations()[0].until.has_value());
     CHECK(kept.cycle().empty());
-    CHECK_FALSE(kept.keeper.journal().back().after.empty());
+    CHECK_FALSE(kept.enforcer.journal().back().after.empty());
     mend(kept);
     CHECK(kept.cycle().empty());
     CHECK(kept.score() == 1000);
-    CHECK_FALSE(kept.keeper.must_slow_repair());
-    REQUIRE(kept.keeper.violations().size() == 1);
-    CHECK(kept.keeper.violations()[0].until.has_value());
+    CHECK_FALSE(kept.enforcer.must_slow_repair());
+    REQUIRE(kept.enforcer.violations().size() == 1);
+    CHECK(kept.enforcer.violations()[0].until.has_value());
   }
 }
 
@@ -103,15 +103,15 @@ TEST_CASE("rules that are removed bind no more") {
   Kept kept;
   auto strict = specification();
   strict.rules[2].correction = Correction::refuse_writes;
-  kept.keeper.set_documents({strict});
+  kept.enforcer.set_specifications({strict});
   kept.cycle();
   kept.status.disk_free_bytes = 9;
   kept.cycle();
-  CHECK(kept.keeper.must_refuse_writes());
-  kept.keeper.set_documents({});
+  CHECK(kept.enforcer.must_refuse_writes());
+  kept.enforcer.set_specifications({});
   kept.cycle();
-  CHECK_FALSE(kept.keeper.must_refuse_writes());
-  CHECK(kept.keeper.violations().back().until.has_value());
+  CHECK_FALSE(kept.enforcer.must_refuse_writes());
+  CHECK(kept.enforcer.violations().back().until.has_value());
 }
 
 TEST_CASE("a correction is repeated after a minute, but one that lasts is written down once") {
@@ -128,7 +128,7 @@ TEST_CASE("a correction is repeated after a minute, but one that lasts is writte
   std::size_t slowed = 0;
   for (int i = 0; i < 30; ++i) {
     slowed += full.cycle().size();
-    CHECK(full.keeper.must_slow_repair());
+    CHECK(full.enforcer.must_slow_repair());
   }
   CHECK(slowed == 1);
 }
@@ -140,15 +140,15 @@ TEST_CASE("a document that the node would not meet is kept out, and the old one 
   kept.status.disk_free_bytes = 40;
   auto strict = specification(2, 50);
   strict.rules[2].bound = 45;
-  kept.keeper.set_documents({strict});
+  kept.enforcer.set_specifications({strict});
   CHECK(kept.cycle().empty());
-  CHECK(kept.keeper.standings().at("EDGE").specification.version == 1);
-  const auto& refusal = kept.keeper.refusals().at("EDGE");
+  CHECK(kept.enforcer.standings().at("EDGE").specification.version == 1);
+  const auto& refusal = kept.enforcer.refusals().at("EDGE");
   CHECK(refusal.specification.version == 2);
   CHECK(refusal.compliance.findings[1].evidence == "90 ms to edge-b; at most 50 ms");
-  CHECK_FALSE(kept.keeper.must_refuse_writes());
+  CHECK_FALSE(kept.enforcer.must_refuse_writes());
 
-  const auto told = state_of(kept.keeper, "1.0");
+  const auto told = state_of(kept.enforcer, "1.0");
   CHECK(told.followed.at(0).version == 1);
   CHECK(told.refused.at(0).failing == std::vector<std::string>{"clock", "disk"});
   CHECK(decode_member_report(encode(told)).value() == told);
@@ -156,46 +156,46 @@ TEST_CASE("a document that the node would not meet is kept out, and the old one 
   kept.status.members[1].offset_ms = 3;
   kept.status.disk_free_bytes = 60;
   kept.cycle();
-  CHECK(kept.keeper.standings().at("EDGE").specification.version == 2);
-  CHECK(kept.keeper.refusals().empty());
+  CHECK(kept.enforcer.standings().at("EDGE").specification.version == 2);
+  CHECK(kept.enforcer.refusals().empty());
 }
 
 TEST_CASE("a document that loosens is followed, however the node stands") {
   Kept kept;
   auto strict = specification();
   strict.rules[2].correction = Correction::refuse_writes;
-  kept.keeper.set_documents({strict});
+  kept.enforcer.set_specifications({strict});
   kept.cycle();
   kept.status.disk_free_bytes = 9;
   kept.status.members[1].offset_ms = 300;
   kept.cycle();
-  REQUIRE(kept.keeper.must_refuse_writes());
+  REQUIRE(kept.enforcer.must_refuse_writes());
   auto newer = strict;
   newer.version = 2;
   const auto follows_newer = [&] {
     const auto trial = judge(newer, {.node = kept.status});
-    const bool would_follow = kept.keeper.would_follow(newer, trial, {.node = kept.status});
-    kept.keeper.set_documents({newer});
+    const bool would_follow = kept.enforcer.would_follow(newer, trial, {.node = kept.status});
+    kept.enforcer.set_specifications({newer});
     kept.cycle();
-    const bool does_follow = kept.keeper.standings().at("EDGE").specification == newer;
+    const bool does_follow = kept.enforcer.standings().at("EDGE").specification == newer;
     CHECK(would_follow == does_follow);
     return does_follow;
   };
   SUBCASE("without the corrections") {
     for (auto& rule : newer.rules) rule.correction = Correction::none;
     CHECK(follows_newer());
-    CHECK_FALSE(kept.keeper.must_refuse_writes());
+    CHECK_FALSE(kept.enforcer.must_refuse_writes());
   }
   SUBCASE("with a milder correction, although it demands more than the node can meet") {
     newer.rules = {{Check::disk, 50, 1, Correction::slow_repair}};
     CHECK(follows_newer());
-    CHECK_FALSE(kept.keeper.must_refuse_writes());
-    CHECK(kept.keeper.must_slow_repair());
+    CHECK_FALSE(kept.enforcer.must_refuse_writes());
+    CHECK(kept.enforcer.must_slow_repair());
     SUBCASE("but not back to the worse one") {
       newer.version = 3;
       newer.rules[0].correction = Correction::refuse_writes;
       CHECK_FALSE(follows_newer());
-      CHECK_FALSE(kept.keeper.must_refuse_writes());
+      CHECK_FALSE(kept.enforcer.must_refuse_writes());
     }
     SUBCASE("what slow repair leads to is not held against the next version") {
       kept.status.members[1].differs = true;
@@ -203,18 +203,18 @@ TEST_CASE("a document that loosens is followed, however the node stands") {
       newer.version = 3;
       newer.rules = {{Check::staleness, 30'000, 1, Correction::refuse_writes}};
       CHECK(follows_newer());
-      CHECK_FALSE(kept.keeper.must_slow_repair());
+      CHECK_FALSE(kept.enforcer.must_slow_repair());
     }
   }
   SUBCASE("with a threshold that the node meets") {
     newer.threshold = 100;
     CHECK(follows_newer());
-    CHECK_FALSE(kept.keeper.must_refuse_writes());
+    CHECK_FALSE(kept.enforcer.must_refuse_writes());
   }
   SUBCASE("with checks that are never known") {
     newer.rules = {{Check::pairs, 0, 1, Correction::refuse_writes}};
     CHECK(follows_newer());
-    CHECK_FALSE(kept.keeper.must_refuse_writes());
+    CHECK_FALSE(kept.enforcer.must_refuse_writes());
   }
 }
 
@@ -224,7 +224,7 @@ TEST_CASE("what is not known is neither passed nor failed, and may leave the sco
   kept.status.members[1].offset_ms.reset();
   kept.status.disk_total_bytes = 0;
   CHECK(kept.cycle().empty());
-  CHECK(kept.keeper.standings().empty());  // It cannot say whether it would comply.
+  CHECK(kept.enforcer.standings().empty());  // It cannot say whether it would comply.
   kept.status.disk_total_bytes = 100;
   kept.cycle();
   CHECK(kept.score() == 1000);
@@ -235,16 +235,16 @@ TEST_CASE(
   Kept kept;
   auto dry = specification(2);
   dry.is_dry_run = true;
-  kept.keeper.set_documents({dry});
+  kept.enforcer.set_specifications({dry});
   kept.cycle();
   kept.status.disk_free_bytes = 5;
   const auto acts = kept.cycle();
   REQUIRE(acts.size() == 1);
   CHECK(acts[0].is_dry_run);
-  CHECK_FALSE(kept.keeper.must_slow_repair());
-  kept.keeper.set_documents({});
+  CHECK_FALSE(kept.enforcer.must_slow_repair());
+  kept.enforcer.set_specifications({});
   CHECK(kept.cycle().empty());
-  CHECK(kept.keeper.standings().empty());
+  CHECK(kept.enforcer.standings().empty());
 }
 
 TEST_CASE("the state of a member from elsewhere is read with care") {

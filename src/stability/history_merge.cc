@@ -1,4 +1,4 @@
-#include "stability/meeting.h"
+#include "stability/history_merge.h"
 
 #include <algorithm>
 #include <vector>
@@ -23,8 +23,8 @@ void add_all(MembershipHistory& membership_history, const Position& from, const 
   membership_history.add(intervals);
 }
 
-Met as_kin(const Position& ours, const Position& theirs) {
-  Met met{Relation::one, {}, std::max(ours.horizon, theirs.horizon)};
+MergedHistory as_kin(const Position& ours, const Position& theirs) {
+  MergedHistory met{Relation::one, {}, std::max(ours.horizon, theirs.horizon)};
   add_all(met.membership_history, ours, theirs);
   add_all(met.membership_history, theirs, ours);
   met.membership_history.set_history_id(
@@ -34,8 +34,8 @@ Met as_kin(const Position& ours, const Position& theirs) {
 
 // Neither side has purged anything that the other could hold. If one of them had moved a horizon
 // alone, that horizon is taken back.
-Met as_first_members(const Position& ours, const Position& theirs) {
-  Met met{Relation::one, ours.membership_history, {}};
+MergedHistory as_first_members(const Position& ours, const Position& theirs) {
+  MergedHistory met{Relation::one, ours.membership_history, {}};
   met.membership_history.add(theirs.membership_history.intervals());
   met.membership_history.set_history_id({});
   return met;
@@ -43,8 +43,8 @@ Met as_first_members(const Position& ours, const Position& theirs) {
 
 // The host's membership history stays in force. The joiner adds members that the host does not
 // know, and tells which members were forgotten or have lost data.
-Met as_joiner_of(const Position& host, const Position& joiner) {
-  Met met{Relation::one, host.membership_history, host.horizon};
+MergedHistory as_joiner_of(const Position& host, const Position& joiner) {
+  MergedHistory met{Relation::one, host.membership_history, host.horizon};
   const auto theirs = joiner.membership_history.intervals();
   std::vector<MembershipInterval> intervals{theirs.begin(), theirs.end()};
   for (auto& interval : intervals) {
@@ -71,7 +71,7 @@ bool are_both_first_members(const Position& a, const Position& b) {
 
 }
 
-Met meet(const Position& ours, const Position& theirs) {
+MergedHistory merge_histories(const Position& ours, const Position& theirs) {
   if (theirs.membership_history.is_forgotten(ours.self)) return {Relation::we_renew};
   if (ours.membership_history.is_forgotten(theirs.self)) return {Relation::they_renew};
   const bool have_we_past = ours.membership_history.has_past();

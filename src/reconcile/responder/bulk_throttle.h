@@ -10,7 +10,7 @@
 
 namespace starling::reconcile {
 
-class Giving {
+class BulkThrottle {
  public:
   bool is_pausing(core::Instant now) const {
     return copies_ == copies_at_once && now < last_at_ + pause;

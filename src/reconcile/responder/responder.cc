@@ -1,4 +1,4 @@
-#include "reconcile/responder/answerer.h"
+#include "reconcile/responder/responder.h"
 
 #include <algorithm>
 #include <span>
@@ -49,7 +49,7 @@ bool goes_on(const SeekJob& work) { return work.goes_on(); }
 
 // ---- admission --------------------------------------------------------------------------------
 
-Verdict Answerer::judge(const Probe& probe) const {
+Verdict Responder::judge(const Probe& probe) const {
   const bool is_repair = probe.purpose == Purpose::repair;
   const bool is_same = probe.horizon == local_state_.horizon &&
                        (!is_repair || probe.roster_hash == local_state_.roster_hash);
@@ -66,13 +66,13 @@ Verdict Answerer::judge(const Probe& probe) const {
   return Verdict::differ;
 }
 
-stability::RepairTerms Answerer::terms_of(core::NodeId from, const Probe& probe) const {
+stability::RepairTerms Responder::terms_of(core::NodeId from, const Probe& probe) const {
   if (probe.purpose == Purpose::repair) return local_state_.terms_with(from, probe.is_current);
   return {.are_we_current = true, .is_peer_current = true};
 }
 
-Verdict Answerer::on_probe(core::NodeId from, const Probe& probe, Objection objection,
-                           core::Instant now, Effects& effects) {
+Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection objection,
+                            core::Instant now, Effects& effects) {
   ProbeReply reply{.session = probe.session,
                    .verdict = judge(probe),
                    .newest_cut = index_.newest_cut(),
@@ -122,13 +122,13 @@ Verdict Answerer::on_probe(core::NodeId from, const Probe& probe, Objection obje
 }
 
 // Whether the peer lacks many records that this node may give.
-bool Answerer::lacks_many(const Probe& probe) const {
+bool Responder::lacks_many(const Probe& probe) const {
   const bool may_give_old = local_state_.is_current || local_state_.horizon == core::Hlc{};
   return may_give_old && index_.root(probe.basis.cut).count > probe.root.count + bulk_records;
 }
 
-bool Answerer::admit(core::NodeId from, const Probe& probe, const ProbeReply& reply,
-                     core::Instant now) {
+bool Responder::admit(core::NodeId from, const Probe& probe, const ProbeReply& reply,
+                      core::Instant now) {
   // A peer opens one repair with us at a time. A new one shows that the peer has ended the old one.
   if (probe.purpose == Purpose::repair) {
     const auto old = std::ranges::find_if(askers_, [&](const PeerSession& one) {
@@ -144,7 +144,7 @@ bool Answerer::admit(core::NodeId from, const Probe& probe, const ProbeReply& re
   const auto theirs = probe.root.count;
   const bool gives_bulk = probe.purpose == Purpose::repair && local_state_.is_large &&
                           records_to_get(theirs, ours, reply.differences) > bulk_records;
-  if (gives_bulk && !giving_.begin_copy(now)) return false;
+  if (gives_bulk && !bulk_throttle_.begin_copy(now)) return false;
   askers_.push_back({.peer = from,
                      .session = probe.session,
                      .purpose = probe.purpose,
@@ -158,31 +158,31 @@ bool Answerer::admit(core::NodeId from, const Probe& probe, const ProbeReply& re
   return true;
 }
 
-Answerer::PeerSession* Answerer::find_asker(core::NodeId peer, SessionId session) {
+Responder::PeerSession* Responder::find_asker(core::NodeId peer, SessionId session) {
   const auto found = std::ranges::find_if(
       askers_, [&](const PeerSession& one) { return one.peer == peer && one.session == session; });
   return found == askers_.end() ? nullptr : &*found;
 }
 
-void Answerer::remove(core::NodeId peer, SessionId session) {
+void Responder::remove(core::NodeId peer, SessionId session) {
   const auto is_of_it = [&](const auto& one) { return one.peer == peer && one.session == session; };
   std::erase_if(askers_, is_of_it);
   std::erase_if(jobs_, is_of_it);
 }
 
-std::size_t Answerer::jobs_of(core::NodeId peer, SessionId session) const {
+std::size_t Responder::jobs_of(core::NodeId peer, SessionId session) const {
   const auto is_of_it = [&](const auto& one) { return one.peer == peer && one.session == session; };
   return static_cast<std::size_t>(std::ranges::count_if(jobs_, is_of_it));
 }
 
-void Answerer::on_link_down(core::NodeId peer) {
+void Responder::on_link_down(core::NodeId peer) {
   const auto askers = askers_;
   for (const auto& one : askers) {
     if (one.peer == peer) remove(peer, one.session);
   }
 }
 
-void Answerer::on_link_paused(core::NodeId peer) {
+void Responder::on_link_paused(core::NodeId peer) {
   const auto askers = askers_;
   for (const auto& one : askers) {
     if (one.peer == peer && one.purpose == Purpose::compare) remove(peer, one.session);
@@ -190,7 +190,7 @@ void Answerer::on_link_paused(core::NodeId peer) {
   for (auto& one : askers_) one.is_paused |= one.peer == peer;
 }
 
-void Answerer::on_link_up(core::NodeId peer, core::Instant now) {
+void Responder::on_link_up(core::NodeId peer, core::Instant now) {
   for (auto& one : askers_) {
     if (one.peer != peer) continue;
     one.is_paused = false;
@@ -198,13 +198,13 @@ void Answerer::on_link_up(core::NodeId peer, core::Instant now) {
   }
 }
 
-void Answerer::on_link_moved(core::NodeId peer, core::Instant now) {
+void Responder::on_link_moved(core::NodeId peer, core::Instant now) {
   for (auto& one : askers_) {
     if (one.peer == peer) one.heard_at = now;
   }
 }
 
-void Answerer::close_repairs(Effects& effects) {
+void Responder::close_repairs(Effects& effects) {
   const auto askers = askers_;
   for (const auto& one : askers) {
     if (one.purpose != Purpose::repair) continue;
@@ -213,7 +213,7 @@ void Answerer::close_repairs(Effects& effects) {
   }
 }
 
-void Answerer::on_time(core::Instant now) {
+void Responder::on_time(core::Instant now) {
   const auto askers = askers_;
   for (const auto& one : askers) {
     if (!one.is_paused && now >= one.heard_at + core::limits::session_timeout) {
@@ -222,7 +222,7 @@ void Answerer::on_time(core::Instant now) {
   }
 }
 
-std::optional<core::Instant> Answerer::next_deadline() const {
+std::optional<core::Instant> Responder::next_deadline() const {
   std::optional<core::Instant> next;
   for (const auto& one : askers_) {
     const auto at = one.heard_at + core::limits::session_timeout;
@@ -231,13 +231,13 @@ std::optional<core::Instant> Answerer::next_deadline() const {
   return next;
 }
 
-bool Answerer::has_repair_from(core::NodeId peer) const {
+bool Responder::has_repair_from(core::NodeId peer) const {
   return std::ranges::any_of(askers_, [&](const PeerSession& one) {
     return one.peer == peer && one.purpose == Purpose::repair;
   });
 }
 
-bool Answerer::has_bulk() const {
+bool Responder::has_bulk() const {
   return std::ranges::any_of(askers_, [](const PeerSession& one) {
     const bool is_bulk = one.records > bulk_records || one.heard_at < one.bulk_until;
     return one.purpose == Purpose::repair && is_bulk && !one.is_paused;
@@ -246,8 +246,8 @@ bool Answerer::has_bulk() const {
 
 // ---- questions --------------------------------------------------------------------------------
 
-core::Result<void> Answerer::on_message(core::NodeId from, Message message, core::Instant now,
-                                        Effects& effects) {
+core::Result<void> Responder::on_message(core::NodeId from, Message message, core::Instant now,
+                                         Effects& effects) {
   const auto session = std::visit([](const auto& one) { return one.session; }, message);
   auto* asker = find_asker(from, session);
   if (asker == nullptr) {
@@ -280,8 +280,8 @@ core::Result<void> Answerer::on_message(core::NodeId from, Message message, core
   return good;
 }
 
-core::Result<void> Answerer::on(const PeerSession& asker, const Descend& descend, core::Instant now,
-                                Effects& effects) {
+core::Result<void> Responder::on(const PeerSession& asker, const Descend& descend,
+                                 core::Instant now, Effects& effects) {
   if (auto good = ListJob::check(descend); !good) return good;
   if (!index_.is_kept(descend.basis.cut)) {
     effects.push_back(
@@ -293,8 +293,8 @@ core::Result<void> Answerer::on(const PeerSession& asker, const Descend& descend
   return {};
 }
 
-core::Result<void> Answerer::on(const PeerSession& asker, Pull pull, core::Instant now,
-                                Effects& effects) {
+core::Result<void> Responder::on(const PeerSession& asker, Pull pull, core::Instant now,
+                                 Effects& effects) {
   if (auto good = PullJob::check(pull); !good) return good;
   if (pull.want == ports::Want::values && asker.purpose == Purpose::compare) {
     return fail(Errc::unexpected, "a comparison must not ask for values");
@@ -308,7 +308,7 @@ core::Result<void> Answerer::on(const PeerSession& asker, Pull pull, core::Insta
   return {};
 }
 
-core::Result<void> Answerer::on(PeerSession& asker, Push push, Effects& effects) {
+core::Result<void> Responder::on(PeerSession& asker, Push push, Effects& effects) {
   if (asker.purpose == Purpose::compare) return fail(Errc::unexpected, "a push in a comparison");
   for (const auto& [key, record] : push.records) {
     if (!core::is_encoded_key(key)) {
@@ -320,7 +320,7 @@ core::Result<void> Answerer::on(PeerSession& asker, Push push, Effects& effects)
   return {};
 }
 
-core::Result<void> Answerer::on(const PeerSession& asker, Offer offer, Effects& effects) {
+core::Result<void> Responder::on(const PeerSession& asker, Offer offer, Effects& effects) {
   if (auto good = OfferJob::check(offer); !good) return good;
   if (asker.purpose == Purpose::compare || !asker.terms.are_we_current ||
       asker.terms.is_peer_current) {
@@ -330,7 +330,8 @@ core::Result<void> Answerer::on(const PeerSession& asker, Offer offer, Effects& 
   return {};
 }
 
-core::Result<void> Answerer::on(const PeerSession& asker, const MoreCells& more, Effects& effects) {
+core::Result<void> Responder::on(const PeerSession& asker, const MoreCells& more,
+                                 Effects& effects) {
   if (!asker.has_sketch) return fail(Errc::unexpected, "cells in a session without a sketch");
   if (more.of_keys.to > core::limits::sketch_cells_max ||
       more.of_pieces.to > core::limits::piece_cells_max) {
@@ -353,8 +354,8 @@ core::Result<void> Answerer::on(const PeerSession& asker, const MoreCells& more,
   return {};
 }
 
-core::Result<void> Answerer::on(const PeerSession& asker, Seek seek, core::Instant now,
-                                Effects& effects) {
+core::Result<void> Responder::on(const PeerSession& asker, Seek seek, core::Instant now,
+                                 Effects& effects) {
   if (!asker.has_sketch || asker.purpose == Purpose::compare) {
     return fail(Errc::unexpected, "a search in a session without a sketch");
   }
@@ -376,14 +377,14 @@ core::Result<void> Answerer::on(const PeerSession& asker, Seek seek, core::Insta
 // ---- jobs -------------------------------------------------------------------------------------
 
 template <typename Work, typename... Arguments>
-void Answerer::begin(const PeerSession& asker, Effects& effects, Arguments&&... arguments) {
+void Responder::begin(const PeerSession& asker, Effects& effects, Arguments&&... arguments) {
   go_on(jobs_.emplace(jobs_.end(), asker, std::in_place_type<Work>,
                       std::forward<Arguments>(arguments)...),
         effects);
 }
 
 // Requests from the store what the job needs next, or sends its answer and removes it.
-void Answerer::go_on(std::list<Job>::iterator job, Effects& effects) {
+void Responder::go_on(std::list<Job>::iterator job, Effects& effects) {
   std::visit(
       [&](auto& work) {
         while (work.is_done()) {
@@ -400,7 +401,7 @@ void Answerer::go_on(std::list<Job>::iterator job, Effects& effects) {
       job->work);
 }
 
-void Answerer::PushJob::ask(Effects& effects, const Done<>& go_on) {
+void Responder::PushJob::ask(Effects& effects, const Done<>& go_on) {
   const auto take = [this, go_on](core::Instant now, Effects& next, std::uint64_t count) {
     taken = count;
     go_on(now, next);

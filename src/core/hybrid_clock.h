@@ -23,11 +23,11 @@ struct ClockOptions {
 };
 
 // `wall` is the common clock of the members (common_clock.h), which normally is the wall clock.
-class Clock {
+class HybridClock {
  public:
   // `lease` is the bound that the former run persisted (zero on a new store). The clock resumes
   // above it.
-  Clock(ClockOptions options, Hlc lease);
+  HybridClock(ClockOptions options, Hlc lease);
 
   // The reading at `wall`, without issuing it. Never goes back. After a restart, the first reading
   // is one lease ahead of the wall: a store restored from a backup contains an old lease, and

@@ -1,4 +1,4 @@
-#include "reconcile/initiator/seeking.h"
+#include "reconcile/initiator/key_lookup.h"
 
 #include <algorithm>
 #include <utility>
@@ -31,7 +31,7 @@ std::vector<std::uint32_t> hashes_of(const Decoded& decoded, Later later) {
 
 }
 
-Seeking::Seeking(const merkle::Index& index, Decoded decoded, std::uint64_t round)
+KeyLookup::KeyLookup(const merkle::Index& index, Decoded decoded, std::uint64_t round)
     : key_{index.digest_key()},
       theirs_{hashes_of(decoded, Later::theirs)},
       search_{index, std::move(decoded.ranges), hashes_of(decoded, Later::ours)},
@@ -47,7 +47,7 @@ Seeking::Seeking(const merkle::Index& index, Decoded decoded, std::uint64_t roun
 // ---- our records --------------------------------------------------------------------------------
 
 // Whether the peer has changed the key between our write and its amendment.
-bool Seeking::may_lose(const ports::Listed& ours) const {
+bool KeyLookup::may_lose(const ports::Listed& ours) const {
   const auto& head = ours.record.head;
   if (!head.is_amended()) return false;
   const auto key = merkle::Mod61::of(key_.key_hash(ours.key));
@@ -56,7 +56,7 @@ bool Seeking::may_lose(const ports::Listed& ours) const {
   return static_cast<std::uint64_t>(-found->ahead) < head.amended.hlc.value - head.stamp.hlc.value;
 }
 
-std::optional<std::vector<Differing>> Seeking::take_ours() {
+std::optional<std::vector<Differing>> KeyLookup::take_ours() {
   auto found = search_.take();
   if (!found) return std::nullopt;
   std::vector<Differing> differing;
@@ -70,17 +70,17 @@ std::optional<std::vector<Differing>> Seeking::take_ours() {
 
 // ---- the peer's records -------------------------------------------------------------------------
 
-std::size_t Seeking::keys_waiting() const {
+std::size_t KeyLookup::keys_waiting() const {
   return is_peer_done_ ? 0 : theirs_.size() - std::min(theirs_.size(), received_);
 }
 
-std::uint64_t Seeking::expected_bytes(std::size_t batch_bytes) const {
+std::uint64_t KeyLookup::expected_bytes(std::size_t batch_bytes) const {
   if (is_peer_done_) return 0;
   const auto all = std::max<std::size_t>(keys_waiting(), 1) * record_bytes_;
   return std::min(all - std::min(all, in_flight() * batch_bytes), batch_bytes);
 }
 
-Seek Seeking::take_question(std::uint32_t request, std::size_t batch_bytes) {
+Seek KeyLookup::take_question(std::uint32_t request, std::size_t batch_bytes) {
   Seek seek;
   if (first_question_) {
     seek = *std::exchange(first_question_, std::nullopt);
@@ -92,7 +92,7 @@ Seek Seeking::take_question(std::uint32_t request, std::size_t batch_bytes) {
   return seek;
 }
 
-core::Result<void> Seeking::on_reply(const SeekReply& reply) {
+core::Result<void> KeyLookup::on_reply(const SeekReply& reply) {
   if (questions_.empty() || questions_.front().request != reply.request) {
     return fail(Errc::unexpected, "unrequested records");
   }

@@ -1,4 +1,4 @@
-#include "policy/keeper.h"
+#include "policy/enforcer.h"
 
 #include <algorithm>
 #include <utility>
@@ -41,7 +41,7 @@ Correction worst_correction(const Specification& document, const Compliance& com
 
 }
 
-void Keeper::set_documents(std::vector<Specification> documents) {
+void Enforcer::set_specifications(std::vector<Specification> documents) {
   documents_.clear();
   for (auto& document : documents) {
     auto id = document.id;
@@ -51,19 +51,19 @@ void Keeper::set_documents(std::vector<Specification> documents) {
   std::erase_if(scores_, [&](const auto& entry) { return !documents_.contains(entry.first); });
 }
 
-void Keeper::remember(Specification specification) {
+void Enforcer::remember(Specification specification) {
   auto id = specification.id;
   standings_.try_emplace(std::move(id),
                          FollowedDocument{.specification = std::move(specification)});
 }
 
 // While repair is slowed down, these checks fail because of that.
-bool Keeper::is_hampered(Check check) const {
+bool Enforcer::is_hampered(Check check) const {
   return must_slow_repair_ && (check == Check::staleness || check == Check::horizon);
 }
 
-bool Keeper::would_follow(const Specification& document, const Compliance& trial,
-                          const Facts& facts) const {
+bool Enforcer::would_follow(const Specification& document, const Compliance& trial,
+                            const Facts& facts) const {
   if (trial.is_at_least(document.threshold)) return true;
   const auto followed = standings_.find(document.id);
   if (followed == standings_.end()) return false;
@@ -78,7 +78,7 @@ bool Keeper::would_follow(const Specification& document, const Compliance& trial
          worst_correction(present, judge(present, facts), [](Check) { return true; });
 }
 
-std::vector<CorrectionEntry> Keeper::on_cycle(const Facts& facts, core::Instant now) {
+std::vector<CorrectionEntry> Enforcer::on_cycle(const Facts& facts, core::Instant now) {
   std::vector<CorrectionEntry> acts;
   try_documents(facts);
   must_refuse_writes_ = must_slow_repair_ = false;
@@ -92,7 +92,7 @@ std::vector<CorrectionEntry> Keeper::on_cycle(const Facts& facts, core::Instant 
   return acts;
 }
 
-void Keeper::try_documents(const Facts& facts) {
+void Enforcer::try_documents(const Facts& facts) {
   for (const auto& [id, newest] : documents_) {
     const auto standing = standings_.find(id);
     if (standing != standings_.end() && newest == standing->second.specification) continue;
@@ -108,8 +108,8 @@ void Keeper::try_documents(const Facts& facts) {
   std::erase_if(refusals_, [&](const auto& entry) { return !documents_.contains(entry.first); });
 }
 
-void Keeper::note(const std::string& id, FollowedDocument& standing, Compliance compliance,
-                  core::Instant now) {
+void Enforcer::note(const std::string& id, FollowedDocument& standing, Compliance compliance,
+                    core::Instant now) {
   auto since = std::move(standing.since);
   since.resize(compliance.findings.size(), now);
   for (std::size_t at = 0; at < compliance.findings.size(); ++at) {
@@ -135,7 +135,7 @@ void Keeper::note(const std::string& id, FollowedDocument& standing, Compliance 
   standing.hour = sum / last.size();
 }
 
-void Keeper::note_violations(core::WallTime now) {
+void Enforcer::note_violations(core::WallTime now) {
   std::map<std::pair<std::string, Check>, std::string> failing;
   for (const auto& [id, standing] : standings_) {
     for (const auto& finding : standing.compliance.findings) {
@@ -154,8 +154,8 @@ void Keeper::note_violations(core::WallTime now) {
   while (violations_.size() > journal_max) violations_.pop_front();
 }
 
-void Keeper::correct(const FollowedDocument& standing, const Facts& facts, core::Instant now,
-                     std::vector<CorrectionEntry>& acts) {
+void Enforcer::correct(const FollowedDocument& standing, const Facts& facts, core::Instant now,
+                       std::vector<CorrectionEntry>& acts) {
   const auto& [id, version, threshold, is_dry_run, rules] = standing.specification;
   if (!standing.compliance.score || *standing.compliance.score >= threshold) return;
   for (std::size_t at = 0; at < rules.size(); ++at) {

@@ -38,12 +38,12 @@ enum class Relation : std::uint8_t {
   separate,     // An operator must decide which side joins the other.
 };
 
-struct Met {
+struct MergedHistory {
   Relation relation;
   MembershipHistory membership_history{};
   core::Hlc horizon{};
 };
 
-Met meet(const Position& ours, const Position& theirs);
+MergedHistory merge_histories(const Position& ours, const Position& theirs);
 
 }

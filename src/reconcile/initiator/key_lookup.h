@@ -17,10 +17,10 @@
 
 namespace starling::reconcile {
 
-class Seeking {
+class KeyLookup {
  public:
   // `index` must outlive this object. `round`: the round trips that led here.
-  Seeking(const merkle::Index& index, Decoded decoded, std::uint64_t round);
+  KeyLookup(const merkle::Index& index, Decoded decoded, std::uint64_t round);
 
   // ---- our records ------------------------------------------------------------------------------
   void ask(Effects& effects, const Done<>& go_on) { search_.ask(effects, go_on); }

@@ -1,4 +1,4 @@
-#include "policy/book.h"
+#include "policy/documents.h"
 
 #include <charconv>
 

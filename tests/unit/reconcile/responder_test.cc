@@ -1,4 +1,4 @@
-#include "reconcile/responder/answerer.h"
+#include "reconcile/responder/responder.h"
 
 #include <doctest/doctest.h>
 
@@ -6,7 +6,7 @@
 #include "core/limits.h"
 #include "unit/reconcile/fixture.h"
 
-namespace starling::reconcile::answerer_test {
+namespace starling::reconcile::responder_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -28,22 +28,22 @@ struct Host {
             .digest_version = merkle::digest_version};
   }
   ProbeReply ask(const Probe& probe, core::NodeId from = peer,
-                 Answerer::Objection objection = Answerer::Objection::none) {
+                 Responder::Objection objection = Responder::Objection::none) {
     effects.clear();
-    const auto verdict = answerer.on_probe(from, probe, objection, noon, effects);
+    const auto verdict = responder.on_probe(from, probe, objection, noon, effects);
     const auto reply = sent<ProbeReply>(effects).at(0);
     CHECK(reply.verdict == verdict);
     return reply;
   }
   core::Result<void> say(Message message, core::NodeId from = peer) {
     effects.clear();
-    return answerer.on_message(from, std::move(message), noon, effects);
+    return responder.on_message(from, std::move(message), noon, effects);
   }
 
   Filled filled{testing::numbered_records(3000), config::limits::sketch_cells_least};
   LocalState local_state{.is_ready = true};
-  Giving giving;
-  Answerer answerer{filled.index(), local_state, giving};
+  BulkThrottle giving;
+  Responder responder{filled.index(), local_state, giving};
   Effects effects;
 };
 
@@ -85,26 +85,26 @@ TEST_CASE("a root is compared only under the same local state and at a kept cut"
     CHECK(host.ask(probe).verdict == Verdict::frozen);
   }
   SUBCASE("crossed") {
-    CHECK(host.ask(probe, peer, Answerer::Objection::crossed).verdict == Verdict::crossed);
+    CHECK(host.ask(probe, peer, Responder::Objection::crossed).verdict == Verdict::crossed);
   }
   SUBCASE("busy") {
-    CHECK(host.ask(probe, peer, Answerer::Objection::busy).verdict == Verdict::busy);
+    CHECK(host.ask(probe, peer, Responder::Objection::busy).verdict == Verdict::busy);
   }
-  CHECK(host.answerer.sessions() == 0);
+  CHECK(host.responder.sessions() == 0);
 }
 
 TEST_CASE("a node that is busy with a bulk repair still gives to a peer that lacks many records") {
   Host host;
   auto probe = host.probe();
   probe.root.count = 3000 - bulk_records - 1;
-  const auto reply = host.ask(probe, peer, Answerer::Objection::busy);
+  const auto reply = host.ask(probe, peer, Responder::Objection::busy);
   CHECK(reply.verdict == Verdict::differ);
   CHECK(reply.gives_only);
   CHECK(host.ask(probe).gives_only);  // Also when the same session probes again.
   CHECK_FALSE(host.ask(host.probe({78}), {8}).gives_only);
   probe.session = {79};
   probe.horizon = host.local_state.horizon = {5};  // This node is behind: it may give little.
-  CHECK(host.ask(probe, {7}, Answerer::Objection::busy).verdict == Verdict::busy);
+  CHECK(host.ask(probe, {7}, Responder::Objection::busy).verdict == Verdict::busy);
 }
 
 TEST_CASE("in a large cluster a node pauses after it has given three copies, but only once") {
@@ -112,7 +112,7 @@ TEST_CASE("in a large cluster a node pauses after it has given three copies, but
   auto probe = host.probe();
   probe.root.count = 0;
   const auto verdict_after = [&](core::Duration time) {
-    const auto verdict = host.answerer.on_probe(peer, probe, {}, noon + time, host.effects);
+    const auto verdict = host.responder.on_probe(peer, probe, {}, noon + time, host.effects);
     ++probe.session.value;
     return verdict;
   };
@@ -137,9 +137,9 @@ TEST_CASE("an estimate makes a repair count as bulk only until its records can t
     probe.tallies.push_back(static_cast<std::uint8_t>(core::mix(at)));
   }
   REQUIRE(host.ask(probe).differences > 2 * bulk_records);
-  CHECK(host.answerer.has_bulk());
-  host.answerer.on_link_moved(peer, noon + estimate_counts_for);
-  CHECK_FALSE(host.answerer.has_bulk());
+  CHECK(host.responder.has_bulk());
+  host.responder.on_link_moved(peer, noon + estimate_counts_for);
+  CHECK_FALSE(host.responder.has_bulk());
 }
 
 TEST_CASE("a comparison works with another roster and on a frozen node") {
@@ -156,14 +156,14 @@ TEST_CASE("a probe with a different root is admitted and answered with the upper
   CHECK(first.verdict == Verdict::differ);
   CHECK(first.opening_division.size() == 1);
   CHECK(first.count == 3000);
-  CHECK(host.answerer.has_repair_from(peer));
+  CHECK(host.responder.has_repair_from(peer));
   CHECK(host.ask(host.probe()).opening_division ==
         first.opening_division);  // The same as the first time.
-  CHECK(host.answerer.sessions() == 1);
+  CHECK(host.responder.sessions() == 1);
   auto equal = host.probe();
   equal.root = host.filled.index().root(equal.basis.cut);
   CHECK(host.ask(equal).verdict == Verdict::equal);
-  CHECK(host.answerer.sessions() == 0);
+  CHECK(host.responder.sessions() == 0);
 }
 
 TEST_CASE(
@@ -174,7 +174,7 @@ TEST_CASE(
   }
   CHECK(host.ask(host.probe({4}), {4}).verdict == Verdict::busy);
   CHECK(host.ask(host.probe({5}), {1}).verdict == Verdict::differ);
-  CHECK(host.answerer.sessions() == 3);
+  CHECK(host.responder.sessions() == 3);
   CHECK(host.ask(host.probe({6}, Purpose::compare), {6}).verdict == Verdict::differ);
 }
 
@@ -261,7 +261,7 @@ TEST_CASE("when only one side is behind, that side has to open the session") {
   const auto reply = host.ask(probe);
   CHECK(reply.verdict == Verdict::behind);
   CHECK_FALSE(reply.is_current);
-  CHECK(host.answerer.sessions() == 0);
+  CHECK(host.responder.sessions() == 0);
   probe.root = host.filled.index().root(probe.basis.cut);
   CHECK(host.ask(probe).verdict == Verdict::equal);
   probe = host.probe();
@@ -270,7 +270,7 @@ TEST_CASE("when only one side is behind, that side has to open the session") {
   CHECK(host.ask(probe).verdict == Verdict::differ);
   host.local_state.is_current = true;
   CHECK(host.ask(host.probe({78})).is_current);
-  CHECK(host.answerer.has_repair_from(peer));
+  CHECK(host.responder.has_repair_from(peer));
 }
 
 TEST_CASE("every probe reply carries the local state, whatever the verdict") {
@@ -342,15 +342,15 @@ TEST_CASE("a peer with many more records makes a session a bulk repair before an
   auto probe = host.probe();
   probe.root.count = 0;  // This node gives in bulk: that keeps no other session out.
   host.ask(probe);
-  CHECK_FALSE(host.answerer.has_bulk());
+  CHECK_FALSE(host.responder.has_bulk());
   probe = host.probe({78});
   probe.root.count = 3000 + bulk_records;
   host.ask(probe);
-  CHECK_FALSE(host.answerer.has_bulk());
+  CHECK_FALSE(host.responder.has_bulk());
   probe = host.probe({79});
   probe.root.count = 3000 + bulk_records + 1;
   host.ask(probe);
-  CHECK(host.answerer.has_bulk());
+  CHECK(host.responder.has_bulk());
 }
 
 TEST_CASE("a session that brings more than a thousand records is a bulk repair") {
@@ -359,9 +359,9 @@ TEST_CASE("a session that brings more than a thousand records is a bulk repair")
   const ports::KeyedRecord record{numbered_key(1), testing::value_record(1, 1, "v")};
   const std::vector<ports::KeyedRecord> records(bulk_records, record);
   REQUIRE(host.say(Push{.session = session, .records = records}));
-  CHECK_FALSE(host.answerer.has_bulk());
+  CHECK_FALSE(host.responder.has_bulk());
   REQUIRE(host.say(Push{.session = session, .request = 1, .records = {record}}));
-  CHECK(host.answerer.has_bulk());
+  CHECK(host.responder.has_bulk());
 }
 
 TEST_CASE("forbidden questions are refused, and the session stays open") {
@@ -389,7 +389,7 @@ TEST_CASE("forbidden questions are refused, and the session stays open") {
     CHECK_FALSE(host.say(Push{.session = session, .records = {good}}));
   }
   CHECK(only<Merge>(host.effects).empty());
-  CHECK(host.answerer.sessions() == 2);
+  CHECK(host.responder.sessions() == 2);
 }
 
 TEST_CASE("a question about a dropped cut is answered at once") {
@@ -408,32 +408,32 @@ TEST_CASE(
     "silence, a lost link and a changed local state end a session, a question keeps it open") {
   Host host;
   host.ask(host.probe());
-  CHECK(host.answerer.next_deadline() == noon + 20s);
+  CHECK(host.responder.next_deadline() == noon + 20s);
   SUBCASE("silence") {
-    host.answerer.on_time(noon + 20s - 1ns);
-    CHECK(host.answerer.sessions() == 1);
-    host.answerer.on_time(noon + 20s);
+    host.responder.on_time(noon + 20s - 1ns);
+    CHECK(host.responder.sessions() == 1);
+    host.responder.on_time(noon + 20s);
   }
   SUBCASE("a question") {
     host.effects.clear();
-    REQUIRE(host.answerer.on_message(peer, Pull{.session = session}, noon + 19s, host.effects));
-    host.answerer.on_time(noon + 20s);
-    CHECK(host.answerer.sessions() == 1);
-    host.answerer.on_time(noon + 39s);
+    REQUIRE(host.responder.on_message(peer, Pull{.session = session}, noon + 19s, host.effects));
+    host.responder.on_time(noon + 20s);
+    CHECK(host.responder.sessions() == 1);
+    host.responder.on_time(noon + 39s);
   }
   SUBCASE("a lost link") {
-    host.answerer.on_link_down({8});
-    CHECK(host.answerer.sessions() == 1);
-    host.answerer.on_link_down(peer);
+    host.responder.on_link_down({8});
+    CHECK(host.responder.sessions() == 1);
+    host.responder.on_link_down(peer);
   }
   SUBCASE("a changed local state") {
     host.effects.clear();
-    host.answerer.close_repairs(host.effects);
+    host.responder.close_repairs(host.effects);
     CHECK(sent<Abort>(host.effects).size() == 1);
   }
   SUBCASE("an abort") { REQUIRE(host.say(Abort{session})); }
-  CHECK(host.answerer.sessions() == 0);
-  CHECK_FALSE(host.answerer.next_deadline().has_value());
+  CHECK(host.responder.sessions() == 0);
+  CHECK_FALSE(host.responder.next_deadline().has_value());
 }
 
 }

@@ -1,4 +1,4 @@
-#include "reconcile/initiator/opening.h"
+#include "reconcile/initiator/repair_scheduler.h"
 
 #include <algorithm>
 
@@ -15,7 +15,7 @@ constexpr auto quiet_max = 15s;
 
 }
 
-void Opening::on_root_heard(const Candidate& heard, core::Instant now) {
+void RepairScheduler::on_root_heard(const Candidate& heard, core::Instant now) {
   const auto peer = peers_.find(heard.peer);
   if (peer != peers_.end()) {
     if (heard.cut <= peer->second.done || now < peer->second.quiet_until) return;
@@ -25,13 +25,13 @@ void Opening::on_root_heard(const Candidate& heard, core::Instant now) {
   if (!is_new && heard.cut > planned->second.candidate.cut) planned->second.candidate = heard;
 }
 
-Opening::Peer& Opening::known(core::NodeId peer) {
+RepairScheduler::Peer& RepairScheduler::known(core::NodeId peer) {
   const auto purpose = core::to_text(peer);
   return peers_.try_emplace(peer, Peer{.backoff = {{quiet_min, quiet_max}, prng_.fork(purpose)}})
       .first->second;
 }
 
-void Opening::on_heard(core::NodeId peer) {
+void RepairScheduler::on_heard(core::NodeId peer) {
   const auto found = peers_.find(peer);
   if (found == peers_.end() || !found->second.is_unreachable) return;
   found->second.is_unreachable = false;
@@ -39,7 +39,7 @@ void Opening::on_heard(core::NodeId peer) {
   found->second.backoff.reset();
 }
 
-void Opening::on_done(core::NodeId peer, core::Cut cut) {
+void RepairScheduler::on_done(core::NodeId peer, core::Cut cut) {
   auto& state = known(peer);
   state.done = std::max(state.done, cut);
   state.is_unreachable = false;
@@ -48,19 +48,19 @@ void Opening::on_done(core::NodeId peer, core::Cut cut) {
   planned_.erase(peer);
 }
 
-void Opening::on_refused(core::NodeId peer, core::Instant now) {
+void RepairScheduler::on_refused(core::NodeId peer, core::Instant now) {
   known(peer).backoff.reset();
   on_failed(peer, false, now);
 }
 
-void Opening::on_failed(core::NodeId peer, bool was_unreachable, core::Instant now) {
+void RepairScheduler::on_failed(core::NodeId peer, bool was_unreachable, core::Instant now) {
   auto& state = known(peer);
   state.quiet_until = now + state.backoff.next();
   state.is_unreachable = was_unreachable;
   planned_.erase(peer);
 }
 
-std::vector<Opening::Candidate> Opening::take_due(core::Instant now) {
+std::vector<RepairScheduler::Candidate> RepairScheduler::take_due(core::Instant now) {
   std::vector<Candidate> due;
   for (auto planned = planned_.begin(); planned != planned_.end();) {
     if (now < planned->second.due) {
@@ -73,7 +73,7 @@ std::vector<Opening::Candidate> Opening::take_due(core::Instant now) {
   return due;
 }
 
-std::optional<core::Instant> Opening::next_deadline() const {
+std::optional<core::Instant> RepairScheduler::next_deadline() const {
   if (planned_.empty()) return std::nullopt;
   return std::ranges::min_element(planned_, {}, [](const auto& one) { return one.second.due; })
       ->second.due;

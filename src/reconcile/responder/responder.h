@@ -17,7 +17,7 @@
 #include "reconcile/common/effects.h"
 #include "reconcile/common/listings.h"
 #include "reconcile/common/local_state.h"
-#include "reconcile/responder/giving.h"
+#include "reconcile/responder/bulk_throttle.h"
 #include "reconcile/responder/list_job.h"
 #include "reconcile/responder/offer_job.h"
 #include "reconcile/responder/pull_job.h"
@@ -25,11 +25,11 @@
 
 namespace starling::reconcile {
 
-class Answerer {
+class Responder {
  public:
-  // All references must outlive the answerer.
-  Answerer(const merkle::Index& index, const LocalState& local_state, Giving& giving)
-      : index_{index}, local_state_{local_state}, giving_{giving} {}
+  // All references must outlive the responder.
+  Responder(const merkle::Index& index, const LocalState& local_state, BulkThrottle& giving)
+      : index_{index}, local_state_{local_state}, bulk_throttle_{giving} {}
 
   // A reason not to admit a peer's session even if the roots differ.
   enum class Objection {
@@ -121,7 +121,7 @@ class Answerer {
 
   const merkle::Index& index_;
   const LocalState& local_state_;
-  Giving& giving_;
+  BulkThrottle& bulk_throttle_;
   std::vector<PeerSession> askers_;
   std::list<Job> jobs_;
 };

@@ -20,9 +20,9 @@
 
 namespace starling::reconcile {
 
-class Opening {
+class RepairScheduler {
  public:
-  explicit Opening(core::Prng prng) : prng_{prng} {}
+  explicit RepairScheduler(core::Prng prng) : prng_{prng} {}
 
   struct Candidate {
     core::NodeId peer;

@@ -37,8 +37,8 @@ struct TrialResult {
   std::vector<std::string> failing;  // "clock: 400 ms to edge-d; at most 250 ms"
 };
 
-struct Book {
-  std::map<std::string, std::map<std::uint64_t, Document>> documents;  // By id and version.
+struct Documents {
+  std::map<std::string, std::map<std::uint64_t, Document>> specifications;  // By id and version.
   std::map<core::NodeId, MemberReport> members;
   std::map<std::string, Document> trials;  // By hash.
   std::map<std::string, std::map<core::NodeId, TrialResult>> answers;
@@ -47,7 +47,7 @@ struct Book {
 };
 
 // What an operator does to the documents.
-enum class Order : std::uint8_t {
+enum class Action : std::uint8_t {
   test,     // Try a specification on all members.
   apply,    // Let all members follow it.
   remove,   // Remove the specification with this id.

@@ -1,4 +1,4 @@
-#include "core/clock.h"
+#include "core/hybrid_clock.h"
 
 #include <algorithm>
 #include <utility>
@@ -19,19 +19,19 @@ Hlc hlc_of(WallTime wall) {
   return Hlc::from_ms(static_cast<std::uint64_t>(ms));
 }
 
-Clock::Clock(ClockOptions options, Hlc lease)
+HybridClock::HybridClock(ClockOptions options, Hlc lease)
     : options_{options}, lease_{lease}, last_{lease}, issued_{lease} {
   STARLING_ASSERT(options.lease_ms > 1);
 }
 
-Hlc Clock::read(WallTime wall) {
+Hlc HybridClock::read(WallTime wall) {
   const bool is_first = !std::exchange(has_started_, true);
   const bool ran_before = lease_ != Hlc{};
   last_ = std::max(last_, plus_ms(hlc_of(wall), is_first && ran_before ? options_.lease_ms : 0));
   return last_;
 }
 
-std::optional<Hlc> Clock::issue(WallTime wall, Hlc floor) {
+std::optional<Hlc> HybridClock::issue(WallTime wall, Hlc floor) {
   if (is_too_far_ahead(wall, floor)) return std::nullopt;
   const auto above = std::max(last_, floor);
   if (above.value == ~std::uint64_t{0}) return std::nullopt;  // Refuse; never wrap around.
@@ -40,23 +40,23 @@ std::optional<Hlc> Clock::issue(WallTime wall, Hlc floor) {
   return last_;
 }
 
-bool Clock::observe(WallTime wall, Hlc heard) {
+bool HybridClock::observe(WallTime wall, Hlc heard) {
   if (is_too_far_ahead(wall, heard)) return false;
   last_ = std::max(last_, heard);
   return true;
 }
 
-bool Clock::observe_stored(WallTime wall, Hlc stamp) {
+bool HybridClock::observe_stored(WallTime wall, Hlc stamp) {
   if (!observe(wall, stamp)) return false;
   issued_ = std::max(issued_, stamp);
   return true;
 }
 
-bool Clock::is_too_far_ahead(WallTime wall, Hlc heard) const {
+bool HybridClock::is_too_far_ahead(WallTime wall, Hlc heard) const {
   return heard.ms() > hlc_of(wall).ms() + options_.ahead_ms_max && heard > last_;
 }
 
-std::optional<Hlc> Clock::lease_to_persist(WallTime wall) {
+std::optional<Hlc> HybridClock::lease_to_persist(WallTime wall) {
   const auto used = std::max(last_, hlc_of(wall));
   if (plus_ms(used, options_.lease_ms / 2) < lease_) return std::nullopt;
   lease_ = plus_ms(used, options_.lease_ms);
@@ -64,17 +64,17 @@ std::optional<Hlc> Clock::lease_to_persist(WallTime wall) {
   return lease_;
 }
 
-bool Clock::must_refuse_writes(WallTime wall) const { return is_stuck_at(last_, wall); }
+bool HybridClock::must_refuse_writes(WallTime wall) const { return is_stuck_at(last_, wall); }
 
-bool Clock::was_ahead_in_vain(WallTime wall) const {
+bool HybridClock::was_ahead_in_vain(WallTime wall) const {
   return is_stuck_at(last_, wall) && !is_stuck_at(issued_, wall);
 }
 
-std::uint64_t Clock::ahead_ms(WallTime wall) const {
+std::uint64_t HybridClock::ahead_ms(WallTime wall) const {
   return last_.ms() - std::min(last_.ms(), hlc_of(wall).ms());
 }
 
-bool Clock::is_stuck_at(Hlc reading, WallTime wall) const {
+bool HybridClock::is_stuck_at(Hlc reading, WallTime wall) const {
   return reading.ms() > hlc_of(wall).ms() + options_.ahead_ms_max + options_.lease_ms;
 }
 

@@ -48,10 +48,10 @@ struct Violation {
   std::string evidence;                   // That of the first cycle.
 };
 
-class Keeper {
+class Enforcer {
  public:
   // The newest document of each id. One that is missing here is followed no more.
-  void set_documents(std::vector<Specification> documents);
+  void set_specifications(std::vector<Specification> documents);
   // What this node followed before it restarted.
   void remember(Specification specification);
 

@@ -1,8 +1,8 @@
-#include "core/clock.h"
+#include "core/hybrid_clock.h"
 
 #include <doctest/doctest.h>
 
-namespace starling::core::clock_test {
+namespace starling::core::hybrid_clock_test {
 namespace {
 
 constexpr ClockOptions options{.ahead_ms_max = 500, .lease_ms = 250};
@@ -14,7 +14,7 @@ Hlc reading_at(WallTime wall) { return Hlc::from_ms(static_cast<std::uint64_t>(w
 }
 
 TEST_CASE("readings follow the wall clock and never repeat when it stops or steps back") {
-  Clock clock{options, {}};
+  HybridClock clock{options, {}};
   const auto first = clock.issue(noon).value();
   CHECK(first == reading_at(noon));
   const auto second = clock.issue(noon).value();
@@ -26,16 +26,16 @@ TEST_CASE("readings follow the wall clock and never repeat when it stops or step
 }
 
 TEST_CASE("a reading is issued above its floor, unless the floor is too far ahead") {
-  Clock clock{options, {}};
+  HybridClock clock{options, {}};
   const auto edge = reading_at(after_noon(500));
   CHECK(clock.issue(noon, edge).value() > edge);
-  Clock other{options, {}};
+  HybridClock other{options, {}};
   CHECK_FALSE(other.issue(noon, reading_at(after_noon(501))).has_value());
   CHECK(other.newest() == Hlc{});
 }
 
 TEST_CASE("a peer moves the clock by at most the receive bound") {
-  Clock clock{options, {}};
+  HybridClock clock{options, {}};
   clock.read(noon);
   CHECK(clock.observe(noon, reading_at(after_noon(500))));
   CHECK(clock.newest() == reading_at(after_noon(500)));
@@ -44,13 +44,13 @@ TEST_CASE("a peer moves the clock by at most the receive bound") {
 }
 
 TEST_CASE("a reading below the clock is never too far ahead, whatever the wall clock says") {
-  Clock clock{options, reading_at(after_noon(5000))};
+  HybridClock clock{options, reading_at(after_noon(5000))};
   CHECK_FALSE(clock.is_too_far_ahead(noon, reading_at(after_noon(4000))));
   CHECK(clock.is_too_far_ahead(noon, reading_at(after_noon(6000))));
 }
 
 TEST_CASE("the lease is renewed when half of it is used") {
-  Clock clock{options, {}};
+  HybridClock clock{options, {}};
   CHECK(clock.lease_to_persist(noon) == reading_at(after_noon(250)));
   CHECK_FALSE(clock.lease_to_persist(after_noon(124)).has_value());
   CHECK(clock.lease_to_persist(after_noon(125)) == reading_at(after_noon(375)));
@@ -59,7 +59,7 @@ TEST_CASE("the lease is renewed when half of it is used") {
 
 TEST_CASE(
     "a restarted clock begins one lease ahead of the wall, because its store may be an old copy") {
-  Clock clock{options, reading_at(after_noon(-60'000))};
+  HybridClock clock{options, reading_at(after_noon(-60'000))};
   CHECK(clock.read(noon) == reading_at(after_noon(250)));
   CHECK(clock.read(after_noon(1)) == reading_at(after_noon(250)));
   CHECK(clock.read(after_noon(251)) == reading_at(after_noon(251)));
@@ -67,18 +67,18 @@ TEST_CASE(
 
 TEST_CASE("a restarted clock resumes above its lease") {
   const auto lease = reading_at(after_noon(250));
-  Clock clock{options, lease};
+  HybridClock clock{options, lease};
   CHECK(clock.issue(noon).value() > lease);
 }
 
 TEST_CASE("a wall clock that is behind the lease by more than the bound refuses writes") {
-  const Clock clock{options, reading_at(noon)};
+  const HybridClock clock{options, reading_at(noon)};
   CHECK_FALSE(clock.must_refuse_writes(after_noon(-750)));
   CHECK(clock.must_refuse_writes(after_noon(-751)));
 }
 
 TEST_CASE("dates before 1970 and beyond 48 bits do not break the clock") {
-  Clock clock{options, {}};
+  HybridClock clock{options, {}};
   CHECK(clock.read({-5}) == Hlc{});
   const auto last = clock.read({INT64_MAX});
   CHECK(last == Hlc::from_ms(Hlc::ms_max));
@@ -86,7 +86,7 @@ TEST_CASE("dates before 1970 and beyond 48 bits do not break the clock") {
 }
 
 TEST_CASE("a clock that was ahead and issued nothing there can start again at the right time") {
-  Clock clock{options, {}};
+  HybridClock clock{options, {}};
   clock.issue(noon);
   clock.lease_to_persist(noon);
   clock.read(after_noon(60'000));
@@ -99,7 +99,7 @@ TEST_CASE("a clock that was ahead and issued nothing there can start again at th
 }
 
 TEST_CASE("a clock at its largest reading refuses to issue instead of wrapping around") {
-  Clock clock{options, Hlc{~std::uint64_t{0}}};
+  HybridClock clock{options, Hlc{~std::uint64_t{0}}};
   CHECK_FALSE(clock.issue(noon).has_value());
 }
 
