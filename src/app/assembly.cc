@@ -548,7 +548,7 @@ core::Result<void> Assembly::Inside::open_clients() {
           },
           [this]() -> const policy::Documents& { return rules->documents(); },
           [this](const node::OnReply& answer, std::size_t minutes) { report(answer, minutes); },
-          [this](auto... record) { node->expect(record...); },
+          [this](auto... record) { node->prefetch(record...); },
           [this](node::LocalCall& call) { return node->run(call, loop.now()); }});
   if (auto made = open_client_tls(); !made) return made;
   for (const auto& address : settings.resp.listen) {

@@ -37,7 +37,7 @@ void Driver::start() {
   }
 }
 
-void Driver::tell_written() {
+void Driver::report_written() {
   if (auto written = std::exchange(written_, std::nullopt)) {
     node_.handle(*std::move(written), loop_.now());
   }
@@ -48,7 +48,7 @@ void Driver::tell_written() {
 bool Driver::end_turn() {
   for (;;) {
     if (std::exchange(are_answers_due_, false)) return true;
-    tell_written();
+    report_written();
     auto effects = node_.end_turn(loop_.now());
     if (effects.empty()) break;
     for (auto& effect : effects) {

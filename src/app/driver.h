@@ -53,7 +53,7 @@ class Driver {
   // The node has handled the event when this returns. Its effects are performed at the end of the
   // turn.
   void deliver(node::Event event) {
-    tell_written();
+    report_written();
     node_.handle(std::move(event), loop_.now());
   }
 
@@ -65,7 +65,7 @@ class Driver {
 
  private:
   // Tells the node that its last batch is written, if it does not know yet.
-  void tell_written();
+  void report_written();
   // Returns true if it must be called again once the answers have left.
   bool end_turn();
   void perform(node::WriteBatch&& effect);
@@ -109,7 +109,7 @@ class Driver {
   Outlets outlets_;
   net::Timer timer_;
   std::uint64_t batch_turn_ = 0;          // The turn that ended with the newest batch.
-  std::optional<node::Written> written_;  // See tell_written().
+  std::optional<node::Written> written_;  // See report_written().
   bool are_answers_due_ = false;          // They leave before the node is told.
   std::atomic<std::uint64_t> stalls_{0};
   std::multiset<core::Instant> jobs_;  // When each unfinished job was given to a worker.

@@ -56,7 +56,7 @@ inline constexpr std::uint64_t horizon_step_seconds = 30;
 inline constexpr std::uint64_t max_ttl_seconds_max = std::uint64_t{3650} * 24 * 3600;
 // A notice names the member that holds the horizon back. The first delay is longer than a reboot
 // takes.
-inline constexpr auto horizon_held_first_told = 10min;
+inline constexpr auto horizon_held_logged_after = 10min;
 // These constants belong to the digest version: changing one changes every tree in the cluster.
 inline constexpr std::uint64_t branch_fanout_mean = 32;
 // A branch of the top level covers 48 * 32^5 = 1.6 billion records. Larger sets only widen the

@@ -36,8 +36,8 @@ std::vector<core::NodeId> Heartbeats::partners(const Heartbeat& heartbeat,
 }
 
 RootVerdict Heartbeats::on_heartbeat(core::NodeId id, const Heartbeat& heard, const Heartbeat& ours,
-                                     const merkle::Index& index, bool is_tellable,
-                                     core::Cut first_tellable) {
+                                     const merkle::Index& index, bool is_sendable,
+                                     core::Cut first_sendable) {
   auto& known = peers_[id];
   known.is_frozen = heard.frozen;
   const bool is_ahead = heard.cut.second > index.newest_cut().second + cuts_ahead_max;
@@ -47,11 +47,11 @@ RootVerdict Heartbeats::on_heartbeat(core::NodeId id, const Heartbeat& heard, co
       heard.digest_version != ours.digest_version) {
     return RootVerdict::unrelated;
   }
-  if (heard.cut > index.newest_cut() || !is_tellable) {
+  if (heard.cut > index.newest_cut() || !is_sendable) {
     known.early = heard;
     return RootVerdict::early;
   }
-  if (!index.is_kept(heard.cut) || heard.cut < first_tellable) return RootVerdict::stale;
+  if (!index.is_kept(heard.cut) || heard.cut < first_sendable) return RootVerdict::stale;
   if (index.root(heard.cut) == heard.root) {
     on_equal(id, heard.cut, heard.root);
     return RootVerdict::equal;

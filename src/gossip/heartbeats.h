@@ -40,10 +40,10 @@ class Heartbeats {
   }
 
   // `ours` is the heartbeat that this node would send now; its cut and root are ignored. `index`
-  // holds our roots. They may be compared only if `is_tellable`, and only from the cut
-  // `first_tellable` on.
+  // holds our roots. They may be compared only if `is_sendable`, and only from the cut
+  // `first_sendable` on.
   RootVerdict on_heartbeat(core::NodeId peer, const Heartbeat& heard, const Heartbeat& ours,
-                           const merkle::Index& index, bool is_tellable, core::Cut first_tellable);
+                           const merkle::Index& index, bool is_sendable, core::Cut first_sendable);
 
   // Heartbeats that came early and whose cut `newest` has reached: pass them to on_heartbeat again.
   std::vector<std::pair<core::NodeId, Heartbeat>> take_due(core::Cut newest);

@@ -14,7 +14,7 @@ KeptSketch::KeptSketch(const DigestKey& key, std::size_t cells) : key_{key} {
   sketch_.cells.resize(cells);
 }
 
-void KeptSketch::expect(core::BytesView key) const {
+void KeptSketch::prefetch(core::BytesView key) const {
   const auto& cells = sketch_.cells;
   for (SketchMapping at{Mod61::of(key_.key_hash(key))}; at.cell() < cells.size(); at.advance()) {
     __builtin_prefetch(&cells[at.cell()].clocks);

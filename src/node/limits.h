@@ -30,7 +30,7 @@ inline constexpr auto clocks_differ_timeout = 10min;
 // long. Most hosts arrive within seconds; one may be set up in one place and connected in another.
 inline constexpr std::uint64_t host_expected_ms = std::uint64_t{24} * 3600 * 1000;
 // The notice that names the member which holds the horizon back is repeated at this interval.
-inline constexpr auto horizon_held_told_again = 1h;
+inline constexpr auto horizon_held_logged_again = 1h;
 
 // ---- sessions ---------------------------------------------------------------------------------
 // Comparisons that this node runs at the same time on request of one peer. Further requests are

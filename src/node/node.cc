@@ -76,7 +76,7 @@ Effects Node::end_turn(core::Now now) {
   // The parts below depend on the newest cut, and it may make room in a full index.
   on_new_cut();
   // After on_new_cut(): whether this node is ready for repairs depends on the newest cut.
-  sessions_.update_local_state(may_tell_roots());
+  sessions_.update_local_state(may_send_roots());
   // After on_new_cut(), which compares roots: an equal root shows which writes a peer holds.
   rumours_.end_turn();
   forwarding_.end_turn();
@@ -89,7 +89,7 @@ Effects Node::end_turn(core::Now now) {
   // Before the tracker: while the roster may still grow, completeness and horizon must not move.
   replica_.stability.wait_for_others(joining_.is_growing());
   tracker_.end_turn();
-  tell_horizon();
+  send_horizon();
   // After the tracker, which may want a history id: joining adds it to the roster.
   joining_.end_turn();
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
@@ -100,7 +100,7 @@ Effects Node::end_turn(core::Now now) {
   // Behind the rumours of the writes that the messages may tell of.
   publications_.end_turn();
   auto effects = out_.take(std::move(first));
-  tell_lead(effects);
+  fill_lead(effects);
   direct(effects);
   return effects;
 }
@@ -115,7 +115,7 @@ void Node::direct(Effects& effects) const {
 }
 
 // Every message says if the reading in it is far ahead of the wall clock.
-void Node::tell_lead(Effects& effects) {
+void Node::fill_lead(Effects& effects) {
   const core::ClockLead lead{.ms = replica_.ahead_of_wall_ms(),
                              .is_common = replica_.lead_ms() > 0 && !joining_.is_joiner() &&
                                           !clock_watch_.is_on_trial(replica_.present().instant)};
@@ -176,9 +176,9 @@ void Node::watch() {
   membership::Effects effects;
   neighbours_.on_time(effects);
   perform(std::move(effects));
-  tell_condition();
+  send_condition();
   try_datagrams();
-  tell_missing_links();
+  log_missing_links();
 }
 
 void Node::on(DatagramReceived&& event) {
@@ -287,7 +287,7 @@ void Node::on(LinkDrained&& event) {
 
 void Node::on(AwaitEquality&&) {
   if (!neighbours_.is_large()) return relay_.on_someone_waits(replica_.present().instant);
-  if (may_tell_roots()) surveys_.ask_for_root(heartbeat_at(cut_reached_by_all()));
+  if (may_send_roots()) surveys_.ask_for_root(heartbeat_at(cut_reached_by_all()));
 }
 
 void Node::on(LinkMoved&& event) {
@@ -333,7 +333,7 @@ core::Result<void> Node::on_body(core::NodeId peer, gossip::FullHeartbeat&& full
   judge(peer, full.heartbeat, gossip::cuts_of(full.frontier, members));
   frontier_gossip_.on_needed(full.needed_until, replica_.index.newest_cut(),
                              stability.step_seconds());
-  if (full.wants_answer) tell_all(peer, false);
+  if (full.wants_answer) send_full_heartbeat(peer, false);
   return {};
 }
 
@@ -346,7 +346,7 @@ core::Result<void> Node::on_body(core::NodeId peer, membership::Claims&& claims)
 
 core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatRequest&& request) {
   if (!joining_.hears(peer)) return {};
-  if (std::ranges::contains(request.members, options_.id)) tell_root_to(peer);
+  if (std::ranges::contains(request.members, options_.id)) send_root_to(peer);
   if (auto reply = relay_.reply_to(request); !reply.heard.empty()) {
     out_.at_once(SendFrame{peer, {replica_.hlc(), StreamBody{std::move(reply)}}});
   }
@@ -463,7 +463,7 @@ void Node::on(LocalAdmin&& event) {
       membership::Effects effects;
       members_.leave(effects);
       perform(std::move(effects));
-      neighbours_.tell_claims();
+      neighbours_.send_claims();
       replica_.begin_stopping(
           [this, answer = event.reply_to.answer] { out_.at_once(Reply{answer, Done{}}); });
       return;
@@ -528,7 +528,7 @@ void Node::try_datagrams() {
   }
 }
 
-void Node::tell_missing_links() {
+void Node::log_missing_links() {
   for (const auto& [peer, reason] : link_news_.take_missing(replica_.present().instant)) {
     const auto* member = members_.members().find(peer);
     if (member == nullptr || member->is_gone()) continue;
@@ -631,7 +631,7 @@ void Node::judge(core::NodeId peer, const gossip::Heartbeat& heartbeat,
   const bool was_equal = known != nullptr && known->equal_at && !known->differs;
   const auto comparison =
       heartbeats_.on_heartbeat(peer, heartbeat, heartbeat_at(heartbeat.cut), replica_.index,
-                               may_tell_roots(), replica_.first_tellable());
+                               may_send_roots(), replica_.first_sendable());
   if (comparison == gossip::RootVerdict::unrelated) {
     ++counters_.heartbeats_foreign;
     if (heartbeat.roster_hash != replica_.stability.roster_hash()) joining_.on_other_roster(peer);
@@ -666,9 +666,9 @@ bool Node::is_unlinked_member(core::NodeId peer) const {
   return joining_.roster().contains(peer) && !shared_.links.is_up(peer);
 }
 
-bool Node::may_tell_roots() const {
+bool Node::may_send_roots() const {
   const auto newest = replica_.index.newest_cut();
-  return replica_.is_loaded() && replica_.has_begun() && newest >= replica_.first_tellable() &&
+  return replica_.is_loaded() && replica_.has_begun() && newest >= replica_.first_sendable() &&
          replica_.index.is_kept(newest) && !tracker_.is_stepping();
 }
 
@@ -690,15 +690,15 @@ void Node::on_new_cut() {
   replica_.index.advance(replica_.hlc(), cut_settle_ms_);
   const auto newest = replica_.index.newest_cut();
   forwarding_.on_cut(newest);
-  if (newest <= told_ || !may_tell_roots()) return;
+  if (newest <= told_ || !may_send_roots()) return;
   told_ = newest;
   cut_settle_ms_ = core::limits::cut_settle_ms + members_.sync_later_ms();
-  tell_root(newest);
+  send_root(newest);
   watch_horizon();
   watch_conflicts();
   watch_paths();
   for (const auto& [peer, heartbeat] : heartbeats_.take_due(newest)) judge(peer, heartbeat);
-  neighbours_.is_large() ? tell_frontiers(newest) : ask_for_roots(newest);
+  neighbours_.is_large() ? send_frontiers(newest) : ask_for_roots(newest);
 }
 
 // In a small cluster every node compares its root with those of all others.
@@ -713,11 +713,11 @@ void Node::ask_for_roots(core::Cut newest) {
   ask(relay_.on_cut(newest, alive, replica_.present().instant));
   if (newest.second % full_heartbeat_interval == 0 && tracker_.wants_frontiers()) {
     const std::vector<core::NodeId> linked{shared_.links.up().begin(), shared_.links.up().end()};
-    if (!linked.empty()) tell_all(heartbeats_.pick(linked), true);
+    if (!linked.empty()) send_full_heartbeat(heartbeats_.pick(linked), true);
   }
 }
 
-void Node::tell_frontiers(core::Cut newest) {
+void Node::send_frontiers(core::Cut newest) {
   if (tracker_.has_use()) frontier_gossip_.on_need(newest, replica_.stability.step_seconds());
   if (newest >= frontier_gossip_.needed_until()) return;
   with_full_heartbeat([this](gossip::FullHeartbeat full) {
@@ -727,11 +727,11 @@ void Node::tell_frontiers(core::Cut newest) {
   });
 }
 
-void Node::tell_horizon() {
+void Node::send_horizon() {
   const auto& stability = replica_.stability;
-  if (!neighbours_.is_large() || stability.horizon() == horizon_told_) return;
-  horizon_told_ = stability.horizon();
-  const gossip::NewHorizon news{horizon_told_, stability.roster_hash()};
+  if (!neighbours_.is_large() || stability.horizon() == horizon_sent_) return;
+  horizon_sent_ = stability.horizon();
+  const gossip::NewHorizon news{horizon_sent_, stability.roster_hash()};
   for (const auto peer : neighbours_.linked())
     out_.at_once(SendFrame{peer, {replica_.hlc(), news}});
 }
@@ -762,12 +762,12 @@ membership::Condition Node::condition() const {
   return found;
 }
 
-void Node::tell_condition() {
+void Node::send_condition() {
   const auto now = replica_.present().instant;
-  if (condition_told_at_ && now < *condition_told_at_ + limits::condition_pause) return;
+  if (condition_sent_at_ && now < *condition_sent_at_ + limits::condition_pause) return;
   const auto present = neighbours_.is_large() ? condition() : membership::Condition{};
   if (present == members_.self().condition) return;
-  condition_told_at_ = now;
+  condition_sent_at_ = now;
   membership::Effects effects;
   members_.set_condition(present, effects);
   perform(std::move(effects));
@@ -775,8 +775,8 @@ void Node::tell_condition() {
 
 std::optional<bool> Node::has_root_of(const gossip::Heartbeat& theirs) const {
   const auto ours = heartbeat_at(theirs.cut);
-  const bool can_tell = may_tell_roots() && replica_.index.is_kept(theirs.cut) &&
-                        theirs.cut >= replica_.first_tellable() && ours.horizon == theirs.horizon &&
+  const bool can_tell = may_send_roots() && replica_.index.is_kept(theirs.cut) &&
+                        theirs.cut >= replica_.first_sendable() && ours.horizon == theirs.horizon &&
                         ours.roster_hash == theirs.roster_hash &&
                         ours.digest_version == theirs.digest_version;
   return can_tell ? std::optional{ours.root == theirs.root} : std::nullopt;
@@ -784,11 +784,11 @@ std::optional<bool> Node::has_root_of(const gossip::Heartbeat& theirs) const {
 
 // Sends a root only when all records in it are durable. Records that arrive meanwhile may change
 // the root; then the new root is sent when it is durable.
-void Node::tell_root(core::Cut cut) {
+void Node::send_root(core::Cut cut) {
   out_.after_synced([this, cut, root = replica_.index.root(cut)] {
-    if (!replica_.index.is_kept(cut) || cut < told_ || !may_tell_roots()) return;
+    if (!replica_.index.is_kept(cut) || cut < told_ || !may_send_roots()) return;
     const auto heartbeat = heartbeat_at(cut);
-    if (heartbeat.root != root) return tell_root(cut);
+    if (heartbeat.root != root) return send_root(cut);
     tracker_.on_own_cut(cut);
     const bool is_large = neighbours_.is_large();
     const auto peers = is_large ? neighbours_.linked() : members_.alive_peers();
@@ -804,10 +804,10 @@ void Node::tell_root(core::Cut cut) {
 }
 
 // The peer has asked for it. Without an answer now, it asks again.
-void Node::tell_root_to(core::NodeId peer) {
-  if (!may_tell_roots() || !replica_.index.is_kept(told_)) return;
+void Node::send_root_to(core::NodeId peer) {
+  if (!may_send_roots() || !replica_.index.is_kept(told_)) return;
   out_.after_synced([this, peer, cut = told_, root = replica_.index.root(told_)] {
-    if (!replica_.index.is_kept(cut) || !may_tell_roots()) return;
+    if (!replica_.index.is_kept(cut) || !may_send_roots()) return;
     const auto heartbeat = heartbeat_at(cut);
     if (heartbeat.root != root) return;
     ++counters_.heartbeats_sent;
@@ -820,7 +820,7 @@ core::Cut Node::cut_reached_by_all() const {
   return replica_.index.is_kept({told_.second - 1}) ? core::Cut{told_.second - 1} : told_;
 }
 
-void Node::tell_all(core::NodeId peer, bool wants_answer) {
+void Node::send_full_heartbeat(core::NodeId peer, bool wants_answer) {
   with_full_heartbeat([this, peer, wants_answer](gossip::FullHeartbeat full) {
     full.wants_answer = wants_answer;
     send_full(peer, std::move(full));
@@ -830,10 +830,10 @@ void Node::tell_all(core::NodeId peer, bool wants_answer) {
 // Calls `use` when the root is durable, unless it has changed by then.
 void Node::with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use) {
   const auto cut = cut_reached_by_all();
-  if (!may_tell_roots() || !replica_.index.is_kept(cut)) return;
+  if (!may_send_roots() || !replica_.index.is_kept(cut)) return;
   out_.after_synced([this, use = std::move(use), cut, root = replica_.index.root(cut)] {
     const auto heartbeat = heartbeat_at(cut);
-    if (heartbeat.root != root || !may_tell_roots()) return;  // A later one will be sent.
+    if (heartbeat.root != root || !may_send_roots()) return;  // A later one will be sent.
     const auto step = neighbours_.is_large() ? replica_.stability.step_seconds() : 1;
     auto frontier = replica_.stability.frontier();
     // An equal root says nothing about later cuts.

@@ -74,9 +74,9 @@ class Node {
   core::Bytes encoded_roster() const { return joining_.roster().encode(); }
   // Where `key` lies in the order of this node's records, from 0 to below `parts`.
   std::size_t place_of(core::BytesView key, std::size_t parts) const;
-  // A call on this key will follow, see RecentRecords::expect.
-  void expect(core::BytesView key, types::Type type, core::BytesView name) {
-    type == types::Type::none ? replica_.records.expect(key) : replica_.expect(key, type, name);
+  // A call on this key will follow, see RecentRecords::prefetch.
+  void prefetch(core::BytesView key, types::Type type, core::BytesView name) {
+    type == types::Type::none ? replica_.records.prefetch(key) : replica_.prefetch(key, type, name);
   }
   // The one way to run a call. None: the node has taken the call over, and its asker gets the
   // answer. See LocalCall::before_waiting.
@@ -190,25 +190,25 @@ class Node {
   void try_datagrams();
   void ask(HeartbeatRelay::Requests requests);
   void judge_clock();
-  void tell_missing_links();
+  void log_missing_links();
   bool settle_common_clock();
-  void tell_lead(Effects& effects);
+  void fill_lead(Effects& effects);
   void direct(Effects& effects) const;
   void on_heard(core::NodeId peer, core::Hlc hlc, const core::ClockLead& lead,
                 bool may_have_waited);
   void judge(core::NodeId peer, const gossip::Heartbeat& heartbeat,
              std::vector<core::Cut> frontier = {});
   void on_new_cut();
-  void tell_root(core::Cut cut);
-  void tell_root_to(core::NodeId peer);
-  void tell_all(core::NodeId peer, bool wants_answer);
+  void send_root(core::Cut cut);
+  void send_root_to(core::NodeId peer);
+  void send_full_heartbeat(core::NodeId peer, bool wants_answer);
   void with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use);
   void send_full(core::NodeId peer, gossip::FullHeartbeat full);
   core::Cut cut_reached_by_all() const;
   void ask_for_roots(core::Cut newest);
-  void tell_frontiers(core::Cut newest);
-  void tell_horizon();
-  void tell_condition();
+  void send_frontiers(core::Cut newest);
+  void send_horizon();
+  void send_condition();
   membership::Condition condition() const;
   std::optional<bool> has_root_of(const gossip::Heartbeat& theirs) const;
 
@@ -223,7 +223,7 @@ class Node {
   MemberStatus status_of(const membership::Member& member) const;
   std::string name_of(core::NodeId id) const;
 
-  bool may_tell_roots() const;
+  bool may_send_roots() const;
   gossip::Heartbeat heartbeat_at(core::Cut cut) const;
 
   Shared shared_;
@@ -258,8 +258,8 @@ class Node {
   std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
   core::Instant started_at_;
   core::Instant watched_at_;
-  core::Hlc horizon_told_;  // To the neighbours in a large cluster.
-  std::optional<core::Instant> condition_told_at_;
+  core::Hlc horizon_sent_;  // To the neighbours in a large cluster.
+  std::optional<core::Instant> condition_sent_at_;
 };
 
 }

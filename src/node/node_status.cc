@@ -60,7 +60,7 @@ Status Node::status(core::Now now, Members members) {
   status.hlc = replica_.hlc();
   status.clock_lead_ms = replica_.lead_ms();
   status.cut = index.newest_cut();
-  if (may_tell_roots()) status.root = index.root(index.newest_cut());
+  if (may_send_roots()) status.root = index.root(index.newest_cut());
   status.live_records = replica_.records.live_records();
   status.expiring_records = replica_.records.expiring_records();
   status.keys = replica_.keys();
@@ -95,7 +95,7 @@ Status Node::status(core::Now now, Members members) {
   status.former_origin = joining_.former_origin();
   status.counters = counters_;
   static_cast<replica::Counters&>(status.counters) = replica_.counters;
-  rumours_.tell(status);
+  rumours_.fill_status(status);
   add_stability(status);
   status.is_large = neighbours_.is_large();
   if (members == Members::all) add_members(status);

@@ -127,7 +127,7 @@ CheckFinding finding_of(const Rule& rule, const Measured& measured) {
 
 // Mostly the default of documents. The log warns of these two earlier, or as the operator has set.
 Rule own_rule(Check check, const node::Status& node) {
-  if (check == Check::horizon) return {check, ms_of(core::limits::horizon_held_first_told) - 1};
+  if (check == Check::horizon) return {check, ms_of(core::limits::horizon_held_logged_after) - 1};
   if (check != Check::conflicts) return {check, kind_of(check).bound};
   if (node.conflict_alarm == 0) return {check, std::numeric_limits<std::int64_t>::max()};
   return {check, static_cast<std::int64_t>(node.conflict_alarm) - 1};

@@ -51,9 +51,9 @@ Collection::Collection(Replica& replica, Transaction& transaction, core::BytesVi
   }
   // Nothing tells which generations of orders are stored. Following the base record may end the
   // doubt.
-  if (entry_.is_doubted) entry_.generation = std::max(entry_.generation, replica.hlc().value);
+  if (entry_.needs_recount) entry_.generation = std::max(entry_.generation, replica.hlc().value);
   follow_base();
-  if (entry_.is_doubted) entry_.begin_count(entry_.counted_above);
+  if (entry_.needs_recount) entry_.begin_count(entry_.counted_above);
   if (entry_.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
 }
 
@@ -296,7 +296,7 @@ bool Collection::change_element(core::BytesView element,
   // Only a count finds the newest element of each type, which decides between two types.
   const bool has_lost_newest = was_newest && after.newest < before.newest;
   if (entry_.has_two_types() && (!had_two_types || has_lost_newest) && !entry_.is_counting) {
-    entry_.is_doubted = true;
+    entry_.needs_recount = true;
   }
   return before.is_live;
 }
@@ -623,21 +623,21 @@ core::Record Collection::winning_type() const {
   return {{.stamp = entry_.of(entry_.newest_type()).newest}, {}, true};
 }
 
-void Collection::foresee(core::BytesView key, const core::Record& record) {
+void Collection::stage(core::BytesView key, const core::Record& record) {
   is_changed_ = true;
   if (!core::is_element(key)) {
     const bool had_two_types = entry_.has_two_types();
-    transaction_.foresee(key, record);
+    transaction_.stage(key, record);
     base_ = record.head;
     follow_base();
-    entry_.is_doubted |= !had_two_types && entry_.has_two_types();
+    entry_.needs_recount |= !had_two_types && entry_.has_two_types();
     if (!record.is_bare) journal_gains(core::encode_element(key_, Kind::number, {}));
     return;
   }
   const auto split = core::split_element(key);
   if (entry_.is_removing) journal_if_dead(key);
   change_element(split.element, [&](const Reading&) {
-    transaction_.foresee(key, record);
+    transaction_.stage(key, record);
     entry_.has_shares |= split.is_share;
     entry_.has_element_shares |= split.is_share && split.kind != Kind::number;
     entry_.has_elements |= !split.is_share && !record.head.tombstone;

@@ -116,7 +116,7 @@ class Collection {
   // Removes the record at this place from the node.
   void remove_dead(core::BytesView key);
   // The caller is about to store this base record, element or share.
-  void foresee(core::BytesView key, const core::Record& record);
+  void stage(core::BytesView key, const core::Record& record);
 
   // ---- sweeps (collection_sweep.cc) -------------------------------------------------------------
   // Does the next part of what the entry needs, at most core::limits::run_rows elements. True: all

@@ -45,14 +45,14 @@ void ExpiryWatch::set_on(bool is_on) {
   next_ = core::Hlc{};
 }
 
-bool ExpiryWatch::is_told(const core::Bytes& key, const core::RecordHead& head) const {
+bool ExpiryWatch::is_reported(const core::Bytes& key, const core::RecordHead& head) const {
   return is_listed_in_time(head) ? told_->has_passed(key, head)
                                  : !listed_late_.contains({head.expiry_ms, key});
 }
 
 // The TTL of a key stays when its last element is removed.
-void ExpiryWatch::tell(const core::Bytes& key, const core::RecordHead& head) {
-  if (!head.tombstone || replica_.records.metadata_filter().may_have(key)) tell_(key);
+void ExpiryWatch::report(const core::Bytes& key, const core::RecordHead& head) {
+  if (!head.tombstone || replica_.records.metadata_filter().may_have(key)) on_expired_(key);
 }
 
 void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::RecordHead>& before,
@@ -60,14 +60,14 @@ void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::R
   const bool was_live = before && before->is_live(since);
   const bool has_ended = before && before->is_expired(since);
   if (before && has_ttl(key, *before)) {
-    if (has_ended && !is_told(key, *before)) tell(key, *before);
+    if (has_ended && !is_reported(key, *before)) report(key, *before);
     listed_late_.erase({before->expiry_ms, key});
   }
   if (!has_ttl(key, after)) return;
   if (is_listed_in_time(after) && !told_->has_passed(key, after)) {
     core::take_earlier(next_, core::purgeable_from(after));
   } else if (after.is_expired(since)) {
-    if (after.tombstone ? !has_ended : was_live) tell(key, after);
+    if (after.tombstone ? !has_ended : was_live) report(key, after);
   } else {
     listed_late_.emplace(after.expiry_ms, key);
     if (listed_late_.size() <= listed_late_max) return;
@@ -91,7 +91,7 @@ std::optional<core::Instant> ExpiryWatch::next_deadline() const {
 
 void ExpiryWatch::on_time(std::uint64_t since) {
   while (!listed_late_.empty() && listed_late_.begin()->first <= since) {
-    tell_(listed_late_.extract(listed_late_.begin()).value().second);
+    on_expired_(listed_late_.extract(listed_late_.begin()).value().second);
   }
   if (forgotten_ && *forgotten_ <= since) {
     forgotten_.reset();
@@ -123,7 +123,7 @@ void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
     const bool is_news = has_ttl(key, head) && !changed->contains(key) && is_listed_in_time(head) &&
                          !told_->has_passed(key, head);
     if (!is_news) continue;
-    tell(key, head);
+    report(key, head);
     may_list_at_ += pause_for_each;
   }
   told_ = std::max(*told_, listing.is_complete ? std::move(end) : std::move(listing.covered));

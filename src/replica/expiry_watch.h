@@ -23,8 +23,9 @@ class Replica;
 
 class ExpiryWatch {
  public:
-  using Tell = std::move_only_function<void(const core::Bytes& key)>;
-  ExpiryWatch(Replica& replica, Tell tell) : replica_{replica}, tell_{std::move(tell)} {}
+  using OnExpired = std::move_only_function<void(const core::Bytes& key)>;
+  ExpiryWatch(Replica& replica, OnExpired report)
+      : replica_{replica}, on_expired_{std::move(report)} {}
 
   // What has expired before this call is not told.
   void set_on(bool is_on);
@@ -46,12 +47,12 @@ class ExpiryWatch {
   std::optional<core::Instant> next_deadline() const;
 
  private:
-  bool is_told(const core::Bytes& key, const core::RecordHead& head) const;
-  void tell(const core::Bytes& key, const core::RecordHead& head);
+  bool is_reported(const core::Bytes& key, const core::RecordHead& head) const;
+  void report(const core::Bytes& key, const core::RecordHead& head);
   void on_listed(core::PurgePoint end, ports::PurgeListing listing);
 
   Replica& replica_;
-  Tell tell_;
+  OnExpired on_expired_;
   std::optional<core::PurgePoint> told_;  // Up to here all was told; none: nobody listens.
   std::optional<core::Hlc> next_;         // No record that is listed in time ends before.
   std::set<std::pair<std::uint64_t, core::Bytes>> listed_late_;  // By their ends.

@@ -18,7 +18,7 @@ void Loader::update() {
   const bool is_counted = replica_.index.is_counted();
   if (is_counted == is_done_) return;
   is_done_ = is_counted;
-  if (is_counted) first_tellable_ = core::cut_of(replica_.index.largest_hlc());
+  if (is_counted) first_sendable_ = core::cut_of(replica_.index.largest_hlc());
 }
 
 void Loader::end_turn() {

@@ -23,7 +23,7 @@ class Loader {
 
   std::uint64_t records_loaded() const { return records_loaded_; }
   // No root of an earlier cut may be sent: the store may hold stamps up to this cut.
-  core::Cut first_tellable() const { return first_tellable_; }
+  core::Cut first_sendable() const { return first_sendable_; }
 
  private:
   void count_next();
@@ -32,7 +32,7 @@ class Loader {
   Replica& replica_;
   bool is_done_ = false;
   std::uint64_t records_loaded_ = 0;
-  core::Cut first_tellable_;
+  core::Cut first_sendable_;
 };
 
 }

@@ -223,7 +223,7 @@ void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
   }
   if (core::is_element(key)) {
     records.remove_pinned(key);
-    return replica_.doubt(core::key_for_users(key));
+    return replica_.request_recount(core::key_for_users(key));
   }
   record.head = database->ttl.shortened(record.head);
   records.merge_in(key, std::move(record));

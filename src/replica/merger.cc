@@ -194,7 +194,7 @@ void Merger::take_base(Work& work, ports::KeyedRecord incoming) {
     return wait_for_horizon(work, std::move(incoming));
   }
   if (!is_found || incoming.record.head > stored.record.head) {
-    collection.foresee(incoming.key, incoming.record);
+    collection.stage(incoming.key, incoming.record);
   }
   if (!transaction.finish()) return take_again(work, std::move(incoming));
   take_record(work, std::move(incoming)) ? void(transaction.commit()) : transaction.drop();
@@ -223,7 +223,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
   const bool is_joined = is_found && split.is_share && ours.head.stamp == record.head.stamp;
   const bool wins = !is_found || (is_joined ? record.head != ours.head : record.head > ours.head);
   const bool is_stored_dead = is_found && wins && collection.is_covered(split, ours.head);
-  if (wins) collection.foresee(key, record);
+  if (wins) collection.stage(key, record);
   if (!transaction.finish()) return take_again(work, std::move(incoming));
   if (older) replica_.records.merge_in(key, *older);
   const bool is_stored = split.is_share ? wins && take_share(work, std::move(incoming))
@@ -255,7 +255,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
     return;
   }
   if (stored.bytes_left_out > 0) return work.records.push_back(incoming);
-  replica_.leave_unknown(base, core::RecordHead{stored.record.head}, replica_.stability.horizon());
+  replica_.drop_or_rescue(base, core::RecordHead{stored.record.head}, replica_.stability.horizon());
 }
 
 // Versions of a share are no conflict: they join, or the later one has begun the share again.
@@ -356,8 +356,8 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord incoming) {
       work.records.push_back(std::move(incoming));
     } else {
       // The current members have dropped it, or never knew it. The next session brings the sibling.
-      replica_.leave_unknown(core::Bytes{of_users}, core::RecordHead{newest.record.head},
-                             replica_.stability.horizon());
+      replica_.drop_or_rescue(core::Bytes{of_users}, core::RecordHead{newest.record.head},
+                              replica_.stability.horizon());
     }
     return;
   }

@@ -116,7 +116,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
       const bool is_same = now == again.end() ? !key.stored : key.stored == now->second;
       if (!is_same || !listing.covered.contains(place) || !key.is_wrong()) continue;
       ++checked.wrong;
-      if (repairs_) replica_.doubt(base, true);
+      if (repairs_) replica_.request_recount(base, true);
     }
     if (repairs_ && checked.wrong > 0) {
       replica_.notice(core::Severity::alarm, "scrub",
@@ -138,7 +138,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
 };
 
 bool MetadataCheck::Key::is_wrong() const {
-  if (is_unreadable || entry.is_counting || entry.is_doubted) return false;
+  if (is_unreadable || entry.is_counting || entry.needs_recount) return false;
   // An expired field counts until it is reaped, and its record may be purged before that.
   if (found.expiring > entry.expiring) return true;
   using enum types::Type;

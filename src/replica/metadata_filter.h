@@ -17,7 +17,7 @@ class MetadataFilter {
   // `base`: an encoded key.
   bool may_have(core::BytesView base) const { return entries_ != 0 && is_in_filter(base); }
   // Loads what may_have() needs into the processor's cache.
-  void expect(core::BytesView base) const {
+  void prefetch(core::BytesView base) const {
     if (entries_ != 0) load_filter(base);
   }
   // The entry of a key has changed. None: there is no entry.

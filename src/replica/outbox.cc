@@ -114,7 +114,7 @@ void Outbox::sync_if_due(core::Instant now) {
   sync_in_flight_ = true;
   sync_covers_ = written_;
   sync_in_flight_bytes_ = unsynced_bytes_;
-  leave_(SyncStore{++syncs_});
+  emit_(SyncStore{++syncs_});
 }
 
 }

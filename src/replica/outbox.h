@@ -24,13 +24,13 @@ class Outbox {
  public:
   using Continuation = std::move_only_function<void()>;
   // Receives each request; the owner keeps them in order with its other effects.
-  using Leave = std::move_only_function<void(Request)>;
+  using Emit = std::move_only_function<void(Request)>;
 
   // `sync_delay`: how long a write may wait for its sync if nothing else waits for it.
-  explicit Outbox(Leave leave, core::Duration sync_delay = core::limits::sync_delay_default)
-      : leave_{std::move(leave)}, sync_delay_{sync_delay} {}
+  explicit Outbox(Emit emit, core::Duration sync_delay = core::limits::sync_delay_default)
+      : emit_{std::move(emit)}, sync_delay_{sync_delay} {}
 
-  void at_once(Request request) { leave_(std::move(request)); }
+  void at_once(Request request) { emit_(std::move(request)); }
   // Performed before the changes of this turn reach the store.
   void before_batch(Request request) { first_.push_back(std::move(request)); }
   // The step runs when all changes made so far, this turn's included, are in the store.
@@ -73,7 +73,7 @@ class Outbox {
   bool is_sync_due(core::Instant now) const;
   void sync_if_due(core::Instant now);
 
-  Leave leave_;
+  Emit emit_;
   core::Duration sync_delay_;
   Requests first_;
   // Steps of the open turn get its batch number when it closes.

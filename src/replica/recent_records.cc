@@ -77,7 +77,7 @@ void RecentRecords::Set::move_to_front(std::size_t place) {
 }
 
 // In two steps, because the set must have arrived before it can tell where the record is.
-void RecentRecords::expect(std::uint64_t hash, Lane lane) {
+void RecentRecords::prefetch(std::uint64_t hash, Lane lane) {
   if (sets_.empty()) return;
   const auto before = std::exchange(expected_[std::to_underlying(lane)], hash);
   const auto& present = set_of(before);

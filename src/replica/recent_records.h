@@ -35,7 +35,7 @@ class RecentRecords {
   // is the largest part of a find(). This call loads the place in the table, and the next one, for
   // another key in the same lane, the record.
   enum class Lane : std::uint8_t { base, metadata, element };
-  void expect(std::uint64_t hash, Lane lane = Lane::base);
+  void prefetch(std::uint64_t hash, Lane lane = Lane::base);
   // Sets `result` to what is cached for the key, which may be "absent", and reuses its memory.
   // False: nothing is cached, ask the store. For `heads` the value is left out.
   bool find(const HashedKey& key, ports::Want want, ports::ReadResult& result);

@@ -14,7 +14,7 @@ namespace starling::replica {
 namespace {
 
 constexpr auto minus_one = ~std::uint64_t{0};  // Added to an unsigned number.
-constexpr std::size_t moves_ahead = 2;         // RecentRecords::expect takes two steps.
+constexpr std::size_t moves_ahead = 2;         // RecentRecords::prefetch takes two steps.
 constexpr std::uint64_t stamp_bytes = sizeof(core::Hlc) + sizeof(core::NodeId);
 
 bool holds_value(const ports::ReadResult& stored) {
@@ -49,10 +49,10 @@ RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
       passed_{persisted.purgeable.passed},
       oldest_waiting_{persisted.purgeable.next} {}
 
-void RecordTable::expect(core::BytesView base, core::BytesView element) {
-  expect(base);
-  recent_.expect(hashed(core::metadata_key(base)).hash, RecentRecords::Lane::metadata);
-  recent_.expect(hashed(element).hash, RecentRecords::Lane::element);
+void RecordTable::prefetch(core::BytesView base, core::BytesView element) {
+  prefetch(base);
+  recent_.prefetch(hashed(core::metadata_key(base)).hash, RecentRecords::Lane::metadata);
+  recent_.prefetch(hashed(element).hash, RecentRecords::Lane::element);
 }
 
 bool RecordTable::read(core::BytesView key, ports::Want want, ports::ReadResult& result,
@@ -436,7 +436,7 @@ bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
   written_ = batch;
   for (; !moves_.empty() && moves_.front().batch <= batch; --changes_max) {
     if (changes_max == 0) return false;
-    expect_next_moves();
+    prefetch_next_moves();
     const auto move = std::move(moves_.front());
     moves_.pop_front();
     move_index(move);
@@ -447,7 +447,7 @@ bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
 }
 
 // The processor has not seen these records, and their places in the cache, since the last turn.
-void RecordTable::expect_next_moves() {
+void RecordTable::prefetch_next_moves() {
   if (moves_.size() <= 2 * moves_ahead) return;
   const auto& [place, busy] = *moves_[2 * moves_ahead].at;
   __builtin_prefetch(&place);
@@ -456,7 +456,7 @@ void RecordTable::expect_next_moves() {
   const auto& sooner = *moves_[moves_ahead].at;
   __builtin_prefetch(sooner.first.key.data());
   __builtin_prefetch(sooner.second.stored.record.value.data());
-  recent_.expect(sooner.first.hash);
+  recent_.prefetch(sooner.first.hash);
 }
 
 void RecordTable::move_index(const IndexMove& move) {

@@ -66,13 +66,13 @@ class RecordTable {
   RecordTable(const ports::StoreView& store, merkle::Index& index, const Persisted& persisted = {},
               std::size_t recent_bytes_max = 0);
 
-  // See RecentRecords::expect.
-  void expect(core::BytesView key) {
-    recent_.expect(hashed(key).hash);
-    metadata_filter_.expect(key);
+  // See RecentRecords::prefetch.
+  void prefetch(core::BytesView key) {
+    recent_.prefetch(hashed(key).hash);
+    metadata_filter_.prefetch(key);
   }
   // The same for a base record, its metadata entry and one of its elements.
-  void expect(core::BytesView base, core::BytesView element);
+  void prefetch(core::BytesView base, core::BytesView element);
   // Sets `result` to the newest version of the record, found or absent, and reuses its memory.
   // False if the record must be fetched from disk, or is unreadable. Sets `is_unwritten` if the
   // store does not have this version yet.
@@ -228,7 +228,7 @@ class RecordTable {
                 const std::optional<core::RecordHead>& after, bool is_loser);
   void note_in_ranges(BusyRecord at, bool was_there);
   RangeCache::Changes unwritten_in(const core::Range& range) const;
-  void expect_next_moves();
+  void prefetch_next_moves();
   void move_index(const IndexMove& move);
   void count(core::BytesView key, const core::RecordHead& head, bool added);
   void save_live_records();

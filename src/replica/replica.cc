@@ -23,7 +23,7 @@ Replica::Replica(const Options& options_, const Persisted& persisted, const port
             options.cut_sums_bytes_max,
             {.cells = options.sketch_cells}},
       records{store, index, persisted, options.recent_records_bytes},
-      outbox{std::move(callbacks.leave), options.sync_delay},
+      outbox{std::move(callbacks.emit), options.sync_delay},
       stability{options.id, persisted.horizon, persisted.completeness,
                 options.horizon_step_seconds},
       disk{options.disk},
@@ -144,11 +144,11 @@ void Replica::on_large_call(std::size_t bytes) {
   limit_cache();
 }
 
-void Replica::expect(core::BytesView base, types::Type type, core::BytesView name) {
+void Replica::prefetch(core::BytesView base, types::Type type, core::BytesView name) {
   const bool is_counter = type == types::Type::string;
   auto element = types::element_key(base, types::kind_of(type), is_counter ? "" : name);
   if (is_counter) element = core::encode_share(element, options.id, 0);
-  records.expect(base, element);
+  records.prefetch(base, element);
 }
 
 // The lease is a bound above all stamps of the turn. It is written in the same batch as the records
@@ -210,7 +210,8 @@ void Replica::list(const core::Range& range, ports::ListOptions list_options, On
     for (const auto& key : listing.corrupt) {
       // look_again() may answer after the caller has run. The caller must not combine the old
       // key metadata and orders with rows that lack this element.
-      if (core::is_element(key) && !records.is_missing(key)) doubt(core::key_for_users(key));
+      if (core::is_element(key) && !records.is_missing(key))
+        request_recount(core::key_for_users(key));
       look_again(key);
     }
     // A key that counts as missing must not be listed as present, or no peer would send its copy.
@@ -411,7 +412,7 @@ std::uint64_t Replica::series() {
   return is_confirmed_ ? 0 : started_at_->value;
 }
 
-void Replica::doubt(core::BytesView base, bool may_lack_entry) {
+void Replica::request_recount(core::BytesView base, bool may_lack_entry) {
   if (!may_lack_entry && !records.metadata_filter().may_have(base)) return;
   const auto key = core::metadata_key(base);
   when_readable({key}, ports::Want::values, key.size(), [this, key, may_lack_entry] {
@@ -480,8 +481,8 @@ void Replica::keep_ttl(const core::Bytes& key, core::RecordHead base) {
   store_own(records.pin_of(key), {base}, false);
 }
 
-void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head,
-                            core::Hlc horizon) {
+void Replica::drop_or_rescue(const core::Bytes& key, const core::RecordHead& head,
+                             core::Hlc horizon) {
   const bool is_same = horizon == stability.horizon() && !stability.is_current();
   if (!core::meets(core::Guard::session_horizon, is_same)) return;
   const auto& stored = records.pinned(key);
@@ -510,7 +511,7 @@ void Replica::leave_unknown(const core::Bytes& key, const core::RecordHead& head
   auto record = stored.record;
   if (!records.remove(key, head)) return;
   if (core::space_of(key) == core::documents) max_ttl_job.on_document_removed();
-  if (core::space_of(key) != core::siblings) doubt(core::key_for_users(key));
+  if (core::space_of(key) != core::siblings) request_recount(core::key_for_users(key));
   if (fate != stability::Fate::rescued) return;
   // The rescue list has one record for each key, so a sibling goes into the journal.
   if (core::space_of(key) == core::siblings) {
@@ -531,7 +532,7 @@ bool Replica::has_stored_up_to(core::Hlc bound) const {
   return !oldest || *oldest > bound;
 }
 
-bool Replica::may_leave(const core::Record& record) const {
+bool Replica::may_send(const core::Record& record) const {
   const auto& made = record.head.made();
   return made.origin != options.id || made.hlc < durable_below_;
 }
@@ -551,11 +552,11 @@ void Replica::look_again(const core::Bytes& key) {
 
 void Replica::note_corrupt(const core::Bytes& key, const core::RecordHead& head) {
   if (core::is_derived(key)) {
-    if (records.on_corrupt(key, {})) doubt(core::base_of_derived(key));
+    if (records.on_corrupt(key, {})) request_recount(core::base_of_derived(key));
     return;
   }
   if (!records.on_corrupt(key, head)) return;
-  if (core::is_encoded_key(key)) doubt(core::key_for_users(key));
+  if (core::is_encoded_key(key)) request_recount(core::key_for_users(key));
   ++counters.corrupt_records;
   has_lost_ = true;
   const auto user_key = core::decode_key(key);

@@ -53,13 +53,13 @@ class Replica {
   // durable. Until then this node writes nothing else.
   // Calls of the replica to its owner, in the middle of a turn.
   struct Callbacks {
-    Outbox::Leave leave;  // See outbox.h.
+    Outbox::Emit emit;  // See outbox.h.
     // A record that this node wrote is in the store. Called in the order of stamps.
     std::move_only_function<void(ports::KeyedRecord&&)> on_written_here;
     // A record has changed, whoever wrote it, and the store has it. Only while set_observed(true).
     std::move_only_function<void(const ports::RecordChange&)> on_changed;
     // A record has expired. Only while set_observed(true).
-    ExpiryWatch::Tell on_expired;
+    ExpiryWatch::OnExpired on_expired;
   };
 
   // `store` outlives the replica.
@@ -185,8 +185,8 @@ class Replica {
   void on_clients_hold(std::size_t bytes);
   // The same for a run that has needed so much for its elements: more such runs will follow.
   void on_large_call(std::size_t bytes);
-  // As RecordTable::expect, for a call on the element `name`. Type::string: on a counter.
-  void expect(core::BytesView base, types::Type type, core::BytesView name);
+  // As RecordTable::prefetch, for a call on the element `name`. Type::string: on a counter.
+  void prefetch(core::BytesView base, types::Type type, core::BytesView name);
   // For Transaction. None: `floor` is too far ahead.
   std::optional<core::Stamp> issue_above(core::Hlc floor);
   // For Transaction: stores a record whose newest stamp this node has just issued. `is_write`: it
@@ -196,7 +196,7 @@ class Replica {
   std::uint64_t series();
   // Has the elements of this key counted again, because they have changed without its entry.
   // `may_lack_entry`: the key has elements, and gets an entry if it has none.
-  void doubt(core::BytesView base, bool may_lack_entry = false);
+  void request_recount(core::BytesView base, bool may_lack_entry = false);
   // For each database, its strings and its keys with elements. Expired ones count until they are
   // purged.
   core::BySpace keys() const;
@@ -226,20 +226,21 @@ class Replica {
   // For a node that is behind: no current member holds this record. Removes the record from the
   // store, or moves it to the rescue list. Does nothing if the record has changed or `horizon` is
   // no longer in force. Requires that the key is pinned.
-  void leave_unknown(const core::Bytes& key, const core::RecordHead& head, core::Hlc horizon);
+  void drop_or_rescue(const core::Bytes& key, const core::RecordHead& head, core::Hlc horizon);
 
   // The store has all records that this node has stamped up to `bound`.
   bool has_stored_up_to(core::Hlc bound) const;
   // Whether the record may be sent to a peer. A record that this node wrote must be durable first.
-  bool may_leave(const core::Record& record) const;
+  bool may_send(const core::Record& record) const;
   // All records that this node stamped below this reading are durable.
   core::Hlc durable_below() const { return durable_below_; }
   // The stored bytes of the key are unreadable: the key counts as missing until it is written
   // again.
   void note_corrupt(const core::Bytes& key, const core::RecordHead& head);
-  // A corrupt record was found since on_loss_told(). The owner must record the loss in the roster.
+  // A corrupt record was found since on_loss_recorded(). The owner must record the loss in the
+  // roster.
   bool has_lost() const { return has_lost_; }
-  void on_loss_told() { has_lost_ = false; }
+  void on_loss_recorded() { has_lost_ = false; }
 
   // ---- horizon ----------------------------------------------------------------------------------
   // `purge_bound`: the store may purge records up to here. The caller has persisted both.
@@ -278,7 +279,7 @@ class Replica {
   void notice(core::Severity severity, std::string topic, std::string text);
   std::uint64_t records_loaded() const { return loader_.records_loaded(); }
   // No root of an earlier cut may be sent: the store may hold stamps up to this cut.
-  core::Cut first_tellable() const { return loader_.first_tellable(); }
+  core::Cut first_sendable() const { return loader_.first_sendable(); }
   std::size_t future_records() const { return merger_.future_records(); }
 
   const Options options;

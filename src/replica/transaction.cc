@@ -392,8 +392,8 @@ bool Transaction::set_written_expiry(core::BytesView key, std::uint64_t expiry_m
   return true;
 }
 
-void Transaction::foresee(core::BytesView key, core::Record record) {
-  if (auto* const slot = pin(key, Want::heads)) change(*slot, How::foreseen, std::move(record));
+void Transaction::stage(core::BytesView key, core::Record record) {
+  if (auto* const slot = pin(key, Want::heads)) change(*slot, How::staged, std::move(record));
 }
 
 void Transaction::remove(core::BytesView key, core::Hlc ended_at) {

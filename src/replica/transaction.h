@@ -115,7 +115,7 @@ class Transaction {
   // Changes the expiry that write() was given in this run. False: there was no write.
   bool set_written_expiry(core::BytesView key, std::uint64_t expiry_ms);
   // The run reads this record as if it were stored. The caller stores it.
-  void foresee(core::BytesView key, core::Record record);
+  void stage(core::BytesView key, core::Record record);
   // Removes a record from this node, without a tombstone. `ended_at`: the stamp of its delete.
   void remove(core::BytesView key, core::Hlc ended_at);
   // None: removes the entry.
@@ -125,7 +125,7 @@ class Transaction {
 
  private:
   friend class Collection;
-  enum class How : std::uint8_t { unchanged, written, amended, foreseen, removed, derived };
+  enum class How : std::uint8_t { unchanged, written, amended, staged, removed, derived };
   struct Slot {
     RecordTable::Pin pin;
     How how = How::unchanged;

@@ -43,7 +43,7 @@ std::size_t cost_of_reply(const Command& command, std::size_t bytes) {
 
 // While one command runs, the record of the next one is being loaded into the processor's cache,
 // and the part of the table that shows where the record after that is.
-constexpr std::size_t commands_expected_max = 3;
+constexpr std::size_t commands_prefetched_max = 3;
 
 types::Type type_of_group(std::string_view group) {
   if (group == "hash") return types::Type::hash;
@@ -152,11 +152,12 @@ void Connection::keep(core::BytesView bytes) {
 void Connection::consume(core::BytesView& bytes) {
   command_began_ = std::chrono::steady_clock::now();
   core::BytesView ahead;
-  std::size_t commands_expected = 0;
+  std::size_t commands_prefetched = 0;
   while (can_execute()) {
-    if (commands_expected == 0) ahead = bytes;
-    while (commands_expected < commands_expected_max && expect_next(ahead)) ++commands_expected;
-    if (commands_expected > 0) --commands_expected;
+    if (commands_prefetched == 0) ahead = bytes;
+    while (commands_prefetched < commands_prefetched_max && prefetch_next(ahead))
+      ++commands_prefetched;
+    if (commands_prefetched > 0) --commands_prefetched;
     switch (parser_.next(bytes, parser_limits())) {
       case RespParser::Outcome::hungry:
         if (bytes.empty()) return;
@@ -183,7 +184,7 @@ void Connection::consume(core::BytesView& bytes) {
 
 // Tells the node which records the command at the front of `ahead` will probably use, and moves
 // past it. A wrong guess does no harm. False: no whole command is there.
-bool Connection::expect_next(core::BytesView& ahead) {
+bool Connection::prefetch_next(core::BytesView& ahead) {
   if (!session_.is_authenticated) return false;
   std::array<core::BytesView, 4> words;
   const auto count = pass_command(ahead, words);
@@ -194,8 +195,8 @@ bool Connection::expect_next(core::BytesView& ahead) {
   if (key.size() > core::limits::key_bytes_max) return true;
   core::encode_key(key, session_.database, service_.key_memory);
   const auto type = command->has(flag_elements) ? type_of_group(command->group) : types::Type::none;
-  service_.world.expect(service_.key_memory, type,
-                        words[type == types::Type::zset ? count - 1 : 2]);
+  service_.world.prefetch(service_.key_memory, type,
+                          words[type == types::Type::zset ? count - 1 : 2]);
   return true;
 }
 

@@ -131,7 +131,7 @@ class Connection {
   std::size_t output_bytes() const;
   ParserLimits parser_limits() const;
   void consume(core::BytesView& bytes);
-  bool expect_next(core::BytesView& ahead);
+  bool prefetch_next(core::BytesView& ahead);
   const Command* command_called(core::BytesView name) const;
   void keep(core::BytesView bytes);
 

@@ -147,13 +147,13 @@ struct RespServer::Inside {
   }
 
   // The node makes room before the next command runs. It takes the room back a second later.
-  void tell_memory() {
+  void report_memory() {
     peak_bytes = std::max(peak_bytes, bytes_held());
     if (peak_bytes > told_bytes) service.world.submit(node::ClientsHold{told_bytes = peak_bytes});
   }
 
   void receive(Client& client, core::BytesView bytes) {
-    tell_memory();
+    report_memory();
     client.connection.set_undelivered(client.queued_bytes());
     client.connection.receive(bytes);
     // Do not read what cannot be executed now: let it wait in the kernel.
@@ -297,8 +297,8 @@ struct RespServer::Inside {
   // ---- the next turn ----------------------------------------------------------------------------
 
   void go_on() {
-    tell_memory();
-    service.tell_interest();
+    report_memory();
+    service.report_interest();
     service.subscriptions.release(service.world.submit);
     deliver_messages();
     for (const auto id : std::exchange(gone, {})) service.world.submit(node::LocalCancel{id});
@@ -312,7 +312,7 @@ struct RespServer::Inside {
       auto* const client = find(id);
       if (client == nullptr) continue;
       if (client->connection.can_resume()) {
-        tell_memory();
+        report_memory();
         client->connection.resume();
         served.push_back(client);
       } else {

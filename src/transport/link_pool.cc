@@ -353,7 +353,7 @@ struct LinkPool::Inside final : LinkOwner {
       entry->dialler->on_good();
       entry->dialler->set_hurried(false);
     }
-    tell_up(link, link.has_continued());
+    report_up(link, link.has_continued());
     note_resumption(link);
   }
 
@@ -367,7 +367,7 @@ struct LinkPool::Inside final : LinkOwner {
     }
   }
 
-  void tell_up(PeerLink& link, bool continues) {
+  void report_up(PeerLink& link, bool continues) {
     const auto peer = link.peer().node;
     for (auto& [address, entry] : dialled) {
       // Skip addresses that lead to `link` or to another linked peer.
@@ -430,7 +430,7 @@ struct LinkPool::Inside final : LinkOwner {
     report_owed();
     up[link.peer().node] = std::move(found->second.link);
     asleep.erase(found);
-    tell_up(link, true);
+    report_up(link, true);
   }
 
   void on_closed(PeerLink& link, const std::string& reason) override {

@@ -17,7 +17,7 @@ constexpr std::size_t numbers_max = 32;
 
 auto flags_of(auto& entry) {
   return std::array{&entry.has_elements,      &entry.has_shares,  &entry.has_uncounted,
-                    &entry.has_index,         &entry.has_string,  &entry.is_doubted,
+                    &entry.has_index,         &entry.has_string,  &entry.needs_recount,
                     &entry.is_counting,       &entry.is_removing, &entry.has_old_indexes,
                     &entry.has_element_shares};
 }
@@ -49,7 +49,7 @@ void visit_numbers(auto& entry, std::array<std::uint64_t, 2>& gain, const auto& 
 KeyMetadata unknown_entry() {
   KeyMetadata entry;
   entry.has_elements = entry.has_shares = entry.has_uncounted = entry.has_index = true;
-  entry.has_element_shares = entry.is_doubted = true;
+  entry.has_element_shares = entry.needs_recount = true;
   return entry;
 }
 
@@ -80,7 +80,7 @@ Type KeyMetadata::newest_type(bool has_fields) const {
 }
 
 bool KeyMetadata::needs_sweep() const {
-  return is_doubted || blocks_calls() || is_removing || has_old_indexes ||
+  return needs_recount || blocks_calls() || is_removing || has_old_indexes ||
          (has_two_types() && journaled_for != newest_type());
 }
 
@@ -98,7 +98,7 @@ core::RecordHead KeyMetadata::remembered_base() const {
 
 Type KeyMetadata::type_at(std::uint64_t now_ms) const {
   // A key that is being counted is listed, even if that may find nothing.
-  if (is_empty() && (is_counting || is_doubted)) return has_elements ? Type::hash : Type::string;
+  if (is_empty() && (is_counting || needs_recount)) return has_elements ? Type::hash : Type::string;
   const auto floors = floors_at(remembered_base(), now_ms);
   if (newest_element <= floors.elements && newest_share <= floors.shares) return Type::none;
   return newest_type(expiring < of(Type::hash).count || now_ms < last_expiry_ms);
@@ -142,7 +142,7 @@ void KeyMetadata::follow(const std::optional<core::RecordHead>& base, std::uint6
     counted_above = floors;
     return;
   }
-  const bool ends_all = !may_revive && !is_counting && !is_doubted &&
+  const bool ends_all = !may_revive && !is_counting && !needs_recount &&
                         newest_element <= floors.elements && newest_share <= floors.shares;
   ends_all ? count_nothing(floors) : begin_count(floors);
 }
@@ -158,7 +158,7 @@ void KeyMetadata::count_nothing(const Floors& floors) {
   ++changes;
   has_uncounted = true;
   has_old_indexes |= std::exchange(has_index, false);
-  is_doubted = is_counting = false;
+  needs_recount = is_counting = false;
   counted_to.clear();
 }
 

@@ -47,8 +47,8 @@ struct KeyMetadata {
   // ---- what a sweep has to do
   // A SET or DEL of this node has yet to amend the shares that began up to here; zero: none.
   core::Hlc clears_up_to{};
-  bool is_doubted = false;   // Count again before the next use.
-  bool is_counting = false;  // Only elements below `counted_to` are counted so far.
+  bool needs_recount = false;  // Count again before the next use.
+  bool is_counting = false;    // Only elements below `counted_to` are counted so far.
   core::Bytes counted_to{};
   Floors dead{};                    // See final_floors().
   bool is_removing = false;         // Dead elements may still be stored.

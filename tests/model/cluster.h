@@ -251,7 +251,7 @@ class Cluster {
   }
   void met_with(Host& host, const Host& other);
   void let_in(Host& host, Host& joiner);
-  bool may_leave(int version) const;
+  bool may_send(int version) const;
   void rumour(Host& host, int version);
   void purge(Host& host);
   void move_horizon(Host& host);
@@ -267,7 +267,7 @@ class Cluster {
   void on_record(Host& host, const Message& message);
   std::optional<Message> left_by(const Host& behind, const Host& current) const;
   void on_left(Host& host, const Message& message);
-  void leave_unknown(Host& host, int version);
+  void drop_or_rescue(Host& host, int version);
   void give_up_standing(Host& host);
   void restore(Host& host);
   void wipe(Host& host);

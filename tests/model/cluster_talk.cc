@@ -15,12 +15,12 @@ using core::Guard;
 using core::holds;
 
 // No host holds a version that its writer may still lose.
-bool Cluster::may_leave(int version) const {
+bool Cluster::may_send(int version) const {
   return is_in(effective_, version) || !holds(Guard::durable_first);
 }
 
 void Cluster::rumour(Host& host, int version) {
-  if (version >= static_cast<int>(versions_.size()) || !may_leave(version)) return;
+  if (version >= static_cast<int>(versions_.size()) || !may_send(version)) return;
   if (is_too_far(host, versions_[static_cast<std::size_t>(version)].reading)) return;
   const auto head = head_of(version);
   const auto& history = host.membership_history();
@@ -119,7 +119,7 @@ std::optional<Message> Cluster::record_of(const Host& giver, const Host& taker) 
   const bool is_left_out = version == no_version && theirs != no_version && stored != no_version &&
                            head_of(stored).stamp.hlc >= head_of(theirs).stamp.hlc;
   if (is_left_out) version = stored;
-  if (version == no_version || !may_leave(version)) return std::nullopt;
+  if (version == no_version || !may_send(version)) return std::nullopt;
   const bool is_current = giver.stability.is_current();
   const auto fence = fence_of(giver, giver.stability.since(), version);
   const bool amends_theirs = !is_left_out && amends(version, theirs);
@@ -169,7 +169,7 @@ void Cluster::on_record(Host& host, const Message& message) {
     const bool is_older =
         is_newer(stored, message.version) && !(is_in_tree && amends(stored, message.version));
     if (is_older && !host.stability.is_current() && holds(Guard::hidden_tombstones)) {
-      leave_unknown(host, stored);
+      drop_or_rescue(host, stored);
     }
   }
   merge(host, message.version);
@@ -199,10 +199,10 @@ std::optional<Message> Cluster::left_by(const Host& behind, const Host& current)
 
 void Cluster::on_left(Host& host, const Message& message) {
   if (!is_of_session(host, message)) return;
-  if (newest(host.held) == message.version) leave_unknown(host, message.version);
+  if (newest(host.held) == message.version) drop_or_rescue(host, message.version);
 }
 
-void Cluster::leave_unknown(Host& host, int version) {
+void Cluster::drop_or_rescue(Host& host, int version) {
   const auto [hlc, origin] = head_of(version).stamp;
   const auto given = host.stability.acknowledged();
   const bool is_known = host.membership_history().covers(origin, hlc) &&

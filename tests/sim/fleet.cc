@@ -285,10 +285,10 @@ void Fleet::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connect
   const auto [one, other] = std::minmax(host, peer);
   hosts_[host]->open_channel(*hosts_[peer], secret_of_link(options_.seed, one, other, connection),
                              host == one);
-  tell_up(host, peer, false);
+  report_up(host, peer, false);
 }
 
-void Fleet::tell_up(std::size_t host, std::size_t peer, bool continues) {
+void Fleet::report_up(std::size_t host, std::size_t peer, bool continues) {
   if (!hosts_[host]->is_up()) return;
   const auto& other = *hosts_[peer];
   deliver(host, node::LinkUp{.peer = other.id(),

@@ -101,11 +101,11 @@ class Fleet final : private Receiver, private Surroundings {
   bool is_link_admitted(std::size_t one, std::size_t other) override;
   void on_link_up(std::size_t host, std::size_t peer, std::uint64_t connection) override;
   void on_link_paused(std::size_t host, std::size_t peer) override;
-  void on_link_resumed(std::size_t host, std::size_t peer) override { tell_up(host, peer, true); }
+  void on_link_resumed(std::size_t host, std::size_t peer) override { report_up(host, peer, true); }
   void on_link_down(std::size_t host, std::size_t peer, const std::string& reason) override;
   void on_link_drained(std::size_t host, std::size_t peer) override;
   void on_link_continued(std::size_t host, std::size_t peer, std::uint64_t) override {
-    tell_up(host, peer, true);
+    report_up(host, peer, true);
   }
   void on_link_moved(std::size_t host, std::size_t peer) override;
 
@@ -130,7 +130,7 @@ class Fleet final : private Receiver, private Surroundings {
     trace.add(host, event, now());
   }
 
-  void tell_up(std::size_t host, std::size_t peer, bool continues);
+  void report_up(std::size_t host, std::size_t peer, bool continues);
   void call(std::size_t host, const core::Bytes& key,
             std::function<void(node::RecordAccess&)> body);
   void note_claims(const membership::Claims& claims);

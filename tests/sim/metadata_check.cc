@@ -98,7 +98,7 @@ Violations for_each_entry(std::size_t host, const Stored& stored, const auto& fa
 
 Violations check_metadata(std::size_t host, const Stored& stored) {
   return for_each_entry(host, stored, [&](const core::Bytes& base, const KeyMetadata& entry) {
-    return entry.is_doubted || entry.is_counting ? "" : fault_of(stored, base, entry);
+    return entry.needs_recount || entry.is_counting ? "" : fault_of(stored, base, entry);
   });
 }
 

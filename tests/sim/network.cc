@@ -142,7 +142,7 @@ void Network::connect(const Pair& pair) {
   for (const auto host : ends) {
     const auto peer = host == pair.first ? pair.second : pair.first;
     if (const auto old = link.believed.find(host); old != link.believed.end()) {
-      tell_down(host, peer, old->second, "replaced");
+      report_down(host, peer, old->second, "replaced");
     }
   }
   link.is_up = true;
@@ -159,7 +159,7 @@ void Network::connect(const Pair& pair) {
 void Network::go_on(const Pair& pair) {
   const auto tells = [&](std::size_t host) { return link_of(pair).believed.contains(host); };
   if (!tells(pair.first) || !tells(pair.second)) return close(pair, "ended", 50ms);
-  for (const auto host : {pair.first, pair.second}) tell_paused(host, pair);
+  for (const auto host : {pair.first, pair.second}) report_paused(host, pair);
   auto& link = link_of(pair);
   link.is_cut_off = false;
   ++link.epoch;
@@ -181,7 +181,7 @@ void Network::cut_off(std::size_t host, bool is_noticed) {
     for (const auto end : {pair.first, pair.second}) {
       const auto notices = end == host && is_noticed ? core::Duration{1s} : core::Duration{15s};
       timeline_.after(between(0ms, notices), [this, end, pair, epoch = link.epoch] {
-        if (link_of(pair).is_cut_off && link_of(pair).epoch == epoch) tell_paused(end, pair);
+        if (link_of(pair).is_cut_off && link_of(pair).epoch == epoch) report_paused(end, pair);
       });
     }
     timeline_.after(between(20s, 5min), [this, pair, epoch = link.epoch] {
@@ -203,14 +203,14 @@ void Network::close(const Pair& pair, const std::string& reason, core::Duration 
   for (const auto host : {pair.first, pair.second}) {
     const auto peer = host == pair.first ? pair.second : pair.first;
     timeline_.after(between(0ms, noticed_within), [this, host, peer, epoch = link.epoch, reason] {
-      tell_down(host, peer, epoch, reason);
+      report_down(host, peer, epoch, reason);
     });
   }
   try_later(pair);
 }
 
-void Network::tell_down(std::size_t host, std::size_t peer, std::uint64_t epoch,
-                        const std::string& reason) {
+void Network::report_down(std::size_t host, std::size_t peer, std::uint64_t epoch,
+                          const std::string& reason) {
   auto& believed = link_of(pair_of(host, peer)).believed;
   const auto found = believed.find(host);
   if (found == believed.end() || found->second != epoch) return;
@@ -225,12 +225,12 @@ void Network::pause(const Pair& pair) {
       auto& link = link_of(pair);
       const auto believed = link.believed.find(host);
       const bool is_same = believed != link.believed.end() && believed->second == epoch;
-      if (link.is_up && is_same && !carries(pair)) tell_paused(host, pair);
+      if (link.is_up && is_same && !carries(pair)) report_paused(host, pair);
     });
   }
 }
 
-void Network::tell_paused(std::size_t host, const Pair& pair) {
+void Network::report_paused(std::size_t host, const Pair& pair) {
   if (!link_of(pair).believed.contains(host) || !link_of(pair).paused.insert(host).second) return;
   receiver_.on_link_paused(host, host == pair.first ? pair.second : pair.first);
 }

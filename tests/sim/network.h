@@ -150,11 +150,11 @@ class Network {
   void try_later(const Pair& pair);
   void connect(const Pair& pair);
   void go_on(const Pair& pair);
-  void tell_paused(std::size_t host, const Pair& pair);
+  void report_paused(std::size_t host, const Pair& pair);
   void close(const Pair& pair, const std::string& reason, core::Duration noticed_within);
   void leave_on_the_way(std::size_t from, const Pair& pair);
-  void tell_down(std::size_t host, std::size_t peer, std::uint64_t epoch,
-                 const std::string& reason);
+  void report_down(std::size_t host, std::size_t peer, std::uint64_t epoch,
+                   const std::string& reason);
   void pause(const Pair& pair);
   void resume(std::size_t host, const Pair& pair);
   void set_in_motion(const Pair& pair);

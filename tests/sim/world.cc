@@ -840,7 +840,7 @@ void World::on_notice(std::size_t host, const core::Notice& notice) {
 }
 
 // Prints changes of horizon, completeness and roster.
-void World::tell_standing(std::size_t host, const ports::Batch& changes) const {
+void World::log_standing(std::size_t host, const ports::Batch& changes) const {
   for (const auto& [meta, bytes] : changes.meta) {
     if (meta == ports::Meta::horizon || meta == ports::Meta::completeness) {
       tell(std::format("host {}: {} {}", host,
@@ -870,7 +870,7 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   if (is_thief(host)) return;
   siblings_.on_batch(host, everything);
   const auto changes = without_siblings(everything);
-  if (has_story_) tell_standing(host, changes);
+  if (has_story_) log_standing(host, changes);
   const auto horizon = holdings_.horizon_of(book_of(host));
   for (const auto& [key, head] : changes.removals) {
     has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);

@@ -202,7 +202,7 @@ class World final : private Receiver, private Surroundings {
   bool has_acts() const;
   void audit();
   void add(const Violations& violations);
-  void tell_standing(std::size_t host, const ports::Batch& changes) const;
+  void log_standing(std::size_t host, const ports::Batch& changes) const;
   void tell(const std::string& text) const;
   Contents contents_of(std::size_t host);
   // None: a record is unreadable.

@@ -33,7 +33,7 @@ class BareReplica {
       : replica{options,
                 persisted,
                 store,
-                {.leave = [this](replica::Request one) { left_.push_back(std::move(one)); },
+                {.emit = [this](replica::Request one) { left_.push_back(std::move(one)); },
                  .on_written_here = [](ports::KeyedRecord) {},
                  .on_changed = {},
                  .on_expired = {}}} {

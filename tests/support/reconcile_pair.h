@@ -79,7 +79,7 @@ class Side {
   }
 
   // Like the node: records that are still unchanged leave the tree.
-  void leave(const reconcile::Leave& leave) {
+  void leave(const reconcile::DropOrRescue& leave) {
     for (const auto& [key, head] : leave.heads) {
       const auto stored = store.find(key);
       if (stored == store.end() || stored->second.head != head) continue;
@@ -347,7 +347,7 @@ class Pair {
       perform(side, std::move(effects));
     });
   }
-  void act(Side& side, reconcile::Leave&& leave) {
+  void act(Side& side, reconcile::DropOrRescue&& leave) {
     later(store_delay(), [this, &side, leave = std::move(leave)] {
       side.leave(leave);
       reconcile::Effects effects;

@@ -59,12 +59,12 @@ LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
   }
   const auto outcome = run_body(call, 0, ran, nullptr);
   if (outcome == Outcome::has_run && (call.is_write || transaction.has_read_unwritten())) {
-    ran.turn = tell_when_due(call);
+    ran.turn = notify_when_due(call);
   }
   return outcome;
 }
 
-std::uint64_t LocalCalls::tell_when_due(const LocalCall& call) {
+std::uint64_t LocalCalls::notify_when_due(const LocalCall& call) {
   has_run_ = true;
   has_run_durable_ |= call.is_write && call.ack == Ack::durable;
   return turn_;
@@ -275,7 +275,8 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
   if (call.is_write) {
     const auto& being_cleared = replica_.transaction.being_cleared();
     if (call.takes_ran && being_cleared.empty()) {
-      return out_.at_once(Reply{call.reply_to.answer, Ran{std::move(answer), tell_when_due(call)}});
+      return out_.at_once(
+          Reply{call.reply_to.answer, Ran{std::move(answer), notify_when_due(call)}});
     }
     return answer_write(call.reply_to, call.ack, std::move(answer), being_cleared);
   }

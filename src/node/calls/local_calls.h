@@ -61,7 +61,7 @@ class LocalCalls {
 
   Outcome run_at_once(LocalCall& call, Ran& ran);
   // The call has run in this turn. Returns the number for Ran::turn.
-  std::uint64_t tell_when_due(const LocalCall& call);
+  std::uint64_t notify_when_due(const LocalCall& call);
   bool hold_keys(const LocalCall& call);
   // Requires that the transaction has begun, and ends it. If the run does not count, `lacks` says
   // why. `value_bytes`: as below.

@@ -25,7 +25,7 @@ struct Shared {
             options,
             persisted,
             store,
-            {.leave =
+            {.emit =
                  [this](replica::Request one) {
                    if (std::holds_alternative<replica::SyncStore>(one)) rumours.on_sync_begun();
                    out.at_once(Outgoing::effect_of(std::move(one)));

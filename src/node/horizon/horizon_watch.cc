@@ -43,8 +43,8 @@ void HorizonWatch::look(const Observation& observation, core::Instant now) {
 }
 
 bool HorizonWatch::take_due(core::Instant now) {
-  if (!held_ || now < held_->since + core::limits::horizon_held_first_told) return false;
-  if (told_at_ && now < *told_at_ + limits::horizon_held_told_again) return false;
+  if (!held_ || now < held_->since + core::limits::horizon_held_logged_after) return false;
+  if (told_at_ && now < *told_at_ + limits::horizon_held_logged_again) return false;
   told_at_ = now;
   return true;
 }

@@ -38,13 +38,13 @@ void Compares::on_compare(LocalCompare call) {
   no.trouble = why_not_between(from, peer);
   no.from_name = from ? from->name : call.from;
   no.peer_name = peer ? peer->name : call.peer;
-  if (!no.trouble.empty()) return tell(call.reply_to, std::move(no));
+  if (!no.trouble.empty()) return send_step(call.reply_to, std::move(no));
   if (from->id == options_.id) return walk(call.reply_to, *peer, call.range);
-  when_linked(from->id, call.reply_to.client,
-              [this, call, from = *from, peer = *peer, no]() mutable {
-                no.trouble = why_not_reach(from);
-                no.trouble.empty() ? forward(call, from, peer) : tell(call.reply_to, std::move(no));
-              });
+  when_linked(
+      from->id, call.reply_to.client, [this, call, from = *from, peer = *peer, no]() mutable {
+        no.trouble = why_not_reach(from);
+        no.trouble.empty() ? forward(call, from, peer) : send_step(call.reply_to, std::move(no));
+      });
 }
 
 void Compares::when_linked(core::NodeId member, ClientId client,
@@ -158,7 +158,7 @@ void Compares::on_step(std::uint64_t number, CompareStep step) {
   STARLING_ASSERT(at != walks_.end());
   const bool is_last = std::holds_alternative<CompareSummary>(step);
   if (const auto* application = std::get_if<ReplyTo>(&at->second.reply_to)) {
-    tell(*application, std::move(step));
+    send_step(*application, std::move(step));
   } else if (is_last) {
     send_gathered(at->second, std::get<CompareSummary>(std::move(step)));
   } else {
@@ -167,7 +167,7 @@ void Compares::on_step(std::uint64_t number, CompareStep step) {
   if (is_last) walks_.erase(at);
 }
 
-void Compares::tell(const ReplyTo& reply_to, CompareStep step) {
+void Compares::send_step(const ReplyTo& reply_to, CompareStep step) {
   std::visit([&](auto&& one) { out_.at_once(Reply{reply_to.answer, std::move(one)}); },
              std::move(step));
 }
@@ -253,7 +253,7 @@ core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
   // Every check has passed. From here on nothing can fail.
   forwarded_.on_progress(reply.number, replica_.present().instant);
   forwarded.entries += reply.entries.size();
-  for (auto& entry : reply.entries) tell(forwarded.reply_to, std::move(entry));
+  for (auto& entry : reply.entries) send_step(forwarded.reply_to, std::move(entry));
   if (!reply.summary) return {};
   auto& summary = *reply.summary;
   if (!summary.trouble.empty()) {
@@ -262,7 +262,7 @@ core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
     // A link whose queue is full drops frames.
     summary.trouble = "some differences that " + forwarded.from.name + " found did not arrive";
   }
-  tell(forwarded.reply_to, std::move(summary));
+  send_step(forwarded.reply_to, std::move(summary));
   forwarded_.on_answered(reply.number, peer);
   return {};
 }
@@ -278,7 +278,7 @@ void Compares::abandon(const Forwarded& forwarded, std::string why) {
   no.peer_name = forwarded.peer.name;
   no.peer = forwarded.peer.id;
   no.keys_differ = forwarded.entries;
-  tell(forwarded.reply_to, std::move(no));
+  send_step(forwarded.reply_to, std::move(no));
 }
 
 // ---- links and time -----------------------------------------------------------------------------

@@ -101,7 +101,7 @@ class Compares {
   void abandon(const Forwarded& forwarded, std::string why);
 
   void on_step(std::uint64_t walk, CompareStep step);
-  void tell(const ReplyTo& reply_to, CompareStep step);
+  void send_step(const ReplyTo& reply_to, CompareStep step);
   void gather(Walk& walk, CompareEntry entry);
   void send_gathered(Walk& walk, std::optional<CompareSummary> summary);
 

@@ -148,9 +148,9 @@ core::Result<void> Neighbours::on_claims(core::NodeId id, const membership::Clai
 
 // After a start, all claims are news to this node, but not to its neighbours. Their hashes show it.
 // Another witness of a suspicion changes no hash.
-void Neighbours::tell_claims() {
+void Neighbours::send_claims() {
   if (!is_large_ || !members_.has_news()) return;
-  claims_told_at_ = instant();
+  claims_sent_at_ = instant();
   const auto news = members_.take_news();
   const auto ours = members_.parts();
   for (const auto& [id, peer] : peers_) {
@@ -374,12 +374,12 @@ void Neighbours::look_for_current_member() {
 void Neighbours::end_turn() {
   if (!is_large_) return;
   if (must_update_) update();
-  if (instant() >= claims_told_at_ + limits::claims_pause) tell_claims();
+  if (instant() >= claims_sent_at_ + limits::claims_pause) send_claims();
 }
 
 std::optional<core::Instant> Neighbours::next_deadline() const {
   if (!is_large_ || !members_.has_news()) return std::nullopt;
-  return claims_told_at_ + limits::claims_pause;
+  return claims_sent_at_ + limits::claims_pause;
 }
 
 // The incarnation rises at every start, whatever the clock shows. Its 26 bits last for 20 years of

@@ -51,7 +51,7 @@ class Neighbours {
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
   // Sends the new claims now.
-  void tell_claims();
+  void send_claims();
 
   bool is_large() const { return is_large_; }
   // The members to which there is a link, in order of ids. Only in a large cluster.
@@ -118,7 +118,7 @@ class Neighbours {
   Deadlines visited_;   // Dialled for a command, or for a try.
   core::NodeId giver_;  // A current member, while this node and all its neighbours are behind.
   std::optional<core::Instant> next_try_;  // When this node dials a dead member next.
-  core::Instant claims_told_at_{};
+  core::Instant claims_sent_at_{};
 };
 
 }

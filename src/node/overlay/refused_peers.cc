@@ -11,9 +11,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr core::Duration tell_again_after = 1h;
+constexpr core::Duration log_again_after = 1h;
 // Anybody can dial this node, from many addresses. So the log is limited for all of them together.
-constexpr core::Duration tell_pause = 1min;
+constexpr core::Duration log_pause = 1min;
 constexpr core::Duration remembered_for = 2min;  // Several times the pause between two dials.
 
 }
@@ -65,10 +65,10 @@ std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
   const auto reason = text_of(refused);
   if (was_dialled && peer.reason != reason) peer.told_at.reset();
   peer = {was_dialled, name, reason, now, peer.told_at};
-  const bool is_too_early = !was_dialled && now < next_tell_at_;
-  if (is_too_early || (peer.told_at && now < *peer.told_at + tell_again_after)) return {};
+  const bool is_too_early = !was_dialled && now < next_log_at_;
+  if (is_too_early || (peer.told_at && now < *peer.told_at + log_again_after)) return {};
   peer.told_at = now;
-  if (!was_dialled) next_tell_at_ = now + tell_pause;
+  if (!was_dialled) next_log_at_ = now + log_pause;
   const auto whom = name.empty() ? refused.address : name + " at " + refused.address;
   return core::Notice{core::Severity::warning, "link", "no link to " + whom + ": " + reason};
 }

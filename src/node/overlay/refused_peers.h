@@ -39,7 +39,7 @@ class RefusedPeers {
   void make_room(bool is_dialled);
 
   std::map<membership::Address, Entry> peers_;
-  core::Instant next_tell_at_{};  // Of a node that has dialled this one.
+  core::Instant next_log_at_{};  // Of a node that has dialled this one.
 };
 
 }

@@ -37,7 +37,7 @@ void Publications::publish(Publish message) {
 void Publications::end_turn() {
   if (forwards_ != neighbours_.is_large()) {
     forwards_ = neighbours_.is_large();
-    for (const auto& [id, peer] : peers_) tell_interest(id);
+    for (const auto& [id, peer] : peers_) send_interest(id);
   }
   for (auto& message : std::exchange(due_, {})) {
     held_bytes_ -= bytes_of(message);
@@ -78,12 +78,12 @@ bool Publications::forward(core::NodeId from, const Publication& message) {
 
 void Publications::set_interest(bool is_interested) {
   if (std::exchange(is_interested_, is_interested) == is_interested) return;
-  for (const auto& [id, peer] : peers_) tell_interest(id);
+  for (const auto& [id, peer] : peers_) send_interest(id);
 }
 
 void Publications::on_link_up(core::NodeId peer) {
   peers_.insert_or_assign(peer, Peer{});
-  if (is_interested_ || forwards_) tell_interest(peer);
+  if (is_interested_ || forwards_) send_interest(peer);
 }
 
 void Publications::on_link_drained(core::NodeId id) {
@@ -91,10 +91,10 @@ void Publications::on_link_drained(core::NodeId id) {
   if (found == peers_.end()) return;
   // The peer never takes what was dropped, so that would count as waiting for ever.
   found->second.bytes_sent = found->second.bytes_taken;
-  tell_interest(id);
+  send_interest(id);
 }
 
-void Publications::tell_interest(core::NodeId peer) {
+void Publications::send_interest(core::NodeId peer) {
   shared_.out.at_once(
       SendFrame{peer, {shared_.replica.hlc(), Interest{is_interested_ || forwards_}}});
 }

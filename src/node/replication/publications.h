@@ -57,7 +57,7 @@ class Publications {
   bool forward(core::NodeId from, const Publication& message);
   void on_taken(core::NodeId from, std::uint64_t bytes);
   void deliver(core::NodeId from, Publication message);
-  void tell_interest(core::NodeId peer);
+  void send_interest(core::NodeId peer);
 
   Shared& shared_;
   RumourTraffic& rumours_;

@@ -191,7 +191,7 @@ void RumourTraffic::end_turn() {
   if (std::exchange(has_news_, false)) waits_.review();
 }
 
-void RumourTraffic::tell(Status& status) const {
+void RumourTraffic::fill_status(Status& status) const {
   status.rumour_log_bytes = log_.bytes() + forwarding_.bytes();
   status.waits = waits_.size();
   if (const auto oldest = log_.oldest_not_held()) {

@@ -68,7 +68,7 @@ class RumourTraffic {
   void end_turn();
 
   // Fills in the fields and counters about rumours.
-  void tell(Status& status) const;
+  void fill_status(Status& status) const;
 
  private:
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it

@@ -173,9 +173,9 @@ void Sessions::perform(reconcile::Fetch&& fetch) {
     reconcile::Fetch::Records found;
     found.reserve(results.size());
     for (auto& [key, stored] : results) {
-      const bool may_leave = stored.presence == ports::Presence::found &&
-                             stored.bytes_left_out == 0 && replica_.may_leave(stored.record);
-      found.push_back(may_leave ? std::optional{std::move(stored.record)} : std::nullopt);
+      const bool may_send = stored.presence == ports::Presence::found &&
+                            stored.bytes_left_out == 0 && replica_.may_send(stored.record);
+      found.push_back(may_send ? std::optional{std::move(stored.record)} : std::nullopt);
     }
     answer(done, std::move(found));
   });
@@ -192,10 +192,10 @@ void Sessions::perform(reconcile::Merge&& merge) {
                  });
 }
 
-void Sessions::perform(reconcile::Leave&& gone) { give_up(std::move(gone)); }
+void Sessions::perform(reconcile::DropOrRescue&& gone) { give_up(std::move(gone)); }
 
 // Handles a few records at a time, because their values must be in memory in case they are rescued.
-void Sessions::give_up(reconcile::Leave leave) {
+void Sessions::give_up(reconcile::DropOrRescue leave) {
   if (leave.heads.empty()) {
     out_.after_written([this, done = std::move(leave.done)] { answer(done); });
     return;
@@ -213,7 +213,7 @@ void Sessions::give_up(reconcile::Leave leave) {
   replica_.when_readable(std::move(keys), ports::Want::values, bytes,
                          [this, part = std::move(part), leave = std::move(leave)]() mutable {
                            for (const auto& [key, head] : part)
-                             replica_.leave_unknown(key, head, leave.terms.horizon);
+                             replica_.drop_or_rescue(key, head, leave.terms.horizon);
                            give_up(std::move(leave));
                          });
 }
@@ -283,19 +283,19 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
     heartbeats_.on_equal(ended.peer, stats.cut, replica_.index.root(stats.cut));
   }
   const bool has_moved = stats.records_sent + stats.records_received > 0;
-  if (has_moved || !ended.trouble.empty()) tell_repair(ended);
+  if (has_moved || !ended.trouble.empty()) log_repair(ended);
 }
 
 // Where hosts do not reach each other, the ones between them repair after every write. One line a
 // minute is enough then; the counters have the sums.
-void Sessions::tell_repair(const reconcile::Ended& ended) {
+void Sessions::log_repair(const reconcile::Ended& ended) {
   const auto now = replica_.present().instant;
-  if (ended.trouble.empty() && told_repair_at_ && now < *told_repair_at_ + told_again) {
-    ++repairs_untold_;
+  if (ended.trouble.empty() && logged_repair_at_ && now < *logged_repair_at_ + told_again) {
+    ++repairs_unlogged_;
     return;
   }
-  told_repair_at_ = now;
-  const auto untold = std::exchange(repairs_untold_, 0);
+  logged_repair_at_ = now;
+  const auto untold = std::exchange(repairs_unlogged_, 0);
   const auto& stats = ended.stats;
   out_.notice(ended.trouble.empty() ? core::Severity::info : core::Severity::warning, "session",
               "with " + core::to_text(ended.peer) + ": " + std::to_string(stats.records_sent) +

@@ -71,16 +71,16 @@ class Sessions {
   void perform(reconcile::List&& list);
   void perform(reconcile::Fetch&& fetch);
   void perform(reconcile::Merge&& merge);
-  void perform(reconcile::Leave&& leave);
+  void perform(reconcile::DropOrRescue&& leave);
   void perform(reconcile::Found&& found);
   void perform(reconcile::Ended&& ended);
   void perform(core::Notice&& notice);
   // Removes records from the store, or moves them to the rescue list. Tells the session when that
   // is written.
-  void give_up(reconcile::Leave leave);
+  void give_up(reconcile::DropOrRescue leave);
   void end_comparison(const reconcile::Ended& ended);
   void end_repair(const reconcile::Ended& ended);
-  void tell_repair(const reconcile::Ended& ended);
+  void log_repair(const reconcile::Ended& ended);
 
   Shared& shared_;
   replica::Replica& replica_;
@@ -93,8 +93,8 @@ class Sessions {
   pacing::AutoRate rate_;
   bool is_slow_ = false;
   // Repairs without trouble that the log does not name, since the last one that it names.
-  std::uint64_t repairs_untold_ = 0;
-  std::optional<core::Instant> told_repair_at_;
+  std::uint64_t repairs_unlogged_ = 0;
+  std::optional<core::Instant> logged_repair_at_;
   std::map<std::uint64_t, OpenCompare> comparisons_;
 };
 

@@ -91,7 +91,7 @@ membership::Contact Joining::self() const {
 
 void Joining::start() {
   started_at_ = replica_.present().instant;
-  look_for_home();
+  dial_rejoin_addresses();
   for (const auto& [id, member] : roster_.contacts()) {
     if (id != options_.id) neighbours_.on_address(id, member.address);
   }
@@ -102,9 +102,9 @@ void Joining::start() {
     neighbours_.recall(id);
   }
   discovery_.hurry(started_at_);
-  if (replica_.has_begun()) return put_in_force();  // This node may have a new name or address.
+  if (replica_.has_begun()) return commit();  // This node may have a new name or address.
   if (rejoin_addresses_.empty()) {
-    put_in_force();
+    commit();
   } else {
     timeout_ = replica_.present().instant + options_.first_start_timeout;
   }
@@ -117,7 +117,7 @@ std::vector<membership::Address> Joining::some_undialled(std::vector<membership:
   return prng_.sample(std::move(homes), homes_at_once);
 }
 
-void Joining::look_for_home() {
+void Joining::dial_rejoin_addresses() {
   look_further_at_.reset();
   std::vector<membership::Address> homes{rejoin_addresses_.begin(), rejoin_addresses_.end()};
   if (introducers_.size() > limits::small_cluster_members_max) {
@@ -164,7 +164,7 @@ void Joining::on_link_down(core::NodeId peer) {
 // Also of a peer that gets no link, because another process uses a copy of its data directory. If
 // only one of them has the newest key, the other one must not get a new id with the old key.
 void Joining::on_keys_proved(core::NodeId peer, std::span<const core::Bytes> keys) {
-  if (!replica_.is_renewing() && next_roster_.set_keys(with_keys(peer, keys))) put_in_force();
+  if (!replica_.is_renewing() && next_roster_.set_keys(with_keys(peer, keys))) commit();
   drop_old_keys();
 }
 
@@ -189,7 +189,7 @@ void Joining::on_beacon(const BeaconReceived& beacon) {
 
 void Joining::on_address_changed() {
   discovery_.hurry(replica_.present().instant);
-  if (replica_.has_begun()) put_in_force();
+  if (replica_.has_begun()) commit();
 }
 
 // In a large cluster one link is enough: the claims that come over it have the other addresses.
@@ -213,7 +213,7 @@ core::Bytes Joining::places_met() const {
 
 void Joining::save_places_met() {
   save_places_at_.reset();
-  // look_for_home() needs the stored places until this node has joined.
+  // dial_rejoin_addresses() needs the stored places until this node has joined.
   if (introducers_.size() > limits::small_cluster_members_max) return;
   auto places = places_met();
   if (replica_.is_renewing() || places == places_met_) return;
@@ -234,12 +234,12 @@ membership::RosterContents Joining::roster_as_met(membership::PartSet parts) con
 void Joining::note_address(const membership::Address& address, core::NodeId peer) {
   if (!rejoin_addresses_.contains(address)) return;
   found_.insert_or_assign(address, peer);
-  come_home();
+  finish_rejoin();
 }
 
 // Only when the common roster is in force. Otherwise this node would start to acknowledge under the
 // old one.
-void Joining::come_home() {
+void Joining::finish_rejoin() {
   if (is_home()) set_rejoin_addresses({});
 }
 
@@ -512,7 +512,7 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
                 "invite on one of them, and starling join --keep-data INVITATION here");
     return {};
   }
-  if (met.relation == Relation::separate) tell_separate(peer);
+  if (met.relation == Relation::separate) log_separate(peer);
   if (met.relation == Relation::one) unite(met, std::move(next));
   answer(peer, theirs, met.relation);
   return {};
@@ -522,10 +522,10 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
 void Joining::answer(core::NodeId peer, const Introduction& theirs, Relation relation) {
   const bool awaits_host = relation == Relation::awaits_host;
   if (!theirs.wants_answer && !(awaits_host && may_ask_again(peer))) return;
-  introduce_when_in_force(peer, awaits_host);
+  introduce_when_committed(peer, awaits_host);
 }
 
-void Joining::introduce_when_in_force(core::NodeId peer, bool wants_answer) {
+void Joining::introduce_when_committed(core::NodeId peer, bool wants_answer) {
   if (is_change_waiting_) {
     answers_waiting_.insert_or_assign(peer, wants_answer);
     return;
@@ -535,11 +535,11 @@ void Joining::introduce_when_in_force(core::NodeId peer, bool wants_answer) {
   });
 }
 
-void Joining::tell_separate(core::NodeId peer) {
+void Joining::log_separate(core::NodeId peer) {
   apart_.insert(peer);
   const auto now = replica_.present().instant;
-  if (told_separate_at_ && now < *told_separate_at_ + alarm_pause) return;
-  told_separate_at_ = now;
+  if (logged_separate_at_ && now < *logged_separate_at_ + alarm_pause) return;
+  logged_separate_at_ = now;
   const auto* member = members_.members().find(peer);
   const auto whom =
       member != nullptr ? member->name + " at " + member->address : core::to_text(peer);
@@ -551,8 +551,8 @@ void Joining::tell_separate(core::NodeId peer) {
 
 // Two members with the same name usually mean that a host lost its disk and joined again. Its old
 // id then holds the horizon back.
-void Joining::tell_namesakes() {
-  if (std::exchange(has_told_namesakes_, true)) return;
+void Joining::log_namesakes() {
+  if (std::exchange(has_logged_namesakes_, true)) return;
   for (const auto& [id, member] : next_roster_.contacts()) {
     if (id == options_.id || member.name != options_.name) continue;
     out_.notice(core::Severity::warning, "roster",
@@ -566,7 +566,7 @@ void Joining::tell_namesakes() {
 
 // Whoever has a copy of a data directory can vouch for others, until a newer key is known. Nobody
 // but the operator of this node can tell them from those that were invited.
-void Joining::tell_vouched_for(const membership::Roster& next) {
+void Joining::log_vouched_for(const membership::Roster& next) {
   for (const auto& [id, member] : next.contacts()) {
     const bool is_present = member.inviter == options_.id;
     const bool is_by_us = is_present || member.inviter == former_origin_;
@@ -601,7 +601,7 @@ core::Result<void> Joining::forget_invitees(const membership::Roster& theirs) {
   for (const auto id : invitees) membership_history.forget(id, {}, true);
   if (auto fine = next_roster_.follow(std::move(membership_history)); !fine) return fine;
   for (const auto id : invitees) drop_member(id);
-  put_in_force();
+  commit();
   out_.notice(core::Severity::warning, "roster",
               "this node forgets " + whom +
                   ": the key of an expelled node was used to join. If such a host is yours, type "
@@ -631,7 +631,7 @@ void Joining::unite(const stability::MergedHistory& met, std::optional<membershi
   if (next) take_members(*std::move(next));
   if (met.horizon < tracker_.horizon_to_be()) return start_over(met.horizon);
   tracker_.raise_horizon(met.horizon);
-  may_wait ? put_in_force_soon() : put_in_force();
+  may_wait ? commit_soon() : commit();
 }
 
 void Joining::take_members(membership::Roster next) {
@@ -640,7 +640,7 @@ void Joining::take_members(membership::Roster next) {
   for (const auto& interval : next.membership_history().forgotten()) {
     if (!next_roster_.membership_history().is_forgotten(interval.id)) drop_member(interval.id);
   }
-  tell_vouched_for(next);
+  log_vouched_for(next);
   // The peer has met these members there, which need not be where they say that they are. In a
   // large cluster this node will dial only a few of them.
   if (next.size() <= limits::small_cluster_members_max) {
@@ -652,7 +652,7 @@ void Joining::take_members(membership::Roster next) {
     }
   }
   next_roster_ = std::move(next);
-  if (are_we_new) tell_namesakes();
+  if (are_we_new) log_namesakes();
 }
 
 // The tree lacks the records that our own, larger horizon had passed. The restart counts the store
@@ -668,19 +668,19 @@ void Joining::start_over(core::Hlc horizon) {
                      " has joined other nodes and restarts to read its store under their horizon"});
 }
 
-void Joining::put_in_force_soon() {
+void Joining::commit_soon() {
   const bool is_too_soon =
-      put_in_force_at_ && replica_.present().instant < *put_in_force_at_ + limits::roster_pause;
-  if (roster_.size() < limits::roster_together_from || !is_too_soon) return put_in_force();
+      commit_at_ && replica_.present().instant < *commit_at_ + limits::roster_pause;
+  if (roster_.size() < limits::roster_together_from || !is_too_soon) return commit();
   drop_old_keys();
   is_change_waiting_ = true;
 }
 
-void Joining::put_in_force() {
+void Joining::commit() {
   persist_roster();
   is_change_waiting_ = false;
   for (const auto& [peer, wants_answer] : std::exchange(answers_waiting_, {})) {
-    introduce_when_in_force(peer, wants_answer);
+    introduce_when_committed(peer, wants_answer);
   }
 }
 
@@ -694,7 +694,7 @@ void Joining::persist_roster() {
   drop_old_keys();
   if (next_roster_ == persisted_) return;
   persisted_ = next_roster_;
-  put_in_force_at_ = replica_.present().instant;
+  commit_at_ = replica_.present().instant;
   const bool is_void = stability::starts_from_nothing(options_.id, roster_.membership_history(),
                                                       next_roster_.membership_history());
   if (is_void) tracker_.start_from_nothing();
@@ -729,7 +729,7 @@ void Joining::set_roster(membership::Roster roster) {
   replica_.stability.forget_above(tracker_.told());
   replica_.stability.set_membership_history(roster_.membership_history());
   std::erase_if(unanswered_, [this](core::NodeId id) { return roster_.contains(id); });
-  come_home();
+  finish_rejoin();
 }
 
 void Joining::end_turn() {
@@ -741,11 +741,11 @@ void Joining::end_turn() {
   }
   if (!tracker_.wants_history_id() || is_growing()) return;
   next_roster_.begin();
-  put_in_force();
+  commit();
 }
 
 void Joining::note_loss() {
-  replica_.on_loss_told();
+  replica_.on_loss_recorded();
   next_loss_at_ = replica_.present().instant + loss_pause;
   const auto lost = replica_.hlc();
   auto membership_history = next_roster_.membership_history();
@@ -754,7 +754,7 @@ void Joining::note_loss() {
   // This node knows which keys are corrupt and never reports them as absent, so it may stay
   // current.
   if (replica_.stability.is_current()) tracker_.declare_complete(lost);
-  put_in_force();
+  commit();
 }
 
 void Joining::drop_member(core::NodeId id) {
@@ -770,7 +770,7 @@ void Joining::on_changed(const membership::Changed& change) {
   const auto* member = members_.members().find(change.id);
   if (member == nullptr) return;
   const bool is_news = next_roster_.set_contact({member->id, member->name, member->address});
-  if (is_news && replica_.has_begun()) put_in_force_soon();
+  if (is_news && replica_.has_begun()) commit_soon();
   // A member that has left will be back: most of them restart. It may have no way to this node, so
   // this node must go on dialling.
   if (next_roster_.contains(change.id)) {
@@ -787,7 +787,7 @@ void Joining::on_time() {
   if (timeout_ && now >= *timeout_) {
     out_.notice(core::Severity::warning, "roster",
                 "no member answered in time: this node starts a roster of its own");
-    put_in_force();
+    commit();
     for (const auto peer : links_.up()) introduce_to(peer, true);
   }
   if (reunion_ && now >= reunion_->until) {
@@ -797,9 +797,9 @@ void Joining::on_time() {
     discovery_.on_time(misses_member(), now);
   }
   if (save_places_at_ && now >= *save_places_at_) save_places_met();
-  if (look_further_at_ && now >= *look_further_at_) look_for_home();
-  const bool is_due = is_change_waiting_ && now >= *put_in_force_at_ + limits::roster_pause;
-  if (is_due && !replica_.is_renewing()) put_in_force();
+  if (look_further_at_ && now >= *look_further_at_) dial_rejoin_addresses();
+  const bool is_due = is_change_waiting_ && now >= *commit_at_ + limits::roster_pause;
+  if (is_due && !replica_.is_renewing()) commit();
 }
 
 std::optional<core::Instant> Joining::next_deadline() const {

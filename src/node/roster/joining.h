@@ -118,7 +118,7 @@ class Joining {
   void introduce_to(core::NodeId peer, bool wants_answer);
   void answer(core::NodeId peer, const membership::Introduction& theirs,
               stability::Relation relation);
-  void introduce_when_in_force(core::NodeId peer, bool wants_answer);
+  void introduce_when_committed(core::NodeId peer, bool wants_answer);
   // Whether the introduction has all parts in which its roster differs from ours. If not, asks for
   // them.
   bool has_all_parts(core::NodeId peer, const membership::Introduction& theirs);
@@ -130,10 +130,10 @@ class Joining {
   bool expects_host() const;
   bool may_ask_again(core::NodeId peer) const;
   bool has_gone_back_in_time(core::Hlc seen) const;
-  void tell_separate(core::NodeId peer);
-  void tell_namesakes();
+  void log_separate(core::NodeId peer);
+  void log_namesakes();
   bool may_be_alive(core::NodeId id) const;
-  void tell_vouched_for(const membership::Roster& next);
+  void log_vouched_for(const membership::Roster& next);
   // The id of this store that the other members know: the former one, until it has met them again.
   core::NodeId known_id() const {
     return introducers_.contains(former_origin_) ? former_origin_ : options_.id;
@@ -147,10 +147,10 @@ class Joining {
   // Takes over a horizon lower than ours, which requires a restart.
   void start_over(core::Hlc horizon);
   // Persists next_roster_ and puts it in force when it is durable.
-  void put_in_force();
+  void commit();
   // The same, but in a large roster together with the changes of the next seconds. Meanwhile it is
   // as if the disk were slow: this node acknowledges nothing, and answers no introduction.
-  void put_in_force_soon();
+  void commit_soon();
   // The peer with the keys that this node knows, and those that it has proved.
   membership::Contact with_keys(core::NodeId peer, std::span<const core::Bytes> keys) const;
   void persist_roster();
@@ -162,7 +162,7 @@ class Joining {
   bool misses_member() const;
   // A few of these rejoin addresses that are not being dialled.
   std::vector<membership::Address> some_undialled(std::vector<membership::Address> homes);
-  void look_for_home();
+  void dial_rejoin_addresses();
   // The roster for another member, which may not reach all members where they say that they are.
   membership::RosterContents roster_as_met(membership::PartSet parts) const;
   core::Bytes places_met() const;
@@ -170,7 +170,7 @@ class Joining {
   // `peer` was reached at this address.
   void note_address(const membership::Address& address, core::NodeId peer);
   // Stops looking for the cluster if this node is in one roster with it.
-  void come_home();
+  void finish_rejoin();
   // Whether this node is in one roster with those through which it was to join.
   bool is_home() const;
   bool has_successors() const;
@@ -208,8 +208,8 @@ class Joining {
   membership::Roster next_roster_;    // The newest one; it may not be durable yet.
   membership::PartHashes parts_;      // Of `roster_`.
   std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.
-  std::optional<core::Instant> put_in_force_at_;                   // When the roster last changed.
-  bool is_change_waiting_ = false;  // put_in_force_soon() has put it off.
+  std::optional<core::Instant> commit_at_;                         // When the roster last changed.
+  bool is_change_waiting_ = false;                                 // commit_soon() has put it off.
   // Peers that get an introduction after that change, and whether it asks for an answer.
   std::map<core::NodeId, bool> answers_waiting_;
   membership::Roster persisted_;  // As last written to the store.
@@ -228,8 +228,8 @@ class Joining {
   std::map<membership::Address, core::NodeId> found_;  // The node last reached at an address.
   std::set<core::NodeId> apart_;                       // Nodes with a separate membership history.
   std::optional<core::Instant> timeout_;               // When it stops waiting for its cluster.
-  std::optional<core::Instant> told_separate_at_;
-  bool has_told_namesakes_ = false;
+  std::optional<core::Instant> logged_separate_at_;
+  bool has_logged_namesakes_ = false;
   core::Instant next_loss_at_{};
   core::Instant started_at_;
   struct Reunion {

@@ -143,7 +143,7 @@ void Joining::on_forget(const LocalForget& order) {
   if (auto fine = next_roster_.follow(std::move(membership_history)); !fine)
     return refuse(fine.error().detail);
   drop_member(id);
-  put_in_force();
+  commit();
   auto text = whom +
               " is forgotten: every member that learns of this stops waiting for it; its links "
               "end. To let it return, type starling invite here, and starling join --keep-data "
@@ -164,7 +164,7 @@ void Joining::on_welcomed(Welcomed&& event) {
     return say(event.reply_to, false, "this node is restarting already, try again");
   }
   const auto there = membership::Roster::decode(event.introducers).value_or(membership::Roster{});
-  tell_vouched_for(there);
+  log_vouched_for(there);
   membership::Roster forgotten;
   std::string doubts;
   if (event.is_return) {
@@ -233,7 +233,7 @@ void Joining::on_key_rotated(KeyRotated&& event) {
   replica_.records.write_meta(ports::Meta::key, std::move(event.key));
   replica_.records.write_meta(ports::Meta::voucher, std::move(event.voucher));
   out_.after_synced(KeyInForce{});
-  put_in_force();
+  commit();
   say(event.reply_to, true,
       options_.name + " has a new key; its id stays, and members refuse the old key");
 }

@@ -22,8 +22,8 @@
 
 namespace starling::reconcile {
 
-using Effect = std::variant<struct Send, struct List, struct Fetch, struct Merge, struct Leave,
-                            struct Found, struct Ended, core::Notice>;
+using Effect = std::variant<struct Send, struct List, struct Fetch, struct Merge,
+                            struct DropOrRescue, struct Found, struct Ended, core::Notice>;
 using Effects = std::vector<Effect>;
 
 // Takes the answer to a request, once.
@@ -82,7 +82,7 @@ struct Merge {
 // Asks to remove records from the tree: this node is behind, and a current peer lacks them or holds
 // an older version. Only records that are unchanged in the store are removed, and only under the
 // horizon of `terms` (stability::fate_of). Answered when they are out of the store.
-struct Leave {
+struct DropOrRescue {
   core::NodeId peer;
   std::vector<merkle::KeyHead> heads;
   stability::RepairTerms terms;

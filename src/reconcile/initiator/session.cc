@@ -89,8 +89,8 @@ core::Cut Session::cut_to_probe(State next) const {
 
 void Session::probe(State next, core::Instant now, Effects& effects) {
   if (++probes_ > probes_max) {
-    end(Outcome::failed, "cuts were dropped faster than they could be compared", TellPeer::yes, now,
-        effects);
+    end(Outcome::failed, "cuts were dropped faster than they could be compared", SendAbort::yes,
+        now, effects);
     return;
   }
   basis_ = {.cut = cut_to_probe(next), .salt = prng_.next()};
@@ -126,7 +126,7 @@ void Session::on_wait_over(core::Instant now, Effects& effects) {
   } else if (context_.local_state.is_ready ? now >= wait_ends_at_ : !awaits_horizon(now)) {
     const auto* why = context_.local_state.is_ready ? "this node did not reach the cut in time"
                                                     : "this node has no root to compare yet";
-    end(Outcome::refused, why, TellPeer::no, now, effects);
+    end(Outcome::refused, why, SendAbort::no, now, effects);
   } else {
     wake_at_ = now + cut_poll;
   }
@@ -142,14 +142,14 @@ core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& eff
       const auto outcome = was_equal() ? Outcome::equal : Outcome::repaired;
       // A comparison that took a newer cut keeps the differences found before.
       const bool has_found = options_.purpose == Purpose::compare && stats_.keys_differ > 0;
-      end(has_found ? Outcome::compared : outcome, {}, TellPeer::no, now, effects);
+      end(has_found ? Outcome::compared : outcome, {}, SendAbort::no, now, effects);
       return {};
     }
     case Verdict::differ:
       return on_differ(reply, now, effects);
     case Verdict::behind:
       on_answer(now);
-      end(Outcome::refused, {}, TellPeer::no, now, effects);
+      end(Outcome::refused, {}, SendAbort::no, now, effects);
       return {};
     case Verdict::not_yet:
     case Verdict::gone:
@@ -166,7 +166,7 @@ core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& eff
       // Both are normal for a repair: this node asks again later.
       const bool must_wait = reply.verdict == Verdict::busy || reply.verdict == Verdict::crossed;
       const bool is_normal = options_.purpose == Purpose::repair && must_wait;
-      end(Outcome::refused, is_normal ? "" : text_of(reply.verdict), TellPeer::no, now, effects);
+      end(Outcome::refused, is_normal ? "" : text_of(reply.verdict), SendAbort::no, now, effects);
       return {};
     }
   }
@@ -188,7 +188,7 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
                                       Effects& effects) {
   if (auto trouble = trouble_with(reply)) {
     on_answer(now);
-    end(Outcome::refused, *std::move(trouble), TellPeer::yes, now, effects);
+    end(Outcome::refused, *std::move(trouble), SendAbort::yes, now, effects);
     return {};
   }
   // A sketch does not see two versions with the same clock reading: the walk finds what is left.
@@ -207,9 +207,9 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
   on_answer(now);
   if (!begins && state_ == State::verifying) {
     if (kept_back_ > 0 || fetches_only_) {
-      end(Outcome::refused, {}, TellPeer::yes, now, effects);
+      end(Outcome::refused, {}, SendAbort::yes, now, effects);
     } else {
-      end(Outcome::incomplete, "the roots still differ", TellPeer::yes, now, effects);
+      end(Outcome::incomplete, "the roots still differ", SendAbort::yes, now, effects);
     }
     return {};
   }
@@ -246,7 +246,7 @@ void Session::on_no_such_cut(const ProbeReply& reply, core::Instant now, Effects
   const auto next = state_;
   peers_newest_ = reply.newest_cut;
   if (now >= wait_ends_at_) {
-    end(Outcome::refused, text_of(reply.verdict), TellPeer::yes, now, effects);
+    end(Outcome::refused, text_of(reply.verdict), SendAbort::yes, now, effects);
   } else if (cut_to_probe(next) != basis_.cut && probes_ < 4) {
     probe(next, now, effects);
   } else {
@@ -267,7 +267,7 @@ void Session::on_not_comparable(const ProbeReply& reply, core::Instant now, Effe
   if (options_.purpose == Purpose::compare && may_pass && awaits_horizon(now)) {
     wait(state_, now);
   } else {
-    end(Outcome::refused, text_of(reply.verdict), TellPeer::no, now, effects);
+    end(Outcome::refused, text_of(reply.verdict), SendAbort::no, now, effects);
   }
 }
 
@@ -307,7 +307,7 @@ void Session::on_answer(core::Instant now) {
 
 void Session::on_link_down(core::Instant now, Effects& effects) {
   was_unreachable_ = true;
-  end(Outcome::failed, "the link went down", TellPeer::no, now, effects);
+  end(Outcome::failed, "the link went down", SendAbort::no, now, effects);
 }
 
 void Session::go_on(core::Instant now) {
@@ -326,10 +326,10 @@ void Session::on_link_moved(core::Instant now) {
 void Session::on_time(core::Instant now, Effects& effects) {
   if (state_ == State::finished) return;
   if (now >= moved_at_ + limits::session_deadline) {
-    end(Outcome::failed, "the session exceeded its time limit", TellPeer::yes, now, effects);
+    end(Outcome::failed, "the session exceeded its time limit", SendAbort::yes, now, effects);
   } else if (awaits_answer() && now >= heard_at_ + core::limits::session_timeout) {
     was_unreachable_ = true;
-    end(Outcome::failed, "the peer does not answer", TellPeer::yes, now, effects);
+    end(Outcome::failed, "the peer does not answer", SendAbort::yes, now, effects);
   } else if (state_ == State::waiting && now >= wake_at_) {
     on_wait_over(now, effects);
   } else if (paced_until_ && now >= *paced_until_) {
@@ -348,17 +348,17 @@ std::optional<core::Instant> Session::next_deadline() const {
 
 void Session::give_up(std::string why, core::Instant now, Effects& effects) {
   if (state_ == State::finished) return;
-  end(Outcome::failed, std::move(why), TellPeer::yes, now, effects);
+  end(Outcome::failed, std::move(why), SendAbort::yes, now, effects);
 }
 
 void Session::leave_to_others(core::Instant now, Effects& effects) {
   if (state_ == State::finished) return;
-  end(Outcome::refused, {}, TellPeer::yes, now, effects);
+  end(Outcome::refused, {}, SendAbort::yes, now, effects);
 }
 
-void Session::end(Outcome outcome, std::string trouble, TellPeer tell_peer, core::Instant now,
+void Session::end(Outcome outcome, std::string trouble, SendAbort send_abort, core::Instant now,
                   Effects& effects) {
-  if (tell_peer == TellPeer::yes && probes_ > 0) say(Abort{options_.id}, now, effects);
+  if (send_abort == SendAbort::yes && probes_ > 0) say(Abort{options_.id}, now, effects);
   state_ = State::finished;
   outcome_ = outcome;
   stats_.cut = basis_.cut;

@@ -100,7 +100,7 @@ class Session {
   bool is_for_others() const { return kept_back_ > 0; }
 
  private:
-  enum class TellPeer { yes, no };
+  enum class SendAbort { yes, no };
   // How the differences are found. None: the next answer "differ" decides.
   enum class Method { none, sketch, walk };
 
@@ -175,7 +175,7 @@ class Session {
   bool was_equal() const {
     return stats_.records_sent + stats_.records_received + stats_.records_left == 0;
   }
-  void end(Outcome outcome, std::string trouble, TellPeer tell_peer, core::Instant now,
+  void end(Outcome outcome, std::string trouble, SendAbort send_abort, core::Instant now,
            Effects& effects);
 
   SessionOptions options_;

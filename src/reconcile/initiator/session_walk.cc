@@ -57,7 +57,7 @@ void Session::take(Leaves::ComparedChunk step, core::Instant now, Effects& effec
     // A comparison has already reported differences of this leaf and cannot take them back. In a
     // repair it is harmless to move records twice.
     if (is_compare && !step.is_first) {
-      end(Outcome::failed, "a range took longer to read than its cut was kept", TellPeer::yes, now,
+      end(Outcome::failed, "a range took longer to read than its cut was kept", SendAbort::yes, now,
           effects);
     } else {
       if (step.wish) pulls_.want(std::move(*step.wish));
@@ -200,14 +200,14 @@ core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& eff
       pump(then, next);
     };
     effects.push_back(
-        Leave{options_.peer, std::move(answer->leave), terms_, lifetime_.guard(done)});
+        DropOrRescue{options_.peer, std::move(answer->leave), terms_, lifetime_.guard(done)});
   }
   pump(now, effects);
   return {};
 }
 
 core::Result<void> Session::on(Abort, core::Instant now, Effects& effects) {
-  end(Outcome::failed, "the peer ended the session", TellPeer::no, now, effects);
+  end(Outcome::failed, "the peer ended the session", SendAbort::no, now, effects);
   return {};
 }
 
@@ -242,7 +242,7 @@ void Session::pump(core::Instant now, Effects& effects) {
   if (options_.purpose == Purpose::repair) {
     look_again(State::verifying, now, effects);
   } else {
-    end(stats_.keys_differ == 0 ? Outcome::equal : Outcome::compared, {}, TellPeer::yes, now,
+    end(stats_.keys_differ == 0 ? Outcome::equal : Outcome::compared, {}, SendAbort::yes, now,
         effects);
   }
 }

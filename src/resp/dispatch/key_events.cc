@@ -52,7 +52,7 @@ bool KeyEvents::is_chosen(char kind, char event_class) const {
   return chosen_.contains(kind) && chosen_.contains(event_class);
 }
 
-void KeyEvents::tell(core::BytesView key, core::BytesView event, char event_class) {
+void KeyEvents::publish(core::BytesView key, core::BytesView event, char event_class) {
   const auto name = core::decode_key(key);
   STARLING_ASSERT(name.has_value());
   const auto database = std::to_string(core::space_of(key)) + "__:";
@@ -71,39 +71,39 @@ void KeyEvents::on_changed(const node::KeysChanged& changed) {
       case How::created:
       case How::written:
         // As in Redis, only those who ask for it get this one.
-        if (how == How::created && chosen_.contains('n')) tell(key, "new", 'n');
-        tell(key, "set", '$');
-        if (expiry_ms != 0) tell(key, "expire", 'g');
+        if (how == How::created && chosen_.contains('n')) publish(key, "new", 'n');
+        publish(key, "set", '$');
+        if (expiry_ms != 0) publish(key, "expire", 'g');
         break;
       case How::deleted:
-        tell(key, "del", 'g');
+        publish(key, "del", 'g');
         break;
       case How::expired:
-        tell(key, "expired", 'x');
+        publish(key, "expired", 'x');
         break;
       case How::expiry_set:
-        tell(key, "expire", 'g');
+        publish(key, "expire", 'g');
         break;
       case How::expiry_removed:
-        tell(key, "persist", 'g');
+        publish(key, "persist", 'g');
         break;
       case How::element_written:
-        tell(key, of_type.written, of_type.event_class);
+        publish(key, of_type.written, of_type.event_class);
         break;
       case How::element_removed:
-        tell(key, of_type.removed, of_type.event_class);
+        publish(key, of_type.removed, of_type.event_class);
         break;
       case How::incremented:
-        tell(key, of_type.incremented, of_type.event_class);
+        publish(key, of_type.incremented, of_type.event_class);
         break;
       case How::field_expired:
-        tell(key, "hexpired", of_type.event_class);
+        publish(key, "hexpired", of_type.event_class);
         break;
       case How::field_expiry_set:
-        tell(key, "hexpire", of_type.event_class);
+        publish(key, "hexpire", of_type.event_class);
         break;
       case How::field_expiry_removed:
-        tell(key, "hpersist", of_type.event_class);
+        publish(key, "hpersist", of_type.event_class);
         break;
     }
   }

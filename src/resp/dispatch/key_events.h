@@ -28,7 +28,7 @@ class KeyEvents {
   void on_changed(const node::KeysChanged& changed);
 
  private:
-  void tell(core::BytesView key, core::BytesView event, char event_class);
+  void publish(core::BytesView key, core::BytesView event, char event_class);
   bool is_chosen(char kind, char event_class) const;
 
   Subscriptions& subscriptions_;

@@ -20,7 +20,7 @@ Service::Service(RespSettings settings_, World world_)
 
 Service::~Service() = default;
 
-void Service::tell_interest() {
+void Service::report_interest() {
   const node::Listen wanted{.to_publications = !subscriptions.is_empty(),
                             .to_changes = key_events.is_on()};
   if (wanted == told_) return;

@@ -104,8 +104,8 @@ struct World {
   // What this node has seen in the last minutes, signed by it: lines of JSON. Answered later, by
   // node::AdminResult.
   std::function<void(node::OnReply, std::size_t minutes)> report;
-  // node::Node::expect and run.
-  std::function<void(core::BytesView key, types::Type type, core::BytesView name)> expect;
+  // node::Node::prefetch and run.
+  std::function<void(core::BytesView key, types::Type type, core::BytesView name)> prefetch;
   std::function<std::optional<node::Ran>(node::LocalCall&)> run;
 };
 
@@ -186,7 +186,7 @@ class Service {
   Subscriptions subscriptions;
   KeyEvents key_events{subscriptions};
   // Tells the node what the clients want to hear, if that has changed. Not at the end of a turn.
-  void tell_interest();
+  void report_interest();
   // Made for the first script.
   ScriptEngine& scripts();
   std::size_t scripts_kept() const;

@@ -34,8 +34,8 @@ const Words& words_of(const Request& request) {
   return *std::ranges::find_if(words_of_kinds, is_meant);
 }
 
-void tell_count(Caller caller, Reply& reply, std::string_view what, const core::Bytes* name,
-                Kind kind) {
+void reply_with_count(Caller caller, Reply& reply, std::string_view what, const core::Bytes* name,
+                      Kind kind) {
   reply.push(3);
   reply.bulk(what);
   name == nullptr ? reply.null() : reply.bulk(*name);
@@ -48,7 +48,7 @@ void note_subscriptions(Caller caller) {
   const auto id = caller.session.id;
   caller.session.subscriptions =
       subscriptions.count(id, Kind::channel) + subscriptions.count(id, Kind::shard_channel);
-  caller.service.tell_interest();
+  caller.service.report_interest();
 }
 
 std::span<const core::Bytes> names_in(const Request& request, std::size_t first) {
@@ -70,7 +70,7 @@ void subscribe(Caller caller, const Request& request, Reply& reply) {
       reply.error("ERR too many subscriptions");
     } else {
       subscriptions.add(caller.session.id, kind, name);
-      tell_count(caller, reply, subscribed, &name, kind);
+      reply_with_count(caller, reply, subscribed, &name, kind);
     }
   }
   note_subscriptions(caller);
@@ -87,9 +87,9 @@ void unsubscribe(Caller caller, const Request& request, Reply& reply) {
   }
   for (const auto& name : names) {
     subscriptions.remove(caller.session.id, kind, name);
-    tell_count(caller, reply, unsubscribed, &name, kind);
+    reply_with_count(caller, reply, unsubscribed, &name, kind);
   }
-  if (names.empty()) tell_count(caller, reply, unsubscribed, nullptr, kind);
+  if (names.empty()) reply_with_count(caller, reply, unsubscribed, nullptr, kind);
   note_subscriptions(caller);
 }
 

@@ -79,7 +79,7 @@ void config_set(Caller caller, const Request& request, Reply& reply) {
   if (!caller.service.key_events.choose(pairs[1])) {
     return reply.error(failure + "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
   }
-  caller.service.tell_interest();
+  caller.service.report_interest();
   reply.ok();
 }
 

@@ -26,8 +26,8 @@ struct Fixture {
     heartbeat.digest_version = 1;
     return heartbeat;
   }
-  RootVerdict hear(const Heartbeat& heard, bool is_tellable = true, core::Cut first = {0}) {
-    return heartbeats.on_heartbeat(peer, heard, ours(heard.cut.second), index, is_tellable, first);
+  RootVerdict hear(const Heartbeat& heard, bool is_sendable = true, core::Cut first = {0}) {
+    return heartbeats.on_heartbeat(peer, heard, ours(heard.cut.second), index, is_sendable, first);
   }
 };
 

@@ -179,7 +179,7 @@ struct Bare {
     return merge_rumour({{.stamp = {stamped, {2}}, .value_hash = merkle::value_hash("v")}, "v"});
   }
   // Uses a record of `origin`, stamped 900.
-  void leave_unknown(core::NodeId origin, core::Hlc terms, std::uint64_t stored_at = 900) {
+  void drop_or_rescue(core::NodeId origin, core::Hlc terms, std::uint64_t stored_at = 900) {
     core::RecordHead head{.stamp = {{900}, origin}, .value_hash = merkle::value_hash("v")};
     auto stored = head;
     stored.stamp.hlc = {stored_at};
@@ -187,7 +187,7 @@ struct Bare {
     replica.index.load({the_key, stored});
     replica.index.finish_loading();
     replica.when_readable({the_key}, ports::Want::values, 1,
-                          [&] { replica.leave_unknown(the_key, head, terms); });
+                          [&] { replica.drop_or_rescue(the_key, head, terms); });
     turn();
   }
 
@@ -308,13 +308,13 @@ TEST_CASE("the version that is unreadable here comes back from any member, or a 
 TEST_CASE("what a copy may have acknowledged in our name is set aside, not dropped") {
   SUBCASE("written after our last acknowledgement") {
     Bare behind{{0}, {899}, {2}};
-    behind.leave_unknown({2}, horizon);
+    behind.drop_or_rescue({2}, horizon);
     CHECK(behind.store.records.empty());
     CHECK(behind.replica.counters.rescued == 1);
   }
   SUBCASE("written before it") {
     Bare behind{{0}, {900}, {2}};
-    behind.leave_unknown({2}, horizon);
+    behind.drop_or_rescue({2}, horizon);
     CHECK(behind.store.records.empty());
     CHECK(behind.replica.counters.rescued == 0);
   }
@@ -476,29 +476,29 @@ TEST_CASE(
     "a record that no current member holds is dropped, or rescued if its origin is no member") {
   Bare behind{{0}};
   SUBCASE("a member's") {
-    behind.leave_unknown({2}, horizon);
+    behind.drop_or_rescue({2}, horizon);
     CHECK(behind.store.records.empty());
     CHECK(behind.store.rescued.empty());
   }
   SUBCASE("a stranger's") {
-    behind.leave_unknown(stranger, horizon);
+    behind.drop_or_rescue(stranger, horizon);
     CHECK(behind.store.records.empty());
     CHECK(behind.store.rescued.at(the_key).value == "v");
     CHECK(behind.replica.counters.rescued == 1);
   }
   SUBCASE("another record by now") {
-    behind.leave_unknown({2}, horizon, 901);
+    behind.drop_or_rescue({2}, horizon, 901);
     CHECK(behind.store.records.size() == 1);
   }
   SUBCASE("under the horizon before") {
-    behind.leave_unknown({2}, {999});
+    behind.drop_or_rescue({2}, {999});
     CHECK(behind.store.records.size() == 1);
   }
 }
 
 TEST_CASE("a node that has become current meanwhile drops no records") {
   Bare current{horizon};
-  current.leave_unknown({2}, horizon);
+  current.drop_or_rescue({2}, horizon);
   CHECK(current.store.records.size() == 1);
 }
 

@@ -46,7 +46,7 @@ World FakeNode::world() {
           [this](node::OnReply answer, std::size_t minutes) {
             say(std::move(answer), "REPORT " + std::to_string(minutes));
           },
-      .expect = [this](core::BytesView key, auto...) { expected.emplace_back(key); },
+      .prefetch = [this](core::BytesView key, auto...) { expected.emplace_back(key); },
       .run = [this](node::LocalCall& call) -> std::optional<node::Ran> {
         bool is_cold = false;
         if (auto ran = run_at_once(call, is_cold)) return ran;

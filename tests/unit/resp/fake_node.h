@@ -46,7 +46,7 @@ class FakeNode final : public node::RecordAccess {
   std::size_t amendments = 0;
   std::size_t calls = 0;
   std::vector<core::Bytes> keys_ahead;  // Of the last LocalCall.
-  std::vector<core::Bytes> expected;    // Keys that were announced, see node::Node::expect.
+  std::vector<core::Bytes> expected;    // Keys that were announced, see node::Node::prefetch.
   std::uint64_t scanned_from = 0;       // The cursor of the last LocalScan.
   std::size_t runs = 0;                 // Calls that ran at once.
   node::Ack last_ack = node::Ack::fast;

@@ -213,9 +213,9 @@ TEST_CASE("key metadata survives encoding, and a cut one has its key counted aga
   CHECK(read.writers == entry.writers);
   CHECK(read.counted_to == "key");
   CHECK(KeyMetadata::is_key(bytes));
-  CHECK_FALSE(read.is_doubted);
+  CHECK_FALSE(read.needs_recount);
   for (std::size_t size = 0; size < bytes.size() - entry.counted_to.size(); ++size) {
-    REQUIRE(KeyMetadata::decode(bytes.substr(0, size)).is_doubted);
+    REQUIRE(KeyMetadata::decode(bytes.substr(0, size)).needs_recount);
   }
 }
 
