@@ -186,7 +186,7 @@ TEST_CASE("what a forgotten member sends moves no clock") {
   FakeTrio trio;
   trio.start();
   trio.pass(12s);
-  trio.a.deliver(LocalForget{trio.a.reply_to(++trio.a.tickets), "n3", true});
+  trio.a.deliver(LocalForget{trio.a.make_reply_to(++trio.a.tickets), "n3", true});
   trio.a.pass(1s);
   const auto hear = [&](std::int64_t ahead_ms) {
     const auto reading =
@@ -211,7 +211,7 @@ TEST_CASE("the datagram channel of a forgotten member is closed, whether it has 
   FakeHost host{1, {}, persisted};
   host.start();
   host.pass(3s);
-  host.deliver(LocalForget{host.reply_to(++host.tickets), "n2", true});
+  host.deliver(LocalForget{host.make_reply_to(++host.tickets), "n2", true});
   REQUIRE(host.dropped.size() == 1);
   CHECK(host.dropped[0].peer == core::NodeId{2});
   CHECK(host.dropped[0].is_forgotten);

@@ -86,7 +86,7 @@ std::size_t count_sent(const FakeHost& host) {
 TEST_CASE("two other nodes are compared, and the result is from the view of the first") {
   FakeTrio trio;
   start_apart(trio);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901), "n3", core::all_keys(), "n2"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
   trio.pass(5s);
   const auto outcome = outcome_of(trio.a, 901);
   REQUIRE(outcome.summary);
@@ -105,10 +105,10 @@ TEST_CASE("two other nodes are compared, and the result is from the view of the 
 TEST_CASE("another node can be compared with this one, named by id or address") {
   FakeTrio trio;
   start_apart(trio);
-  trio.a.deliver(
-      LocalCompare{trio.a.reply_to(901), "n1", core::all_keys(), core::to_text(core::NodeId{2})});
-  trio.a.deliver(
-      LocalCompare{trio.a.reply_to(902), "host-1:1", core::range_of_prefix("on-"), "host-2:1"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n1", core::all_keys(),
+                              core::to_text(core::NodeId{2})});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(902), "host-1:1", core::range_of_prefix("on-"),
+                              "host-2:1"});
   trio.pass(5s);
   const auto whole = outcome_of(trio.a, 901);
   REQUIRE(whole.summary);
@@ -123,7 +123,7 @@ TEST_CASE("another node can be compared with this one, named by id or address") 
 TEST_CASE("a comparison from this node itself asks no other node to drive it") {
   FakeTrio trio;
   start_apart(trio);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901), "n2", core::all_keys(), "n1"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n2", core::all_keys(), "n1"});
   CHECK(requests_to(trio.a).empty());
   trio.pass(5s);
   CHECK(signs_of(outcome_of(trio.a, 901)) ==
@@ -137,7 +137,7 @@ TEST_CASE("many differences are sent in frames of a bounded size") {
   trio.freeze_all();
   for (int i = 0; i < 2000; ++i) trio.b.set("key" + std::to_string(i), "v");
   trio.pass(3s);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901), "n3", core::all_keys(), "n2"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
   trio.pass(5s);
   CHECK(outcome_of(trio.a, 901).entries.size() == 2000);
   CHECK(trouble_of(trio.a, 901).empty());
@@ -168,25 +168,25 @@ TEST_CASE("a comparison with one of two linked members of one name asks for the 
   };
   rename(2);
   rename(3);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901), "twin", core::all_keys()});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "twin", core::all_keys()});
   CHECK(trouble_of(trio.a, 901).contains("several members are called twin, say which by its id"));
 }
 TEST_CASE(
     "a comparison with an unknown node, with itself or without a link fails with the reason") {
   FakePair pair;
   pair.start();
-  pair.a.deliver(LocalCompare{pair.a.reply_to(901), "nobody", core::all_keys()});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(901), "nobody", core::all_keys()});
   CHECK(trouble_of(pair.a, 901) == "no member is called nobody");
-  pair.a.deliver(LocalCompare{pair.a.reply_to(902), "n2", core::all_keys(), "nobody"});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(902), "n2", core::all_keys(), "nobody"});
   CHECK(trouble_of(pair.a, 902) == "no member is called nobody");
-  pair.a.deliver(LocalCompare{pair.a.reply_to(903), "n2", core::all_keys(), "host-2:1"});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(903), "n2", core::all_keys(), "host-2:1"});
   CHECK(trouble_of(pair.a, 903) == "both are n2: there is nothing to compare");
-  pair.a.deliver(LocalCompare{pair.a.reply_to(904), "n1", core::all_keys()});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(904), "n1", core::all_keys()});
   CHECK(trouble_of(pair.a, 904) == "both are n1: there is nothing to compare");
   pair.partition();
-  pair.a.deliver(LocalCompare{pair.a.reply_to(905), "n2", core::all_keys()});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(905), "n2", core::all_keys()});
   CHECK(trouble_of(pair.a, 905) == "no link to n2 at host-2:1");
-  pair.a.deliver(LocalCompare{pair.a.reply_to(906), "n1", core::all_keys(), "n2"});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(906), "n1", core::all_keys(), "n2"});
   CHECK(trouble_of(pair.a, 906) == "no link to n2 at host-2:1");
   CHECK(outcome_of(pair.a, 906).summary->from_name == "n2");
 }
@@ -195,7 +195,7 @@ TEST_CASE("an error of the node that drives a comparison is reported under its n
   FakeTrio trio;
   start_apart(trio);
   trio.partition(trio.b, trio.c);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901), "n3", core::all_keys(), "n2"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
   trio.carry();
   CHECK(trouble_of(trio.a, 901) == "n2 says: no link to n3 at host-3:1");
 }
@@ -204,7 +204,7 @@ TEST_CASE("a link that goes down ends its comparisons on both sides") {
   FakeTrio trio;
   start_apart(trio);
   trio.deaf.insert(&trio.c);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901), "n3", core::all_keys(), "n2"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
   trio.pass(2s);
   CHECK(trio.b.node.status(trio.b.now).sessions_open == 1);
   trio.partition(trio.a, trio.b);
@@ -216,7 +216,7 @@ TEST_CASE("a comparison is abandoned when the node that drives it is silent for 
   FakeTrio trio;
   start_apart(trio);
   trio.deaf.insert(&trio.b);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901), "n3", core::all_keys(), "n2"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
   trio.pass(core::limits::session_timeout - 250ms);
   CHECK(trouble_of(trio.a, 901) == "(no summary)");
   CHECK(*trio.a.node.next_deadline() <= trio.a.now.instant + 250ms);
@@ -229,7 +229,7 @@ TEST_CASE("a comparison goes on while the node that drives it sends empty replie
   FakeTrio trio;
   start_apart(trio);
   trio.deaf.insert(&trio.b);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901), "n3", core::all_keys(), "n2"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
   const auto number = requests_to(trio.a).at(0).number;
   for (int i = 0; i < 5; ++i) {
     trio.pass(core::limits::session_timeout / 2);
@@ -255,9 +255,9 @@ TEST_CASE("the comparisons of a client that has gone are cancelled on every node
   FakeTrio trio;
   start_apart(trio);
   trio.deaf.insert(&trio.c);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901, 7), "n3", core::all_keys(), "n2"});
-  trio.a.deliver(LocalCompare{trio.a.reply_to(902, 7), "n2", core::all_keys()});
-  trio.a.deliver(LocalCompare{trio.a.reply_to(903, 8), "n3", core::all_keys(), "n2"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901, 7), "n3", core::all_keys(), "n2"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(902, 7), "n2", core::all_keys()});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(903, 8), "n3", core::all_keys(), "n2"});
   trio.pass(500ms);
   CHECK(trio.b.node.status(trio.b.now).sessions_open >= 2);
   trio.a.deliver(LocalCancel{{7}});
@@ -275,7 +275,8 @@ TEST_CASE("a node runs at most three comparisons at once for one peer") {
   start_apart(trio);
   trio.deaf.insert(&trio.c);
   for (std::uint64_t ticket = 901; ticket <= 904; ++ticket) {
-    trio.a.deliver(LocalCompare{trio.a.reply_to(ticket, ticket), "n3", core::all_keys(), "n2"});
+    trio.a.deliver(
+        LocalCompare{trio.a.make_reply_to(ticket, ticket), "n3", core::all_keys(), "n2"});
   }
   trio.carry();
   CHECK(trouble_of(trio.a, 903) == "(no summary)");
@@ -285,7 +286,7 @@ TEST_CASE("a node runs at most three comparisons at once for one peer") {
 TEST_CASE("a comparison notices when differences were lost on the way") {
   FakeTrio trio;
   start_apart(trio);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901), "n3", core::all_keys(), "n2"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
   const auto number = requests_to(trio.a).at(0).number;
   CompareSummary summary;
   summary.keys_differ = 2;
@@ -297,7 +298,7 @@ TEST_CASE("a comparison notices when differences were lost on the way") {
 TEST_CASE("invalid replies drop the link and change nothing") {
   FakeTrio trio;
   start_apart(trio);
-  trio.a.deliver(LocalCompare{trio.a.reply_to(901), "n3", core::range_of_prefix("p"), "n2"});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::range_of_prefix("p"), "n2"});
   const auto number = requests_to(trio.a).at(0).number;
   const auto hear = [&](std::uint64_t from, CompareReply reply) {
     trio.a.dropped.clear();

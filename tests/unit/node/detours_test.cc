@@ -101,7 +101,7 @@ TEST_CASE_FIXTURE(Trio,
   }
   SUBCASE("a client that waits for all learns within seconds that they hold its write") {
     const auto written = std::get<Answer>(*b.set("k", "w")).written;
-    b.deliver(LocalWait{b.reply_to(5000), written, 2});
+    b.deliver(LocalWait{b.make_reply_to(5000), written, 2});
     pass(1s);
     CHECK_FALSE(b.reply_to(5000));
     pass(7s);
@@ -110,7 +110,7 @@ TEST_CASE_FIXTURE(Trio,
   }
   SUBCASE("each reports what the other one holds of a key") {
     c.set("k", "of c");
-    b.deliver(LocalWhy{b.reply_to(5000), core::encode_key("k")});
+    b.deliver(LocalWhy{b.make_reply_to(5000), core::encode_key("k")});
     carry();
     REQUIRE(b.reply_to(5000));
     const auto report = std::get<WhyReport>(*b.reply_to(5000));

@@ -59,7 +59,7 @@ void FakeHost::settle() {
 std::optional<LocalReply> FakeHost::call(std::vector<core::Bytes> keys, bool is_write, Body body,
                                          Ack ack, bool needs_room) {
   LocalCall call;
-  call.reply_to = reply_to(++tickets);
+  call.reply_to = make_reply_to(++tickets);
   call.keys = std::move(keys);
   call.is_write = is_write;
   call.needs_room = needs_room;
@@ -97,7 +97,7 @@ std::optional<LocalReply> FakeHost::get(const std::string& name) {
   });
 }
 
-ReplyTo FakeHost::reply_to(std::uint64_t ticket, std::uint64_t client) {
+ReplyTo FakeHost::make_reply_to(std::uint64_t ticket, std::uint64_t client) {
   return {{client},
           [this, ticket](LocalReply reply) { replies.push_back({ticket, std::move(reply)}); }};
 }

@@ -48,7 +48,7 @@ class FakeHost {
   std::optional<LocalReply> del(const std::string& name);
   std::optional<LocalReply> get(const std::string& name);
   // Its answers are kept under this number.
-  ReplyTo reply_to(std::uint64_t ticket, std::uint64_t client = 1);
+  ReplyTo make_reply_to(std::uint64_t ticket, std::uint64_t client = 1);
   std::optional<LocalReply> reply_to(std::uint64_t ticket);
   bool has_noticed(std::string_view text) const;
 

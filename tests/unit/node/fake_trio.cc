@@ -55,7 +55,8 @@ void FakeTrio::part(FakeHost& one, FakeHost& other) {
 }
 
 void FakeTrio::freeze_all() {
-  for (auto* host : hosts_) host->deliver(LocalAdmin{host->reply_to(900), LocalAdmin::Act::freeze});
+  for (auto* host : hosts_)
+    host->deliver(LocalAdmin{host->make_reply_to(900), LocalAdmin::Act::freeze});
   carry();
 }
 

@@ -24,7 +24,7 @@ using testing::settled_past;
 // ---- forgetting and returning -------------------------------------------------------------------
 
 std::string said(FakeHost& host, const std::string& member, bool is_expulsion = true) {
-  host.deliver(LocalForget{host.reply_to(++host.tickets), member, is_expulsion});
+  host.deliver(LocalForget{host.make_reply_to(++host.tickets), member, is_expulsion});
   const auto reply = host.reply_to(host.tickets);
   REQUIRE(reply.has_value());
   return std::get<AdminResult>(*reply).text;
@@ -253,7 +253,7 @@ TEST_CASE_FIXTURE(Keyed, "a node that takes a new id still knows which ids were 
   }
   SUBCASE("because it was invited again") {
     const auto there = membership::Roster::from({{1}, {keyed_entry(2), keyed_entry(3)}, {}});
-    host.deliver(Welcomed{.reply_to = host.reply_to(1),
+    host.deliver(Welcomed{.reply_to = host.make_reply_to(1),
                           .id = {9},
                           .key = key(9),
                           .voucher = {},
@@ -317,7 +317,7 @@ TEST_CASE_FIXTURE(Keyed, "a node that returns counts the members of the other si
   host.start();
   CHECK(said(host, "n2").contains("starling join --keep-data INVITATION"));
   const auto there = membership::Roster::from({{1}, {keyed_entry(2), keyed_entry(5)}, {}});
-  host.deliver(Welcomed{.reply_to = host.reply_to(++host.tickets),
+  host.deliver(Welcomed{.reply_to = host.make_reply_to(++host.tickets),
                         .id = {9},
                         .key = key(9),
                         .voucher = {},
@@ -398,7 +398,7 @@ TEST_CASE_FIXTURE(Keyed, "the operator learns who has joined with the key of thi
     CHECK_FALSE(host.has_noticed("forget 0000000000000005"));
   }
   SUBCASE("when this node was refused, and returns with an invitation") {
-    host.deliver(Welcomed{.reply_to = host.reply_to(1),
+    host.deliver(Welcomed{.reply_to = host.make_reply_to(1),
                           .id = {9},
                           .key = key(9),
                           .voucher = {},
@@ -431,7 +431,7 @@ TEST_CASE_FIXTURE(Keyed, "a node that changes its id twice on its way remembers 
 TEST_CASE_FIXTURE(Keyed, "a node that returns by invitation assumes a copy under its former id") {
   host.start();
   const auto there = membership::Roster::from({{1}, {keyed_entry(1), keyed_entry(2)}, {}});
-  host.deliver(Welcomed{.reply_to = host.reply_to(1),
+  host.deliver(Welcomed{.reply_to = host.make_reply_to(1),
                         .id = {9},
                         .key = key(9),
                         .voucher = {},
@@ -467,7 +467,7 @@ TEST_CASE_FIXTURE(Keyed, "what a peer says about its own keys does not count") {
 TEST_CASE_FIXTURE(Keyed, "a node changes its key a limited number of times") {
   host.start();
   const auto rotate = [&](std::uint64_t number) {
-    host.deliver(KeyRotated{host.reply_to(++host.tickets), key(number), "voucher"});
+    host.deliver(KeyRotated{host.make_reply_to(++host.tickets), key(number), "voucher"});
     return std::get<AdminResult>(*host.reply_to(host.tickets)).is_done;
   };
   for (std::uint64_t i = 0; i < core::limits::key_changes_max; ++i) REQUIRE(rotate(100 + i));
@@ -543,7 +543,7 @@ TEST_CASE("what members say about this node's address does not prove that its st
 TEST_CASE("a node with a past that is told to join another node restarts under a new id") {
   FakeHost host{1, {}, settled_past()};
   host.start();
-  host.deliver(LocalMeet{host.reply_to(77), "host-8:1", {}});
+  host.deliver(LocalMeet{host.make_reply_to(77), "host-8:1", {}});
   CHECK(std::ranges::contains(host.dialled, "host-8:1"));
   SUBCASE("the named node answers") {
     host.deliver(LinkUp{{8}, "host-8:1", "n8"});
@@ -632,7 +632,7 @@ TEST_CASE("a node that is alone and went on above its early stamps joins others 
   host.deliver(LinkUp{{2}, "host-2:1", "n2"});
   host.pass(2s);
   CHECK(host.starts_anew.empty());
-  host.deliver(LocalMeet{host.reply_to(++host.tickets), "host-2:1"});
+  host.deliver(LocalMeet{host.make_reply_to(++host.tickets), "host-2:1"});
   host.deliver(DialAnswered{"host-2:1", {2}});
   REQUIRE(host.starts_anew.size() == 1);
   // Whether its stamps are set aside is decided when it hears the others.
@@ -643,7 +643,7 @@ TEST_CASE("while a member does not know whose clock was wrong, an operator can d
   FakePair pair;
   write_ahead(pair);
   pair.link();
-  pair.b.deliver(LocalMeet{pair.b.reply_to(++pair.b.tickets), "host-1:1"});
+  pair.b.deliver(LocalMeet{pair.b.make_reply_to(++pair.b.tickets), "host-1:1"});
   REQUIRE(pair.b.starts_anew.size() == 1);
   CHECK(decode_meta_number(pair.b.store.meta.at(ports::Meta::stamped_up_to)) > 0);
 }

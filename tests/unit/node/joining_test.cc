@@ -103,7 +103,7 @@ TEST_CASE("a restart dials the members that the roster remembers") {
 TEST_CASE("a member that has left is dialled further, because it will be back") {
   FakePair pair;
   pair.start();
-  pair.b.deliver(LocalAdmin{pair.b.reply_to(5), LocalAdmin::Act::stop});
+  pair.b.deliver(LocalAdmin{pair.b.make_reply_to(5), LocalAdmin::Act::stop});
   pair.carry();
   CHECK(pair.a.node.status(pair.a.now).members[1].state == membership::MemberState::left);
   CHECK(std::ranges::contains(pair.a.dials, core::NodeId{2}, &Dial::peer));

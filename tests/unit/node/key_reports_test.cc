@@ -28,7 +28,7 @@ std::optional<WhyReport> report_of(const FakeHost& host, std::uint64_t ticket) {
 }
 
 LocalWhy why(FakeHost& host, const std::string& key, std::uint64_t ticket = 901) {
-  return {host.reply_to(ticket, ticket), core::encode_key(key)};
+  return {host.make_reply_to(ticket, ticket), core::encode_key(key)};
 }
 
 std::size_t bytes_of(const WhyRow& row) { return row.finding.value_bytes; }

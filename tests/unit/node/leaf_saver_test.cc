@@ -101,7 +101,7 @@ TEST_CASE_FIXTURE(Fixture, "a write over a record whose head does not decode is 
 TEST_CASE_FIXTURE(Fixture, "a stopping node saves all leaves that it can") {
   for (int i = 0; i < 2'000; i += 10) host->set("k" + std::to_string(i), "at the end");
   CHECK(host->store.leaves.size() < status().leaves);
-  host->deliver(LocalAdmin{host->reply_to(6, 5), LocalAdmin::Act::stop});
+  host->deliver(LocalAdmin{host->make_reply_to(6, 5), LocalAdmin::Act::stop});
   CHECK(host->reply_to(6).has_value());
   CHECK(host->store.leaves.size() == status().leaves);
 }

@@ -118,7 +118,7 @@ TEST_CASE("large values are read when the caller has memory for the answer") {
   bool has_room = false;
   std::size_t asked = 0;
   LocalCall call;
-  call.reply_to = host.reply_to(++host.tickets);
+  call.reply_to = host.make_reply_to(++host.tickets);
   call.keys = {key};
   call.may_hold = [&](std::size_t bytes) {
     asked = bytes;
@@ -140,7 +140,7 @@ TEST_CASE(
   bool has_room = false;
   int runs = 0;
   LocalCall call;
-  call.reply_to = host.reply_to(++host.tickets);
+  call.reply_to = host.make_reply_to(++host.tickets);
   call.is_write = true;
   call.asks_first = true;
   call.may_hold = [&](std::size_t) { return has_room; };
@@ -170,7 +170,7 @@ TEST_CASE("large values that a script asks for wait for their turn, even if they
   std::size_t asked = 0;
   int runs = 0;
   LocalCall call;
-  call.reply_to = host.reply_to(++host.tickets);
+  call.reply_to = host.make_reply_to(++host.tickets);
   call.asks_first = true;
   call.may_hold = [&](std::size_t bytes) {
     asked = bytes;
@@ -198,7 +198,7 @@ TEST_CASE("few scans run at a time, the others follow in order") {
   host.answers_listings = false;
   constexpr auto at_once = core::limits::scans_at_once_max;
   for (std::size_t i = 0; i < at_once + 2; ++i) {
-    host.deliver(LocalScan{host.reply_to(++host.tickets, 1 + i), core::all_keys(), 10});
+    host.deliver(LocalScan{host.make_reply_to(++host.tickets, 1 + i), core::all_keys(), 10});
   }
   CHECK(host.unlisted_ranges.size() == at_once);
   host.deliver(LocalCancel{{1 + at_once}});
@@ -215,7 +215,7 @@ TEST_CASE("more scans than the store may have waiting are refused, until others 
   host.start();
   host.answers_listings = false;
   const auto scan = [&] {
-    host.deliver(LocalScan{host.reply_to(++host.tickets), core::all_keys(), 10});
+    host.deliver(LocalScan{host.make_reply_to(++host.tickets), core::all_keys(), 10});
     return host.reply_to(host.tickets);
   };
   for (std::size_t i = 0; i < node::limits::pending_scans_max; ++i) REQUIRE_FALSE(scan());
@@ -366,7 +366,7 @@ TEST_CASE("a call brings the records of the next calls into memory") {
   host.start();
   host.answers_fetches = false;
   LocalCall call;
-  call.reply_to = host.reply_to(++host.tickets);
+  call.reply_to = host.make_reply_to(++host.tickets);
   call.keys = {core::encode_key("a")};
   call.keys_ahead = {core::encode_key("b")};
   call.body = [](RecordAccess&) { return core::Bytes{}; };
@@ -493,7 +493,7 @@ TEST_CASE("a scan returns whole leaves, and any node with this data can go on at
   std::uint64_t cursor = 0;
   std::size_t steps = 0;
   do {
-    host.deliver(LocalScan{host.reply_to(9000 + steps), core::all_keys(), 10, cursor});
+    host.deliver(LocalScan{host.make_reply_to(9000 + steps), core::all_keys(), 10, cursor});
     const auto reply = host.reply_to(9000 + steps++);
     REQUIRE(reply);
     const auto& scanned = std::get<Scanned>(*reply);
@@ -504,8 +504,8 @@ TEST_CASE("a scan returns whole leaves, and any node with this data can go on at
   } while (cursor != 0 && steps < keys);
   CHECK(found.size() == keys - 1);
   CHECK(steps > 10);
-  host.deliver(
-      LocalScan{host.reply_to(8999), core::all_keys(), 10, 12345});  // No boundary has this hash.
+  host.deliver(LocalScan{host.make_reply_to(8999), core::all_keys(), 10,
+                         12345});  // No boundary has this hash.
   const auto reply = host.reply_to(8999);
   REQUIRE(reply);
   CHECK(std::get<Scanned>(*reply).live.front().key == *found.begin());
@@ -514,7 +514,7 @@ TEST_CASE("a scan returns whole leaves, and any node with this data can go on at
 TEST_CASE("a stopping node refuses writes") {
   FakeHost host{1};
   host.start();
-  host.deliver(LocalAdmin{host.reply_to(98), LocalAdmin::Act::stop});
+  host.deliver(LocalAdmin{host.make_reply_to(98), LocalAdmin::Act::stop});
   CHECK(host.reply_to(98).has_value());
   CHECK(answer(host.set("k", "v")) == refused(Refusal::not_running));
 }
@@ -558,7 +558,7 @@ TEST_CASE("a write that has waited hands its answer over when it has run, if its
   const auto key = core::encode_key("cold");
   host.store.evicted.insert(key);
   host.answers_syncs = false;
-  LocalCall call{{.is_write = true, .ack = Ack::durable}, host.reply_to(77), {key}};
+  LocalCall call{{.is_write = true, .ack = Ack::durable}, host.make_reply_to(77), {key}};
   call.takes_ran = true;
   call.body = [&](RecordAccess& records) {
     records.put(key, "v", 0);
@@ -579,7 +579,7 @@ TEST_CASE("a call that cannot run now says whether a record is missing or writer
   host.settle();
   host.store.evicted.insert(core::encode_key("cold"));
   CHECK(set_now(host, "cold", "w").error() == starling::testing::Waits::for_records);
-  host.deliver(LocalAdmin{host.reply_to(98), LocalAdmin::Act::stop});
+  host.deliver(LocalAdmin{host.make_reply_to(98), LocalAdmin::Act::stop});
   CHECK(set_now(host, "cold", "w").error() == starling::testing::Waits::for_its_turn);
 }
 

@@ -52,7 +52,7 @@ TEST_CASE("an idle pair with equal data sends a heartbeat only at every eighth c
 TEST_CASE("a frozen node does not send its own writes until it thaws") {
   FakePair pair;
   pair.start();
-  pair.a.deliver(LocalAdmin{pair.a.reply_to(900), LocalAdmin::Act::freeze});
+  pair.a.deliver(LocalAdmin{pair.a.make_reply_to(900), LocalAdmin::Act::freeze});
   CHECK(pair.a.reply_to(900).has_value());
   CHECK(pair.a.store.meta.at(ports::Meta::frozen) == core::Bytes(1, '\1'));
   pair.a.set("mine", "v");
@@ -64,7 +64,7 @@ TEST_CASE("a frozen node does not send its own writes until it thaws") {
   CHECK(pair.b.node.status(pair.b.now).members.at(1).is_frozen);
   CHECK(sessions(pair.a, pair.a.node.status(pair.a.now)) == 0);
 
-  pair.a.deliver(LocalAdmin{pair.a.reply_to(901), LocalAdmin::Act::thaw});
+  pair.a.deliver(LocalAdmin{pair.a.make_reply_to(901), LocalAdmin::Act::thaw});
   pair.pass(15s);
   CHECK(answer(pair.b.get("mine")) == "v");
   CHECK(answer(pair.a.get("theirs")) == "v");
@@ -96,14 +96,14 @@ TEST_CASE("a repair brings a node without room deletes, and few other records") 
   constexpr int many = 400;
   for (int i = 0; i < many; ++i) pair.b.set("old" + std::to_string(i), "v");
   pair.pass(10s);
-  pair.a.deliver(LocalAdmin{pair.a.reply_to(900), LocalAdmin::Act::freeze});
+  pair.a.deliver(LocalAdmin{pair.a.make_reply_to(900), LocalAdmin::Act::freeze});
   for (int i = 0; i < many; ++i) pair.b.set("new" + std::to_string(i), "v");
   for (int i = 0; i < many; ++i) pair.b.del("old" + std::to_string(i));
   pair.pass(10s);
   REQUIRE(answer(pair.a.get("old7")) == "v");
 
   pair.a.deliver(DiskMeasured{10'000'000, 100'000'000, false});
-  pair.a.deliver(LocalAdmin{pair.a.reply_to(901), LocalAdmin::Act::thaw});
+  pair.a.deliver(LocalAdmin{pair.a.make_reply_to(901), LocalAdmin::Act::thaw});
   pair.pass(30s);
   CHECK(answer(pair.a.get("old7")) == "(none)");
   CHECK(answer(pair.a.get("new7")) == "(none)");

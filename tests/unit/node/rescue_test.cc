@@ -37,7 +37,7 @@ class Place {
   std::optional<LocalReply> ask(Act act, core::Range range = core::all_keys(),
                                 std::size_t records_max = SIZE_MAX) {
     const auto ticket = 900 + ++asked_;
-    host.deliver(LocalRescue{host.reply_to(ticket), act, range, records_max});
+    host.deliver(LocalRescue{host.make_reply_to(ticket), act, range, records_max});
     return host.reply_to(ticket);
   }
   RescueChunk done(Act act, core::Range range = core::all_keys()) {
@@ -212,7 +212,7 @@ TEST_CASE("a present record stamped too far ahead is not overwritten") {
 TEST_CASE("apply is refused while writes are refused, and waits while the disk is stalled") {
   FakeHost host{1, {"nowhere:1"}};
   host.start();  // The node looks for its cluster and has no roster yet.
-  host.deliver(LocalRescue{host.reply_to(901), Act::apply, core::all_keys()});
+  host.deliver(LocalRescue{host.make_reply_to(901), Act::apply, core::all_keys()});
   const auto reply = host.reply_to(901);
   REQUIRE(reply);
   CHECK(std::get<Refused>(*reply).why == Refusal::no_roster);
@@ -252,7 +252,7 @@ TEST_CASE("`why` names the nodes whose rescue list has a version of the key") {
   Place place{{{"k", record(early, "1")}}};
   for (const auto* key : {"k", "other"}) {
     place.host.replies.clear();
-    place.host.deliver(LocalWhy{place.host.reply_to(950), core::encode_key(key)});
+    place.host.deliver(LocalWhy{place.host.make_reply_to(950), core::encode_key(key)});
     const auto own = place.host.reply_to(950);
     REQUIRE(own);
     CHECK(std::get<WhyReport>(*own).rows[0].finding.is_rescued == (std::string{key} == "k"));
@@ -262,7 +262,7 @@ TEST_CASE("`why` names the nodes whose rescue list has a version of the key") {
 TEST_CASE("adopt changes nothing on a current node") {
   FakeHost host{1};
   host.start();
-  host.deliver(LocalAdmin{host.reply_to(901), LocalAdmin::Act::adopt});
+  host.deliver(LocalAdmin{host.make_reply_to(901), LocalAdmin::Act::adopt});
   const auto reply = host.reply_to(901);
   REQUIRE(reply);
   CHECK_FALSE(std::get<Adopted>(*reply).was_behind);
@@ -276,7 +276,7 @@ TEST_CASE("adopt declares a node that is behind complete, durably") {
   host.start();
   CHECK_FALSE(host.node.status(host.now).is_current);
   host.answers_syncs = false;
-  host.deliver(LocalAdmin{host.reply_to(901), LocalAdmin::Act::adopt});
+  host.deliver(LocalAdmin{host.make_reply_to(901), LocalAdmin::Act::adopt});
   CHECK_FALSE(host.reply_to(901));
   CHECK(host.node.status(host.now).is_current);
   CHECK(decode_meta_number(host.store.meta.at(ports::Meta::completeness)) ==

@@ -145,13 +145,13 @@ TEST_CASE("a rumour of a non-member or from below the horizon is refused when it
 TEST_CASE("a frozen node refuses rumours and keeps its own until it thaws") {
   FakePair pair;
   pair.start();
-  pair.a.deliver(LocalAdmin{pair.a.reply_to(900), LocalAdmin::Act::freeze});
+  pair.a.deliver(LocalAdmin{pair.a.make_reply_to(900), LocalAdmin::Act::freeze});
   pair.a.set("mine", "v");
   hear(pair, 1, from(2, pair.a.now.wall.ms));
   CHECK(acks(pair.a) == std::vector{gossip::RumourAck{1, 1}});
   pair.carry();
   CHECK(answer(pair.b.get("mine")) == "(none)");
-  pair.a.deliver(LocalAdmin{pair.a.reply_to(901), LocalAdmin::Act::thaw});
+  pair.a.deliver(LocalAdmin{pair.a.make_reply_to(901), LocalAdmin::Act::thaw});
   pair.carry();
   CHECK(answer(pair.b.get("mine")) == "v");
 }

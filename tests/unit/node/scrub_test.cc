@@ -26,7 +26,7 @@ struct Fixture {
   Verified verify(core::Range range, bool repairs) {
     Verified all;
     while (!range.is_empty()) {
-      host.deliver(LocalVerify{host.reply_to(++host.tickets), range, repairs});
+      host.deliver(LocalVerify{host.make_reply_to(++host.tickets), range, repairs});
       const auto piece = std::get<Verified>(host.reply_to(host.tickets).value());
       all.leaves += piece.leaves;
       all.leaves_wrong += piece.leaves_wrong;
@@ -108,7 +108,7 @@ TEST_CASE_FIXTURE(Fixture, "a check for an operator reports a range in parts and
 
 TEST_CASE_FIXTURE(Fixture, "a leaf that changes during its check is not reported as wrong") {
   host.answers_listings = false;
-  host.deliver(LocalVerify{host.reply_to(9001), core::all_keys()});
+  host.deliver(LocalVerify{host.make_reply_to(9001), core::all_keys()});
   auto& asked = host.unlisted_ranges.at(0);
   host.answers_listings = true;
   const auto first = host.store.records.lower_bound(asked.range.begin)->first;
@@ -123,11 +123,11 @@ TEST_CASE_FIXTURE(Fixture, "a leaf that changes during its check is not reported
 TEST_CASE_FIXTURE(Fixture, "one check runs at a time, and it ends when its client has gone") {
   host.takes_batches = false;  // Nothing is listed while a batch is out.
   host.set("k", "v");
-  host.deliver(LocalVerify{host.reply_to(9001), core::all_keys()});
-  host.deliver(LocalVerify{host.reply_to(9002, 2), core::all_keys()});
+  host.deliver(LocalVerify{host.make_reply_to(9001), core::all_keys()});
+  host.deliver(LocalVerify{host.make_reply_to(9002, 2), core::all_keys()});
   CHECK(std::get<Refused>(host.reply_to(9002).value()).why == Refusal::overloaded);
   host.deliver(LocalCancel{{1}});
-  host.deliver(LocalVerify{host.reply_to(9003, 2), core::all_keys()});
+  host.deliver(LocalVerify{host.make_reply_to(9003, 2), core::all_keys()});
   host.takes_batches = true;
   host.write_now(host.stalled.at(0));
   host.settle();
@@ -151,7 +151,7 @@ TEST_CASE("a cached copy does not hide that the stored record is corrupt") {
   host.set("k", "v");
   host.store.corrupt.insert(core::encode_key("k"));
   CHECK(answer(host.get("k")) == "v");
-  host.deliver(LocalVerify{host.reply_to(900), core::all_keys()});
+  host.deliver(LocalVerify{host.make_reply_to(900), core::all_keys()});
   CHECK(std::get<Refused>(host.get("k").value()).why == Refusal::corrupt);
   CHECK(host.node.status(host.now).counters.corrupt_records == 1);
 }

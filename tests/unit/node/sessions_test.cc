@@ -32,9 +32,9 @@ TEST_CASE("differences after a partition are found and repaired in both directio
   drift_apart(pair);
   CHECK(answer(pair.a.get("only-b")) == "(none)");
   // Otherwise rumours alone would repair the difference.
-  pair.a.deliver(LocalAdmin{pair.a.reply_to(900), LocalAdmin::Act::freeze});
+  pair.a.deliver(LocalAdmin{pair.a.make_reply_to(900), LocalAdmin::Act::freeze});
   pair.link();
-  pair.a.deliver(LocalAdmin{pair.a.reply_to(901), LocalAdmin::Act::thaw});
+  pair.a.deliver(LocalAdmin{pair.a.make_reply_to(901), LocalAdmin::Act::thaw});
   pair.pass(20s);
   CHECK(pair.a.store.records == pair.b.store.records);
   CHECK(answer(pair.a.get("only-b")) == "b");
@@ -53,9 +53,9 @@ TEST_CASE("a repair waits for a link that is away for a minute, and goes on wher
   FakePair pair;
   pair.start();
   drift_apart(pair);
-  pair.a.deliver(LocalAdmin{pair.a.reply_to(900), LocalAdmin::Act::freeze});
+  pair.a.deliver(LocalAdmin{pair.a.make_reply_to(900), LocalAdmin::Act::freeze});
   pair.link();
-  pair.a.deliver(LocalAdmin{pair.a.reply_to(901), LocalAdmin::Act::thaw});
+  pair.a.deliver(LocalAdmin{pair.a.make_reply_to(901), LocalAdmin::Act::thaw});
   pair.carry();
   pair.pass(2s);
   pair.hold();
@@ -74,12 +74,12 @@ TEST_CASE("a comparison names exactly the differing keys and changes nothing, fr
   FakePair pair;
   pair.start();
   for (auto* host : {&pair.a, &pair.b})
-    host->deliver(LocalAdmin{host->reply_to(900), LocalAdmin::Act::freeze});
+    host->deliver(LocalAdmin{host->make_reply_to(900), LocalAdmin::Act::freeze});
   pair.carry();
   drift_apart(pair);
   pair.link();
   const auto before = pair.a.store.records;
-  pair.a.deliver(LocalCompare{pair.a.reply_to(901), "n2", core::all_keys()});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(901), "n2", core::all_keys()});
   pair.pass(5s);
   std::set<core::Bytes> keys;
   const CompareSummary* summary = nullptr;

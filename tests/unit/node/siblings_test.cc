@@ -79,7 +79,7 @@ std::optional<KeysChanged::How> last_event(const FakeHost& host, const std::stri
 }
 
 std::vector<std::string> scan(FakeHost& host) {
-  host.deliver(LocalScan{host.reply_to(++host.tickets), core::all_databases(), 100});
+  host.deliver(LocalScan{host.make_reply_to(++host.tickets), core::all_databases(), 100});
   std::vector<std::string> names;
   const auto reply = host.reply_to(host.tickets);
   for (const auto& live : std::get<Scanned>(*reply).live) {

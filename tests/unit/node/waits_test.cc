@@ -37,7 +37,7 @@ TEST_CASE("a wait ends when the peer has acknowledged") {
   FakePair pair;
   pair.start();
   const auto stamp = written(pair.a.set("k", "v"));
-  pair.a.deliver(LocalWait{pair.a.reply_to(ticket), stamp, 1});
+  pair.a.deliver(LocalWait{pair.a.make_reply_to(ticket), stamp, 1});
   CHECK(holders(pair.a) == -1);
   CHECK(pair.a.node.status(pair.a.now).waits == 1);
   pair.carry();
@@ -49,14 +49,14 @@ TEST_CASE("a peer syncs at once what a client waits for, whenever the wait begin
   FakePair pair;
   pair.start();
   const auto first = written(pair.a.set("k", "v"));
-  pair.a.deliver(LocalWait{pair.a.reply_to(ticket), first, 1});
+  pair.a.deliver(LocalWait{pair.a.make_reply_to(ticket), first, 1});
   pair.carry();
   CHECK(holders(pair.a) == 1);
 
   const auto second = written(pair.a.set("k", "w"));
   pair.a.pass(10ms);  // Until its own sync.
   pair.carry();
-  pair.a.deliver(LocalWait{pair.a.reply_to(ticket + 1), second, 1});
+  pair.a.deliver(LocalWait{pair.a.make_reply_to(ticket + 1), second, 1});
   CHECK(holders(pair.a, ticket + 1) == -1);
   pair.carry();
   CHECK(holders(pair.a, ticket + 1) == 1);
@@ -67,7 +67,7 @@ TEST_CASE("a wait that is not fulfilled ends at its deadline with the present nu
   pair.start();
   const auto stamp = written(pair.a.set("k", "v"));
   pair.pass(1s);
-  pair.a.deliver(LocalWait{pair.a.reply_to(ticket), stamp, 2, pair.a.now.instant + 100ms});
+  pair.a.deliver(LocalWait{pair.a.make_reply_to(ticket), stamp, 2, pair.a.now.instant + 100ms});
   CHECK(pair.a.node.next_deadline() <= pair.a.now.instant + 100ms);
   pair.a.pass(99ms);
   CHECK(holders(pair.a) == -1);
@@ -78,7 +78,7 @@ TEST_CASE("a wait that is not fulfilled ends at its deadline with the present nu
 TEST_CASE("a client that wrote nothing is answered at once with the number of peers") {
   FakePair pair;
   pair.start();
-  pair.a.deliver(LocalWait{pair.a.reply_to(ticket), {}, 7});
+  pair.a.deliver(LocalWait{pair.a.make_reply_to(ticket), {}, 7});
   CHECK(holders(pair.a) == 1);
 }
 
@@ -88,7 +88,7 @@ TEST_CASE("an equal root shows that a peer holds a write, even without its ackno
   pair.partition();
   const auto stamp = written(pair.a.set("first", "v"));
   for (int i = 0; i < 100; ++i) pair.a.set("k" + std::to_string(i), std::string(60'000, 'v'));
-  pair.a.deliver(LocalWait{pair.a.reply_to(ticket), stamp, 1});
+  pair.a.deliver(LocalWait{pair.a.make_reply_to(ticket), stamp, 1});
   pair.link();  // The log has dropped the first write.
   pair.carry();
   CHECK(holders(pair.a) == -1);
@@ -100,7 +100,7 @@ TEST_CASE("the wait of a client that has gone is dropped") {
   FakePair pair;
   pair.start();
   const auto stamp = written(pair.a.set("k", "v"));
-  pair.a.deliver(LocalWait{pair.a.reply_to(ticket), stamp, 1});
+  pair.a.deliver(LocalWait{pair.a.make_reply_to(ticket), stamp, 1});
   pair.a.deliver(LocalCancel{{1}});
   pair.pass(1s);
   CHECK(holders(pair.a) == -1);
