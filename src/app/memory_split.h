@@ -8,7 +8,7 @@
 //                   nearly empty except under a load that also pauses clients
 //   rest      3/10  tree, sessions, links, rumours: each has its limit in core/limits.h
 //
-// While clients or their calls use much, records and settling get less (Replica::limit_cache).
+// While clients or their calls use much, records and settling get less (Storage::limit_cache).
 
 #include <cstddef>
 #include <cstdint>

@@ -48,9 +48,8 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       conflict_watch_{options.conflict_alarm} {}
 
 void Node::start(core::Now now) {
-  replica_.set_now(now);
-  started_at_ = now.instant;
-  replica_.records.write_meta(ports::Meta::incarnation,
+  shared_.set_now(now);
+  storage_.records.write_meta(ports::Meta::incarnation,
                               core::little_endian(members_.self().incarnation));
   membership::Effects effects;
   members_.start(now.instant, effects);
@@ -60,17 +59,17 @@ void Node::start(core::Now now) {
 }
 
 void Node::handle(Event event, core::Now now) {
-  replica_.set_now(now);
+  shared_.set_now(now);
   std::visit([this](auto&& one) { on(std::move(one)); }, std::move(event));
 }
 
 std::optional<Ran> Node::run(LocalCall& call, core::Now now) {
-  replica_.set_now(now);
+  shared_.set_now(now);
   return local_calls_.run(call);
 }
 
 Effects Node::end_turn(core::Now now) {
-  replica_.set_now(now);
+  shared_.set_now(now);
   // First: all parts below ask who the neighbours are.
   neighbours_.end_turn();
   // The parts below depend on the newest cut, and it may make room in a full index.
@@ -87,7 +86,7 @@ Effects Node::end_turn(core::Now now) {
   // Sends the differences found in this turn. Its place among the other calls does not matter.
   compares_.end_turn();
   // Before the tracker: while the roster may still grow, completeness and horizon must not move.
-  replica_.stability.wait_for_others(joining_.is_growing());
+  storage_.stability.wait_for_others(joining_.is_growing());
   tracker_.end_turn();
   send_horizon();
   // After the tracker, which may want a history id: joining adds it to the roster.
@@ -116,9 +115,9 @@ void Node::direct(Effects& effects) const {
 
 // Every message says if the reading in it is far ahead of the wall clock.
 void Node::fill_lead(Effects& effects) {
-  const core::ClockLead lead{.ms = replica_.ahead_of_wall_ms(),
-                             .is_common = replica_.lead_ms() > 0 && !joining_.is_joiner() &&
-                                          !clock_watch_.is_on_trial(replica_.present().instant)};
+  const core::ClockLead lead{.ms = clock_.ahead_of_wall_ms(),
+                             .is_common = clock_.lead_ms() > 0 && !joining_.is_joiner() &&
+                                          !clock_watch_.is_on_trial(clock_.instant())};
   if (lead.ms <= options_.clock_ahead_ms_max) return;
   for (auto& effect : effects) {
     if (auto* const datagram = std::get_if<SendDatagram>(&effect)) {
@@ -140,25 +139,24 @@ std::optional<core::Instant> Node::next_deadline() const {
   core::take_earlier(earliest, rumours_.next_deadline());
   core::take_earlier(earliest, key_reports_.next_deadline());
   core::take_earlier(earliest, local_calls_.next_deadline());
-  const auto judged_at = started_at_ + limits::clock_timeout;
-  if (replica_.is_clock_unjudged() && replica_.present().instant < judged_at) {
+  const auto judged_at = clock_.started_at() + limits::clock_timeout;
+  if (clock_.is_unjudged() && clock_.instant() < judged_at) {
     core::take_earlier(earliest, std::optional{judged_at});
   }
   // Cuts follow a clock that may step, so this node wakes at least once a second.
-  const auto into_second = replica_.common().ms % 1000;
+  const auto into_second = clock_.common().ms % 1000;
   const auto settle = static_cast<std::int64_t>(cut_settle_ms_ % 1000);
   const auto wait = ((settle - into_second) % 1000 + 1000) % 1000;
-  const auto next_cut =
-      replica_.present().instant + std::chrono::milliseconds{wait == 0 ? 1000 : wait};
+  const auto next_cut = clock_.instant() + std::chrono::milliseconds{wait == 0 ? 1000 : wait};
   return std::min(earliest.value_or(next_cut), next_cut);
 }
 
 void Node::on(TimePassed&&) {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   // Under load each sync wakes the node. The checks in watch() need not run that often.
-  const bool is_for_sync = replica_.outbox.next_deadline().value_or(core::Instant::max()) <= now;
+  const bool is_for_sync = storage_.outbox.next_deadline().value_or(core::Instant::max()) <= now;
   replica_.on_time();
-  if (!is_for_sync || now >= watched_at_ + watch_pause || replica_.is_clock_unjudged()) watch();
+  if (!is_for_sync || now >= watched_at_ + watch_pause || clock_.is_unjudged()) watch();
   membership::Effects effects;
   members_.on_time(now, effects);
   perform(std::move(effects));
@@ -171,7 +169,7 @@ void Node::on(TimePassed&&) {
 }
 
 void Node::watch() {
-  watched_at_ = replica_.present().instant;
+  watched_at_ = clock_.instant();
   judge_clock();
   membership::Effects effects;
   neighbours_.on_time(effects);
@@ -191,7 +189,7 @@ void Node::on(DatagramReceived&& event) {
   }
   if (is_unlinked_member(datagram.sender)) {
     rumours_.on_heard_unlinked();
-    paths_.on_heard_unlinked(datagram.sender, replica_.present().instant);
+    paths_.on_heard_unlinked(datagram.sender, clock_.instant());
   }
   if (!take(event.from, datagram.sender, datagram)) ++counters_.protocol_errors;
 }
@@ -199,7 +197,7 @@ void Node::on(DatagramReceived&& event) {
 // `from` is empty if the datagram came over the sender's link.
 core::Result<void> Node::take(const membership::Address& from, core::NodeId sender,
                               const Datagram& datagram) {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   if (shared_.links.is_up(sender)) paths_.on_told(sender, datagram.is_unanswered, now);
   membership::Effects effects;
   auto result = members_.on_part(from, sender, datagram.membership, now, effects);
@@ -247,14 +245,14 @@ void Node::on(LinkUp&& event) {
 
 void Node::on(PeerRefused&& event) {
   const auto name = event.peer ? name_of(event.peer) : "";
-  auto notice = refused_peers_.on_refused(event, name, replica_.present().instant);
+  auto notice = refused_peers_.on_refused(event, name, clock_.instant());
   if (notice) out_.at_once(*std::move(notice));
   joining_.on_refused(event);
 }
 
 void Node::on(LinkDown&& event) {
   if (shared_.links.is_up(event.peer) && neighbours_.on_link_down(event.peer)) {
-    link_news_.on_down(event.peer, event.reason, replica_.present().instant);
+    link_news_.on_down(event.peer, event.reason, clock_.instant());
   }
   shared_.links.on_down(event.peer);
   paths_.on_link_down(event.peer);
@@ -286,7 +284,7 @@ void Node::on(LinkDrained&& event) {
 }
 
 void Node::on(AwaitEquality&&) {
-  if (!neighbours_.is_large()) return relay_.on_someone_waits(replica_.present().instant);
+  if (!neighbours_.is_large()) return relay_.on_someone_waits(clock_.instant());
   if (may_send_roots()) surveys_.ask_for_root(heartbeat_at(cut_reached_by_all()));
 }
 
@@ -301,11 +299,11 @@ void Node::on(FrameReceived&& event) {
   if (joining_.is_forgotten(event.peer)) return;  // Its link is about to end.
   // Its introduction may contain readings a little ahead of our clock.
   if (std::holds_alternative<membership::Introduction>(event.frame.body)) {
-    static_cast<void>(replica_.observe(event.frame.hlc));
+    static_cast<void>(clock_.observe(event.frame.hlc));
   }
   paths_.on_heard_by_link(event.peer);
   on_heard(event.peer, event.frame.hlc, event.frame.lead, true);
-  members_.on_heard(event.peer, replica_.present().instant);
+  members_.on_heard(event.peer, clock_.instant());
   const auto result = std::visit([&](auto&& body) { return on_body(event.peer, std::move(body)); },
                                  std::move(event.frame.body));
   if (result) return;
@@ -316,7 +314,7 @@ void Node::on(FrameReceived&& event) {
 core::Result<void> Node::on_body(core::NodeId peer, membership::Introduction&& theirs) {
   const std::chrono::milliseconds uptime{theirs.uptime_ms};
   if (joining_.hears(peer)) {
-    clock_watch_.on_introduced(peer, uptime > replica_.present().instant - started_at_);
+    clock_watch_.on_introduced(peer, uptime > clock_.uptime());
   }
   judge_clock();
   membership::Effects effects;
@@ -327,11 +325,11 @@ core::Result<void> Node::on_body(core::NodeId peer, membership::Introduction&& t
 
 core::Result<void> Node::on_body(core::NodeId peer, gossip::FullHeartbeat&& full) {
   ++counters_.heartbeats_heard;
-  const auto& stability = replica_.stability;
+  const auto& stability = storage_.stability;
   const auto members = stability.member_count();
   tracker_.on_heartbeat(peer, full.heartbeat, gossip::cuts_of(full.acknowledgements, members));
   judge(peer, full.heartbeat, gossip::cuts_of(full.frontier, members));
-  frontier_gossip_.on_needed(full.needed_until, replica_.index.newest_cut(),
+  frontier_gossip_.on_needed(full.needed_until, storage_.index.newest_cut(),
                              stability.step_seconds());
   if (full.wants_answer) send_full_heartbeat(peer, false);
   return {};
@@ -348,16 +346,16 @@ core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatRequest&& r
   if (!joining_.hears(peer)) return {};
   if (std::ranges::contains(request.members, options_.id)) send_root_to(peer);
   if (auto reply = relay_.reply_to(request); !reply.heard.empty()) {
-    out_.at_once(SendFrame{peer, {replica_.hlc(), StreamBody{std::move(reply)}}});
+    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{std::move(reply)}}});
   }
-  ask(relay_.passed_on(request, options_.id, replica_.index.newest_cut()));
+  ask(relay_.passed_on(request, options_.id, storage_.index.newest_cut()));
   return {};
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatReply&& reply) {
   if (!joining_.hears(peer)) return {};
-  const auto now = replica_.present().instant;
-  const auto common_ms = core::hlc_of(replica_.common()).ms();
+  const auto now = clock_.instant();
+  const auto common_ms = core::hlc_of(clock_.common()).ms();
   for (const auto& [id, heartbeat] : reply.heard) {
     if (id == options_.id || !joining_.roster().contains(id)) continue;
     // The member was alive at the end of the cut, whoever has heard it.
@@ -370,7 +368,7 @@ core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatReply&& rep
 
 void Node::ask(HeartbeatRelay::Requests requests) {
   for (auto& [peer, request] : requests) {
-    out_.at_once(SendFrame{peer, {replica_.hlc(), StreamBody{std::move(request)}}});
+    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{std::move(request)}}});
   }
 }
 
@@ -400,8 +398,8 @@ core::Result<void> Node::on_body(core::NodeId peer, WhyReply&& reply) {
 }
 
 void Node::on(DiskMeasured&& event) {
-  if (!replica_.on(event)) return;
-  const auto& disk = replica_.disk;
+  if (!storage_.on_disk_measured(event)) return;
+  const auto& disk = storage_.disk;
   const auto used = "the disk is " + std::to_string(disk.used_percent()) + " % full: ";
   // Not after_written: a full disk may not take the current batch.
   switch (disk.state()) {
@@ -425,14 +423,14 @@ void Node::on(Listen&& event) {
 
 void Node::on(Combine&& event) {
   // Only keys that hold several writes read differently, but nobody knows which.
-  if (event.rules->by_prefix != replica_.conflict_rules().by_prefix) {
+  if (event.rules->by_prefix != storage_.conflict_rules().by_prefix) {
     shared_.key_changes.on_rules_changed();
   }
-  replica_.set_conflict_rules(std::move(event.rules));
+  storage_.set_conflict_rules(std::move(event.rules));
 }
 
 void Node::on(Restrict&& event) {
-  replica_.refuse_by_rules(event.refuses_writes);
+  replica_.writer.refuse_by_rules(event.refuses_writes);
   sessions_.slow_down(event.slows_repair);
 }
 
@@ -483,7 +481,7 @@ void Node::perform(membership::Effects effects) {
         forwarding_.trees().on_peer_silent(changed->id);
       }
     } else if (auto* persist = std::get_if<membership::PersistIncarnation>(&effect)) {
-      replica_.records.write_meta(ports::Meta::incarnation,
+      storage_.records.write_meta(ports::Meta::incarnation,
                                   core::little_endian(persist->incarnation));
     } else {
       out_.at_once(std::move(std::get<core::Notice>(effect)));
@@ -500,12 +498,12 @@ void Node::send(core::NodeId peer, const membership::Address& to, Datagram datag
   const bool is_for_link = by_link || (paths_.is_blocked(peer) && !is_answer);
   if (is_linked && is_for_link && (is_answer || paths_.does_link_carry(peer))) {
     if (!is_answer) paths_.on_sent_by_link(peer);
-    out_.at_once(SendFrame{peer, {replica_.hlc(), StreamBody{std::move(datagram)}}});
+    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{std::move(datagram)}}});
     return;
   }
   if (to.empty()) return;
   const bool is_question = std::holds_alternative<membership::Ping>(datagram.membership.question);
-  if (is_linked && is_question) paths_.on_asked(peer, replica_.present().instant);
+  if (is_linked && is_question) paths_.on_asked(peer, clock_.instant());
   send_datagram(peer, to, std::move(datagram));
 }
 
@@ -513,13 +511,13 @@ void Node::send(core::NodeId peer, const membership::Address& to, Datagram datag
 void Node::send_datagram(core::NodeId peer, const membership::Address& to, Datagram datagram) {
   datagram.sender = options_.id;
   datagram.incarnation = members_.self().incarnation;
-  datagram.hlc = replica_.hlc();
+  datagram.hlc = clock_.hlc();
   out_.at_once(SendDatagram{peer, to, std::move(datagram)});
 }
 
 // Asks peers whose answers are missing, by datagram whatever the links carry.
 void Node::try_datagrams() {
-  for (const auto peer : paths_.take_due(replica_.present().instant)) {
+  for (const auto peer : paths_.take_due(clock_.instant())) {
     const auto* member = members_.members().find(peer);
     if (member == nullptr) continue;
     send_datagram(peer, member->address,
@@ -529,7 +527,7 @@ void Node::try_datagrams() {
 }
 
 void Node::log_missing_links() {
-  for (const auto& [peer, reason] : link_news_.take_missing(replica_.present().instant)) {
+  for (const auto& [peer, reason] : link_news_.take_missing(clock_.instant())) {
     const auto* member = members_.members().find(peer);
     if (member == nullptr || member->is_gone()) continue;
     link_news_.on_told(peer);
@@ -539,19 +537,19 @@ void Node::log_missing_links() {
 }
 
 void Node::judge_clock() {
-  const auto now = replica_.present();
+  const auto now = clock_.present();
   clock_watch_.keep_only([this](core::NodeId peer) { return joining_.hears(peer); });
   const bool follows_soon = settle_common_clock();
-  tracker_.set_lead(std::max(replica_.lead_ms(), clock_watch_.lead_ms_max(now.instant)));
+  tracker_.set_lead(std::max(clock_.lead_ms(), clock_watch_.lead_ms_max(now.instant)));
   const auto before = clock_watch_.off_by_ms();
-  if (!follows_soon) clock_watch_.judge(replica_.hlc(), now);
+  if (!follows_soon) clock_watch_.judge(clock_.hlc(), now);
   const auto after = clock_watch_.off_by_ms();
-  replica_.set_clock_off_by(after);
+  clock_.set_off_by(after);
   // A restarted member may have booted with a wrong clock. Its first write waits for a peer that
   // can tell, but not for long: all others may be away.
   const bool is_unjudged = !clock_watch_.has_met_peer() && joining_.roster().size() > 1 &&
-                           now.instant < started_at_ + limits::clock_timeout;
-  replica_.set_clock_unjudged(is_unjudged || follows_soon);
+                           now.instant < clock_.started_at() + limits::clock_timeout;
+  clock_.set_unjudged(is_unjudged || follows_soon);
   if (after.has_value() != before.has_value()) {
     // Not after_written: the node may write nothing now.
     out_.at_once(core::Notice{
@@ -565,17 +563,18 @@ void Node::judge_clock() {
 // Returns whether the common clock will soon follow that of the members. Writes wait for that.
 bool Node::settle_common_clock() {
   using Kind = stability::ClockVerdict::Kind;
-  const auto now = replica_.present();
+  const auto now = clock_.present();
   const auto verdict =
-      clock_watch_.vote({.common = core::hlc_of(replica_.common()),
-                         .stamped = replica_.hlc(),
+      clock_watch_.vote({.common = core::hlc_of(clock_.common()),
+                         .stamped = clock_.hlc(),
                          .has_others = joining_.roster().size() > 1 || joining_.is_joiner(),
                          .is_joiner = joining_.is_joiner(),
-                         .lead_ms = static_cast<std::int64_t>(replica_.lead_ms())},
+                         .lead_ms = static_cast<std::int64_t>(clock_.lead_ms())},
                         now);
   const bool goes_on_with_others =
       verdict.kind == Kind::go_on && clock_watch_.hears_any(now.instant);
-  if (replica_.was_clock_ahead_in_vain() && !goes_on_with_others && verdict.kind != Kind::soon) {
+  if (clock_.was_ahead_in_vain(storage_.stability.horizon()) && !goes_on_with_others &&
+      verdict.kind != Kind::soon) {
     if (!replica_.begin_renewing()) return false;
     out_.after_synced(RestartProcess{
         options_.name + " restarts because its clock was ahead and has been set back"});
@@ -586,18 +585,18 @@ bool Node::settle_common_clock() {
     case Kind::unclear:
       return false;
     case Kind::soon:
-      return !replica_.is_clock_far_ahead() && replica_.lead_ms() == 0;
+      return !clock_.are_stamps_far_ahead() && clock_.lead_ms() == 0;
     case Kind::set_aside:
       joining_.on_clock_set_back();
       return false;
     case Kind::go_on:
-      replica_.move_common_clock(std::max(verdict.by, replica_.set_back_by_ms()));
+      clock_.move_common_clock(std::max(verdict.by, clock_.set_back_by_ms()));
       break;
     case Kind::follow:
-      replica_.move_common_clock(verdict.by);
+      clock_.move_common_clock(verdict.by);
       break;
     case Kind::give_way:
-      replica_.move_common_clock(-verdict.by);
+      clock_.move_common_clock(-verdict.by);
       break;
   }
   out_.at_once(
@@ -605,7 +604,7 @@ bool Node::settle_common_clock() {
                    verdict.kind == Kind::give_way
                        ? "most members were not ahead: this node's stamps follow theirs"
                        : "the clocks of the members were ahead: new writes are stamped " +
-                             std::to_string(replica_.lead_ms()) +
+                             std::to_string(clock_.lead_ms()) +
                              " ms ahead of this node's clock until real time has caught up"});
   return false;
 }
@@ -615,10 +614,10 @@ bool Node::settle_common_clock() {
 void Node::on_heard(core::NodeId peer, core::Hlc hlc, const core::ClockLead& lead,
                     bool may_have_waited) {
   if (joining_.hears(peer)) {
-    clock_watch_.on_heard(peer, hlc, lead, replica_.present().instant, may_have_waited);
+    clock_watch_.on_heard(peer, hlc, lead, clock_.instant(), may_have_waited);
     // A reading too far ahead does not advance our clock. The clock watch decides whose clock is
     // wrong.
-    static_cast<void>(replica_.observe(hlc));
+    static_cast<void>(clock_.observe(hlc));
   }
   sessions_.on_heard(peer);
 }
@@ -630,11 +629,11 @@ void Node::judge(core::NodeId peer, const gossip::Heartbeat& heartbeat,
   const auto* known = heartbeats_.peer(peer);
   const bool was_equal = known != nullptr && known->equal_at && !known->differs;
   const auto comparison =
-      heartbeats_.on_heartbeat(peer, heartbeat, heartbeat_at(heartbeat.cut), replica_.index,
-                               may_send_roots(), replica_.first_sendable());
+      heartbeats_.on_heartbeat(peer, heartbeat, heartbeat_at(heartbeat.cut), storage_.index,
+                               may_send_roots(), storage_.first_sendable());
   if (comparison == gossip::RootVerdict::unrelated) {
     ++counters_.heartbeats_foreign;
-    if (heartbeat.roster_hash != replica_.stability.roster_hash()) joining_.on_other_roster(peer);
+    if (heartbeat.roster_hash != storage_.stability.roster_hash()) joining_.on_other_roster(peer);
   } else if (heartbeat.keys_hash != joining_.hash_of_keys()) {
     joining_.on_other_roster(peer);
   }
@@ -648,7 +647,7 @@ void Node::judge(core::NodeId peer, const gossip::Heartbeat& heartbeat,
   rumours_.on_differs(peer);
   // Under a conflict rule, a write moves earlier ones to or from their places as siblings, in all
   // cuts at once. So roots differ until it has reached both nodes; the next root will tell.
-  if (was_equal && !replica_.conflict_rules().by_prefix.empty()) return;
+  if (was_equal && !storage_.conflict_rules().by_prefix.empty()) return;
   if (may_repair_now(peer, heartbeat.catching_up)) {
     sessions_.on_root_heard(peer, heartbeat.cut, heartbeat.root);
   }
@@ -667,17 +666,17 @@ bool Node::is_unlinked_member(core::NodeId peer) const {
 }
 
 bool Node::may_send_roots() const {
-  const auto newest = replica_.index.newest_cut();
-  return replica_.is_loaded() && replica_.has_begun() && newest >= replica_.first_sendable() &&
-         replica_.index.is_kept(newest) && !tracker_.is_stepping();
+  const auto newest = storage_.index.newest_cut();
+  return storage_.is_loaded() && replica_.has_begun() && newest >= storage_.first_sendable() &&
+         storage_.index.is_kept(newest) && !replica_.is_stepping();
 }
 
 gossip::Heartbeat Node::heartbeat_at(core::Cut cut) const {
   gossip::Heartbeat heartbeat;
   heartbeat.cut = cut;
-  if (replica_.index.is_kept(cut)) heartbeat.root = replica_.index.root(cut);
-  heartbeat.horizon = replica_.stability.horizon();
-  heartbeat.roster_hash = replica_.stability.roster_hash();
+  if (storage_.index.is_kept(cut)) heartbeat.root = storage_.index.root(cut);
+  heartbeat.horizon = storage_.stability.horizon();
+  heartbeat.roster_hash = storage_.stability.roster_hash();
   heartbeat.keys_hash = joining_.hash_of_keys();
   heartbeat.acknowledgement = core::end_of(tracker_.acknowledgement());
   heartbeat.digest_version = merkle::digest_version;
@@ -687,8 +686,8 @@ gossip::Heartbeat Node::heartbeat_at(core::Cut cut) const {
 }
 
 void Node::on_new_cut() {
-  replica_.index.advance(replica_.hlc(), cut_settle_ms_);
-  const auto newest = replica_.index.newest_cut();
+  storage_.index.advance(clock_.hlc(), cut_settle_ms_);
+  const auto newest = storage_.index.newest_cut();
   forwarding_.on_cut(newest);
   if (newest <= told_ || !may_send_roots()) return;
   told_ = newest;
@@ -709,8 +708,8 @@ void Node::ask_for_roots(core::Cut newest) {
   const bool is_waiting =
       rumours_.has_waits() &&
       std::ranges::any_of(alive, [this](core::NodeId id) { return !shared_.links.is_up(id); });
-  if (is_waiting) relay_.on_someone_waits(replica_.present().instant);
-  ask(relay_.on_cut(newest, alive, replica_.present().instant));
+  if (is_waiting) relay_.on_someone_waits(clock_.instant());
+  ask(relay_.on_cut(newest, alive, clock_.instant()));
   if (newest.second % full_heartbeat_interval == 0 && tracker_.wants_frontiers()) {
     const std::vector<core::NodeId> linked{shared_.links.up().begin(), shared_.links.up().end()};
     if (!linked.empty()) send_full_heartbeat(heartbeats_.pick(linked), true);
@@ -718,7 +717,7 @@ void Node::ask_for_roots(core::Cut newest) {
 }
 
 void Node::send_frontiers(core::Cut newest) {
-  if (tracker_.has_use()) frontier_gossip_.on_need(newest, replica_.stability.step_seconds());
+  if (tracker_.has_use()) frontier_gossip_.on_need(newest, storage_.stability.step_seconds());
   if (newest >= frontier_gossip_.needed_until()) return;
   with_full_heartbeat([this](gossip::FullHeartbeat full) {
     for (const auto peer : frontier_gossip_.receivers_of(full, neighbours_.linked())) {
@@ -728,34 +727,34 @@ void Node::send_frontiers(core::Cut newest) {
 }
 
 void Node::send_horizon() {
-  const auto& stability = replica_.stability;
+  const auto& stability = storage_.stability;
   if (!neighbours_.is_large() || stability.horizon() == horizon_sent_) return;
   horizon_sent_ = stability.horizon();
   const gossip::NewHorizon news{horizon_sent_, stability.roster_hash()};
-  for (const auto peer : neighbours_.linked())
-    out_.at_once(SendFrame{peer, {replica_.hlc(), news}});
+  for (const auto peer : neighbours_.linked()) out_.at_once(SendFrame{peer, {clock_.hlc(), news}});
 }
 
 membership::Condition Node::condition() const {
   namespace flag = membership::condition;
-  const auto newest = replica_.index.newest_cut();
+  const auto newest = storage_.index.newest_cut();
   const auto& linked = neighbours_.linked();
   const auto different = std::ranges::count_if(linked, [&](core::NodeId id) {
     const auto* peer = heartbeats_.peer(id);
     return peer != nullptr && peer->differs &&
            peer->differs_since.second + differs_for_long <= newest.second;
   });
-  const bool is_clock_off = clock_watch_.off_by_ms() || replica_.refusal() == Refusal::clock_behind;
-  const bool is_full = replica_.disk.is_full();
+  const bool is_clock_off =
+      clock_watch_.off_by_ms() || replica_.writer.refusal() == Refusal::clock_behind;
+  const bool is_full = storage_.disk.is_full();
   membership::Condition found = 0;
   for (const auto& [holds, one] :
-       {std::pair{is_clock_off || is_full || replica_.refusal() == Refusal::rules,
+       {std::pair{is_clock_off || is_full || replica_.writer.refusal() == Refusal::rules,
                   flag::refuses_writes},
-        {replica_.disk.is_tight(), flag::disk_tight},
+        {storage_.disk.is_tight(), flag::disk_tight},
         {is_full, flag::disk_full},
         {is_clock_off, flag::clock_off},
         {shared_.is_frozen(), flag::frozen},
-        {!replica_.stability.is_current(), flag::behind},
+        {!storage_.stability.is_current(), flag::behind},
         {2 * static_cast<std::size_t>(different) > linked.size(), flag::differs}}) {
     if (holds) found |= one;
   }
@@ -763,7 +762,7 @@ membership::Condition Node::condition() const {
 }
 
 void Node::send_condition() {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   if (condition_sent_at_ && now < *condition_sent_at_ + limits::condition_pause) return;
   const auto present = neighbours_.is_large() ? condition() : membership::Condition{};
   if (present == members_.self().condition) return;
@@ -775,8 +774,8 @@ void Node::send_condition() {
 
 std::optional<bool> Node::has_root_of(const gossip::Heartbeat& theirs) const {
   const auto ours = heartbeat_at(theirs.cut);
-  const bool can_tell = may_send_roots() && replica_.index.is_kept(theirs.cut) &&
-                        theirs.cut >= replica_.first_sendable() && ours.horizon == theirs.horizon &&
+  const bool can_tell = may_send_roots() && storage_.index.is_kept(theirs.cut) &&
+                        theirs.cut >= storage_.first_sendable() && ours.horizon == theirs.horizon &&
                         ours.roster_hash == theirs.roster_hash &&
                         ours.digest_version == theirs.digest_version;
   return can_tell ? std::optional{ours.root == theirs.root} : std::nullopt;
@@ -785,8 +784,8 @@ std::optional<bool> Node::has_root_of(const gossip::Heartbeat& theirs) const {
 // Sends a root only when all records in it are durable. Records that arrive meanwhile may change
 // the root; then the new root is sent when it is durable.
 void Node::send_root(core::Cut cut) {
-  out_.after_synced([this, cut, root = replica_.index.root(cut)] {
-    if (!replica_.index.is_kept(cut) || cut < told_ || !may_send_roots()) return;
+  out_.after_synced([this, cut, root = storage_.index.root(cut)] {
+    if (!storage_.index.is_kept(cut) || cut < told_ || !may_send_roots()) return;
     const auto heartbeat = heartbeat_at(cut);
     if (heartbeat.root != root) return send_root(cut);
     tracker_.on_own_cut(cut);
@@ -805,9 +804,9 @@ void Node::send_root(core::Cut cut) {
 
 // The peer has asked for it. Without an answer now, it asks again.
 void Node::send_root_to(core::NodeId peer) {
-  if (!may_send_roots() || !replica_.index.is_kept(told_)) return;
-  out_.after_synced([this, peer, cut = told_, root = replica_.index.root(told_)] {
-    if (!replica_.index.is_kept(cut) || !may_send_roots()) return;
+  if (!may_send_roots() || !storage_.index.is_kept(told_)) return;
+  out_.after_synced([this, peer, cut = told_, root = storage_.index.root(told_)] {
+    if (!storage_.index.is_kept(cut) || !may_send_roots()) return;
     const auto heartbeat = heartbeat_at(cut);
     if (heartbeat.root != root) return;
     ++counters_.heartbeats_sent;
@@ -817,7 +816,7 @@ void Node::send_root_to(core::NodeId peer) {
 
 // The cut before the newest one, because a peer may not have reached the newest yet.
 core::Cut Node::cut_reached_by_all() const {
-  return replica_.index.is_kept({told_.second - 1}) ? core::Cut{told_.second - 1} : told_;
+  return storage_.index.is_kept({told_.second - 1}) ? core::Cut{told_.second - 1} : told_;
 }
 
 void Node::send_full_heartbeat(core::NodeId peer, bool wants_answer) {
@@ -830,12 +829,12 @@ void Node::send_full_heartbeat(core::NodeId peer, bool wants_answer) {
 // Calls `use` when the root is durable, unless it has changed by then.
 void Node::with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use) {
   const auto cut = cut_reached_by_all();
-  if (!may_send_roots() || !replica_.index.is_kept(cut)) return;
-  out_.after_synced([this, use = std::move(use), cut, root = replica_.index.root(cut)] {
+  if (!may_send_roots() || !storage_.index.is_kept(cut)) return;
+  out_.after_synced([this, use = std::move(use), cut, root = storage_.index.root(cut)] {
     const auto heartbeat = heartbeat_at(cut);
     if (heartbeat.root != root || !may_send_roots()) return;  // A later one will be sent.
-    const auto step = neighbours_.is_large() ? replica_.stability.step_seconds() : 1;
-    auto frontier = replica_.stability.frontier();
+    const auto step = neighbours_.is_large() ? storage_.stability.step_seconds() : 1;
+    auto frontier = storage_.stability.frontier();
     // An equal root says nothing about later cuts.
     for (auto& known : frontier) known = std::min(known, cut);
     use({.heartbeat = heartbeat,
@@ -848,7 +847,7 @@ void Node::with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use) {
 void Node::send_full(core::NodeId peer, gossip::FullHeartbeat full) {
   full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
   ++counters_.heartbeats_sent;
-  out_.at_once(SendFrame{peer, {replica_.hlc(), std::move(full)}});
+  out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(full)}});
 }
 
 }

@@ -62,7 +62,7 @@ class Node {
   // The members to which this node has a link, in a large cluster.
   const std::vector<core::NodeId>& neighbours() const { return neighbours_.linked(); }
   bool is_repairing() const { return sessions_.open() > 0; }
-  const replica::DiskWatch& disk() const { return replica_.disk; }
+  const replica::DiskWatch& disk() const { return storage_.disk; }
   // See Joining::trust_of.
   PeerTrust trust_of(core::NodeId id, core::BytesView key) const {
     return joining_.trust_of(id, key);
@@ -76,7 +76,7 @@ class Node {
   std::size_t place_of(core::BytesView key, std::size_t parts) const;
   // A call on this key will follow, see RecentRecords::prefetch.
   void prefetch(core::BytesView key, types::Type type, core::BytesView name) {
-    type == types::Type::none ? replica_.records.prefetch(key) : replica_.prefetch(key, type, name);
+    type == types::Type::none ? storage_.records.prefetch(key) : storage_.prefetch(key, type, name);
   }
   // The one way to run a call. None: the node has taken the call over, and its asker gets the
   // answer. See LocalCall::before_waiting.
@@ -106,7 +106,7 @@ class Node {
   void on(Combine&& event);
   void on(Publish&& event) { publications_.publish(std::move(event)); }
   void on(Listen&& event);
-  void on(ClientsHold&& event) { replica_.on_clients_hold(event.bytes); }
+  void on(ClientsHold&& event) { storage_.on_clients_hold(event.bytes); }
   void on(Written&& event) { replica_.on(std::move(event)); }
   void on(Synced&& event) { replica_.on(event); }
   void on(StoreRead&& event) { event.take(); }
@@ -228,6 +228,8 @@ class Node {
 
   Shared shared_;
   replica::Replica& replica_ = shared_.replica;
+  replica::Storage& storage_ = replica_.storage;
+  replica::Clock& clock_ = shared_.clock;
   Outgoing& out_ = shared_.out;
   Counters& counters_ = shared_.counters;
   const NodeOptions& options_ = shared_.options;
@@ -256,7 +258,6 @@ class Node {
   core::Cut told_;  // The newest cut for which on_new_cut() has started to send the root.
   // When a cut is applied after its end: later if the writes of a member arrive later.
   std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
-  core::Instant started_at_;
   core::Instant watched_at_;
   core::Hlc horizon_sent_;  // To the neighbours in a large cluster.
   std::optional<core::Instant> condition_sent_at_;

@@ -42,59 +42,59 @@ const char* reason_of(Refusal refusal) {
 }
 
 Status Node::status(core::Now now, Members members) {
-  replica_.set_now(now);
-  const auto& index = replica_.index;
+  shared_.set_now(now);
+  const auto& index = storage_.index;
   Status status;
   status.id = options_.id;
   status.name = options_.name;
-  status.uptime = now.instant - started_at_;
-  const auto refusal = replica_.refusal();
-  status.is_ready = replica_.has_begun() && replica_.lifecycle() != replica::Lifecycle::stopping;
+  status.uptime = clock_.uptime();
+  const auto refusal = replica_.writer.refusal();
+  status.is_ready = replica_.has_begun() && storage_.lifecycle() != replica::Lifecycle::stopping;
   status.records_loaded = replica_.records_loaded();
   status.is_frozen = shared_.is_frozen();
   if (refusal) status.refuses_writes = reason_of(*refusal);
-  status.is_disk_tight = replica_.disk.is_tight();
-  status.is_disk_full = replica_.disk.is_full();
-  status.disk_free_bytes = replica_.disk.free_bytes();
-  status.disk_total_bytes = replica_.disk.total_bytes();
-  status.hlc = replica_.hlc();
-  status.clock_lead_ms = replica_.lead_ms();
+  status.is_disk_tight = storage_.disk.is_tight();
+  status.is_disk_full = storage_.disk.is_full();
+  status.disk_free_bytes = storage_.disk.free_bytes();
+  status.disk_total_bytes = storage_.disk.total_bytes();
+  status.hlc = clock_.hlc();
+  status.clock_lead_ms = clock_.lead_ms();
   status.cut = index.newest_cut();
   if (may_send_roots()) status.root = index.root(index.newest_cut());
-  status.live_records = replica_.records.live_records();
-  status.expiring_records = replica_.records.expiring_records();
-  status.keys = replica_.keys();
-  status.max_ttl_seconds = replica_.max_ttl_job.seconds();
-  status.metadata_entries = replica_.records.metadata_filter().entries();
+  status.live_records = storage_.records.live_records();
+  status.expiring_records = storage_.records.expiring_records();
+  status.keys = storage_.keys();
+  status.max_ttl_seconds = storage_.max_ttl.seconds();
+  status.metadata_entries = storage_.records.metadata_filter().entries();
   status.pending_sweeps = replica_.sweeper.pending();
-  status.cached_record_bytes = replica_.records.cached_bytes();
-  status.document_changes = replica_.records.document_changes();
+  status.cached_record_bytes = storage_.records.cached_bytes();
+  status.document_changes = storage_.records.document_changes();
   if (const auto completed = replica_.scrub().completed_at()) {
     status.scrubbed_ago = now.instant - *completed;
   }
-  status.tombstones = replica_.records.tombstones();
-  status.tombstone_bytes = replica_.records.tombstone_bytes();
+  status.tombstones = storage_.records.tombstones();
+  status.tombstone_bytes = storage_.records.tombstone_bytes();
   status.leaves = index.leaves();
   status.tree_bytes = index.tree_bytes();
   status.sketch_bytes = index.sketch_bytes();
   status.is_sketch_complete = index.has_sketch();
   status.settling_bytes = index.settling_bytes();
   status.settling_versions = index.settling_changes();
-  status.future_records = replica_.future_records();
-  status.pending_calls = replica_.pending_operations() + local_calls_.paused();
+  status.future_records = replica_.merger.future_records();
+  status.pending_calls = storage_.pending_reads().operations() + local_calls_.paused();
   status.sessions_open = sessions_.open();
   status.conflicts_last_hour = conflict_watch_.last_hour();
   status.conflict_alarm = options_.conflict_alarm;
   status.repair_rate = sessions_.rate();
-  status.unsynced_bytes = replica_.outbox.unsynced_bytes();
-  status.roster_hash = replica_.stability.roster_hash();
+  status.unsynced_bytes = storage_.outbox.unsynced_bytes();
+  status.roster_hash = storage_.stability.roster_hash();
   status.roster_members = replica_.has_begun() ? joining_.roster().size() : 0;
   const auto& rejoin_addresses = joining_.rejoin_addresses();
   status.rejoin_addresses.assign(rejoin_addresses.begin(), rejoin_addresses.end());
-  status.refused_peers = refused_peers_.list(replica_.present().instant);
+  status.refused_peers = refused_peers_.list(clock_.instant());
   status.former_origin = joining_.former_origin();
   status.counters = counters_;
-  static_cast<replica::Counters&>(status.counters) = replica_.counters;
+  static_cast<replica::Counters&>(status.counters) = storage_.counters;
   rumours_.fill_status(status);
   add_stability(status);
   status.is_large = neighbours_.is_large();
@@ -103,7 +103,7 @@ Status Node::status(core::Now now, Members members) {
 }
 
 MemberMetrics Node::own_metrics() {
-  const auto own = status(replica_.present(), Members::none);
+  const auto own = status(clock_.present(), Members::none);
   const auto cut = [](auto number) {
     return static_cast<std::uint32_t>(std::min<std::uint64_t>(number, UINT32_MAX));
   };
@@ -113,19 +113,19 @@ MemberMetrics Node::own_metrics() {
   return {.keys = cut(std::reduce(own.keys.begin(), own.keys.begin() + core::databases)),
           .tombstones = cut(own.tombstones),
           .conflicts_last_hour = cut(own.conflicts_last_hour),
-          .disk_used_percent = cut(replica_.disk.used_percent()),
+          .disk_used_percent = cut(storage_.disk.used_percent()),
           .lag_p99_ms = own.record_lag_p99 ? std::max(cut(ms_of(*own.record_lag_p99)), 1U) : 0,
           .uptime_seconds = cut(ms_of(own.uptime) / 1000)};
 }
 
 std::size_t Node::place_of(core::BytesView key, std::size_t parts) const {
-  const auto& index = replica_.index;
+  const auto& index = storage_.index;
   const auto all = std::max<std::uint64_t>(index.newest().count, 1);
   return std::min(parts - 1, index.records_before(key) * parts / all);
 }
 
 void Node::add_stability(Status& status) {
-  const auto& stability = replica_.stability;
+  const auto& stability = storage_.stability;
   status.horizon = stability.horizon();
   if (status.horizon != core::Hlc{}) {
     const auto now_ms = std::max(status.hlc.ms(), status.horizon.ms());
@@ -136,15 +136,15 @@ void Node::add_stability(Status& status) {
   status.acknowledged = tracker_.acknowledgement();
   status.counters.purged += replica_.purger().purged_total();
   status.counters.expired += replica_.purger().expired_total();
-  status.rescued_records = replica_.records.rescued();
+  status.rescued_records = storage_.records.rescued();
   if (const auto& held = horizon_watch_.held()) {
     status.held_by = {held->by, name_of(held->by), held->acknowledged,
-                      replica_.present().instant - held->since};
+                      clock_.instant() - held->since};
   }
 }
 
 MemberStatus Node::status_of(const membership::Member& member) const {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   const auto& roster = joining_.roster();
   const auto id = member.id;
   MemberStatus row;
@@ -169,7 +169,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
   }
   row.is_udp_blocked = paths_.is_blocked(id);
   row.is_tcp_blocked = paths_.has_only_datagrams(id, now);
-  row.offset_ms = clock_watch_.wall_offset_ms(id, replica_.expiry_now(), now);
+  row.offset_ms = clock_watch_.wall_offset_ms(id, clock_.expiry_now(), now);
   if (const auto* peer = heartbeats_.peer(id)) {
     row.is_frozen = peer->is_frozen;
     row.equal_at = peer->equal_at;
@@ -235,8 +235,8 @@ void Node::add_members(Status& status) {
 }
 
 void Node::watch_conflicts() {
-  const auto now = replica_.present().instant;
-  conflict_watch_.look(replica_.counters.conflicts, now);
+  const auto now = clock_.instant();
+  conflict_watch_.look(storage_.counters.conflicts, now);
   if (!conflict_watch_.take_due(now)) return;
   out_.notice(core::Severity::warning, "conflict",
               std::to_string(conflict_watch_.last_hour()) +
@@ -245,7 +245,7 @@ void Node::watch_conflicts() {
 }
 
 void Node::watch_paths() {
-  const auto blocked = paths_.take_news(replica_.present().instant);
+  const auto blocked = paths_.take_news(clock_.instant());
   if (blocked.empty()) return;
   constexpr std::size_t named_max = 3;
   std::string names;
@@ -270,13 +270,13 @@ std::string Node::name_of(core::NodeId id) const {
 }
 
 void Node::watch_horizon() {
-  const auto now = replica_.present().instant;
-  const auto& stability = replica_.stability;
+  const auto now = clock_.instant();
+  const auto& stability = storage_.stability;
   HorizonWatch::Observation observation{.self = options_.id,
                                         .is_waited_for = replica_.purger().has_purgeable_at(
-                                            core::end_of(replica_.index.newest_cut())),
+                                            core::end_of(storage_.index.newest_cut())),
                                         .is_frozen = shared_.is_frozen(),
-                                        .newest = replica_.index.newest_cut(),
+                                        .newest = storage_.index.newest_cut(),
                                         .members = {}};
   if (!observation.is_waited_for) return horizon_watch_.look(observation, now);
   if (neighbours_.is_large()) {
@@ -297,7 +297,7 @@ void Node::watch_horizon() {
   const auto minutes = std::chrono::duration_cast<std::chrono::minutes>(now - held.since).count();
   out_.notice(core::Severity::warning, "horizon",
               "held back by " + name_of(held.by) + " for " + std::to_string(minutes) +
-                  " min: " + std::to_string(replica_.records.tombstones()) +
+                  " min: " + std::to_string(storage_.records.tombstones()) +
                   " tombstones cannot be purged; what helps: starling doctor");
 }
 

@@ -9,7 +9,6 @@
 #include "core/limits.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
-#include "replica/replica.h"
 #include "replica/transaction.h"
 #include "types/other_horizon.h"
 
@@ -37,11 +36,17 @@ ScoreRange ScoreRange::all() {
   return {{-infinity}, {infinity, std::nullopt, true}};
 }
 
-Collection::Collection(Replica& replica, Transaction& transaction, core::BytesView base)
-    : replica_{replica}, transaction_{transaction}, key_{base}, now_ms_{transaction.now_ms()} {
+Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
+                       Transaction& transaction, core::BytesView base)
+    : storage_{storage},
+      clock_{clock},
+      writer_{writer},
+      transaction_{transaction},
+      key_{base},
+      now_ms_{transaction.now_ms()} {
   const auto* stored = transaction.read(key_, ports::Want::heads);
   if (stored != nullptr && stored->presence == ports::Presence::found) base_ = stored->record.head;
-  if (replica.records.metadata_filter().may_have(key_)) {
+  if (storage.records.metadata_filter().may_have(key_)) {
     stored = transaction.read(core::metadata_key(key_), ports::Want::values);
     is_stored_ = stored != nullptr && stored->presence != ports::Presence::absent;
   }
@@ -51,13 +56,13 @@ Collection::Collection(Replica& replica, Transaction& transaction, core::BytesVi
   }
   // Nothing tells which generations of orders are stored. Following the base record may end the
   // doubt.
-  if (entry_.needs_recount) entry_.generation = std::max(entry_.generation, replica.hlc().value);
+  if (entry_.needs_recount) entry_.generation = std::max(entry_.generation, clock.hlc().value);
   follow_base();
   if (entry_.needs_recount) entry_.begin_count(entry_.counted_above);
   if (entry_.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
 }
 
-void Collection::follow_base() { entry_.follow(base_, now_ms_, replica_.stability.horizon()); }
+void Collection::follow_base() { entry_.follow(base_, now_ms_, storage_.stability.horizon()); }
 
 // A change of the base record by this node brings nothing back, and ends either nothing or
 // everything.
@@ -315,7 +320,7 @@ void Collection::before_creating() {
   if (state().type != Type::none) return;
   const auto set_at = base_->made().hlc;
   const bool was_emptied =
-      entry_.removed_at > set_at || entry_.expiring > 0 || replica_.stability.horizon() >= set_at;
+      entry_.removed_at > set_at || entry_.expiring > 0 || storage_.stability.horizon() >= set_at;
   if (was_emptied) amend(0);
 }
 
@@ -323,7 +328,7 @@ void Collection::before_creating() {
 // A later amendment of the base record ends that element, too.
 void Collection::after_writing() {
   const bool is_running = base_ && base_->expiry_ms != 0 && !base_->is_expired(now_ms_);
-  if (is_running && replica_.hlc().ms() >= base_->expiry_ms) amend(base_->expiry_ms);
+  if (is_running && clock_.hlc().ms() >= base_->expiry_ms) amend(base_->expiry_ms);
 }
 
 void Collection::write_element(core::BytesView element, core::Record record) {
@@ -443,8 +448,8 @@ void Collection::add_to_share(core::BytesView element, core::BytesView name,
   before_creating();
   // A new sum in the place of a corrupt share would replace the good copies of peers.
   core::Bytes key;
-  for (auto series = replica_.series();; ++series) {
-    key = core::encode_share(element, replica_.options.id, series);
+  for (auto series = writer_.series();; ++series) {
+    key = core::encode_share(element, storage_.options.id, series);
     const auto* const stored = transaction_.hold(key, ports::Want::values);
     if (stored == nullptr || stored->presence != ports::Presence::corrupt) break;
   }
@@ -506,9 +511,9 @@ void Collection::replace(core::Record base) {
   needs_sweep ? transaction_.answer_after_sweep(key_) : take_shares(range_of_shares());
   // A write of which this node may lack earlier ones does not count as seen.
   for (const auto& [hlc, origin] : entry_.writers) {
-    base.context.push_back({std::min(hlc, replica_.heard_up_to(origin)), origin});
+    base.context.push_back({std::min(hlc, writer_.heard_up_to(origin)), origin});
   }
-  if (base_ && types::keeps_ended_shares(*base_, now_ms_, replica_.stability.horizon())) {
+  if (base_ && types::keeps_ended_shares(*base_, now_ms_, storage_.stability.horizon())) {
     base.context.push_back(types::stamp_of_ended_shares(*base_));
   }
   const auto* const written = transaction_.write(key_, std::move(base), stamps_above());
@@ -520,7 +525,7 @@ void Collection::replace(core::Record base) {
 }
 
 void Collection::amend(std::uint64_t expiry_ms) {
-  const auto held = std::min(replica_.stability.horizon(), replica_.stability.completeness());
+  const auto held = std::min(storage_.stability.horizon(), storage_.stability.completeness());
   const auto stamp = types::stamp_to_amend(base_, now_ms_, held);
   if (base_ && stamp == base_->stamp) {
     const auto* const amended = transaction_.amend(key_, expiry_ms, stamps_above());
@@ -555,7 +560,7 @@ void Collection::journal(core::BytesView key, core::Record loser, core::Record w
     winner = {winner.head, {}, true};
   }
   transaction_.journal(
-      {core::Bytes{key}, std::move(loser), std::move(winner), replica_.expiry_now(), bytes});
+      {core::Bytes{key}, std::move(loser), std::move(winner), clock_.expiry_now(), bytes});
 }
 
 // Bare if its value is not in memory.
@@ -573,7 +578,7 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead) {
   if (!is_deleted || core::is_share(key) || dead.head.is_expired(now_ms_)) return;
   // A context leaves out what all members hold. Such a write has met the delete on the node that
   // made it, or on its own.
-  const auto& stability = replica_.stability;
+  const auto& stability = storage_.stability;
   const auto held =
       std::max(stability.horizon(), stability.held_by_all(base_->stamp.origin, stamp.origin));
   if (stamp.hlc <= held && stability.membership_history().covers(stamp.origin, stamp.hlc)) return;

@@ -10,12 +10,14 @@
 
 #include "core/function_ref.h"
 #include "core/range.h"
+#include "replica/clock.h"
+#include "replica/local_writer.h"
+#include "replica/storage.h"
 #include "types/element.h"
 #include "types/key_metadata.h"
 
 namespace starling::replica {
 
-class Replica;
 class Transaction;
 
 struct KeyState {
@@ -60,7 +62,8 @@ class Collection {
   using Visit = core::FunctionRef<bool(const Element&)>;
 
   // Transaction::collection() makes them. `base`: the encoded key.
-  Collection(Replica& replica, Transaction& transaction, core::BytesView base);
+  Collection(Storage& storage, Clock& clock, LocalWriter& writer, Transaction& transaction,
+             core::BytesView base);
 
   // A key whose only values are siblings (core/siblings.h) counts as absent here.
   KeyState state();
@@ -185,7 +188,9 @@ class Collection {
   void journal_hidden(SweepProgress& progress);
   void drop_if_unused();
 
-  Replica& replica_;
+  Storage& storage_;
+  Clock& clock_;
+  LocalWriter& writer_;
   Transaction& transaction_;
   const core::Bytes key_;
   const std::uint64_t now_ms_;

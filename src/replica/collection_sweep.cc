@@ -6,7 +6,6 @@
 #include "core/limits.h"
 #include "replica/collection.h"
 #include "replica/limits.h"
-#include "replica/replica.h"
 #include "replica/transaction.h"
 
 namespace starling::replica {
@@ -108,7 +107,7 @@ void Collection::remove_dead(core::BytesView key) {
   const auto& floor = entry_.dead.elements;
   const bool is_of_expiry =
       base_ && base_->stamp.origin == core::origin_of_expiry && base_->stamp.hlc == floor.hlc;
-  const bool has_passed = base_ && replica_.index.has_passed(key_, *base_);
+  const bool has_passed = base_ && storage_.index.has_passed(key_, *base_);
   transaction_.remove(key, is_of_expiry && !has_passed ? base_->made().hlc : floor.hlc);
 }
 
@@ -152,13 +151,13 @@ bool Collection::reap() {
   // Until the horizon has passed it, a field lives again if the clock is set back.
   auto passed = expired_fields();
   passed.end =
-      std::min(passed.end, types::index_key(passed.begin, replica_.stability.horizon().ms() + 1));
+      std::min(passed.end, types::index_key(passed.begin, storage_.stability.horizon().ms() + 1));
   const auto reaped = remove_index_entries(passed);
   if (reaped == 0) return false;
   entry_.expiring -= std::min<std::uint64_t>(entry_.expiring, reaped);
   auto& fields = entry_.of(types::Type::hash).count;
   fields -= std::min<std::uint64_t>(fields, reaped);
-  entry_.removed_at = std::max(entry_.removed_at, replica_.stability.horizon());
+  entry_.removed_at = std::max(entry_.removed_at, storage_.stability.horizon());
   return true;
 }
 
@@ -184,7 +183,7 @@ void Collection::journal_hidden(SweepProgress& progress) {
 void Collection::drop_if_unused() {
   if (!entry_.has_two_types()) entry_.journaled_for = types::Type::none;
   // Until the horizon has passed it, a removal tells that the key was emptied: see before_creating.
-  const bool tells_of_removal = entry_.removed_at > replica_.stability.horizon() &&
+  const bool tells_of_removal = entry_.removed_at > storage_.stability.horizon() &&
                                 entry_.removed_at > entry_.counted_above.elements.hlc;
   if (!entry_.is_empty() || tells_of_removal) return;
   is_dropped_ = true;

@@ -4,7 +4,6 @@
 #include <iterator>
 
 #include "replica/limits.h"
-#include "replica/replica.h"
 #include "types/share.h"
 
 namespace starling::replica {
@@ -41,7 +40,7 @@ void ExpiryWatch::set_on(bool is_on) {
   listed_late_.clear();
   forgotten_.reset();
   if (!is_on) return;
-  told_ = core::PurgePoint::end_of(core::Hlc::from_ms(replica_.expiry_now().ms()));
+  told_ = core::PurgePoint::end_of(core::Hlc::from_ms(clock_.expiry_now().ms()));
   next_ = core::Hlc{};
 }
 
@@ -52,7 +51,7 @@ bool ExpiryWatch::is_reported(const core::Bytes& key, const core::RecordHead& he
 
 // The TTL of a key stays when its last element is removed.
 void ExpiryWatch::report(const core::Bytes& key, const core::RecordHead& head) {
-  if (!head.tombstone || replica_.records.metadata_filter().may_have(key)) on_expired_(key);
+  if (!head.tombstone || storage_.records.metadata_filter().may_have(key)) on_expired_(key);
 }
 
 void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::RecordHead>& before,
@@ -83,10 +82,10 @@ std::optional<core::Instant> ExpiryWatch::next_deadline() const {
     core::take_earlier(next, std::optional{core::Hlc::from_ms(listed_late_.begin()->first)});
   }
   if (forgotten_) core::take_earlier(next, std::optional{core::Hlc::from_ms(*forgotten_)});
-  if (!next || !replica_.may_list_purgeable()) return std::nullopt;
-  const auto now_ms = replica_.expiry_now().ms();
+  if (!next || !storage_.may_list_purgeable()) return std::nullopt;
+  const auto now_ms = clock_.expiry_now().ms();
   const auto wait_ms = std::min(next->ms() - std::min(next->ms(), now_ms), wait_ms_max);
-  return std::max(replica_.present().instant + std::chrono::milliseconds{wait_ms}, may_list_at_);
+  return std::max(clock_.instant() + std::chrono::milliseconds{wait_ms}, may_list_at_);
 }
 
 void ExpiryWatch::on_time(std::uint64_t since) {
@@ -101,18 +100,18 @@ void ExpiryWatch::on_time(std::uint64_t since) {
 
 void ExpiryWatch::end_turn(std::uint64_t since) {
   const auto up_to = core::Hlc::from_ms(since);
-  const auto now = replica_.present().instant;
-  if (!next_ || *next_ > up_to || now < may_list_at_ || !replica_.may_list_purgeable()) return;
+  const auto now = clock_.instant();
+  if (!next_ || *next_ > up_to || now < may_list_at_ || !storage_.may_list_purgeable()) return;
   may_list_at_ = now + pause;
   next_.reset();
-  replica_.list_purgeable(*told_, up_to, limits::horizon_part_entries,
+  storage_.list_purgeable(*told_, up_to, limits::horizon_part_entries,
                           [this, up_to](ports::PurgeListing listing) {
                             on_listed(core::PurgePoint::end_of(up_to), std::move(listing));
                           });
 }
 
 void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
-  const auto changed = replica_.records.end_watch();
+  const auto changed = storage_.records.end_watch();
   if (!told_) return;
   if (!changed) {
     next_ = core::Hlc{};

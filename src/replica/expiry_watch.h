@@ -16,16 +16,16 @@
 #include "core/record.h"
 #include "core/time.h"
 #include "ports/store.h"
+#include "replica/clock.h"
+#include "replica/storage.h"
 
 namespace starling::replica {
-
-class Replica;
 
 class ExpiryWatch {
  public:
   using OnExpired = std::move_only_function<void(const core::Bytes& key)>;
-  ExpiryWatch(Replica& replica, OnExpired report)
-      : replica_{replica}, on_expired_{std::move(report)} {}
+  ExpiryWatch(Storage& storage, Clock& clock, OnExpired report)
+      : storage_{storage}, clock_{clock}, on_expired_{std::move(report)} {}
 
   // What has expired before this call is not told.
   void set_on(bool is_on);
@@ -42,7 +42,7 @@ class ExpiryWatch {
   bool take_missed() { return std::exchange(has_missed_, false); }
   // The following ones get the time since which changes were made that the store does not have.
   void on_time(std::uint64_t since);
-  // Starts a listing: see Replica::list.
+  // Starts a listing: see Storage::list.
   void end_turn(std::uint64_t since);
   std::optional<core::Instant> next_deadline() const;
 
@@ -51,7 +51,8 @@ class ExpiryWatch {
   void report(const core::Bytes& key, const core::RecordHead& head);
   void on_listed(core::PurgePoint end, ports::PurgeListing listing);
 
-  Replica& replica_;
+  Storage& storage_;
+  Clock& clock_;
   OnExpired on_expired_;
   std::optional<core::PurgePoint> told_;  // Up to here all was told; none: nobody listens.
   std::optional<core::Hlc> next_;         // No record that is listed in time ends before.

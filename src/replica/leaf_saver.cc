@@ -6,7 +6,7 @@
 
 #include "core/bytes.h"
 #include "core/little_endian.h"
-#include "replica/replica.h"
+#include "replica/storage.h"
 
 namespace starling::replica {
 namespace {
@@ -25,13 +25,13 @@ constexpr std::size_t leaves_per_turn_at_stop = 16 * 1024;
 
 // A row of numbers: format and digest version, a hash that identifies the cluster secret, the
 // horizon of the tree, then the newest stamp of each origin (origins_seen.h).
-core::Bytes encode(const Replica& replica) {
+core::Bytes encode(const Storage& storage) {
   core::Bytes bytes;
   const auto put = [&](std::uint64_t number) { bytes += core::little_endian(number); };
   put(format_version << 32 | merkle::digest_version);
-  put(replica.index.digest_key().key_hash({}));
-  put(replica.index.passed().hlc.value);
-  for (const auto& [origin, hlc] : replica.origins.all()) {
+  put(storage.index.digest_key().key_hash({}));
+  put(storage.index.passed().hlc.value);
+  for (const auto& [origin, hlc] : storage.origins.all()) {
     put(origin.value);
     put(hlc.value);
   }
@@ -47,14 +47,14 @@ std::vector<std::uint64_t> decode(core::BytesView bytes) {
 }
 
 // Leaves saved under a later horizon lack tombstones that the tree must hold under this one.
-bool are_ours(const std::vector<std::uint64_t>& told, const Replica& replica, core::Hlc horizon) {
+bool are_ours(const std::vector<std::uint64_t>& told, const Storage& storage, core::Hlc horizon) {
   return told.size() >= 3 && told[0] == (format_version << 32 | merkle::digest_version) &&
-         told[1] == replica.index.digest_key().key_hash({}) && told[2] <= horizon.value;
+         told[1] == storage.index.digest_key().key_hash({}) && told[2] <= horizon.value;
 }
 
-bool restore(Replica& replica, const Persisted& persisted) {
+bool restore(Storage& storage, const Persisted& persisted) {
   const auto told = decode(persisted.tree);
-  if (!are_ours(told, replica, persisted.horizon)) return false;
+  if (!are_ours(told, storage, persisted.horizon)) return false;
   const auto& purgeable = persisted.purgeable;
   // Too many records were passed to list their keys, so the leaves to count again are unknown.
   if (purgeable.passed > purgeable.passed_keys.size()) return false;
@@ -67,27 +67,27 @@ bool restore(Replica& replica, const Persisted& persisted) {
   }
   core::Hlc largest;
   for (std::size_t i = 3; i + 1 < told.size(); i += 2) {
-    replica.origins.note(core::Stamp{{told[i + 1]}, {told[i]}});
+    storage.origins.note(core::Stamp{{told[i + 1]}, {told[i]}});
     largest = std::max(largest, core::Hlc{told[i + 1]});
   }
-  if (!replica.index.restore(leaves, largest)) return false;
+  if (!storage.index.restore(leaves, largest)) return false;
   // The leaves of these keys may have been saved before the horizon passed the records.
-  for (const auto& key : purgeable.passed_keys) replica.index.recount(key);
+  for (const auto& key : purgeable.passed_keys) storage.index.recount(key);
   return true;
 }
 
 }
 
-LeafSaver::LeafSaver(Replica& replica, const Persisted& persisted) : replica_{replica} {
-  if (!restore(replica, persisted) && !persisted.leaves.empty()) replica.records.drop_all_leaves();
+LeafSaver::LeafSaver(Storage& storage, const Persisted& persisted) : storage_{storage} {
+  if (!restore(storage, persisted) && !persisted.leaves.empty()) storage.records.drop_all_leaves();
 }
 
 void LeafSaver::end_turn() {
-  if (!replica_.is_loaded() || replica_.is_renewing()) return;
+  if (!storage_.is_loaded() || storage_.is_renewing()) return;
   if (done_) {
     save(leaves_per_turn_at_stop);
     if (next_ != core::keys_begin) return;
-    auto& outbox = replica_.outbox;
+    auto& outbox = storage_.outbox;
     // A batch of leaves alone would not be synced.
     outbox.after_written([&outbox, done = *std::exchange(done_, std::nullopt)]() mutable {
       outbox.after_sync_of_written(std::move(done));
@@ -95,31 +95,31 @@ void LeafSaver::end_turn() {
     });
     return;
   }
-  const auto cut = replica_.index.newest_cut();
+  const auto cut = storage_.index.newest_cut();
   if (cut <= saved_at_) return;
   saved_at_ = cut;
   save(allowance());
 }
 
 std::size_t LeafSaver::allowance() {
-  const auto written = replica_.records.bytes_written() -
-                       std::exchange(bytes_seen_, replica_.records.bytes_written());
+  const auto written = storage_.records.bytes_written() -
+                       std::exchange(bytes_seen_, storage_.records.bytes_written());
   if (written < quiet_bytes) return leaves_per_cut_quiet;
   return std::max<std::size_t>(leaves_per_cut_min, written / written_bytes_per_leaf);
 }
 
 void LeafSaver::save(std::size_t leaves_max) {
-  auto unsaved = replica_.index.take_unsaved(next_, leaves_max, [this](const core::Range& leaf) {
-    return !replica_.records.is_missing_in(leaf);
+  auto unsaved = storage_.index.take_unsaved(next_, leaves_max, [this](const core::Range& leaf) {
+    return !storage_.records.is_missing_in(leaf);
   });
   next_ = unsaved.rest < core::keys_end ? std::move(unsaved.rest) : core::Bytes{core::keys_begin};
   if (unsaved.leaves.empty()) return;
-  replica_.records.save_leaves(unsaved.leaves);
-  replica_.records.write_meta(ports::Meta::tree, encode(replica_));
+  storage_.records.save_leaves(unsaved.leaves);
+  storage_.records.write_meta(ports::Meta::tree, encode(storage_));
 }
 
 void LeafSaver::finish(Outbox::Continuation done) {
-  if (!replica_.is_loaded()) return replica_.outbox.after_synced(std::move(done));
+  if (!storage_.is_loaded()) return storage_.outbox.after_synced(std::move(done));
   // A repeated request goes on where the first one is.
   if (!done_) next_ = core::keys_begin;
   done_ = std::move(done);

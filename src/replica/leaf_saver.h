@@ -12,15 +12,14 @@
 #include "core/stamp.h"
 #include "replica/options.h"
 #include "replica/outbox.h"
+#include "replica/storage.h"
 
 namespace starling::replica {
-
-class Replica;
 
 class LeafSaver {
  public:
   // Fills the index from the saved leaves.
-  LeafSaver(Replica& replica, const Persisted& persisted);
+  LeafSaver(Storage& storage, const Persisted& persisted);
 
   // Called before the batch of the turn is taken.
   void end_turn();
@@ -31,7 +30,7 @@ class LeafSaver {
   void save(std::size_t leaves_max);
   std::size_t allowance();
 
-  Replica& replica_;
+  Storage& storage_;
   core::Bytes next_{core::keys_begin};  // The walk over the leaves continues here.
   core::Cut saved_at_;
   std::uint64_t bytes_seen_ = 0;  // RecordTable::bytes_written() at the last step of the walk.

@@ -5,34 +5,25 @@
 
 #include <cstdint>
 
-#include "core/stamp.h"
+#include "replica/storage.h"
 
 namespace starling::replica {
 
-class Replica;
-
 class Loader {
  public:
-  explicit Loader(Replica& replica) : replica_{replica} {}
+  explicit Loader(Storage& storage) : storage_{storage} {}
 
-  // Updates is_done(): the index has counted everything, or must count some leaves again.
-  void update();
-  // Starts listings: see Replica::list.
+  // Starts listings: see Storage::list.
   void end_turn();
-  bool is_done() const { return is_done_; }
 
   std::uint64_t records_loaded() const { return records_loaded_; }
-  // No root of an earlier cut may be sent: the store may hold stamps up to this cut.
-  core::Cut first_sendable() const { return first_sendable_; }
 
  private:
   void count_next();
   void list_splits();
 
-  Replica& replica_;
-  bool is_done_ = false;
+  Storage& storage_;
   std::uint64_t records_loaded_ = 0;
-  core::Cut first_sendable_;
 };
 
 }

@@ -13,7 +13,6 @@
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "replica/merge_decision.h"
-#include "replica/replica.h"
 #include "stability/rules.h"
 #include "types/other_horizon.h"
 
@@ -58,11 +57,6 @@ bool is_sound(const ports::KeyedRecord& whole) {
   return !core::is_reserved(head.stamp.origin) || (head.tombstone && head.is_amended());
 }
 
-// The memory of a lost context.
-std::size_t cost_of(const std::pair<const core::Bytes, core::Context>& lost) {
-  return sizeof lost + lost.first.size() + lost.second.size() * sizeof(core::Stamp);
-}
-
 }
 
 void Merger::merge(std::vector<ports::KeyedRecord> records,
@@ -83,25 +77,25 @@ void Merger::merge_slice(Work work) {
 }
 
 std::uint64_t Merger::sift(std::vector<ports::KeyedRecord>& records) {
-  auto& counters = replica_.counters;
+  auto& counters = storage_.counters;
   return std::erase_if(records, [&](ports::KeyedRecord& record) {
     const auto& [head, value, is_bare, context] = record.record;
     if (!is_bare && !is_sound(record)) {
       ++counters.corrupt_received;
       return true;
     }
-    if (replica_.observe_stored(head.made().hlc)) return false;
+    if (clock_.observe_stored(head.made().hlc)) return false;
     ++counters.future_records;
     // A node whose clock is further ahead will set its records aside when the clock is right again.
     // If it does not, repair brings them when their time comes.
-    const auto ahead_ms = head.made().hlc.ms() - replica_.newest_acceptable().ms();
+    const auto ahead_ms = head.made().hlc.ms() - clock_.newest_acceptable().ms();
     if (ahead_ms <= core::limits::clock_wait_ms_max) future_records_.add(std::move(record));
     return true;
   });
 }
 
 void Merger::merge_when_readable(Work work, ports::Want want) {
-  const auto& records = replica_.records;
+  const auto& records = storage_.records;
   work.keys.insert(work.keys.end(), work.lacks.keys.begin(), work.lacks.keys.end());
   auto keys = work.keys;
   std::size_t bytes = 0;
@@ -118,15 +112,16 @@ void Merger::merge_when_readable(Work work, ports::Want want) {
   auto held = work.held;
   auto take_all = [this, work = std::move(work)]() mutable { take_slice(std::move(work)); };
   if (want == ports::Want::heads) {
-    return replica_.when_readable(std::move(keys), want, bytes, std::move(take_all));
+    return storage_.when_readable(std::move(keys), want, bytes, std::move(take_all));
   }
-  replica_.when_supplied(std::move(keys), std::move(ranges), std::move(held), std::move(take_all));
+  range_loader_.when_supplied(std::move(keys), std::move(ranges), std::move(held),
+                              std::move(take_all));
 }
 
 void Merger::take_slice(Work work) {
   for (auto& record : std::exchange(work.records, {})) take(work, std::move(record));
   if (const auto base = std::exchange(work.lacks.count, std::nullopt)) {
-    return replica_.sweeper.when_counted(*base, [this, work = std::move(work)]() mutable {
+    return sweeper_.when_counted(*base, [this, work = std::move(work)]() mutable {
       merge_when_readable(std::move(work), ports::Want::values);
     });
   }
@@ -138,7 +133,7 @@ void Merger::take_slice(Work work) {
 }
 
 void Merger::take(Work& work, ports::KeyedRecord incoming) {
-  const auto& records = replica_.records;
+  const auto& records = storage_.records;
   const auto is_pinned = [&](const core::Bytes& key) { return records.is_pinned(key); };
   const auto of_users = core::key_for_users(incoming.key);
   // A sibling may have appeared since the keys were listed. Records of one key keep their order.
@@ -150,9 +145,9 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
     work.records.push_back(std::move(incoming));
     return;
   }
-  replica_.origins.note(incoming.record.head);
+  storage_.origins.note(incoming.record.head);
   const auto& stored = records.pinned(incoming.key);
-  if (!work.terms && types::is_beyond(incoming.record.head, replica_.stability.horizon())) {
+  if (!work.terms && types::is_beyond(incoming.record.head, storage_.stability.horizon())) {
     wait_for_horizon(work, std::move(incoming));
   } else if (!may_take(work, incoming, stored)) {
     ++work.merged.refused;
@@ -162,11 +157,11 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
     take_record(work, std::move(incoming));
   } else {
     if (stored.presence == ports::Presence::corrupt) {
-      replica_.note_corrupt(incoming.key, stored.record.head);
+      storage_.note_corrupt(incoming.key, stored.record.head);
     }
-    replica_.transaction.begin(Transaction::Role::upkeep);
+    transaction_.begin(Transaction::Role::upkeep);
     // A delete of this node must not take increments that arrive after it.
-    if (replica_.transaction.collection(of_users).entry().is_clearing()) {
+    if (transaction_.collection(of_users).entry().is_clearing()) {
       work.lacks.count = of_users;
       return take_again(work, std::move(incoming));
     }
@@ -178,18 +173,18 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
 // ---- keys with elements: each of these ends the transaction -------------------------------------
 
 void Merger::take_again(Work& work, ports::KeyedRecord incoming) {
-  replica_.transaction.drop(&work.lacks);
+  transaction_.drop(&work.lacks);
   work.records.push_back(std::move(incoming));
 }
 
 void Merger::take_base(Work& work, ports::KeyedRecord incoming) {
-  auto& transaction = replica_.transaction;
+  auto& transaction = transaction_;
   auto& collection = transaction.collection(incoming.key);
-  const auto& stored = replica_.records.pinned(incoming.key);
+  const auto& stored = storage_.records.pinned(incoming.key);
   const bool is_found = stored.presence == ports::Presence::found;
   if (!work.terms && is_found && collection.entry().has_shares &&
-      types::may_revive_shares(incoming.record, stored.record.head, replica_.stability.horizon(),
-                               replica_.stability.completeness())) {
+      types::may_revive_shares(incoming.record, stored.record.head, storage_.stability.horizon(),
+                               storage_.stability.completeness())) {
     transaction.drop();
     return wait_for_horizon(work, std::move(incoming));
   }
@@ -202,7 +197,7 @@ void Merger::take_base(Work& work, ports::KeyedRecord incoming) {
 
 void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
   auto& [key, record] = incoming;
-  auto& transaction = replica_.transaction;
+  auto& transaction = transaction_;
   const auto split = core::split_element(key);
   auto& collection = transaction.collection(split.base);
   const auto* const stored = transaction.hold(key, ports::Want::values);
@@ -225,20 +220,20 @@ void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
   const bool is_stored_dead = is_found && wins && collection.is_covered(split, ours.head);
   if (wins) collection.stage(key, record);
   if (!transaction.finish()) return take_again(work, std::move(incoming));
-  if (older) replica_.records.merge_in(key, *older);
+  if (older) storage_.records.merge_in(key, *older);
   const bool is_stored = split.is_share ? wins && take_share(work, std::move(incoming))
                                         : take_record(work, std::move(incoming), is_stored_dead);
   is_stored ? void(transaction.commit()) : transaction.drop();
 }
 
 void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection) {
-  auto& transaction = replica_.transaction;
+  auto& transaction = transaction_;
   if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record);
   // Nodes that got the element before its end have lost the tombstone that it replaces. If the
   // element is late, a repair may have restored their tombstones, so this node keeps its own.
-  const auto& ours = replica_.records.pinned(incoming.key);
+  const auto& ours = storage_.records.pinned(incoming.key);
   const bool has_cut_passed =
-      core::cut_of(incoming.record.head.made().hlc) <= replica_.index.newest_cut();
+      core::cut_of(incoming.record.head.made().hlc) <= storage_.index.newest_cut();
   if (!has_cut_passed && ours.presence == ports::Presence::found && ours.record.head.tombstone &&
       ours.record.head < incoming.record.head) {
     collection.remove_dead(incoming.key);
@@ -249,29 +244,29 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
   // an element that it ends, they have dropped it, or never knew it. The next session brings the
   // element.
   const core::Bytes base{core::key_for_users(incoming.key)};
-  const auto& stored = replica_.records.pinned(base);
+  const auto& stored = storage_.records.pinned(base);
   if (stored.presence != ports::Presence::found || !knows_better(work) ||
-      !replica_.index.has_passed(base, stored.record.head)) {
+      !storage_.index.has_passed(base, stored.record.head)) {
     return;
   }
   if (stored.bytes_left_out > 0) return work.records.push_back(incoming);
-  replica_.drop_or_rescue(base, core::RecordHead{stored.record.head}, replica_.stability.horizon());
+  writer_.drop_or_rescue(base, core::RecordHead{stored.record.head}, storage_.stability.horizon());
 }
 
 // Versions of a share are no conflict: they join, or the later one has begun the share again.
 bool Merger::take_share(Work& work, ports::KeyedRecord incoming) {
   auto& [key, record] = incoming;
   // A share that has ended is part of a delete, which a full disk takes, too.
-  const core::RecordHead change{.tombstone = record.head.is_expired(replica_.expiry_now().ms())};
-  if (!replica_.has_room_for(change, record.value.size())) {
+  const core::RecordHead change{.tombstone = record.head.is_expired(clock_.expiry_now().ms())};
+  if (!storage_.has_room_for(change, record.value.size())) {
     ++work.merged.refused;
     return false;
   }
   ++work.merged.taken;
-  if (replica_.records.pinned(key).presence == ports::Presence::found) {
-    replica_.records.write_joined(key, std::move(record));
+  if (storage_.records.pinned(key).presence == ports::Presence::found) {
+    storage_.records.write_joined(key, std::move(record));
   } else {
-    replica_.records.merge_in(key, std::move(record));
+    storage_.records.merge_in(key, std::move(record));
   }
   return true;
 }
@@ -280,7 +275,7 @@ bool Merger::take_share(Work& work, ports::KeyedRecord incoming) {
 
 bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored_dead) {
   auto& [key, record] = incoming;
-  auto& records = replica_.records;
+  auto& records = storage_.records;
   const auto& stored = records.pinned(key);
   const bool is_found = stored.presence == ports::Presence::found;
   const auto places =
@@ -290,10 +285,10 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored
       {.incoming = record,
        .stored = stored,
        .siblings = siblings,
-       .stability = replica_.stability,
-       .has_passed = [&](const auto& head) { return replica_.index.has_passed(key, head); },
-       .has_written_stored = replica_.has_written(stored.record.head.stamp),
-       .now_ms = replica_.expiry_now().ms(),
+       .stability = storage_.stability,
+       .has_passed = [&](const auto& head) { return storage_.index.has_passed(key, head); },
+       .has_written_stored = writer_.has_written(stored.record.head.stamp),
+       .now_ms = clock_.expiry_now().ms(),
        .is_stored_dead = is_stored_dead});
   const auto& winner = wins ? record : stored.record;
   const auto& loser = wins ? stored.record : record;
@@ -304,22 +299,22 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored
   const auto copies_of_loser = std::size_t{journals_loser} + std::size_t{keeps_loser};
   const auto bytes =
       (wins ? bytes_to_store(record, stored) : 0) + copies_of_loser * loser.value.size();
-  if (!replica_.has_room_for(record.head, bytes)) {
+  if (!storage_.has_room_for(record.head, bytes)) {
     ++work.merged.refused;  // Repair brings it when there is space again.
     return false;
   }
-  if (is_found && wins && stored.record.head.stamp.origin == replica_.options.id) {
-    keep_context(key, stored.record);
+  if (is_found && wins && stored.record.head.stamp.origin == storage_.options.id) {
+    writer_.keep_context(key, stored.record);
   }
   if (journals_loser) {
-    ports::Conflict conflict{key, loser, winner, replica_.expiry_now(), loser.value.size()};
+    ports::Conflict conflict{key, loser, winner, clock_.expiry_now(), loser.value.size()};
     if (!is_found) conflict.loser.is_bare = true;
     if ((wins ? record.value.size() : stored.value_bytes()) > limits::conflict_winner_bytes_max) {
       conflict.winner.value = {};
       conflict.winner.is_bare = true;
     }
     records.journal(std::move(conflict));
-    ++(keeps_loser ? replica_.counters.conflicts_combined : replica_.counters.conflicts);
+    ++(keeps_loser ? storage_.counters.conflicts_combined : storage_.counters.conflicts);
   }
   if (record.is_bare && wins) {
     record.value = stored.record.value;
@@ -327,10 +322,10 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored
   }
   if (keeps_loser) keep_as_sibling(key, loser);
   remove_replaced(record, places);
-  if (stored.presence == ports::Presence::corrupt) replica_.note_corrupt(key, stored.record.head);
+  if (stored.presence == ports::Presence::corrupt) storage_.note_corrupt(key, stored.record.head);
   // Under a max_ttl, what had replaced an expired value may have aged before that value does.
   const bool may_have_aged =
-      replica_.max_ttl_job.of(key) && !record.head.is_live(replica_.expiry_now().ms());
+      storage_.max_ttl.of(key) && !record.head.is_live(clock_.expiry_now().ms());
   const bool is_gain = !may_have_aged && was_lost(work, record.head, stored);
   const auto taken_before = work.merged.taken;
   merge_in(work, key, std::move(record));
@@ -341,7 +336,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored
 // A sibling of a peer. This node may hold a write that has replaced it.
 void Merger::take_sibling(Work& work, ports::KeyedRecord incoming) {
   auto& [key, record] = incoming;
-  auto& records = replica_.records;
+  auto& records = storage_.records;
   const auto of_users = core::key_for_users(key);
   const auto places = records.siblings().of(of_users);
   auto others = siblings_at(records, places);
@@ -350,19 +345,19 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord incoming) {
   if (!core::survives(record, others)) {
     // A record that the horizon has passed is hidden from the peer.
     const bool is_hidden = newest.presence == ports::Presence::found &&
-                           replica_.index.has_passed(of_users, newest.record.head);
+                           storage_.index.has_passed(of_users, newest.record.head);
     if (!is_hidden || !knows_better(work)) return;
     if (newest.bytes_left_out > 0) {
       work.records.push_back(std::move(incoming));
     } else {
       // The current members have dropped it, or never knew it. The next session brings the sibling.
-      replica_.drop_or_rescue(core::Bytes{of_users}, core::RecordHead{newest.record.head},
-                              replica_.stability.horizon());
+      writer_.drop_or_rescue(core::Bytes{of_users}, core::RecordHead{newest.record.head},
+                             storage_.stability.horizon());
     }
     return;
   }
   const auto& stored = records.pinned(key);
-  if (!replica_.has_room_for(record.head, bytes_to_store(record, stored))) {
+  if (!storage_.has_room_for(record.head, bytes_to_store(record, stored))) {
     ++work.merged.refused;
     return;
   }
@@ -379,15 +374,15 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord incoming) {
 }
 
 void Merger::merge_in(Work& work, const core::Bytes& key, core::Record record) {
-  const auto outcome = replica_.records.merge_in(key, std::move(record));
+  const auto outcome = storage_.records.merge_in(key, std::move(record));
   if (outcome == MergeOutcome::taken) ++work.merged.taken;
   if (outcome != MergeOutcome::conflict) return;
-  ++replica_.counters.same_stamp_conflicts;
-  replica_.notice(core::Severity::alarm, "conflict", "two different records under one stamp");
+  ++storage_.counters.same_stamp_conflicts;
+  storage_.notice(core::Severity::alarm, "conflict", "two different records under one stamp");
 }
 
 void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
-  auto& records = replica_.records;
+  auto& records = storage_.records;
   const auto place = core::encode_sibling(key, record.head.stamp.origin);
   // A place that is not pinned is empty: see take().
   const auto pin = records.is_pinned(place) ? records.pin(place, ports::Want::heads)
@@ -403,7 +398,7 @@ void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
 }
 
 void Merger::remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings) {
-  auto& records = replica_.records;
+  auto& records = storage_.records;
   for (const auto& key : siblings) {
     if (core::replaces(record, records.pinned(key).record.head.stamp)) records.remove_pinned(key);
   }
@@ -411,7 +406,7 @@ void Merger::remove_replaced(const core::Record& record, const std::vector<core:
 
 // The records come from a current member, and this node is behind.
 bool Merger::knows_better(const Work& work) const {
-  return work.terms && terms_now(*work.terms).is_peer_current && !replica_.stability.is_current() &&
+  return work.terms && terms_now(*work.terms).is_peer_current && !storage_.stability.is_current() &&
          core::holds(core::Guard::hidden_tombstones);
 }
 
@@ -419,13 +414,13 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
                       const ports::ReadResult& stored) const {
   const auto& record = incoming.record;
   const auto& head = record.head;
-  const auto& stability = replica_.stability;
+  const auto& stability = storage_.stability;
   const bool is_share = core::is_share(incoming.key);
   const bool joins_ours = is_share && stored.presence == ports::Presence::found &&
                           stored.record.head.stamp == head.stamp;
   const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
   if (record.is_bare && (!amends_ours || is_share)) return false;
-  if (!replica_.max_ttl_job.admits(incoming.key, head)) return false;
+  if (!storage_.max_ttl.admits(incoming.key, head)) return false;
   if (stored.presence == ports::Presence::corrupt) {
     // Any member may bring back the very version that is unreadable here. If no member has it any
     // more, a newer one takes its place. That was not deleted: the delete would be here.
@@ -449,9 +444,9 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
 bool Merger::is_fresh_amendment(const ports::KeyedRecord& incoming,
                                 const ports::ReadResult& stored) const {
   const auto& [key, record] = incoming;
-  const auto& stability = replica_.stability;
+  const auto& stability = storage_.stability;
   const bool is_gone = stored.presence == ports::Presence::absent ||
-                       replica_.index.has_passed(key, stored.record.head);
+                       storage_.index.has_passed(key, stored.record.head);
   return is_gone && stability.is_current() && record.head.stamp.hlc <= stability.horizon() &&
          types::is_fresh_amendment(record.head, core::is_share(key), stability.completeness());
 }
@@ -459,17 +454,17 @@ bool Merger::is_fresh_amendment(const ports::KeyedRecord& incoming,
 // It counts as refused: if the horizon does not move soon, repair brings it.
 void Merger::wait_for_horizon(Work& work, ports::KeyedRecord incoming) {
   ++work.merged.refused;
-  if (beyond_horizon_.records() == 0) waiting_at_ = replica_.stability.horizon();
+  if (beyond_horizon_.records() == 0) waiting_at_ = storage_.stability.horizon();
   beyond_horizon_.add(std::move(incoming));
 }
 
 bool Merger::has_horizon_moved() const {
-  return beyond_horizon_.records() > 0 && waiting_at_ != replica_.stability.horizon();
+  return beyond_horizon_.records() > 0 && waiting_at_ != storage_.stability.horizon();
 }
 
 // A peer that was current under an old horizon need not be current now.
 stability::RepairTerms Merger::terms_now(stability::RepairTerms terms) const {
-  const auto horizon = replica_.stability.horizon();
+  const auto horizon = storage_.stability.horizon();
   terms.is_peer_current &= core::meets(core::Guard::session_horizon, terms.horizon == horizon);
   terms.horizon = horizon;
   return terms;
@@ -480,46 +475,24 @@ stability::RepairTerms Merger::terms_now(stability::RepairTerms terms) const {
 // behind. The first current member that meets it takes it, and passes it on.
 bool Merger::was_lost(const Work& work, const core::RecordHead& head,
                       const ports::ReadResult& stored) const {
-  const bool is_below = head.made().hlc <= replica_.stability.horizon();
+  const bool is_below = head.made().hlc <= storage_.stability.horizon();
   if (!is_below || !work.terms || !work.terms->are_we_current) return false;
   if (!amends(head, stored)) return true;
   const auto& made = head.made();
   return terms_now(*work.terms).is_peer_current && !core::is_reserved(made.origin) &&
-         replica_.stability.membership_history().covers(made.origin, made.hlc);
-}
-
-void Merger::keep_context(const core::Bytes& key, const core::Record& ours) {
-  if (ours.context.empty()) return;
-  take_lost_context(key);
-  lost_context_bytes_ += cost_of(*lost_contexts_.emplace(key, ours.context).first);
-  while (lost_context_bytes_ > limits::lost_contexts_bytes_max) {
-    // Evicts any entry but the new one.
-    const auto other = lost_contexts_.upper_bound(key);
-    const auto victim = other == lost_contexts_.end() ? lost_contexts_.begin() : other;
-    lost_context_bytes_ -= cost_of(*victim);
-    lost_contexts_.erase(victim);
-  }
-}
-
-core::Context Merger::take_lost_context(const core::Bytes& key) {
-  const auto lost = lost_contexts_.find(key);
-  if (lost == lost_contexts_.end()) return {};
-  lost_context_bytes_ -= cost_of(*lost);
-  auto context = std::move(lost->second);
-  lost_contexts_.erase(lost);
-  return context;
+         storage_.stability.membership_history().covers(made.origin, made.hlc);
 }
 
 void Merger::finish(Work work) {
-  auto& counters = replica_.counters;
+  auto& counters = storage_.counters;
   if (work.gained > 0) {
     counters.lost_below_horizon += work.gained;
-    replica_.notice(
+    storage_.notice(
         core::Severity::alarm, "loss",
         std::to_string(work.gained) +
             " records from below the horizon came from a peer: this node had lost them");
   }
-  replica_.outbox.after_written(
+  storage_.outbox.after_written(
       [done = std::move(work.done), merged = work.merged]() mutable { done(merged); });
 }
 
@@ -531,7 +504,7 @@ void Merger::on_time() {
     sliced_.pop_front();
     merge_slice(std::move(work));
   }
-  auto due = future_records_.take_up_to(replica_.newest_acceptable());
+  auto due = future_records_.take_up_to(clock_.newest_acceptable());
   if (has_horizon_moved()) {
     std::ranges::move(beyond_horizon_.take_up_to({~std::uint64_t{0}}), std::back_inserter(due));
   }
@@ -541,14 +514,14 @@ void Merger::on_time() {
 }
 
 std::optional<core::Instant> Merger::next_deadline() const {
-  if (!sliced_.empty() || has_horizon_moved()) return replica_.next_turn();
+  if (!sliced_.empty() || has_horizon_moved()) return clock_.next_turn();
   const auto oldest = future_records_.oldest();
   if (!oldest) return std::nullopt;
-  const auto common_ms = core::hlc_of(replica_.common()).ms();
-  const auto due_ms = oldest->ms() - std::min(oldest->ms(), replica_.options.clock_ahead_ms_max);
+  const auto common_ms = core::hlc_of(clock_.common()).ms();
+  const auto due_ms = oldest->ms() - std::min(oldest->ms(), storage_.options.clock_ahead_ms_max);
   const auto wait = std::chrono::milliseconds{due_ms > common_ms ? due_ms - common_ms : 0};
   // At most a minute: the wall clock may step.
-  return replica_.present().instant + std::min<core::Duration>(wait, std::chrono::minutes{1});
+  return clock_.instant() + std::min<core::Duration>(wait, std::chrono::minutes{1});
 }
 
 }

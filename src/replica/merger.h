@@ -9,24 +9,33 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <optional>
 #include <vector>
 
 #include "core/time.h"
 #include "ports/store.h"
+#include "replica/clock.h"
 #include "replica/future_records.h"
+#include "replica/local_writer.h"
+#include "replica/range_loader.h"
+#include "replica/storage.h"
+#include "replica/sweeper.h"
 #include "replica/transaction.h"
 #include "stability/repair_terms.h"
 
 namespace starling::replica {
 
-class Replica;
-
 class Merger {
  public:
-  // `replica` outlives this.
-  explicit Merger(Replica& replica) : replica_{replica} {}
+  // The references outlive this.
+  Merger(Storage& storage, Clock& clock, LocalWriter& writer, RangeLoader& range_loader,
+         Transaction& transaction, Sweeper& sweeper)
+      : storage_{storage},
+        clock_{clock},
+        writer_{writer},
+        range_loader_{range_loader},
+        transaction_{transaction},
+        sweeper_{sweeper} {}
 
   struct Merged {
     std::uint64_t taken = 0;  // Won their merge.
@@ -40,11 +49,9 @@ class Merger {
   // `terms`: of the repair that brought the records; none: they are rumours.
   void merge(std::vector<ports::KeyedRecord> records,
              const std::optional<stability::RepairTerms>& terms, OnMerged done);
-
-  // What the writer of our own last record of this key had seen, if that record was replaced by one
-  // of another node. Our next write has seen it, too. Forgotten after a restart, and when there are
-  // too many: then some overwrites count as conflicts.
-  core::Context take_lost_context(const core::Bytes& key);
+  void merge_rumours(std::vector<ports::KeyedRecord> records, OnMerged done) {
+    merge(std::move(records), std::nullopt, std::move(done));
+  }
 
   // Merges the next slice of a large batch, and records stamped ahead whose time has come.
   void on_time();
@@ -95,15 +102,17 @@ class Merger {
   bool was_lost(const Work& work, const core::RecordHead& head,
                 const ports::ReadResult& stored) const;
   void finish(Work work);
-  void keep_context(const core::Bytes& key, const core::Record& ours);
 
-  Replica& replica_;
+  Storage& storage_;
+  Clock& clock_;
+  LocalWriter& writer_;
+  RangeLoader& range_loader_;
+  Transaction& transaction_;
+  Sweeper& sweeper_;
   std::deque<Work> sliced_;  // Large batches, each waiting for a turn of the loop.
   FutureRecords future_records_;
   FutureRecords beyond_horizon_;  // Rumours that need a later horizon than `waiting_at_`.
   core::Hlc waiting_at_;
-  std::map<core::Bytes, core::Context> lost_contexts_;
-  std::size_t lost_context_bytes_ = 0;
 };
 
 }

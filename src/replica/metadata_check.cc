@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "core/limits.h"
-#include "replica/replica.h"
 #include "types/key_metadata.h"
 
 namespace starling::replica {
@@ -20,9 +19,13 @@ constexpr std::size_t checked_rows_at_once = 2048;
 // A listing's callback holds the check weakly, so that its owner can end it at any time.
 class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
  public:
-  MetadataCheck(Replica& replica, core::Range range, bool repairs,
+  MetadataCheck(Storage& storage, Clock& clock, core::Range range, bool repairs,
                 std::move_only_function<void(CheckedCounts)> done)
-      : replica_{replica}, range_{std::move(range)}, repairs_{repairs}, done_{std::move(done)} {}
+      : storage_{storage},
+        clock_{clock},
+        range_{std::move(range)},
+        repairs_{repairs},
+        done_{std::move(done)} {}
 
   void begin() { list(range_, checked_entries_max, &MetadataCheck::on_entries); }
 
@@ -38,7 +41,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
 
   void list(const core::Range& range, std::size_t records_max,
             void (MetadataCheck::*then)(const ports::Listing&)) {
-    replica_.list(range, {ports::Want::values, records_max, core::limits::batch_bytes_max},
+    storage_.list(range, {ports::Want::values, records_max, core::limits::batch_bytes_max},
                   [weak = weak_from_this(), then](const ports::Listing& listing) {
                     if (const auto check = weak.lock()) ((*check).*then)(listing);
                   });
@@ -83,7 +86,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     element_ = key.element;
     const auto& floors = keys_[core::Bytes{key.base}].entry.counted_above;
     reading_.add(key, {encoded, record.value, record.head.stamp, record.head.expiry_ms}, floors,
-                 replica_.expiry_now().ms());
+                 clock_.expiry_now().ms());
   }
 
   void end_element() {
@@ -116,17 +119,18 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
       const bool is_same = now == again.end() ? !key.stored : key.stored == now->second;
       if (!is_same || !listing.covered.contains(place) || !key.is_wrong()) continue;
       ++checked.wrong;
-      if (repairs_) replica_.request_recount(base, true);
+      if (repairs_) storage_.request_recount(base, true);
     }
     if (repairs_ && checked.wrong > 0) {
-      replica_.notice(core::Severity::alarm, "scrub",
+      storage_.notice(core::Severity::alarm, "scrub",
                       "the directory had a wrong number of elements for " +
                           std::to_string(checked.wrong) + " keys, which are counted again");
     }
     done_(std::move(checked));
   }
 
-  Replica& replica_;
+  Storage& storage_;
+  Clock& clock_;
   core::Range range_;  // Of the key metadata: what this answer is about.
   core::Range rest_;
   const bool repairs_;
@@ -150,9 +154,11 @@ bool MetadataCheck::Key::is_wrong() const {
 
 }
 
-std::shared_ptr<void> check_metadata(Replica& replica, core::Range range, bool repairs,
+std::shared_ptr<void> check_metadata(Storage& storage, Clock& clock, core::Range range,
+                                     bool repairs,
                                      std::move_only_function<void(CheckedCounts)> done) {
-  auto check = std::make_shared<MetadataCheck>(replica, std::move(range), repairs, std::move(done));
+  auto check =
+      std::make_shared<MetadataCheck>(storage, clock, std::move(range), repairs, std::move(done));
   check->begin();
   return check;
 }

@@ -12,10 +12,10 @@
 #include <memory>
 
 #include "core/range.h"
+#include "replica/clock.h"
+#include "replica/storage.h"
 
 namespace starling::replica {
-
-class Replica;
 
 struct CheckedCounts {
   std::uint64_t keys = 0;
@@ -26,7 +26,7 @@ struct CheckedCounts {
 // Checks the first keys of `range`, which is a core::metadata_of(). `repairs`: wrong keys are
 // counted again. The check ends, and `done` does not run, when the returned handle is dropped.
 [[nodiscard]] std::shared_ptr<void> check_metadata(
-    Replica& replica, core::Range range, bool repairs,
+    Storage& storage, Clock& clock, core::Range range, bool repairs,
     std::move_only_function<void(CheckedCounts)> done);
 
 }

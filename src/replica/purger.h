@@ -16,16 +16,18 @@
 #include "core/stamp.h"
 #include "core/time.h"
 #include "ports/store.h"
+#include "replica/clock.h"
+#include "replica/expiry_watch.h"
+#include "replica/storage.h"
+#include "replica/sweeper.h"
 
 namespace starling::replica {
-
-class Replica;
 
 class Purger {
  public:
   // Must be constructed before the index is loaded, because loading leaves out the records that the
   // persisted horizon has passed.
-  explicit Purger(Replica& replica);
+  Purger(Storage& storage, Clock& clock, Sweeper& sweeper, const ExpiryWatch& expiry_watch);
 
   // min(horizon, completeness), up to which the store may purge; it may fall. The caller has
   // persisted both.
@@ -36,7 +38,7 @@ class Purger {
   // oldest purgeable record has been overwritten; the next step corrects that.
   bool has_purgeable_at(core::Hlc horizon) const;
 
-  // Starts a listing: see Replica::list.
+  // Starts a listing: see Storage::list.
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
 
@@ -57,7 +59,10 @@ class Purger {
   void ask_for_purge();
   void on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::PurgeListing listing);
 
-  Replica& replica_;
+  Storage& storage_;
+  Clock& clock_;
+  Sweeper& sweeper_;
+  const ExpiryWatch& expiry_watch_;
   core::Hlc stepped_;  // The horizon of the tree.
   core::Hlc purge_bound_;
   core::PurgePoint purge_after_;  // The store is purged up to here.

@@ -5,7 +5,6 @@
 
 #include "core/limits.h"
 #include "replica/limits.h"
-#include "replica/replica.h"
 
 namespace starling::replica {
 namespace {
@@ -24,6 +23,23 @@ void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns
   waiting_.push_back({std::move(ranges), std::move(held), std::move(done)});
 }
 
+void RangeLoader::when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
+                                std::shared_ptr<HeldRuns> held, PendingReads::Operation done) {
+  auto run = [this, keys, done = std::move(done)]() mutable {
+    for (const auto& key : keys) {
+      const auto& stored = storage_.records.pinned(key);
+      if (stored.presence == ports::Presence::corrupt)
+        storage_.note_corrupt(key, stored.record.head);
+    }
+    done();
+  };
+  load(std::move(ranges), std::move(held),
+       [this, keys = std::move(keys), run = std::move(run)]() mutable {
+         const auto bytes = keys.size() * core::limits::read_key_bytes;
+         storage_.when_readable(std::move(keys), ports::Want::values, bytes, std::move(run));
+       });
+}
+
 bool RangeLoader::take_room(const std::shared_ptr<HeldRuns>& held) {
   if (large_.expired() && waiting_for_room_.empty()) large_ = held;
   return large_.lock() == held;
@@ -36,7 +52,7 @@ void RangeLoader::wait_for_room(std::shared_ptr<HeldRuns> held, Continuation don
 
 std::optional<core::Instant> RangeLoader::next_deadline() const {
   if (waiting_for_room_.empty() || !large_.expired()) return std::nullopt;
-  return replica_.next_turn();
+  return clock_.next_turn();
 }
 
 void RangeLoader::on_time() {
@@ -48,7 +64,7 @@ void RangeLoader::on_time() {
 }
 
 std::size_t RangeLoader::held_bytes_max() const {
-  return std::max(limits::held_rows_bytes_least, replica_.options.recent_records_bytes / 2);
+  return std::max(limits::held_rows_bytes_least, storage_.options.recent_records_bytes / 2);
 }
 
 void RangeLoader::end_turn() {
@@ -68,10 +84,10 @@ void RangeLoader::start(Load started) {
         (limits::run_bytes << (is_large || !needs_rows ? doublings : 0)) / load->ranges.size();
     const ports::ListOptions options{ports::Want::values, core::limits::run_rows << doublings,
                                      bytes_max, direction, true};
-    const auto watch = replica_.records.watch_range(range);
-    replica_.list(range, options, [this, load, watch, needs_rows](const ports::Listing& listing) {
+    const auto watch = storage_.records.watch_range(range);
+    storage_.list(range, options, [this, load, watch, needs_rows](const ports::Listing& listing) {
       auto& held = *load->held;
-      for (auto& run : replica_.records.fill_range(watch, listing)) {
+      for (auto& run : storage_.records.fill_range(watch, listing)) {
         if (needs_rows) {
           held.bytes += run->bytes;
           held.parts.push_back(run->rows);

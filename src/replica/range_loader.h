@@ -14,10 +14,10 @@
 
 #include "core/range.h"
 #include "core/time.h"
+#include "replica/clock.h"
+#include "replica/storage.h"
 
 namespace starling::replica {
-
-class Replica;
 
 struct RangeWanted {
   core::Range range;
@@ -36,12 +36,16 @@ class RangeLoader {
  public:
   using Continuation = std::move_only_function<void()>;
 
-  // `replica` outlives this.
-  explicit RangeLoader(Replica& replica) : replica_{replica} {}
+  // The references outlive this.
+  RangeLoader(Storage& storage, Clock& clock) : storage_{storage}, clock_{clock} {}
 
   // Lists the beginning of each range, then runs `done`; at once if there is no range. `held` is
   // shared by the operation and its listings.
   void load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held, Continuation done);
+  // Runs `done` when a run of a transaction will find what an earlier run has lacked. `keys` are
+  // those of all runs so far. Notes the corrupt ones among them.
+  void when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
+                     std::shared_ptr<HeldRuns> held, PendingReads::Operation done);
   // Makes this operation the one that may hold much. False: another one is, or waits for that.
   bool take_room(const std::shared_ptr<HeldRuns>& held);
   // Gives up what `held` has, and runs `done` when the operation may hold much.
@@ -63,7 +67,8 @@ class RangeLoader {
 
   void start(Load load);
 
-  Replica& replica_;
+  Storage& storage_;
+  Clock& clock_;
   std::deque<Load> waiting_;
   std::deque<Load> waiting_for_room_;
   std::weak_ptr<HeldRuns> large_;  // Of the operation that may hold much.

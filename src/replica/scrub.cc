@@ -7,7 +7,6 @@
 
 #include "core/limits.h"
 #include "replica/metadata_check.h"
-#include "replica/replica.h"
 
 namespace starling::replica {
 namespace {
@@ -34,7 +33,7 @@ void Scrub::cancel() {
 }
 
 void Scrub::end_turn() {
-  if (!replica_.is_loaded() || replica_.lifecycle() == Lifecycle::stopping) return;
+  if (!storage_.is_loaded() || storage_.lifecycle() == Lifecycle::stopping) return;
   const bool is_of_metadata = order_ && core::is_derived(order_->range.begin);
   if (is_of_metadata && !order_->metadata_check) begin_metadata_check();
   if (!job_) {
@@ -48,7 +47,7 @@ void Scrub::end_turn() {
 }
 
 void Scrub::begin(core::BytesView key, bool is_ordered) {
-  auto [leaf, summary] = replica_.index.leaf_at(key);
+  auto [leaf, summary] = storage_.index.leaf_at(key);
   auto first = leaf.begin;
   job_ = Job{.leaf = std::move(leaf),
              .told = summary,
@@ -59,20 +58,20 @@ void Scrub::begin(core::BytesView key, bool is_ordered) {
 }
 
 void Scrub::begin_metadata_check() {
-  order_->metadata_check =
-      check_metadata(replica_, order_->range, order_->repairs, [this](CheckedCounts checked) {
+  order_->metadata_check = check_metadata(
+      storage_, clock_, order_->range, order_->repairs, [this](CheckedCounts checked) {
         auto order = *std::exchange(order_, std::nullopt);
         order.done({.counts = checked.keys, .counts_wrong = checked.wrong, .rest = checked.rest});
       });
 }
 
 bool Scrub::take_due() {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   const auto passed = looked_at_ == core::Instant{} ? core::Duration{} : now - looked_at_;
   looked_at_ = now;
-  const auto period = replica_.options.scrub_period;
+  const auto period = storage_.options.scrub_period;
   if (period == core::Duration{}) return false;
-  owed_ += std::min(passed, passed_max) * replica_.index.leaves();
+  owed_ += std::min(passed, passed_max) * storage_.index.leaves();
   owed_ = std::min<core::Duration>(owed_, leaves_due_max * period);
   if (owed_ < period) return false;
   owed_ -= period;
@@ -82,19 +81,19 @@ bool Scrub::take_due() {
 void Scrub::read_on() {
   job_->is_asked = true;
   constexpr auto unbounded = std::numeric_limits<std::size_t>::max();
-  replica_.list({job_->next, job_->leaf.end},
+  storage_.list({job_->next, job_->leaf.end},
                 {ports::Want::values, unbounded, core::limits::batch_bytes_max},
                 [this](const ports::Listing& listing) { on_listed(listing); });
 }
 
 void Scrub::on_listed(const ports::Listing& listing) {
   auto& job = *job_;
-  const auto& index = replica_.index;
+  const auto& index = storage_.index;
   for (const auto& [key, record, bytes] : listing.records) {
     if (!index.has_passed(key, record.head)) job.found += index.digest_key().item(key, record.head);
     job.metrics.bytes += bytes;
   }
-  replica_.counters.scrubbed_records += listing.records.size();
+  storage_.counters.scrubbed_records += listing.records.size();
   job.metrics.records += listing.records.size();
   job.metrics.corrupt += listing.corrupt.size();
   job.is_asked = false;
@@ -108,21 +107,21 @@ void Scrub::on_listed(const ports::Listing& listing) {
   if (done.is_ordered) return report(done);
   const bool is_last = done.leaf.end >= core::keys_end;
   next_ = is_last ? core::Bytes{core::keys_begin} : done.leaf.end;
-  if (is_last) completed_at_ = replica_.present().instant;
+  if (is_last) completed_at_ = clock_.instant();
 }
 
 // No verdict is possible if the leaf has changed during the check or has an unreadable record.
 bool Scrub::is_wrong(const Job& job) const {
-  const auto [leaf, summary] = replica_.index.leaf_at(job.leaf.begin);
+  const auto [leaf, summary] = storage_.index.leaf_at(job.leaf.begin);
   const bool has_changed = leaf != job.leaf || summary != job.told;
-  return !has_changed && job.metrics.corrupt == 0 && job.found != job.told && replica_.is_loaded();
+  return !has_changed && job.metrics.corrupt == 0 && job.found != job.told && storage_.is_loaded();
 }
 
 void Scrub::mend(const Job& job) {
-  ++replica_.counters.leaves_mended;
-  replica_.notice(core::Severity::alarm, "scrub",
+  ++storage_.counters.leaves_mended;
+  storage_.notice(core::Severity::alarm, "scrub",
                   "a leaf of the Merkle tree did not match its records and is counted again");
-  replica_.index.recount(job.leaf.begin);
+  storage_.index.recount(job.leaf.begin);
 }
 
 void Scrub::report(const Job& job) {

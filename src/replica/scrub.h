@@ -13,10 +13,10 @@
 #include "core/time.h"
 #include "merkle/summary.h"
 #include "ports/store.h"
+#include "replica/clock.h"
+#include "replica/storage.h"
 
 namespace starling::replica {
-
-class Replica;
 
 // The result of a check. Leaves are always checked whole, even if the range ends within one.
 struct Verified {
@@ -32,7 +32,7 @@ struct Verified {
 
 class Scrub {
  public:
-  explicit Scrub(Replica& replica) : replica_{replica} {}
+  Scrub(Storage& storage, Clock& clock) : storage_{storage}, clock_{clock} {}
 
   using OnVerified = std::move_only_function<void(Verified)>;
   // Checks a bounded part of `range` at once, for an operator. `repairs`: wrong leaves are counted
@@ -43,7 +43,7 @@ class Scrub {
   void cancel();
   // When the background check has last reached the end of the store; none: not since the start.
   std::optional<core::Instant> completed_at() const { return completed_at_; }
-  // Starts a listing: see Replica::list.
+  // Starts a listing: see Storage::list.
   void end_turn();
 
  private:
@@ -76,7 +76,8 @@ class Scrub {
   void mend(const Job& job);
   void report(const Job& job);
 
-  Replica& replica_;
+  Storage& storage_;
+  Clock& clock_;
   std::optional<Job> job_;
   std::optional<Verification> order_;
   core::Bytes next_{core::keys_begin};  // The background check continues at this key's leaf.

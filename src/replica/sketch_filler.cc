@@ -1,7 +1,5 @@
 #include "replica/sketch_filler.h"
 
-#include "replica/replica.h"
-
 namespace starling::replica {
 namespace {
 
@@ -11,12 +9,12 @@ constexpr std::size_t sketched_at_once = 2 * 1024;
 }
 
 void SketchFiller::end_turn() {
-  if (!replica_.is_loaded()) return;
-  const auto range = replica_.index.take_sketch_request();
+  if (!storage_.is_loaded()) return;
+  const auto range = storage_.index.take_sketch_request();
   if (!range) return;
-  replica_.list_heads(*range, sketched_at_once,
+  storage_.list_heads(*range, sketched_at_once,
                       [this](core::BytesView covered_end, const auto& records) {
-                        replica_.index.on_sketch_listed(covered_end, records);
+                        storage_.index.on_sketch_listed(covered_end, records);
                       });
 }
 

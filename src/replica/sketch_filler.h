@@ -2,19 +2,19 @@
 // Fills the sketch in the background when the index is loaded. One listing runs at a time, and each
 // is short enough not to delay the event loop. Sessions do not use the sketch until it is complete.
 
-namespace starling::replica {
+#include "replica/storage.h"
 
-class Replica;
+namespace starling::replica {
 
 class SketchFiller {
  public:
-  explicit SketchFiller(Replica& replica) : replica_{replica} {}
+  explicit SketchFiller(Storage& storage) : storage_{storage} {}
 
-  // Starts a listing: see Replica::list.
+  // Starts a listing: see Storage::list.
   void end_turn();
 
  private:
-  Replica& replica_;
+  Storage& storage_;
 };
 
 }

@@ -5,7 +5,6 @@
 
 #include "core/limits.h"
 #include "replica/limits.h"
-#include "replica/replica.h"
 
 namespace starling::replica {
 namespace {
@@ -20,7 +19,7 @@ constexpr std::size_t searched_entries_max = 1024;
 Sweeper::Jobs::iterator Sweeper::add(core::BytesView base) {
   auto at = jobs_.find(base);
   if (at != jobs_.end()) return at;
-  at = jobs_.emplace(base, Job{replica_.present().instant}).first;
+  at = jobs_.emplace(base, Job{clock_.instant()}).first;
   queue_.push_back(at);
   return at;
 }
@@ -53,11 +52,10 @@ bool Sweeper::is_busy() const { return jobs_.size() >= limits::sweeps_max / 2; }
 
 // Removals take space on the disk, as those of the purger do.
 bool Sweeper::must_wait() const {
-  return replica_.present().instant < paused_until_ ||
-         replica_.outbox.is_congested(replica_.present().instant) ||
-         replica_.records.batch_bytes() >= core::limits::batch_bytes_max ||
+  return clock_.instant() < paused_until_ || storage_.outbox.is_congested(clock_.instant()) ||
+         storage_.records.batch_bytes() >= core::limits::batch_bytes_max ||
          jobs_.size() - queue_.size() >= jobs_on_disk_max ||
-         (replica_.is_disk_used_up(2) && awaited_ == 0);
+         (storage_.is_disk_used_up(2) && awaited_ == 0);
 }
 
 bool Sweeper::may_search() const {
@@ -65,14 +63,14 @@ bool Sweeper::may_search() const {
 }
 
 std::optional<core::Instant> Sweeper::next_deadline() const {
-  if (replica_.is_renewing()) return std::nullopt;
-  if (may_search()) return replica_.next_turn();
+  if (storage_.is_renewing()) return std::nullopt;
+  if (may_search()) return clock_.next_turn();
   if (queue_.empty()) return std::nullopt;
-  return must_wait() ? replica_.present().instant + sweep_pause : replica_.next_turn();
+  return must_wait() ? clock_.instant() + sweep_pause : clock_.next_turn();
 }
 
 void Sweeper::on_time() {
-  if (replica_.is_renewing()) return;
+  if (storage_.is_renewing()) return;
   if (may_search()) search();
   for (std::uint64_t rows = 0; rows < limits::sweep_rows_per_turn;) {
     if (queue_.empty() || must_wait()) return;
@@ -85,15 +83,15 @@ void Sweeper::on_time() {
 
 std::uint64_t Sweeper::step(Jobs::iterator at) {
   auto& [base, job] = *at;
-  auto& transaction = replica_.transaction;
+  auto& transaction = transaction_;
   transaction.begin(Transaction::Role::upkeep);
   auto progress = job.progress;
   auto& collection = transaction.collection(base);
   // Amending shares is a write of this node.
-  const bool is_refused = collection.entry().is_clearing() &&
-                          (replica_.refusal({.needs_room = false}) || replica_.index.is_full() ||
-                           replica_.is_clock_unjudged());
-  if (is_refused) paused_until_ = replica_.present().instant + sweep_pause;
+  const bool is_refused =
+      collection.entry().is_clearing() &&
+      (writer_.refusal({.needs_room = false}) || storage_.index.is_full() || clock_.is_unjudged());
+  if (is_refused) paused_until_ = clock_.instant() + sweep_pause;
   const bool is_done = !is_refused && !transaction.lacks_records() && collection.sweep(progress);
   const auto rows = transaction.rows_used();
   if (!transaction.finish()) {
@@ -101,14 +99,15 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
     transaction.drop(&lacks);
     job.keys.insert(job.keys.end(), lacks.keys.begin(), lacks.keys.end());
     if (!job.held) job.held = std::make_shared<HeldRuns>();
-    replica_.when_supplied(job.keys, std::move(lacks.ranges), job.held, [this, at] { step(at); });
+    range_loader_.when_supplied(job.keys, std::move(lacks.ranges), job.held,
+                                [this, at] { step(at); });
     return rows;
   }
   const auto& entry = collection.entry();
-  const bool is_late = entry.dead.highest() <= replica_.stability.horizon() ||
-                       replica_.present().instant - job.since > limits::sweep_timeout;
+  const bool is_late = entry.dead.highest() <= storage_.stability.horizon() ||
+                       clock_.instant() - job.since > limits::sweep_timeout;
   set_overdue(job, entry.is_removing && is_late);
-  if (!entry.is_removing) job.since = replica_.present().instant;
+  if (!entry.is_removing) job.since = clock_.instant();
   auto waiting =
       entry.blocks_calls() ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
   transaction.commit();
@@ -133,12 +132,12 @@ void Sweeper::search() {
   }
   is_listing_ = true;
   // The listing must have the entries of the keys that did not fit.
-  replica_.outbox.after_written([this] {
-    replica_.list(*search_,
+  storage_.outbox.after_written([this] {
+    storage_.list(*search_,
                   {ports::Want::values, searched_entries_max, core::limits::batch_bytes_max},
                   [this](const ports::Listing& listing) {
                     is_listing_ = false;
-                    const auto horizon = replica_.stability.horizon();
+                    const auto horizon = storage_.stability.horizon();
                     for (const auto& [key, record, bytes] : listing.records) {
                       const auto entry = types::KeyMetadata::decode(record.value);
                       // It counts as overdue until its first step has looked.

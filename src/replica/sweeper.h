@@ -11,19 +11,28 @@
 #include <vector>
 
 #include "core/time.h"
+#include "replica/clock.h"
 #include "replica/collection.h"
+#include "replica/local_writer.h"
 #include "replica/range_loader.h"
+#include "replica/storage.h"
+#include "replica/transaction.h"
 
 namespace starling::replica {
-
-class Replica;
 
 class Sweeper {
  public:
   using Continuation = std::move_only_function<void()>;
 
-  // `replica` outlives this. `has_work`: the previous process has left some.
-  Sweeper(Replica& replica, bool has_work) : replica_{replica}, must_search_{has_work} {}
+  // The references outlive this. `has_work`: the previous process has left some.
+  Sweeper(Storage& storage, Clock& clock, LocalWriter& writer, RangeLoader& range_loader,
+          Transaction& transaction, bool has_work)
+      : storage_{storage},
+        clock_{clock},
+        writer_{writer},
+        range_loader_{range_loader},
+        transaction_{transaction},
+        must_search_{has_work} {}
 
   // The key with this base record may need a sweep. `has_passed`: the horizon has passed its
   // expired base record.
@@ -60,7 +69,11 @@ class Sweeper {
   std::uint64_t step(Jobs::iterator at);
   void search();
 
-  Replica& replica_;
+  Storage& storage_;
+  Clock& clock_;
+  LocalWriter& writer_;
+  RangeLoader& range_loader_;
+  Transaction& transaction_;
   Jobs jobs_;
   std::deque<Jobs::iterator> queue_;
   core::Instant paused_until_{};

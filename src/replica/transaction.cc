@@ -9,7 +9,7 @@
 #include "core/assert.h"
 #include "core/limits.h"
 #include "replica/limits.h"
-#include "replica/replica.h"
+#include "replica/sweeper.h"
 
 namespace starling::replica {
 namespace {
@@ -32,14 +32,19 @@ core::Hlc made_of(const ports::ReadResult& stored) {
 
 }
 
-Transaction::Transaction(Replica& replica) : replica_{replica}, records_{replica.records} {}
+Transaction::Transaction(Storage& storage, Clock& clock, LocalWriter& writer, Sweeper& sweeper)
+    : storage_{storage},
+      clock_{clock},
+      writer_{writer},
+      sweeper_{sweeper},
+      records_{storage.records} {}
 Transaction::~Transaction() = default;
 
 void Transaction::begin(Role role) {
   STARLING_ASSERT(!is_open_);
   is_open_ = true;
   role_ = role;
-  now_ms_ = replica_.expiry_now().ms();
+  now_ms_ = clock_.expiry_now().ms();
   has_read_unwritten_ = false;
   rows_used_ = listed_ = 0;
   rows_to_clear_ = limits::cleared_at_once_max;
@@ -73,7 +78,7 @@ void Transaction::lack(core::BytesView key) {
 }
 
 std::size_t Transaction::memory_max() const {
-  return std::max(3 * limits::held_rows_bytes_least, replica_.options.recent_records_bytes);
+  return std::max(3 * limits::held_rows_bytes_least, storage_.options.recent_records_bytes);
 }
 
 void Transaction::refuse(Refusal why) {
@@ -104,7 +109,7 @@ Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known)
   // A key that is being fetched must not change.
   const bool has_waited = role_ != Role::newcomer && records_.is_pinned(key);
   std::optional<RecordTable::Pin> pinned;
-  if (has_waited || !replica_.is_waited_for(key)) {
+  if (has_waited || !storage_.pending_reads().is_waited_for(key)) {
     const auto presence = known == Known::absent ? Presence::absent : Presence::found;
     pinned = known == Known::nothing ? records_.pin(key, want) : records_.pin(key, {presence, {}});
   }
@@ -131,7 +136,8 @@ const ports::ReadResult* Transaction::read(core::BytesView key, Want want) {
     return &records_.pinned(key);
   }
   // Earlier operations that wait for this key go first.
-  if (!replica_.is_waited_for(key) && records_.read(key, want, read_, has_read_unwritten_)) {
+  if (!storage_.pending_reads().is_waited_for(key) &&
+      records_.read(key, want, read_, has_read_unwritten_)) {
     return &read_;
   }
   // The record may be in use without its value.
@@ -164,7 +170,7 @@ std::vector<std::pair<core::Bytes, const ports::ReadResult*>> Transaction::sibli
 Collection& Transaction::collection(core::BytesView base) {
   if (const auto at = collections_.find(base); at != collections_.end()) return *at->second;
   if (collections_.size() >= core::limits::call_records_max) refuse(Refusal::too_many_elements);
-  auto opened = std::make_unique<Collection>(replica_, *this, base);
+  auto opened = std::make_unique<Collection>(storage_, clock_, writer_, *this, base);
   const core::BytesView key = opened->key_;
   return *collections_.emplace(key, std::move(opened)).first->second;
 }
@@ -305,13 +311,13 @@ std::uint64_t Transaction::count(const core::Range& range) {
 // ---- changing -----------------------------------------------------------------------------------
 
 core::Stamp Transaction::stamp_above(core::Hlc floor) {
-  const auto stamp = replica_.issue_above(floor);
+  const auto stamp = writer_.issue_above(floor);
   if (!stamp) refuse(Refusal::record_ahead);
-  return stamp.value_or(core::Stamp{floor, replica_.options.id});
+  return stamp.value_or(core::Stamp{floor, storage_.options.id});
 }
 
 void Transaction::keep_max_ttl(core::BytesView key, core::RecordHead& head) {
-  const auto ttl = replica_.max_ttl_job.of(key);
+  const auto ttl = storage_.max_ttl.of(key);
   if (!ttl) return;
   if (core::is_element(key)) {
     // A sweep may still end elements from before the limit.
@@ -374,7 +380,7 @@ const core::Record* Transaction::amend(core::BytesView key, std::uint64_t expiry
 void Transaction::write_stamped(core::BytesView key, core::Record record) {
   auto* const slot = pin(key, Want::heads);
   if (slot == nullptr) return;
-  if (!replica_.can_be_overwritten(slot->present().record.head)) refuse(Refusal::record_ahead);
+  if (!clock_.can_stamp_above(slot->present().record.head)) refuse(Refusal::record_ahead);
   change(*slot, How::amended, std::move(record));
 }
 
@@ -432,7 +438,7 @@ core::Hlc Transaction::apply() {
   if (own_.size() > 1) std::ranges::sort(own_, {}, made);
   const auto written = own_.empty() ? core::Hlc{} : made(own_.back());
   for (auto* const slot : own_) {
-    replica_.store_own(slot->pin, std::move(slot->after.record), slot->how == How::written);
+    writer_.store_own(slot->pin, std::move(slot->after.record), slot->how == How::written);
   }
   if (element_slots_ > 0) {
     for (auto& [pin, how, after, bytes] : slots_) {
@@ -441,12 +447,12 @@ core::Hlc Transaction::apply() {
     }
   }
   for (auto& conflict : conflicts_) {
-    ++replica_.counters.conflicts;
+    ++storage_.counters.conflicts;
     records_.journal(std::move(conflict));
   }
   for (const auto& [base, collection] : collections_) {
     if (collection->is_changed_ && !collection->is_dropped_ && collection->entry_.needs_sweep()) {
-      replica_.sweeper.visit(base);
+      sweeper_.visit(base);
     }
   }
   close();
@@ -488,7 +494,7 @@ void Transaction::clear() {
     conflicts_.clear();
     collections_.clear();
   }
-  if (element_memory_ > limits::large_call_bytes) replica_.on_large_call(element_memory_);
+  if (element_memory_ > limits::large_call_bytes) storage_.on_large_call(element_memory_);
   element_slots_ = element_memory_ = bytes_ = 0;
   bases_added_ = {};
 }

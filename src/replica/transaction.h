@@ -4,7 +4,8 @@
 // in memory. Its changes take effect together, or not at all.
 //
 //   begin ─▶ read, write, collection … ─▶ finish ──true──▶ commit
-//                                            └────false──▶ drop, Replica::when_supplied, begin …
+//                                            └────false──▶ drop, RangeLoader::when_supplied, begin
+//                                            …
 //
 // Runs are atomic, so a replica has one such object, and uses its memory again.
 
@@ -17,14 +18,17 @@
 #include <vector>
 
 #include "core/function_ref.h"
+#include "replica/clock.h"
 #include "replica/collection.h"
+#include "replica/local_writer.h"
 #include "replica/range_loader.h"
 #include "replica/record_table.h"
 #include "replica/refusal.h"
+#include "replica/storage.h"
 
 namespace starling::replica {
 
-class Replica;
+class Sweeper;
 
 // What a record of this key takes, without its value, until the store and the peers have it. The
 // key is copied into the batch, the log of cuts, the rumours and the caches.
@@ -42,15 +46,15 @@ class Transaction {
  public:
   enum class Role : std::uint8_t {
     newcomer,  // Gives way to operations that wait for a key.
-    admitted,  // Replica::when_readable runs it: it has waited for the keys that are pinned.
+    admitted,  // Storage::when_readable runs it: it has waited for the keys that are pinned.
     upkeep,    // The same, and it also uses keys that are being counted.
   };
   // What the caller knows of a record without reading it.
   enum class Known : std::uint8_t { nothing, absent, present };
   using Visit = core::FunctionRef<bool(const types::Row&)>;
 
-  // `replica` outlives this.
-  explicit Transaction(Replica& replica);
+  // The references outlive this.
+  Transaction(Storage& storage, Clock& clock, LocalWriter& writer, Sweeper& sweeper);
   ~Transaction();
 
   void begin(Role role);
@@ -159,7 +163,10 @@ class Transaction {
   core::Hlc close();
   void clear();
 
-  Replica& replica_;
+  Storage& storage_;
+  Clock& clock_;
+  LocalWriter& writer_;
+  Sweeper& sweeper_;
   RecordTable& records_;
   Role role_ = Role::newcomer;
   bool is_open_ = false;

@@ -43,10 +43,10 @@ class Host {
   }
 
   void hear(const core::Bytes& key, core::Record record) {
-    process_->replica.when_readable({key}, ports::Want::heads, 1,
-                                    [this, key, record = std::move(record)]() mutable {
-                                      process_->replica.records.merge_in(key, std::move(record));
-                                    });
+    process_->replica.storage.when_readable(
+        {key}, ports::Want::heads, 1, [this, key, record = std::move(record)]() mutable {
+          process_->replica.storage.records.merge_in(key, std::move(record));
+        });
     turn();
   }
 
@@ -59,7 +59,7 @@ class Host {
   void pass(std::uint64_t ms) {
     const std::chrono::milliseconds duration{ms};
     now_ = {now_.instant + duration, {now_.wall.ms + static_cast<std::int64_t>(ms)}};
-    process_->replica.set_now(now_);
+    process_->bare.set_now(now_);
     process_->replica.on_time();
     turn();
   }
@@ -97,8 +97,8 @@ class Host {
     RC_ASSERT(!process_->purger.is_stepping());
   }
 
-  const merkle::Index& index() const { return process_->replica.index; }
-  const RecordTable& records() const { return process_->replica.records; }
+  const merkle::Index& index() const { return process_->replica.storage.index; }
+  const RecordTable& records() const { return process_->replica.storage.records; }
   std::size_t stored() const { return disk_.contents().size(); }
   core::Hlc horizon() const { return horizon_; }
 
@@ -116,7 +116,7 @@ class Host {
     persisted.horizon = horizon_;
     persisted.purgeable = store_->count_purgeable(horizon_, 0).value();
     process_ = std::make_unique<Process>(*store_, persisted);
-    process_->replica.set_now(now_);
+    process_->bare.set_now(now_);
     turn();
     drain();
     process_->replica.set_horizon(horizon_, {});
@@ -125,7 +125,7 @@ class Host {
   void turn() {
     auto& replica = process_->replica;
     do {
-      replica.index.advance(replica.hlc());
+      replica.storage.index.advance(process_->bare.clock.hlc());
       for (auto& request : process_->bare.end_turn()) perform(request);
     } while (replica.purger().next_deadline().value_or(core::Instant::max()) <= now_.instant);
   }

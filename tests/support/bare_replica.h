@@ -30,14 +30,21 @@ class BareReplica {
  public:
   explicit BareReplica(const ports::StoreView& store, const replica::Persisted& persisted = {},
                        const replica::Options& options = replica_options())
-      : replica{options,
+      : clock{options.clock_ahead_ms_max, persisted.clock_lease},
+        replica{options,
                 persisted,
                 store,
+                clock,
                 {.emit = [this](replica::Request one) { left_.push_back(std::move(one)); },
                  .on_written_here = [](ports::KeyedRecord) {},
                  .on_changed = {},
                  .on_expired = {}}} {
-    replica.set_now(noon_now);
+    set_now(noon_now);
+  }
+
+  void set_now(core::Now now) {
+    clock.set_now(now);
+    replica.begin_event();
   }
 
   // Ends the turn. Returns all requests since the last call, in the order in which a driver
@@ -50,6 +57,7 @@ class BareReplica {
     return all;
   }
 
+  replica::Clock clock;
   replica::Replica replica;
 };
 

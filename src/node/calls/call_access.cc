@@ -38,7 +38,7 @@ bool CallAccess::runs_once() const {
 }
 
 bool CallAccess::add_key(core::BytesView key) {
-  const bool was_in_use = replica_.records.is_pinned(key);
+  const bool was_in_use = storage_.records.is_pinned(key);
   const auto* const stored = transaction_.hold(key, call_->want);
   if (stored == nullptr || was_in_use || stored->record.value.empty()) return stored != nullptr;
   added_.emplace_back(key);
@@ -70,8 +70,8 @@ std::vector<const core::Record*> CallAccess::concurrent_writes(core::BytesView k
 }
 
 const core::Record* CallAccess::string_of(core::BytesView key, Want want) {
-  const auto& rules = replica_.conflict_rules();
-  const auto* const rule = replica_.records.siblings().is_empty() ? nullptr : rules.rule_for(key);
+  const auto& rules = storage_.conflict_rules();
+  const auto* const rule = storage_.records.siblings().is_empty() ? nullptr : rules.rule_for(key);
   if (rule != nullptr) {
     if (const auto writes = concurrent_writes(key, want); !writes.empty()) {
       made_ = rules.read(*rule, core::survivors(writes), now_ms(), want == Want::values);
@@ -168,13 +168,14 @@ bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
 }
 
 std::optional<Refused> CallAccess::refusal(bool needs_room) const {
-  const auto why = call_->asks_first ? replica_.refusal({.needs_room = needs_room}) : std::nullopt;
+  const auto why =
+      call_->asks_first ? replica_.writer.refusal({.needs_room = needs_room}) : std::nullopt;
   if (!why) return std::nullopt;
-  return Refused{*why, replica_.amount_of(*why)};
+  return Refused{*why, replica_.writer.amount_of(*why)};
 }
 
 std::uint64_t CallAccess::live_records(core::Space database) const {
-  return replica_.keys()[database] + transaction_.keys_added(database);
+  return storage_.keys()[database] + transaction_.keys_added(database);
 }
 
 }

@@ -17,7 +17,7 @@ inline constexpr std::size_t unasked_bytes_max = 64 * 1024;
 class CallAccess final : public RecordAccess {
  public:
   explicit CallAccess(replica::Replica& replica)
-      : replica_{replica}, transaction_{replica.transaction} {}
+      : replica_{replica}, storage_{replica.storage}, transaction_{replica.transaction} {}
 
   // For the next run of this call, whose transaction has begun. `added_bytes_max`: the values that
   // add_key() may keep in memory.
@@ -32,7 +32,7 @@ class CallAccess final : public RecordAccess {
 
   KeyState describe(core::BytesView key) override;
   bool is_plain(core::BytesView key) const override {
-    return !replica_.records.metadata_filter().may_have(key) && !transaction_.has_collection(key);
+    return !storage_.records.metadata_filter().may_have(key) && !transaction_.has_collection(key);
   }
   core::Stamp last_change(core::BytesView key) override;
   bool amend(core::BytesView key, std::uint64_t expiry_ms) override;
@@ -60,6 +60,7 @@ class CallAccess final : public RecordAccess {
   void replace(core::BytesView key, core::Record&& base);
 
   replica::Replica& replica_;
+  replica::Storage& storage_;
   replica::Transaction& transaction_;
   const LocalCall* call_ = nullptr;
   bool is_dropped_ = false;

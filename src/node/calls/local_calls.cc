@@ -12,7 +12,7 @@ namespace starling::node {
 namespace {
 
 // Why a call cannot run on this record; none: it can.
-std::optional<Refusal> objection_to(const replica::Replica& replica, core::BytesView key,
+std::optional<Refusal> objection_to(const replica::Clock& clock, core::BytesView key,
                                     const ports::ReadResult& stored, bool is_write,
                                     ports::Want want) {
   if (core::is_derived(key)) return std::nullopt;  // It is made anew if it is corrupt.
@@ -20,7 +20,7 @@ std::optional<Refusal> objection_to(const replica::Replica& replica, core::Bytes
   if (stored.presence == ports::Presence::corrupt && !is_write) return Refusal::corrupt;
   if (!stored.is_enough_for(want)) return Refusal::too_large;
   if (is_write && stored.presence == ports::Presence::found &&
-      !replica.can_be_overwritten(stored.record.head)) {
+      !clock.can_stamp_above(stored.record.head)) {
     return Refusal::record_ahead;
   }
   return std::nullopt;
@@ -73,11 +73,11 @@ std::uint64_t LocalCalls::notify_when_due(const LocalCall& call) {
 // False: some must be read from disk, or the call must look at them more closely.
 bool LocalCalls::hold_keys(const LocalCall& call) {
   if (call.keys.size() > core::limits::slice_keys) return false;
-  const auto& siblings = replica_.records.siblings();
+  const auto& siblings = storage_.records.siblings();
   std::size_t value_bytes = 0;
   return std::ranges::all_of(call.keys, [&](const core::Bytes& key) {
     const auto* const stored = replica_.transaction.hold(key, call.want);
-    if (stored == nullptr || objection_to(replica_, key, *stored, call.is_write, call.want) ||
+    if (stored == nullptr || objection_to(clock_, key, *stored, call.is_write, call.want) ||
         (!siblings.is_empty() && !siblings.of(key).empty())) {
       return false;
     }
@@ -170,7 +170,7 @@ void LocalCalls::prepare_more() {
   const auto count = std::min(core::limits::slice_keys, keys.size() - keys_prepared_);
   std::vector<core::Bytes> part{begin, begin + static_cast<std::ptrdiff_t>(count)};
   const auto bytes = bytes_of(part);
-  replica_.when_readable(std::move(part), ports::Want::heads, bytes, [] {});
+  storage_.when_readable(std::move(part), ports::Want::heads, bytes, [] {});
   keys_prepared_ += count;
   if (keys_prepared_ < keys.size()) return;
   keys_prepared_ = 0;
@@ -180,7 +180,7 @@ void LocalCalls::prepare_more() {
 }
 
 void LocalCalls::run_when_readable(LocalCall call, std::size_t value_bytes) {
-  if (replica_.are_pending_reads_full()) {
+  if (storage_.pending_reads().is_full()) {
     refuse(call, Refusal::overloaded);
     return;
   }
@@ -191,15 +191,15 @@ void LocalCalls::run_when_readable(LocalCall call, std::size_t value_bytes) {
   const auto bytes = sizeof call + bytes_of(keys);
   const auto want = value_bytes > 0 ? call.want : ports::Want::heads;
   value_bytes_ += value_bytes;
-  replica_.when_readable(
+  storage_.when_readable(
       std::move(keys), want, bytes,
       [=, this, call = std::move(call), siblings = std::move(siblings)]() mutable {
         values_used_ += value_bytes;
         execute(call, siblings, value_bytes);
       });
-  if (keys_ahead.empty() || replica_.are_pending_reads_full()) return;
+  if (keys_ahead.empty() || storage_.pending_reads().is_full()) return;
   const auto bytes_ahead = bytes_of(keys_ahead);
-  replica_.when_readable(std::move(keys_ahead), ports::Want::heads, bytes_ahead, [] {});
+  storage_.when_readable(std::move(keys_ahead), ports::Want::heads, bytes_ahead, [] {});
 }
 
 bool LocalCalls::may_read(const LocalCall& call, std::size_t bytes) const {
@@ -216,9 +216,9 @@ void LocalCalls::read_values(LocalCall call, std::size_t bytes) {
 
 std::vector<core::Bytes> LocalCalls::siblings_of(std::span<const core::Bytes> keys) const {
   std::vector<core::Bytes> all;
-  if (replica_.records.siblings().is_empty()) return all;
+  if (storage_.records.siblings().is_empty()) return all;
   for (const auto& key : keys) {
-    std::ranges::move(replica_.records.siblings().of(key), std::back_inserter(all));
+    std::ranges::move(storage_.records.siblings().of(key), std::back_inserter(all));
   }
   std::ranges::sort(all);
   return all;
@@ -235,7 +235,7 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
     paused_.push_back(std::move(call));
     return;
   }
-  auto& records = replica_.records;
+  auto& records = storage_.records;
   // A sibling may have appeared while the call waited.
   if (!std::ranges::includes(siblings, siblings_of(call.keys))) {
     return run_when_readable(std::move(call), value_bytes);
@@ -248,9 +248,9 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
     for (const auto& key : *keys) {
       const auto& stored = records.pinned(key);
       if (stored.presence == ports::Presence::corrupt) {
-        replica_.note_corrupt(key, stored.record.head);
+        storage_.note_corrupt(key, stored.record.head);
       }
-      if (!objection) objection = objection_to(replica_, key, stored, call.is_write, want);
+      if (!objection) objection = objection_to(clock_, key, stored, call.is_write, want);
       if (call.want != ports::Want::values) continue;
       left_out += stored.bytes_left_out;
       in_memory += stored.record.value.size();
@@ -298,7 +298,7 @@ void LocalCalls::answer_write(ReplyTo reply_to, Ack ack, Answer answer,
   replica_.sweeper.when_counted(
       base, [this, reply_to = std::move(reply_to), ack, answer = std::move(answer),
              others = std::move(being_cleared)]() mutable {
-        answer.written = replica_.last_stamp();  // WAIT covers what the sweep has written.
+        answer.written = replica_.writer.last_stamp();  // WAIT covers what the sweep has written.
         answer_write(std::move(reply_to), ack, std::move(answer), std::move(others));
       });
 }
@@ -322,7 +322,7 @@ void LocalCalls::on_time() {
 
 std::optional<core::Instant> LocalCalls::next_deadline() const {
   if (values_used_ == 0 && preparing_.empty()) return std::nullopt;
-  return replica_.next_turn();
+  return clock_.next_turn();
 }
 
 void LocalCalls::on_conflicts(LocalConflicts call) {
@@ -344,7 +344,7 @@ void LocalCalls::on_conflicts(LocalConflicts call) {
 }
 
 void LocalCalls::on_verify(LocalVerify call) {
-  if (verifying_ || !replica_.is_loaded()) {
+  if (verifying_ || !storage_.is_loaded()) {
     const auto why = verifying_ ? Refusal::overloaded : Refusal::loading;
     return shared_.refuse(call.reply_to, why);
   }
@@ -392,7 +392,7 @@ std::optional<Refusal> LocalCalls::refusal_now(bool is_write, bool needs_room,
   // A call writes either rules or users' keys.
   const bool is_of_rules = !keys.empty() && core::is_in_a_space(keys.front()) &&
                            core::space_of(keys.front()) == core::documents;
-  return replica_.refusal({.needs_room = needs_room, .is_of_rules = is_of_rules});
+  return replica_.writer.refusal({.needs_room = needs_room, .is_of_rules = is_of_rules});
 }
 
 }

@@ -23,7 +23,12 @@ namespace starling::node {
 class LocalCalls {
  public:
   explicit LocalCalls(Shared& shared)
-      : shared_{shared}, replica_{shared.replica}, out_{shared.out}, access_{replica_} {}
+      : shared_{shared},
+        replica_{shared.replica},
+        storage_{shared.replica.storage},
+        clock_{shared.clock},
+        out_{shared.out},
+        access_{replica_} {}
 
   // See Node::run.
   std::optional<Ran> run(LocalCall& call);
@@ -91,6 +96,8 @@ class LocalCalls {
 
   Shared& shared_;
   replica::Replica& replica_;
+  replica::Storage& storage_;
+  replica::Clock& clock_;
   Outgoing& out_;
   CallAccess access_;
   std::size_t scans_ = 0;          // Of records or of the conflict journal, waiting for the store.

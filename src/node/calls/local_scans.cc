@@ -36,7 +36,7 @@ void LocalCalls::begin_scan(LocalScan scan) {
 
 // The part ends where a leaf of the tree begins, among the base records or among the elements.
 LocalCalls::Scan LocalCalls::next_part(LocalScan call) const {
-  const auto& index = replica_.index;
+  const auto& index = storage_.index;
   auto& [begin, end] = call.range;
   if (const auto boundary = call.cursor == 0 ? std::nullopt : index.boundary_at(call.cursor)) {
     const bool is_element = core::is_element(*boundary);
@@ -45,7 +45,7 @@ LocalCalls::Scan LocalCalls::next_part(LocalScan call) const {
   }
   const auto wanted = std::min(call.records, core::limits::scan_records_max);
   Scan scan{call, {begin, std::min(end, index.boundary_behind(begin, wanted))}};
-  if (replica_.records.metadata_filter().entries() == 0) return scan;
+  if (storage_.records.metadata_filter().entries() == 0) return scan;
   // One key is one step, however many elements it has.
   auto elements = core::begin_of_elements(begin);
   if (core::is_encoded_key(begin)) elements = core::end_of_prefix(elements);
@@ -58,35 +58,34 @@ LocalCalls::Scan LocalCalls::next_part(LocalScan call) const {
 }
 
 void LocalCalls::list_metadata(Scan scan) {
-  if (replica_.records.metadata_filter().entries() == 0) return list_siblings(std::move(scan));
+  if (storage_.records.metadata_filter().entries() == 0) return list_siblings(std::move(scan));
   const auto entries = core::metadata_of(scan.range);
-  replica_.list(
-      entries, scan_limits(ports::Want::values),
-      [this, entries, scan = std::move(scan)](const ports::Listing& listing) mutable {
-        for (const auto& [key, record, bytes] : listing.records) {
-          const auto type =
-              types::KeyMetadata::decode(record.value).type_at(replica_.expiry_now().ms());
-          if (type == types::Type::none) continue;
-          scan.found.push_back({core::Bytes{core::base_of_derived(key)}, type});
-        }
-        if (listing.covered.end < entries.end) {
-          scan.range.end = listing.covered.end.substr(core::metadata_prefix.size());
-          scan.cursor_of_end = 0;
-        }
-        list_siblings(std::move(scan));
-      });
+  storage_.list(entries, scan_limits(ports::Want::values),
+                [this, entries, scan = std::move(scan)](const ports::Listing& listing) mutable {
+                  for (const auto& [key, record, bytes] : listing.records) {
+                    const auto type =
+                        types::KeyMetadata::decode(record.value).type_at(clock_.expiry_now().ms());
+                    if (type == types::Type::none) continue;
+                    scan.found.push_back({core::Bytes{core::base_of_derived(key)}, type});
+                  }
+                  if (listing.covered.end < entries.end) {
+                    scan.range.end = listing.covered.end.substr(core::metadata_prefix.size());
+                    scan.cursor_of_end = 0;
+                  }
+                  list_siblings(std::move(scan));
+                });
 }
 
 // Finds the keys that exist because of a sibling, although their newest write was a delete.
 void LocalCalls::list_siblings(Scan scan) {
-  if (replica_.records.siblings().is_empty()) return list_bases(std::move(scan));
+  if (storage_.records.siblings().is_empty()) return list_bases(std::move(scan));
   const auto siblings = core::siblings_of(scan.range);
-  replica_.list(siblings, scan_limits(ports::Want::heads),
+  storage_.list(siblings, scan_limits(ports::Want::heads),
                 [this, siblings, scan = std::move(scan)](const ports::Listing& listing) mutable {
                   for (const auto& listed : listing.records) {
                     core::Bytes key{core::record_of_sibling(listed.key)};
-                    const bool counts = listed.record.head.is_live(replica_.expiry_now().ms()) &&
-                                        replica_.conflict_rules().rule_for(key) != nullptr;
+                    const bool counts = listed.record.head.is_live(clock_.expiry_now().ms()) &&
+                                        storage_.conflict_rules().rule_for(key) != nullptr;
                     if (counts) scan.found.push_back({std::move(key)});
                   }
                   if (listing.covered.end < siblings.end) {
@@ -99,7 +98,7 @@ void LocalCalls::list_siblings(Scan scan) {
 
 void LocalCalls::list_bases(Scan scan) {
   const auto range = scan.range;
-  replica_.list(range, scan_limits(ports::Want::heads),
+  storage_.list(range, scan_limits(ports::Want::heads),
                 [this, scan = std::move(scan)](ports::Listing listing) mutable {
                   --scans_;
                   --scans_running_;
@@ -113,7 +112,7 @@ void LocalCalls::list_bases(Scan scan) {
 }
 
 Scanned LocalCalls::result_of(Scan scan, ports::Listing bases) const {
-  const auto& index = replica_.index;
+  const auto& index = storage_.index;
   const auto& covered = bases.covered;
   const bool ends_at_elements = scan.cursor_of_end != 0 && covered.end == scan.range.end;
   // A limit may have ended the listing within a leaf.
@@ -126,7 +125,7 @@ Scanned LocalCalls::result_of(Scan scan, ports::Listing bases) const {
   std::erase_if(live, [&](const ScannedKey& one) { return one.key >= end; });
   scanned.looked_at = live.size();
   const bool has_others = !live.empty();
-  const auto now_ms = replica_.expiry_now().ms();
+  const auto now_ms = clock_.expiry_now().ms();
   for (auto& listed : bases.records) {
     if (listed.key >= end) break;
     ++scanned.looked_at;

@@ -65,7 +65,7 @@ void KeyChanges::on_element(const core::ElementKey& key,
     // A field or score may have consisted of shares only.
     const bool may_have_lived =
         (before && before->is_live(since_ms)) ||
-        (key.kind != core::Kind::member && replica_.records.metadata_filter().may_have(key.base));
+        (key.kind != core::Kind::member && storage_.records.metadata_filter().may_have(key.base));
     if (may_have_lived) add_of_element(key, How::element_removed);
   } else if (after.is_expired(since_ms)) {
     return;  // See on_expired().
@@ -91,10 +91,10 @@ void KeyChanges::on_expired(const core::Bytes& key) {
   if (core::is_element(key)) return add_of_element(core::split_element(key), How::field_expired);
   const core::Bytes record{core::key_for_users(key)};
   if (core::space_of(record) >= core::databases) return;
-  auto writes = replica_.records.siblings().of(record);
+  auto writes = storage_.records.siblings().of(record);
   if (writes.empty()) return changed_.changes.push_back({record, How::expired});
   writes.push_back(record);
-  replica_.when_readable(writes, ports::Want::heads, key.size(),
+  storage_.when_readable(writes, ports::Want::heads, key.size(),
                          [this, key, record, writes] { note_end_of_one(key, record, writes); });
 }
 
@@ -124,12 +124,12 @@ bool KeyChanges::is_absent(core::BytesView base) {
 }
 
 bool KeyChanges::is_ruled(core::BytesView key) const {
-  return replica_.conflict_rules().rule_for(key) != nullptr;
+  return storage_.conflict_rules().rule_for(key) != nullptr;
 }
 
 // Under a conflict rule, writes stay that a delete had not seen, and the key still reads.
 bool KeyChanges::has_siblings(core::BytesView key) const {
-  return is_ruled(key) && !replica_.records.siblings().of(key).empty();
+  return is_ruled(key) && !storage_.records.siblings().of(key).empty();
 }
 
 // One of several writes that are kept under a conflict rule has expired: `key`. The last one tells
@@ -138,10 +138,10 @@ void KeyChanges::note_end_of_one(const core::Bytes& key, const core::Bytes& reco
                                  const std::vector<core::Bytes>& writes) {
   std::pair<std::uint64_t, core::Bytes> last;
   for (const auto& write : writes) {
-    const auto& stored = replica_.records.pinned(write);
+    const auto& stored = storage_.records.pinned(write);
     const auto& head = stored.record.head;
     if (stored.presence != ports::Presence::found || head.tombstone) continue;
-    if (head.is_live(replica_.expiry_now().ms())) {
+    if (head.is_live(clock_.expiry_now().ms())) {
       return changed_.changes.push_back({record, How::written});
     }
     last = std::max(last, {head.expiry_ms, write});

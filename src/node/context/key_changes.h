@@ -15,8 +15,9 @@ namespace starling::node {
 
 class KeyChanges {
  public:
-  // `replica` outlives this.
-  explicit KeyChanges(replica::Replica& replica) : replica_{replica} {}
+  // `replica` and `clock` outlive this.
+  KeyChanges(replica::Replica& replica, replica::Clock& clock)
+      : replica_{replica}, storage_{replica.storage}, clock_{clock} {}
 
   // The store has this change of a record.
   void on_changed(const ports::RecordChange& change);
@@ -43,6 +44,8 @@ class KeyChanges {
                        const std::vector<core::Bytes>& writes);
 
   replica::Replica& replica_;
+  replica::Storage& storage_;
+  replica::Clock& clock_;
   KeysChanged changed_;
   std::set<core::Bytes> shrunk_;  // Keys that have lost an element, which may have been the last.
   // Keys with a share that a replacement has taken. The record of that replacement may come apart.

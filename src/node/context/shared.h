@@ -1,6 +1,6 @@
 #pragma once
-// The objects that all parts of a node share: the storage engine, the outgoing effects, the log of
-// rumours and the counters.
+// The objects that all parts of a node share: the clock, the storage engine, the outgoing effects,
+// the log of rumours and the counters.
 
 #include <utility>
 #include <variant>
@@ -21,10 +21,12 @@ struct Shared {
   // `store` outlives this.
   Shared(NodeOptions options_, const Persisted& persisted, const ports::StoreView& store)
       : options{std::move(options_)},
+        clock{options.clock_ahead_ms_max, persisted.clock_lease},
         replica{
             options,
             persisted,
             store,
+            clock,
             {.emit =
                  [this](replica::Request one) {
                    if (std::holds_alternative<replica::SyncStore>(one)) rumours.on_sync_begun();
@@ -38,11 +40,17 @@ struct Shared {
   Shared(const Shared&) = delete;
   Shared& operator=(const Shared&) = delete;
 
+  // Call it before each event.
+  void set_now(core::Now now) {
+    clock.set_now(now);
+    replica.begin_event();
+  }
+
   // By the operator: no records come or go. A change is persisted with this turn's batch.
   bool is_frozen() const { return is_frozen_; }
   void set_frozen(bool frozen) {
     if (std::exchange(is_frozen_, frozen) == frozen) return;
-    replica.records.write_meta(ports::Meta::frozen, core::Bytes(1, frozen ? '\1' : '\0'));
+    replica.storage.records.write_meta(ports::Meta::frozen, core::Bytes(1, frozen ? '\1' : '\0'));
     out.notice(core::Severity::info, "freeze",
                frozen ? "frozen: no repair and no rumours until `starling thaw`" : "thawed");
   }
@@ -50,15 +58,16 @@ struct Shared {
   // Answers a call of a client with the reason why it is refused.
   void refuse(const ReplyTo& reply_to, Refusal why) {
     ++counters.refused_calls;
-    out.at_once(Reply{reply_to.answer, Refused{why, replica.amount_of(why)}});
+    out.at_once(Reply{reply_to.answer, Refused{why, replica.writer.amount_of(why)}});
   }
 
   const NodeOptions options;
   gossip::RumourLog rumours;  // Own writes, until every peer has acknowledged or declined them.
   Counters counters;
+  replica::Clock clock;
   replica::Replica replica;
-  KeyChanges key_changes{replica};
-  Outgoing out{replica.outbox};
+  KeyChanges key_changes{replica, clock};
+  Outgoing out{replica.storage.outbox};
   Links links{out};
 
  private:

@@ -17,22 +17,24 @@ core::Cut cut_below(core::Hlc hlc) { return {hlc.ms() / 1000}; }
 
 HorizonTracker::HorizonTracker(Shared& shared)
     : replica_{shared.replica},
+      storage_{shared.replica.storage},
+      clock_{shared.clock},
       out_{shared.out},
       counters_{shared.counters},
       options_{shared.options},
-      durable_completeness_{replica_.stability.completeness()},
-      durable_acknowledged_{replica_.stability.acknowledged()},
+      durable_completeness_{storage_.stability.completeness()},
+      durable_acknowledged_{storage_.stability.acknowledged()},
       told_{durable_completeness_} {
   apply();  // The previous process may not have purged everything.
 }
 
 void HorizonTracker::on_equal(core::NodeId peer, core::Cut cut, std::vector<core::Cut> frontier) {
   auto count = [this, peer, cut, frontier = std::move(frontier),
-                revision = replica_.stability.revision()] {
+                revision = storage_.stability.revision()] {
     // Frontiers may have fallen meanwhile, as they do under a new roster.
-    const bool is_of_now = replica_.stability.revision() == revision;
+    const bool is_of_now = storage_.stability.revision() == revision;
     if (!core::meets(core::Guard::roster_restart, is_of_now)) return;
-    replica_.stability.on_equal(peer, cut, frontier);
+    storage_.stability.on_equal(peer, cut, frontier);
   };
   if (!core::holds(core::Guard::durable_frontiers)) {
     count();
@@ -43,10 +45,10 @@ void HorizonTracker::on_equal(core::NodeId peer, core::Cut cut, std::vector<core
 
 void HorizonTracker::on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat,
                                   std::span<const core::Cut> acknowledgements) {
-  auto& stability = replica_.stability;
+  auto& stability = storage_.stability;
   if (!stability.membership_history().contains(peer)) return;
   // A reading in the future is an error of the peer. Such a horizon would drop recent records.
-  if (std::max(heartbeat.horizon, heartbeat.acknowledgement) > replica_.hlc()) {
+  if (std::max(heartbeat.horizon, heartbeat.acknowledgement) > clock_.hlc()) {
     ++counters_.protocol_errors;
     return;
   }
@@ -67,12 +69,12 @@ void HorizonTracker::on_heartbeat(core::NodeId peer, const gossip::Heartbeat& he
 
 bool HorizonTracker::shows_copy(core::Hlc horizon, core::Hlc since) const {
   return horizon > horizon_to_be() &&
-         stability::shows_copy(horizon, replica_.stability.acknowledged(), since);
+         stability::shows_copy(horizon, storage_.stability.acknowledged(), since);
 }
 
 bool HorizonTracker::adopt() {
-  if (replica_.stability.is_current()) return false;
-  declare_complete(replica_.stability.must_be_complete_to());
+  if (storage_.stability.is_current()) return false;
+  declare_complete(storage_.stability.must_be_complete_to());
   out_.notice(core::Severity::warning, "adopt",
               "the operator has declared this node complete: keys that were deleted and purged "
               "elsewhere while it was away may reappear");
@@ -80,86 +82,86 @@ bool HorizonTracker::adopt() {
 }
 
 void HorizonTracker::declare_complete(core::Hlc up_to) {
-  replica_.stability.declare_complete(up_to);
+  storage_.stability.declare_complete(up_to);
   told_ = std::max(told_, up_to);
-  replica_.records.write_meta(ports::Meta::completeness, core::little_endian(up_to.value));
+  storage_.records.write_meta(ports::Meta::completeness, core::little_endian(up_to.value));
   out_.after_synced([this, up_to] {
-    durable_completeness_ = std::min(up_to, replica_.stability.completeness());
+    durable_completeness_ = std::min(up_to, storage_.stability.completeness());
     apply();
   });
 }
 
 void HorizonTracker::end_turn() {
-  if (has_use() && !replica_.stability.is_waiting_for_others()) {
+  if (has_use() && !storage_.stability.is_waiting_for_others()) {
     persist_completeness();
     // Limited by our durable completeness. Otherwise power loss could leave this node behind a
     // horizon that it moved itself.
-    const auto complete = std::min(replica_.stability.next_horizon(),
-                                   replica_.stability.step_below(durable_completeness_));
+    const auto complete = std::min(storage_.stability.next_horizon(),
+                                   storage_.stability.step_below(durable_completeness_));
     // Settling a reading that purges nothing would delay the next one by a whole round.
     const auto settled =
         replica_.purger().has_purgeable_at(complete)
-            ? settling_.on_reached(complete, replica_.hlc(), replica_.stability.collection())
+            ? settling_.on_reached(complete, clock_.hlc(), storage_.stability.collection())
             : core::Hlc{};
-    const auto reached = replica_.stability.step_below(
-        stability::passable(settled, wall_of_members(), replica_.records.has_expiring()));
+    const auto reached = storage_.stability.step_below(
+        stability::passable(settled, wall_of_members(), storage_.records.has_expiring()));
     const bool may_move = replica_.purger().has_purgeable_at(reached);
-    wants_history_id_ = may_move && !replica_.stability.membership_history().history_id();
+    wants_history_id_ = may_move && !storage_.stability.membership_history().history_id();
     if (may_move && !wants_history_id_) raise_horizon(reached);
   }
 }
 
 bool HorizonTracker::has_use() const {
-  return has_use_of_its_own() || (replica_.is_loaded() && durable_completeness_ < told_by_others_);
+  return has_use_of_its_own() || (storage_.is_loaded() && durable_completeness_ < told_by_others_);
 }
 
 bool HorizonTracker::has_use_of_its_own() const {
-  if (!replica_.is_loaded()) return false;
+  if (!storage_.is_loaded()) return false;
   // Only what is durable lets the store purge, and lets the next start be current.
-  if (durable_completeness_ < replica_.stability.must_be_complete_to()) return true;
-  return replica_.purger().has_purgeable_at(core::end_of(replica_.index.newest_cut()));
+  if (durable_completeness_ < storage_.stability.must_be_complete_to()) return true;
+  return replica_.purger().has_purgeable_at(core::end_of(storage_.index.newest_cut()));
 }
 
 core::Hlc HorizonTracker::wall_of_members() const {
-  const auto now_ms = replica_.hlc().ms();
+  const auto now_ms = clock_.hlc().ms();
   return core::Hlc::from_ms(now_ms - std::min(now_ms, lead_ms_));
 }
 
 void HorizonTracker::start_from_nothing() {
   told_ = durable_completeness_ = {};
   told_by_others_ = {};
-  replica_.stability.start_from_nothing();
-  replica_.records.write_meta(ports::Meta::completeness, core::little_endian(0));
+  storage_.stability.start_from_nothing();
+  storage_.records.write_meta(ports::Meta::completeness, core::little_endian(0));
   apply();
 }
 
 // Persists completeness in the steps of the horizon. Finer steps would cost writes without any use.
 void HorizonTracker::persist_completeness() {
-  if (replica_.is_renewing()) return;  // Completeness is reset under a new id.
-  auto reached = replica_.stability.completeness();
+  if (storage_.is_renewing()) return;  // Completeness is reset under a new id.
+  auto reached = storage_.stability.completeness();
   // If only other members need it, go no further than they did. Otherwise members would follow each
   // other for ever.
   if (!has_use_of_its_own()) reached = std::min(reached, told_by_others_);
-  if (is_persisting_ || replica_.stability.step_below(reached) <= durable_completeness_) return;
+  if (is_persisting_ || storage_.stability.step_below(reached) <= durable_completeness_) return;
   is_persisting_ = true;
   told_ = reached;
-  const auto acknowledged = replica_.stability.acknowledged();
-  replica_.records.write_meta(ports::Meta::completeness, core::little_endian(reached.value));
-  replica_.records.write_meta(ports::Meta::acknowledged, core::little_endian(acknowledged.value));
+  const auto acknowledged = storage_.stability.acknowledged();
+  storage_.records.write_meta(ports::Meta::completeness, core::little_endian(reached.value));
+  storage_.records.write_meta(ports::Meta::acknowledged, core::little_endian(acknowledged.value));
   out_.after_synced([this, reached, acknowledged] {
     is_persisting_ = false;
     durable_acknowledged_ = acknowledged;
     // Completeness may have been reset meanwhile.
-    durable_completeness_ = std::min(reached, replica_.stability.completeness());
+    durable_completeness_ = std::min(reached, storage_.stability.completeness());
     apply();
   });
 }
 
 void HorizonTracker::raise_horizon(core::Hlc horizon) {
-  if (replica_.is_renewing()) return;
+  if (storage_.is_renewing()) return;
   if (horizon <= horizon_to_be()) return;
   next_horizon_ = horizon;
-  replica_.records.write_meta(ports::Meta::horizon, core::little_endian(horizon.value));
+  storage_.records.write_meta(ports::Meta::horizon, core::little_endian(horizon.value));
   out_.after_synced([this, horizon] {
     if (next_horizon_ == horizon) next_horizon_.reset();
     apply(horizon);
@@ -171,11 +173,11 @@ void HorizonTracker::apply(core::Hlc horizon) {
 }
 
 core::Cut HorizonTracker::acknowledgement() const {
-  return std::min(replica_.stability.acknowledgement(), last_durable_cut());
+  return std::min(storage_.stability.acknowledgement(), last_durable_cut());
 }
 
 std::vector<core::Cut> HorizonTracker::acknowledgements() const {
-  return replica_.stability.acknowledgements(last_durable_cut());
+  return storage_.stability.acknowledgements(last_durable_cut());
 }
 
 // A declared completeness is no acknowledgement.
@@ -184,8 +186,8 @@ core::Cut HorizonTracker::last_durable_cut() const {
 }
 
 bool HorizonTracker::wants_frontiers() const {
-  const auto newest = replica_.index.newest_cut().second;
-  const auto reached = replica_.stability.acknowledgement().second;
+  const auto newest = storage_.index.newest_cut().second;
+  const auto reached = storage_.stability.acknowledgement().second;
   // Two steps behind the newest cut is more than the usual delay.
   return has_use() && reached + 2 * options_.horizon_step_seconds < newest;
 }

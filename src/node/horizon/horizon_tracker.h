@@ -28,7 +28,7 @@ class HorizonTracker {
 
   // ---- events ---------------------------------------------------------------------------------
   // Our root at `cut` is durable.
-  void on_own_cut(core::Cut cut) { replica_.stability.on_own_cut(cut); }
+  void on_own_cut(core::Cut cut) { storage_.stability.on_own_cut(cut); }
   // A peer's durable root at `cut` equals ours, under the same roster and horizon. Counts when our
   // own records are durable, too.
   void on_equal(core::NodeId peer, core::Cut cut, std::vector<core::Cut> frontier = {});
@@ -62,18 +62,13 @@ class HorizonTracker {
   // The largest completeness that was ever sent, or is about to be; 0: none.
   core::Hlc told() const { return told_; }
   // The horizon, or the one on its way to the disk.
-  core::Hlc horizon_to_be() const { return next_horizon_.value_or(replica_.stability.horizon()); }
+  core::Hlc horizon_to_be() const { return next_horizon_.value_or(storage_.stability.horizon()); }
   // See stability/history_merge.h.
-  core::Hlc reach() const { return std::max(replica_.stability.reach(told_), horizon_to_be()); }
+  core::Hlc reach() const { return std::max(storage_.stability.reach(told_), horizon_to_be()); }
   // A horizon that this node has heard proves that a copy of its store is in use.
   bool has_found_copy() const { return has_found_copy_; }
   // The horizon could move for the first time, but the membership history has no history id yet.
   bool wants_history_id() const { return wants_history_id_; }
-  // Tombstones or dead elements are leaving the tree, so its roots cannot be compared.
-  bool is_stepping() const {
-    return replica_.purger().is_stepping() || replica_.sweeper.is_behind() ||
-           replica_.max_ttl_job.is_stepping();
-  }
   // Our acknowledgement lags so far that a full heartbeat should ask a peer for its frontier.
   bool wants_frontiers() const;
   // Whether completeness should move: this node needs it, or another member has acknowledged more
@@ -88,9 +83,11 @@ class HorizonTracker {
   void persist_completeness();
   // Puts this durable horizon in force, with the purge bound that follows from it.
   void apply(core::Hlc horizon);
-  void apply() { apply(replica_.stability.horizon()); }
+  void apply() { apply(storage_.stability.horizon()); }
 
   replica::Replica& replica_;
+  replica::Storage& storage_;
+  replica::Clock& clock_;
   Outgoing& out_;
   Counters& counters_;
   const NodeOptions& options_;

@@ -20,7 +20,8 @@ constexpr core::Duration call_after = std::chrono::seconds{2};
 
 Compares::Compares(Shared& shared, const membership::Membership& members, Sessions& sessions,
                    Neighbours& neighbours, Surveys& surveys)
-    : replica_{shared.replica},
+    : storage_{shared.replica.storage},
+      clock_{shared.clock},
       out_{shared.out},
       options_{shared.options},
       links_{shared.links},
@@ -53,7 +54,7 @@ void Compares::when_linked(core::NodeId member, ClientId client,
   if (!neighbours_.is_large() || known == nullptr || known->is_gone()) return go_on();
   neighbours_.visit(member);
   if (links_.is_up(member)) return go_on();
-  unlinked_.push_back({member, replica_.present().instant, std::move(go_on), client});
+  unlinked_.push_back({member, clock_.instant(), std::move(go_on), client});
 }
 
 Compares::Side Compares::self() const {
@@ -119,9 +120,8 @@ void Compares::on_client_gone(ClientId client) {
 void Compares::walk(std::variant<ReplyTo, Peer> reply_to, const Side& peer,
                     const core::Range& range) {
   const auto number = ++numbers_;
-  walks_.emplace(number, Walk{.reply_to = std::move(reply_to),
-                              .peer = peer.id,
-                              .told_at = replica_.present().instant});
+  walks_.emplace(
+      number, Walk{.reply_to = std::move(reply_to), .peer = peer.id, .told_at = clock_.instant()});
   when_linked(peer.id, {}, [this, number, peer, range] {
     if (walks_.contains(number)) begin_walk(number, peer, range);
   });
@@ -129,7 +129,7 @@ void Compares::walk(std::variant<ReplyTo, Peer> reply_to, const Side& peer,
 
 void Compares::begin_walk(std::uint64_t number, const Side& peer, const core::Range& range) {
   CompareSummary no;
-  no.trouble = replica_.is_loaded() ? why_not_reach(peer) : "this node is opening its store";
+  no.trouble = storage_.is_loaded() ? why_not_reach(peer) : "this node is opening its store";
   if (!no.trouble.empty()) {
     no.from_name = options_.name;
     no.peer_name = peer.name;
@@ -185,11 +185,10 @@ void Compares::send_gathered(Walk& walk, std::optional<CompareSummary> summary) 
     summary->trouble.resize(core::limits::reason_bytes_max);
   }
   walk.gathered_bytes = 0;
-  walk.told_at = replica_.present().instant;
-  out_.at_once(
-      SendFrame{peer.id,
-                {replica_.hlc(),
-                 CompareReply{peer.number, std::exchange(walk.gathered, {}), std::move(summary)}}});
+  walk.told_at = clock_.instant();
+  out_.at_once(SendFrame{peer.id,
+                         {clock_.hlc(), CompareReply{peer.number, std::exchange(walk.gathered, {}),
+                                                     std::move(summary)}}});
 }
 
 // ---- requests of peers --------------------------------------------------------------------------
@@ -234,9 +233,9 @@ void Compares::on_cancel(core::NodeId peer, const CompareCancel& cancel) {
 // ---- comparisons that another node drives -------------------------------------------------------
 
 void Compares::forward(const LocalCompare& call, const Side& from, const Side& peer) {
-  const auto number = forwarded_.open({call.reply_to, from, peer, call.range}, {from.id},
-                                      replica_.present().instant);
-  out_.at_once(SendFrame{from.id, {replica_.hlc(), CompareRequest{number, peer.id, call.range}}});
+  const auto number =
+      forwarded_.open({call.reply_to, from, peer, call.range}, {from.id}, clock_.instant());
+  out_.at_once(SendFrame{from.id, {clock_.hlc(), CompareRequest{number, peer.id, call.range}}});
 }
 
 core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
@@ -251,7 +250,7 @@ core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
   }
 
   // Every check has passed. From here on nothing can fail.
-  forwarded_.on_progress(reply.number, replica_.present().instant);
+  forwarded_.on_progress(reply.number, clock_.instant());
   forwarded.entries += reply.entries.size();
   for (auto& entry : reply.entries) send_step(forwarded.reply_to, std::move(entry));
   if (!reply.summary) return {};
@@ -268,7 +267,7 @@ core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
 }
 
 void Compares::cancel_forwarded(std::uint64_t number, const Forwarded& forwarded) {
-  out_.at_once(SendFrame{forwarded.from.id, {replica_.hlc(), CompareCancel{number}}});
+  out_.at_once(SendFrame{forwarded.from.id, {clock_.hlc(), CompareCancel{number}}});
 }
 
 void Compares::abandon(const Forwarded& forwarded, std::string why) {
@@ -294,7 +293,7 @@ void Compares::on_link_down(core::NodeId peer) {
 }
 
 void Compares::on_time() {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   for (auto& [number, walk] : walks_) {
     // A long comparison keeps its links.
     if (walk.peer) neighbours_.visit(walk.peer);
@@ -319,7 +318,7 @@ std::optional<core::Instant> Compares::next_deadline() const {
 }
 
 void Compares::end_turn() {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   for (auto& waiting : std::exchange(unlinked_, {})) {
     if (links_.is_up(waiting.member) || now >= waiting.since + limits::neighbour_timeout) {
       waiting.go_on();

@@ -105,7 +105,8 @@ class Compares {
   void gather(Walk& walk, CompareEntry entry);
   void send_gathered(Walk& walk, std::optional<CompareSummary> summary);
 
-  replica::Replica& replica_;
+  replica::Storage& storage_;
+  replica::Clock& clock_;
   Outgoing& out_;
   const NodeOptions& options_;
   const Links& links_;

@@ -25,13 +25,13 @@ bool is_complete(const WhyReport& report) {
 
 void KeyReports::on_why(LocalWhy call) {
   const auto refuse = [&](Refusal why) { shared_.refuse(call.reply_to, why); };
-  if (!replica_.is_loaded() || !replica_.has_begun()) return refuse(Refusal::loading);
+  if (!storage_.is_loaded() || !replica_.has_begun()) return refuse(Refusal::loading);
   if (std::max(reports_.size(), to_survey_.size()) >= limits::key_reports_max)
     return refuse(Refusal::overloaded);
 
   const auto serial = ++serials_;
   reports_.emplace(serial, KeyReport{call.reply_to,
-                                     {call.key, replica_.stability.horizon(), rows_of_members()}});
+                                     {call.key, storage_.stability.horizon(), rows_of_members()}});
   if (!joining_.is_large()) return ask_members(serial, reports_.at(serial).report);
   to_survey_.push_back(serial);
   if (to_survey_.size() == 1) survey_next();
@@ -94,7 +94,7 @@ std::vector<WhyRow> KeyReports::rows_of_members() const {
 
 // One question goes to this node and to all linked members. Each other member needs its own.
 void KeyReports::ask_members(std::uint64_t serial, WhyReport& report) {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   std::set<core::NodeId> direct{options_.id};
   for (const auto& row : report.rows) {
     if (shared_.links.is_up(row.id)) direct.insert(row.id);
@@ -187,7 +187,7 @@ core::Result<void> KeyReports::on_request(core::NodeId peer, WhyRequest request)
   const auto serial = ++serials_;
   requests_.emplace(serial, Request{peer, request.number});
   if (is_for_other) {
-    const auto number = questions_.open({serial}, {request.member}, replica_.present().instant);
+    const auto number = questions_.open({serial}, {request.member}, clock_.instant());
     send(request.member, WhyRequest{number, std::move(request.key)});
   } else {
     look_up(std::move(request.key), [this, serial](KeyFinding found) { answer(serial, found); });
@@ -201,7 +201,7 @@ void KeyReports::answer(std::uint64_t serial, const KeyFinding& finding) {
 }
 
 void KeyReports::send(core::NodeId peer, StreamBody body) {
-  out_.at_once(SendFrame{peer, {replica_.hlc(), std::move(body)}});
+  out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(body)}});
 }
 
 // ---- looking up a key ---------------------------------------------------------------------------
@@ -211,15 +211,15 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
     out_.after_synced(
         [to = std::move(to), finding = std::move(finding)]() mutable { to(std::move(finding)); });
   };
-  if (!replica_.is_loaded()) return tell({.holding = Holding::loading}, std::move(done));
-  if (replica_.are_pending_reads_full()) return tell({.holding = Holding::busy}, std::move(done));
+  if (!storage_.is_loaded()) return tell({.holding = Holding::loading}, std::move(done));
+  if (storage_.pending_reads().is_full()) return tell({.holding = Holding::busy}, std::move(done));
   auto keys = std::vector{key};
-  replica_.when_readable(
+  storage_.when_readable(
       std::move(keys), ports::Want::values, key.size(),
       [this, tell, key = std::move(key), done = std::move(done)]() mutable {
-        const auto& stored = replica_.records.pinned(key);
+        const auto& stored = storage_.records.pinned(key);
         if (stored.presence == ports::Presence::corrupt) {
-          replica_.note_corrupt(key, stored.record.head);
+          storage_.note_corrupt(key, stored.record.head);
         }
         auto then = [this, key, tell, done = std::move(done)](KeyFinding finding) mutable {
           rescue_.look_for(key, [tell, finding, done = std::move(done)](bool found) mutable {
@@ -227,7 +227,7 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
             tell(std::move(finding), std::move(done));
           });
         };
-        if (core::is_element(key) || !replica_.records.metadata_filter().may_have(key)) {
+        if (core::is_element(key) || !storage_.records.metadata_filter().may_have(key)) {
           return then(finding_of(stored));
         }
         // The listing must have all that clients have seen.
@@ -244,22 +244,22 @@ void KeyReports::add_elements(core::Range range, KeyFinding finding,
                               std::move_only_function<void(KeyFinding)> done) {
   auto on_listed = [this, end = range.end, finding, done = std::move(done)](
                        core::BytesView covered_end, std::vector<merkle::KeyHead> heads) mutable {
-    const auto now_ms = replica_.expiry_now().ms();
+    const auto now_ms = clock_.expiry_now().ms();
     const auto floors = finding.head ? types::floors_at(*finding.head, now_ms) : types::Floors{};
     for (const auto& [key, head] : heads) {
       if (!head.is_live(now_ms) || floors.ends(core::is_share(key), head.stamp)) continue;
-      finding.elements_hash += replica_.index.digest_key().item(key, head).low;
+      finding.elements_hash += storage_.index.digest_key().item(key, head).low;
       if (++finding.elements == core::limits::key_report_elements_max) return done(finding);
     }
     if (covered_end >= end) return done(finding);
     add_elements({core::Bytes{covered_end}, std::move(end)}, finding, std::move(done));
   };
-  replica_.list_heads(range, core::limits::scan_records_max, std::move(on_listed));
+  storage_.list_heads(range, core::limits::scan_records_max, std::move(on_listed));
 }
 
 KeyFinding KeyReports::finding_of(const ports::ReadResult& stored) const {
   KeyFinding finding{.is_frozen = shared_.is_frozen(),
-                     .is_current = replica_.stability.is_current()};
+                     .is_current = storage_.stability.is_current()};
   const auto& record = stored.record;
   switch (stored.presence) {
     case ports::Presence::found:
@@ -292,7 +292,7 @@ void KeyReports::on_time() {
     const bool is_linked = shared_.links.is_up(purpose.member ? purpose.member : peer);
     settle(purpose, peer, is_linked ? Contact::silent : Contact::unlinked);
   };
-  questions_.on_time(replica_.present().instant, give_up);
+  questions_.on_time(clock_.instant(), give_up);
 }
 
 }

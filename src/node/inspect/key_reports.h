@@ -34,6 +34,8 @@ class KeyReports {
              Rescue& rescue, Surveys& surveys)
       : shared_{shared},
         replica_{shared.replica},
+        storage_{shared.replica.storage},
+        clock_{shared.clock},
         out_{shared.out},
         options_{shared.options},
         members_{members},
@@ -93,6 +95,8 @@ class KeyReports {
 
   Shared& shared_;
   replica::Replica& replica_;
+  replica::Storage& storage_;
+  replica::Clock& clock_;
   Outgoing& out_;
   const NodeOptions& options_;
   const membership::Membership& members_;

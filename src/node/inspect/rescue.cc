@@ -29,11 +29,11 @@ core::Record beyond_present(const core::ElementKey& key, core::Record rescued,
 }
 
 void Rescue::on_local(LocalRescue call) {
-  if (replica_.lifecycle() == replica::Lifecycle::stopping)
+  if (storage_.lifecycle() == replica::Lifecycle::stopping)
     return refuse(call, Refusal::not_running);
-  if (!replica_.is_loaded()) return refuse(call, Refusal::loading);
+  if (!storage_.is_loaded()) return refuse(call, Refusal::loading);
   if (call.act == LocalRescue::Act::apply) {
-    if (const auto why = replica_.refusal()) return refuse(call, *why);
+    if (const auto why = replica_.writer.refusal()) return refuse(call, *why);
   }
   if (jobs_.size() + paused_.size() >= limits::rescue_jobs_max) {
     return refuse(call, Refusal::overloaded);
@@ -66,15 +66,15 @@ void Rescue::begin(LocalRescue call) {
 }
 
 void Rescue::on_listed(Job job) {
-  if (replica_.are_pending_reads_full()) return refuse(job.call, Refusal::overloaded);
+  if (storage_.pending_reads().is_full()) return refuse(job.call, Refusal::overloaded);
   std::vector<core::Bytes> keys;
   std::size_t bytes = 0;
   for (const auto& listed : job.listing.records) {
     keys.push_back(listed.key);
-    std::ranges::move(replica_.records.siblings().of(listed.key), std::back_inserter(keys));
+    std::ranges::move(storage_.records.siblings().of(listed.key), std::back_inserter(keys));
     bytes += listed.key.size() + listed.record.value.size();
   }
-  replica_.when_readable(std::move(keys), ports::Want::heads, bytes,
+  storage_.when_readable(std::move(keys), ports::Want::heads, bytes,
                          [this, job = std::move(job)]() mutable { perform(std::move(job)); });
 }
 
@@ -84,7 +84,7 @@ void Rescue::perform(Job job) {
   auto& entries = job.chunk.entries;
   // The list may have newer versions of these keys now, or another call may have applied them.
   const bool is_outdated = act != LocalRescue::Act::list && job.version != version();
-  const auto why = act == LocalRescue::Act::apply ? replica_.refusal() : std::nullopt;
+  const auto why = act == LocalRescue::Act::apply ? replica_.writer.refusal() : std::nullopt;
   if ((is_outdated || why) && !entries.empty()) return answer(std::move(job));
   if (is_outdated) return begin(std::move(job.call));
   if (why) return refuse(job.call, *why);
@@ -107,8 +107,8 @@ void Rescue::wait_for(replica::Lacks lacks, Job job) {
   auto held = job.held;
   auto go_on = [this, job = std::move(job)]() mutable { perform(std::move(job)); };
   if (lacks.count) return replica_.sweeper.when_counted(*lacks.count, std::move(go_on));
-  replica_.when_supplied(std::move(keys), std::move(lacks.ranges), std::move(held),
-                         std::move(go_on));
+  replica_.range_loader.when_supplied(std::move(keys), std::move(lacks.ranges), std::move(held),
+                                      std::move(go_on));
 }
 
 // Records that are not done are left to the next call.
@@ -125,7 +125,7 @@ void Rescue::answer(Job job) {
     entries.push_back({.key = std::move(key),
                        .outcome = discards ? RescueOutcome::discarded : RescueOutcome::corrupt});
   }
-  left = replica_.records.rescued();
+  left = storage_.records.rescued();
   Effect reply = Reply{call.reply_to.answer, std::move(job.chunk)};
   if (call.act != LocalRescue::Act::list) {
     out_.after_synced(std::move(reply));
@@ -149,7 +149,7 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Lis
   }
   entry.outcome = act == LocalRescue::Act::discard ? RescueOutcome::discarded : judge(entry);
   if (act == LocalRescue::Act::apply && entry.outcome == RescueOutcome::waits) {
-    if (corrupt) replica_.note_corrupt(listed.key, *corrupt);
+    if (corrupt) storage_.note_corrupt(listed.key, *corrupt);
     entry.outcome = write(listed);
   }
   const bool is_complete = transaction.finish();
@@ -172,7 +172,7 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Lis
 
 bool Rescue::is_delete(const core::RecordHead& base) const {
   // Repeating such an old delete would end the elements on the list that were written after it.
-  const bool is_old = base.is_amended() && base.stamp.hlc <= replica_.stability.horizon();
+  const bool is_old = base.is_amended() && base.stamp.hlc <= storage_.stability.horizon();
   return base.tombstone && !core::is_reserved(base.stamp.origin) && !is_old;
 }
 
@@ -234,12 +234,12 @@ RescueOutcome Rescue::write_element(const ports::Listed& listed) {
 }
 
 void Rescue::drop(const core::Bytes& key) {
-  replica_.records.drop_rescued(key);
+  storage_.records.drop_rescued(key);
   ++dropped_;
 }
 
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {
-  if (replica_.records.rescued() == 0 || looks_ >= limits::rescue_jobs_max) return done(false);
+  if (storage_.records.rescued() == 0 || looks_ >= limits::rescue_jobs_max) return done(false);
   ++looks_;
   out_.after_written([this, range = range_of_key(key), done = std::move(done)]() mutable {
     out_.at_once(ListRescued{range,

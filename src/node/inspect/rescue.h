@@ -24,7 +24,11 @@ namespace starling::node {
 class Rescue {
  public:
   // `shared` outlives this.
-  explicit Rescue(Shared& shared) : shared_{shared}, replica_{shared.replica}, out_{shared.out} {}
+  explicit Rescue(Shared& shared)
+      : shared_{shared},
+        replica_{shared.replica},
+        storage_{shared.replica.storage},
+        out_{shared.out} {}
 
   // Answered by one RescueChunk, or refused.
   void on_local(LocalRescue call);
@@ -47,7 +51,7 @@ class Rescue {
   };
 
   // Differs after records have been added to the list or removed from it.
-  std::uint64_t version() const { return replica_.records.set_aside_ever() + dropped_; }
+  std::uint64_t version() const { return storage_.records.set_aside_ever() + dropped_; }
   void begin(LocalRescue call);
   void on_listed(Job job);
   void perform(Job job);
@@ -66,6 +70,7 @@ class Rescue {
 
   Shared& shared_;
   replica::Replica& replica_;
+  replica::Storage& storage_;
   Outgoing& out_;
   std::uint64_t jobs_begun_ = 0;
   std::uint64_t dropped_ = 0;

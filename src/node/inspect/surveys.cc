@@ -58,7 +58,7 @@ void Surveys::on_local(LocalSurvey call) {
 
 void Surveys::ask(Survey survey, OnAnswers done) {
   STARLING_ASSERT(!awaited_.contains(survey.topic));
-  const auto& stability = shared_.replica.stability;
+  const auto& stability = shared_.replica.storage.stability;
   awaited_[survey.topic] = {stability.membership_history().members(),
                             instant() + limits::survey_timeout, std::move(done)};
   survey.number = neighbours_.next_number();
@@ -75,7 +75,7 @@ void Surveys::call(core::NodeId member) {
 // ---- passing on and answering -------------------------------------------------------------------
 
 void Surveys::on_survey(core::NodeId from, const Survey& survey) {
-  const auto& roster = shared_.replica.stability.membership_history();
+  const auto& roster = shared_.replica.storage.stability.membership_history();
   if (survey.asker == shared_.options.id || !roster.contains(survey.asker)) return;
   if (!roster.contains(from)) return;
   const Series series{survey.asker, survey.topic};
@@ -102,13 +102,14 @@ void Surveys::open(core::NodeId parent, const Survey& survey) {
 
 void Surveys::pass_on(const Survey& survey, core::NodeId except) {
   for (const auto peer : shared_.links.up()) {
-    if (peer == except || !shared_.replica.stability.membership_history().contains(peer)) continue;
-    shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), survey}});
+    if (peer == except || !shared_.replica.storage.stability.membership_history().contains(peer))
+      continue;
+    shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), survey}});
   }
 }
 
 void Surveys::answer(const Survey& survey) {
-  const auto& stability = shared_.replica.stability;
+  const auto& stability = shared_.replica.storage.stability;
   // In another roster, this node does not know its place.
   if (survey.heartbeat.roster_hash != stability.roster_hash()) return;
   const auto roster = stability.membership_history().members();
@@ -193,7 +194,7 @@ void Surveys::send_replies() {
   for (auto& [series, open] : open_) {
     if (!std::exchange(open.has_news, false)) continue;
     if (open.parent) {
-      shared_.out.at_once(SendFrame{open.parent, {shared_.replica.hlc(), open.found}});
+      shared_.out.at_once(SendFrame{open.parent, {shared_.clock.hlc(), open.found}});
       open.found.metrics = {};
     } else if (series.second == Topic::root) {
       note_roots(open);
@@ -222,7 +223,7 @@ void Surveys::end_awaited() {
 }
 
 void Surveys::note_roots(const Open& own) {
-  const auto& stability = shared_.replica.stability;
+  const auto& stability = shared_.replica.storage.stability;
   if (own.heartbeat.roster_hash != stability.roster_hash()) return;
   const auto members = stability.membership_history().members();
   for (std::size_t place = 0; place < members.size(); ++place) {

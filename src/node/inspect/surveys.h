@@ -80,7 +80,7 @@ class Surveys {
     core::Instant differs_until{};
   };
 
-  core::Instant instant() const { return shared_.replica.present().instant; }
+  core::Instant instant() const { return shared_.clock.instant(); }
   void ask(Survey survey, OnAnswers done);
   void open(core::NodeId parent, const Survey& survey);
   void pass_on(const Survey& survey, core::NodeId except);

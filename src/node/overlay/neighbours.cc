@@ -355,7 +355,7 @@ void Neighbours::look_for_current_member() {
     return member != nullptr && !member->is_gone() && !skipped_.contains(id) &&
            (member->condition & membership::condition::behind) == 0;
   };
-  const bool is_behind = !shared_.replica.stability.is_current();
+  const bool is_behind = !shared_.replica.storage.stability.is_current();
   if (giver_) {
     const bool has_link = links_.is_up(giver_) || visited_.contains(giver_);
     if (is_behind && has_link && is_current(giver_)) return;
@@ -389,7 +389,7 @@ std::uint64_t Neighbours::next_number() {
 }
 
 void Neighbours::send(core::NodeId peer, StreamBody body) {
-  shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(body)}});
+  shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
 }
 
 }

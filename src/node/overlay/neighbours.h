@@ -84,7 +84,7 @@ class Neighbours {
   };
   using Deadlines = std::map<core::NodeId, core::Instant>;
 
-  core::Instant instant() const { return shared_.replica.present().instant; }
+  core::Instant instant() const { return shared_.clock.instant(); }
   bool is_gone(core::NodeId id) const;
   void choose();
   std::set<core::NodeId> wanted_links() const;

@@ -12,7 +12,7 @@ namespace starling::node {
 using gossip::Route;
 
 core::Hlc Forwarding::oldest_forwarded() const {
-  const auto now_ms = shared_.replica.hlc().ms();
+  const auto now_ms = shared_.clock.hlc().ms();
   return core::Hlc::from_ms(now_ms - std::min(now_ms, limits::forwarded_age_ms_max));
 }
 
@@ -24,7 +24,7 @@ void Forwarding::on_link_ended(core::NodeId peer) {
 
 gossip::Trees::Verdict Forwarding::judge(gossip::Trees::Arrival arrival) {
   if (arrival.route == Route::own) arrival.origin = arrival.from;
-  const auto& members = shared_.replica.stability.membership_history();
+  const auto& members = shared_.replica.storage.stability.membership_history();
   if (arrival.origin == shared_.options.id || !members.contains(arrival.origin)) return {};
   auto verdict = trees_.on_message(arrival);
   // A frozen node forwards no records, and a publication must not overtake them.
@@ -96,7 +96,7 @@ void Forwarding::on_handled(core::NodeId from, std::uint64_t number, std::size_t
 
 void Forwarding::acknowledge(core::NodeId peer, std::uint64_t through) {
   const gossip::RumourAck ack{.through = through, .is_of_forwarded = true};
-  shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), ack}});
+  shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), ack}});
 }
 
 void Forwarding::on_cut(core::Cut newest) {
@@ -114,12 +114,12 @@ void Forwarding::end_turn() {
   auto all_wishes = trees_.take_updates();
   if (!neighbours_.is_large()) all_wishes.clear();
   for (auto& [peer, update] : all_wishes) {
-    shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(update)}});
+    shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(update)}});
   }
   if (shared_.is_frozen()) return;
   for (auto& [peer, message] : log_.take(instant())) {
     shared_.counters.rumours_forwarded += message.records->size();
-    shared_.out.at_once(SendFrame{peer, {shared_.replica.hlc(), std::move(message)}});
+    shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(message)}});
   }
 }
 

@@ -64,7 +64,7 @@ class Forwarding {
     std::size_t bytes = 0;
   };
 
-  core::Instant instant() const { return shared_.replica.present().instant; }
+  core::Instant instant() const { return shared_.clock.instant(); }
   void add(gossip::Rumours message, std::vector<core::NodeId> receivers);
   void acknowledge(core::NodeId peer, std::uint64_t through);
 

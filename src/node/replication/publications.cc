@@ -29,9 +29,10 @@ void Publications::publish(Publish message) {
     return;
   }
   held_bytes_ += bytes;
-  shared_.replica.outbox.after_next_sync([this, publication = std::move(publication)]() mutable {
-    due_.push_back(std::move(publication));
-  });
+  shared_.replica.storage.outbox.after_next_sync(
+      [this, publication = std::move(publication)]() mutable {
+        due_.push_back(std::move(publication));
+      });
 }
 
 void Publications::end_turn() {
@@ -61,7 +62,7 @@ void Publications::send(const Publication& publication, core::NodeId to) {
   }
   peer.bytes_sent += bytes;
   ++shared_.counters.publications_sent;
-  shared_.out.at_once(SendFrame{to, {shared_.replica.hlc(), publication}});
+  shared_.out.at_once(SendFrame{to, {shared_.clock.hlc(), publication}});
 }
 
 // Returns whether the message is new.
@@ -96,7 +97,7 @@ void Publications::on_link_drained(core::NodeId id) {
 
 void Publications::send_interest(core::NodeId peer) {
   shared_.out.at_once(
-      SendFrame{peer, {shared_.replica.hlc(), Interest{is_interested_ || forwards_}}});
+      SendFrame{peer, {shared_.clock.hlc(), Interest{is_interested_ || forwards_}}});
 }
 
 void Publications::on_publication(core::NodeId id, Publication message) {
@@ -122,7 +123,7 @@ void Publications::on_taken(core::NodeId id, std::uint64_t bytes) {
   peer.bytes_heard += bytes;
   if (peer.bytes_heard - peer.bytes_told < untold_max) return;
   peer.bytes_told = peer.bytes_heard;
-  shared_.out.at_once(SendFrame{id, {shared_.replica.hlc(), PublicationAck{peer.bytes_heard}}});
+  shared_.out.at_once(SendFrame{id, {shared_.clock.hlc(), PublicationAck{peer.bytes_heard}}});
 }
 
 void Publications::deliver(core::NodeId id, Publication message) {

@@ -15,13 +15,13 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   // pass them on.
   if (neighbours_.is_large()) log_.drop_before(forwarding_.oldest_forwarded());
   if (continues) {
-    log_.on_link_resumed(peer, replica_.present().instant);
+    log_.on_link_resumed(peer, clock_.instant());
   } else {
     log_.on_link_up(peer);
     intake_.on_link_up(peer);
-    replica_.on_rumours_missed(peer);
+    replica_.writer.on_rumours_missed(peer);
   }
-  catch_up_.on_sign(replica_.present().instant);
+  catch_up_.on_sign(clock_.instant());
 }
 
 void RumourTraffic::on_link_down(core::NodeId peer) {
@@ -31,7 +31,7 @@ void RumourTraffic::on_link_down(core::NodeId peer) {
 
 // The record belongs to a cut that has passed already.
 bool RumourTraffic::is_late(core::Hlc stamp) const {
-  return stamp <= core::end_of(replica_.index.newest_cut());
+  return stamp <= core::end_of(storage_.index.newest_cut());
 }
 
 core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours rumours) {
@@ -39,24 +39,24 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
   auto arrival = intake_.on_rumours(peer, rumours);
   if (!arrival) return std::unexpected{arrival.error()};
   counters_.rumours_missed += arrival->missed;
-  if (arrival->missed > 0) replica_.on_rumours_missed(peer);
+  if (arrival->missed > 0) replica_.writer.on_rumours_missed(peer);
   const auto count = rumours.records->size();
   if (count == 0) {
-    replica_.outbox.sync_soon();
+    storage_.outbox.sync_soon();
     intake_.on_kept(arrival->receipt, 0);
     return {};
   }
   const auto newest = gossip::newest_of(rumours);
   take(peer, std::move(rumours),
        [this, receipt = arrival->receipt, newest, is_refused = refuses()](std::uint64_t refused) {
-         refused > 0 ? replica_.on_rumours_missed(receipt.peer)
-                     : replica_.on_rumours_taken(receipt.peer, newest);
+         refused > 0 ? replica_.writer.on_rumours_missed(receipt.peer)
+                     : replica_.writer.on_rumours_taken(receipt.peer, newest);
          if (is_refused) return intake_.on_kept(receipt, refused);
-         replica_.outbox.after_sync_of_written([this, receipt, refused] {
+         storage_.outbox.after_sync_of_written([this, receipt, refused] {
            intake_.on_kept(receipt, refused);
            acknowledge();
          });
-         if (intake_.is_awaited(receipt)) replica_.outbox.sync_soon();
+         if (intake_.is_awaited(receipt)) storage_.outbox.sync_soon();
        });
   return {};
 }
@@ -74,14 +74,13 @@ core::Result<void> RumourTraffic::on_forwarded(core::NodeId peer, gossip::Rumour
 // Repair brings refused records again. A store that is busy for a moment is no reason to refuse:
 // the send windows of the peers limit how many records wait for it.
 bool RumourTraffic::refuses() const {
-  return shared_.is_frozen() || replica_.is_disk_used_up() || replica_.index.is_full() ||
-         replica_.outbox.is_congested(replica_.present().instant) ||
-         replica_.are_pending_reads_full();
+  return shared_.is_frozen() || storage_.is_disk_used_up() || storage_.index.is_full() ||
+         storage_.outbox.is_congested(clock_.instant()) || storage_.pending_reads().is_full();
 }
 
 void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
                          std::move_only_function<void(std::uint64_t)> done) {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   const auto count = rumours.records->size();
   if (is_late(rumours.records->front().record.head.made().hlc)) catch_up_.on_sign(now);
   std::optional<gossip::SharedRecords> if_missed;
@@ -91,22 +90,22 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
     counters_.rumours_refused += count;
     return done(count);
   }
-  const auto common_ms = core::hlc_of(replica_.common()).ms();
+  const auto common_ms = core::hlc_of(clock_.common()).ms();
   for (const auto& [key, record] : *rumours.records) {
     lag_.add(common_ms - std::min(common_ms, record.head.made().hlc.ms()), now);
   }
   merging_.insert(++arrivals_);
-  replica_.merge_rumours(std::move(rumours.records).take(),
-                         [this, peer, count, number = arrivals_, if_missed = std::move(if_missed),
-                          done = std::move(done)](replica::Replica::Merged merged) mutable {
-                           on_merged(number);
-                           counters_.rumours_taken += merged.taken;
-                           counters_.rumours_refused += merged.refused;
-                           counters_.rumours_known += count - merged.taken - merged.refused;
-                           if (if_missed && merged.taken > 0)
-                             forwarding_.on_repaired(peer, *std::move(if_missed));
-                           done(merged.refused);
-                         });
+  replica_.merger.merge_rumours(
+      std::move(rumours.records).take(),
+      [this, peer, count, number = arrivals_, if_missed = std::move(if_missed),
+       done = std::move(done)](replica::Merger::Merged merged) mutable {
+        on_merged(number);
+        counters_.rumours_taken += merged.taken;
+        counters_.rumours_refused += merged.refused;
+        counters_.rumours_known += count - merged.taken - merged.refused;
+        if (if_missed && merged.taken > 0) forwarding_.on_repaired(peer, *std::move(if_missed));
+        done(merged.refused);
+      });
 }
 
 void RumourTraffic::after_arrived(Outgoing::Continuation step) {
@@ -129,7 +128,7 @@ void RumourTraffic::on_wait(const LocalWait& wait) {
   if (waits_.size() == 0) return;
   for (const auto peer : log_.peers()) {
     if (auto rumours = log_.hurry(peer)) {
-      out_.at_once(SendFrame{peer, {replica_.hlc(), StreamBody{*std::move(rumours)}}});
+      out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
     }
   }
 }
@@ -139,11 +138,11 @@ core::Result<void> RumourTraffic::on_ack(core::NodeId peer, const gossip::Rumour
     forwarding_.on_ack(peer, ack.through);
     return {};
   }
-  const bool was_behind = log_.is_behind(peer, core::end_of(replica_.index.newest_cut()));
+  const bool was_behind = log_.is_behind(peer, core::end_of(storage_.index.newest_cut()));
   auto good = log_.on_ack(peer, ack);
   if (!good) return good;
-  log_.on_link_moved(peer, replica_.present().instant);
-  if (was_behind) catch_up_.on_sign(replica_.present().instant);
+  log_.on_link_moved(peer, clock_.instant());
+  if (was_behind) catch_up_.on_sign(clock_.instant());
   has_news_ = may_push_ = true;
   return {};
 }
@@ -152,18 +151,18 @@ core::Result<void> RumourTraffic::on_ack(core::NodeId peer, const gossip::Rumour
 // peer holds them.
 void RumourTraffic::on_equal(core::NodeId peer, core::Cut cut) {
   const auto bound = core::end_of(cut);
-  if (!replica_.has_stored_up_to(bound)) return;
+  if (!replica_.writer.has_stored_up_to(bound)) return;
   log_.on_equal(peer, bound);
   has_news_ = true;
 }
 
 void RumourTraffic::on_differs(core::NodeId peer) {
-  const auto newest = core::end_of(replica_.index.newest_cut());
-  if (log_.is_behind(peer, newest)) catch_up_.on_sign(replica_.present().instant);
+  const auto newest = core::end_of(storage_.index.newest_cut());
+  if (log_.is_behind(peer, newest)) catch_up_.on_sign(clock_.instant());
 }
 
 bool RumourTraffic::needs_repair(core::NodeId peer, bool is_peer_catching_up) const {
-  if (!replica_.stability.is_current()) return true;  // Rumours are not enough.
+  if (!storage_.stability.is_current()) return true;  // Rumours are not enough.
   // A repair would move the records that are on their way a second time, however slow the link is.
   if (is_bringing(peer) || is_peer_catching_up) return false;
   // Nor are they if the log has dropped some.
@@ -171,13 +170,13 @@ bool RumourTraffic::needs_repair(core::NodeId peer, bool is_peer_catching_up) co
 }
 
 bool RumourTraffic::is_bringing(core::NodeId peer) const {
-  const auto newest = core::end_of(replica_.index.newest_cut());
+  const auto newest = core::end_of(storage_.index.newest_cut());
   return log_.is_behind(peer, newest) || forwarding_.is_bringing(peer, newest);
 }
 
 void RumourTraffic::on_time() {
   waits_.on_time();
-  const auto bound = replica_.present().instant - limits::rumour_answer_timeout;
+  const auto bound = clock_.instant() - limits::rumour_answer_timeout;
   if (const auto peer = log_.silent_since(bound)) {
     log_.on_link_down(*peer);
     out_.at_once(DropLink{*peer, "the peer has not acknowledged any rumour for too long"});
@@ -198,8 +197,8 @@ void RumourTraffic::fill_status(Status& status) const {
     const auto age = status.hlc.ms() - std::min(status.hlc.ms(), oldest->ms());
     status.oldest_unacknowledged = std::chrono::milliseconds{age};
   }
-  status.record_lag_p50 = lag_.quantile(500, replica_.present().instant);
-  status.record_lag_p99 = lag_.quantile(990, replica_.present().instant);
+  status.record_lag_p50 = lag_.quantile(500, clock_.instant());
+  status.record_lag_p99 = lag_.quantile(990, clock_.instant());
   const auto& counts = log_.counts();
   status.counters.rumours_sent = counts.sent;
   status.counters.rumours_resent = counts.resent;
@@ -217,22 +216,22 @@ void RumourTraffic::update_peers() {
 
 void RumourTraffic::push() {
   // Usually nothing has changed. Do not ask for each peer then.
-  const auto bound = replica_.durable_below();
+  const auto bound = replica_.writer.durable_below();
   const bool has_more = bound != pushed_below_ || log_.end() != pushed_end_;
   if (!std::exchange(may_push_, false) && !has_more) return;
   pushed_below_ = bound;
   pushed_end_ = log_.end();
   for (const auto peer : log_.peers()) {
-    while (auto rumours = log_.take(peer, bound, replica_.present().instant)) {
+    while (auto rumours = log_.take(peer, bound, clock_.instant())) {
       rumours->is_awaited = waits_.size() > 0;
-      out_.at_once(SendFrame{peer, {replica_.hlc(), StreamBody{*std::move(rumours)}}});
+      out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
     }
   }
 }
 
 void RumourTraffic::acknowledge() {
   for (const auto& [peer, ack] : intake_.take_acks()) {
-    out_.at_once(SendFrame{peer, {replica_.hlc(), StreamBody{ack}}});
+    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{ack}}});
   }
 }
 

@@ -27,6 +27,8 @@ class RumourTraffic {
         neighbours_{neighbours},
         forwarding_{forwarding},
         replica_{shared.replica},
+        storage_{shared.replica.storage},
+        clock_{shared.clock},
         out_{shared.out},
         counters_{shared.counters},
         options_{shared.options},
@@ -36,7 +38,7 @@ class RumourTraffic {
   // `continues`, and the next two: see node::LinkUp, LinkDown and LinkMoved.
   void on_link_up(core::NodeId peer, bool continues);
   void on_link_paused(core::NodeId peer) { log_.on_link_paused(peer); }
-  void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, replica_.present().instant); }
+  void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, clock_.instant()); }
   void on_link_down(core::NodeId peer);
   core::Result<void> on_rumours(core::NodeId peer, gossip::Rumours rumours);
   core::Result<void> on_ack(core::NodeId peer, const gossip::RumourAck& ack);
@@ -45,7 +47,7 @@ class RumourTraffic {
   // The peer's root at `cut` equals ours, and the peer holds its records durably.
   void on_equal(core::NodeId peer, core::Cut cut);
   // A datagram came from a member to which there is no link.
-  void on_heard_unlinked() { catch_up_.on_sign(replica_.present().instant); }
+  void on_heard_unlinked() { catch_up_.on_sign(clock_.instant()); }
 
   // The peer's root differs from ours.
   void on_differs(core::NodeId peer);
@@ -53,7 +55,7 @@ class RumourTraffic {
   // nodes may still be catching up with delayed rumours.
   bool needs_repair(core::NodeId peer, bool is_peer_catching_up) const;
   // This node's state, for its heartbeats: to all peers, and to one.
-  bool is_catching_up() const { return catch_up_.is_on(replica_.present().instant); }
+  bool is_catching_up() const { return catch_up_.is_on(clock_.instant()); }
   bool is_catching_up_with(core::NodeId peer) const {
     return is_catching_up() || is_bringing(peer);
   }
@@ -89,6 +91,8 @@ class RumourTraffic {
   const Neighbours& neighbours_;
   Forwarding& forwarding_;
   replica::Replica& replica_;
+  replica::Storage& storage_;
+  replica::Clock& clock_;
   Outgoing& out_;
   Counters& counters_;
   const NodeOptions& options_;

@@ -22,39 +22,41 @@ Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& f
                    core::Prng prng)
     : shared_{shared},
       replica_{shared.replica},
+      storage_{shared.replica.storage},
+      clock_{shared.clock},
       out_{shared.out},
       counters_{shared.counters},
       options_{shared.options},
       heartbeats_{heartbeats},
       forwarding_{forwarding},
-      reconcile_{{options_.id, options_.repair_bytes_per_second}, replica_.index, prng},
+      reconcile_{{options_.id, options_.repair_bytes_per_second}, storage_.index, prng},
       rate_{limits::repair_rate_least, options_.repair_bytes_per_second, limits::repair_rate_most} {
 }
 
 void Sessions::on_load(const LoadMeasured& load) {
   if (!options_.is_repair_rate_auto) return;
   rate_.on_measured(load.longest_turn, load.has_clients);
-  reconcile_.set_rate(rate(), replica_.present().instant);
+  reconcile_.set_rate(rate(), clock_.instant());
 }
 
 void Sessions::slow_down(bool is_slow) {
   is_slow_ = is_slow;
-  reconcile_.set_rate(rate(), replica_.present().instant);
+  reconcile_.set_rate(rate(), clock_.instant());
 }
 
 void Sessions::repair_now(core::NodeId peer) {
   if (!may_meet(peer)) return;
   reconcile::Effects effects;
-  reconcile_.repair_now(peer, replica_.present().instant, effects);
+  reconcile_.repair_now(peer, clock_.instant(), effects);
   perform(std::move(effects));
 }
 
 void Sessions::update_local_state(bool is_ready) {
-  const auto& stability = replica_.stability;
+  const auto& stability = storage_.stability;
   const reconcile::LocalState local_state{
       .is_ready = is_ready,
       .is_frozen = shared_.is_frozen(),
-      .has_room = !replica_.disk.is_tight(),
+      .has_room = !storage_.disk.is_tight(),
       .horizon = stability.horizon(),
       .roster_hash = stability.roster_hash(),
       .is_current = stability.is_current(),
@@ -63,26 +65,26 @@ void Sessions::update_local_state(bool is_ready) {
       .is_large = stability.member_count() > limits::small_cluster_members_max};
   if (local_state == reconcile_.local_state()) return;
   reconcile::Effects effects;
-  reconcile_.set_local_state(local_state, replica_.present().instant, effects);
+  reconcile_.set_local_state(local_state, clock_.instant(), effects);
   perform(std::move(effects));
 }
 
 void Sessions::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root) {
   if (!may_meet(peer)) return;
-  reconcile_.on_root_heard(peer, cut, root, replica_.present().instant);
+  reconcile_.on_root_heard(peer, cut, root, clock_.instant());
 }
 
 bool Sessions::may_meet(core::NodeId peer) const {
   return core::meets(core::Guard::session_members,
-                     replica_.stability.membership_history().contains(peer));
+                     storage_.stability.membership_history().contains(peer));
 }
 
 // A peer can know the hash of our roster without being a member of it.
 void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe) {
-  const auto& stability = replica_.stability;
+  const auto& stability = storage_.stability;
   perform(reconcile::Send{peer, reconcile::ProbeReply{.session = probe.session,
                                                       .verdict = reconcile::Verdict::foreign,
-                                                      .newest_cut = replica_.index.newest_cut(),
+                                                      .newest_cut = storage_.index.newest_cut(),
                                                       .horizon = stability.horizon(),
                                                       .roster_hash = stability.roster_hash(),
                                                       .is_current = stability.is_current()}});
@@ -96,32 +98,31 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
     return {};
   }
   reconcile::Effects effects;
-  auto result =
-      reconcile_.on_message(from, std::move(message), replica_.present().instant, effects);
+  auto result = reconcile_.on_message(from, std::move(message), clock_.instant(), effects);
   perform(std::move(effects));
   return result;
 }
 
 void Sessions::on_link_up(core::NodeId peer) {
-  reconcile_.on_link_up(peer, replica_.present().instant);
-  reconcile_.on_giving(shared_.rumours.backlog_of(peer), replica_.present().instant);
+  reconcile_.on_link_up(peer, clock_.instant());
+  reconcile_.on_giving(shared_.rumours.backlog_of(peer), clock_.instant());
 }
 
 void Sessions::on_link_paused(core::NodeId peer) {
   reconcile::Effects effects;
-  reconcile_.on_link_paused(peer, replica_.present().instant, effects);
+  reconcile_.on_link_paused(peer, clock_.instant(), effects);
   perform(std::move(effects));
 }
 
 void Sessions::on_link_down(core::NodeId peer) {
   reconcile::Effects effects;
-  reconcile_.on_link_down(peer, replica_.present().instant, effects);
+  reconcile_.on_link_down(peer, clock_.instant(), effects);
   perform(std::move(effects));
 }
 
 void Sessions::on_time() {
   reconcile::Effects effects;
-  reconcile_.on_time(replica_.present().instant, effects);
+  reconcile_.on_time(clock_.instant(), effects);
   perform(std::move(effects));
 }
 
@@ -130,8 +131,8 @@ std::uint64_t Sessions::compare(core::NodeId peer, std::string peer_name, const 
                                 OnCompared told) {
   ++counters_.compares;
   reconcile::Effects effects;
-  const auto number = reconcile_.compare(peer, range, core::cut_of(replica_.hlc()),
-                                         replica_.present().instant, effects);
+  const auto number =
+      reconcile_.compare(peer, range, core::cut_of(clock_.hlc()), clock_.instant(), effects);
   comparisons_.emplace(number, OpenCompare{std::move(peer_name), std::move(told)});
   perform(std::move(effects));
   return number;
@@ -147,7 +148,7 @@ void Sessions::cancel_compare(std::uint64_t number) {
 template <typename... Result>
 void Sessions::answer(const reconcile::Done<Result...>& done, Result... result) {
   reconcile::Effects effects;
-  reconcile_.on_done(done, replica_.present().instant, effects, std::move(result)...);
+  reconcile_.on_done(done, clock_.instant(), effects, std::move(result)...);
   perform(std::move(effects));
 }
 
@@ -158,23 +159,23 @@ void Sessions::perform(reconcile::Effects effects) {
 }
 
 void Sessions::perform(reconcile::Send&& send) {
-  out_.at_once(SendFrame{send.peer, {replica_.hlc(), StreamBody{std::move(send.message)}}});
+  out_.at_once(SendFrame{send.peer, {clock_.hlc(), StreamBody{std::move(send.message)}}});
 }
 
 void Sessions::perform(reconcile::List&& list) {
-  replica_.list(list.range, list.options,
+  storage_.list(list.range, list.options,
                 [this, done = std::move(list.done)](ports::Listing listing) {
                   answer(done, std::move(listing));
                 });
 }
 
 void Sessions::perform(reconcile::Fetch&& fetch) {
-  replica_.read(std::move(fetch.keys), [this, done = std::move(fetch.done)](auto results) {
+  storage_.read(std::move(fetch.keys), [this, done = std::move(fetch.done)](auto results) {
     reconcile::Fetch::Records found;
     found.reserve(results.size());
     for (auto& [key, stored] : results) {
       const bool may_send = stored.presence == ports::Presence::found &&
-                            stored.bytes_left_out == 0 && replica_.may_send(stored.record);
+                            stored.bytes_left_out == 0 && replica_.writer.may_send(stored.record);
       found.push_back(may_send ? std::optional{std::move(stored.record)} : std::nullopt);
     }
     answer(done, std::move(found));
@@ -183,13 +184,14 @@ void Sessions::perform(reconcile::Fetch&& fetch) {
 
 void Sessions::perform(reconcile::Merge&& merge) {
   auto recent = forwarding_.recent_of(merge.records);
-  replica_.merge(std::move(merge.records), merge.terms,
-                 [this, recent, done = std::move(merge.done)](replica::Replica::Merged merged) {
-                   const auto taken = merged.taken;
-                   if (taken > 0) forwarding_.on_repaired({}, recent);
-                   counters_.exchanged_in += taken;
-                   answer(done, taken);
-                 });
+  replica_.merger.merge(
+      std::move(merge.records), merge.terms,
+      [this, recent, done = std::move(merge.done)](replica::Merger::Merged merged) {
+        const auto taken = merged.taken;
+        if (taken > 0) forwarding_.on_repaired({}, recent);
+        counters_.exchanged_in += taken;
+        answer(done, taken);
+      });
 }
 
 void Sessions::perform(reconcile::DropOrRescue&& gone) { give_up(std::move(gone)); }
@@ -210,10 +212,10 @@ void Sessions::give_up(reconcile::DropOrRescue leave) {
     bytes += part.back().key.size();
     keys.push_back(part.back().key);
   }
-  replica_.when_readable(std::move(keys), ports::Want::values, bytes,
+  storage_.when_readable(std::move(keys), ports::Want::values, bytes,
                          [this, part = std::move(part), leave = std::move(leave)]() mutable {
                            for (const auto& [key, head] : part)
-                             replica_.drop_or_rescue(key, head, leave.terms.horizon);
+                             replica_.writer.drop_or_rescue(key, head, leave.terms.horizon);
                            give_up(std::move(leave));
                          });
 }
@@ -247,11 +249,11 @@ void Sessions::end_comparison(const reconcile::Ended& ended) {
   summary.peer_name = std::move(asked.mapped().peer_name);
   summary.peer = ended.peer;
   summary.cut = stats.cut;
-  summary.leaves = replica_.index.leaves();
+  summary.leaves = storage_.index.leaves();
   summary.ranges_compared = stats.ranges_compared;
   summary.leaves_differ = stats.leaves_differ;
   summary.keys_differ = stats.keys_differ;
-  summary.in_flight = replica_.index.changes_above(stats.cut);
+  summary.in_flight = storage_.index.changes_above(stats.cut);
   summary.bytes_sent = stats.descent_sent + stats.exchange_sent;
   summary.bytes_received = stats.descent_received + stats.exchange_received;
   summary.round_trips = stats.round_trips;
@@ -279,8 +281,8 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   counters.exchange_bytes_in += stats.exchange_received;
   counters.exchange_bytes_out += stats.exchange_sent;
   const bool is_equal = ended.outcome == Outcome::equal || ended.outcome == Outcome::repaired;
-  if (is_equal && replica_.index.is_kept(stats.cut)) {
-    heartbeats_.on_equal(ended.peer, stats.cut, replica_.index.root(stats.cut));
+  if (is_equal && storage_.index.is_kept(stats.cut)) {
+    heartbeats_.on_equal(ended.peer, stats.cut, storage_.index.root(stats.cut));
   }
   const bool has_moved = stats.records_sent + stats.records_received > 0;
   if (has_moved || !ended.trouble.empty()) log_repair(ended);
@@ -289,7 +291,7 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
 // Where hosts do not reach each other, the ones between them repair after every write. One line a
 // minute is enough then; the counters have the sums.
 void Sessions::log_repair(const reconcile::Ended& ended) {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   if (ended.trouble.empty() && logged_repair_at_ && now < *logged_repair_at_ + told_again) {
     ++repairs_unlogged_;
     return;

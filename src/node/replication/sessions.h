@@ -29,9 +29,7 @@ class Sessions {
   core::Result<void> on_message(core::NodeId from, reconcile::Message message);
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
   void on_link_up(core::NodeId peer);
-  void on_link_moved(core::NodeId peer) {
-    reconcile_.on_link_moved(peer, replica_.present().instant);
-  }
+  void on_link_moved(core::NodeId peer) { reconcile_.on_link_moved(peer, clock_.instant()); }
   void on_link_paused(core::NodeId peer);
   void on_link_down(core::NodeId peer);
   void on_time();
@@ -84,6 +82,8 @@ class Sessions {
 
   Shared& shared_;
   replica::Replica& replica_;
+  replica::Storage& storage_;
+  replica::Clock& clock_;
   Outgoing& out_;
   Counters& counters_;
   const NodeOptions& options_;

@@ -28,7 +28,7 @@ void Waits::review() {
 }
 
 void Waits::on_time() {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   std::erase_if(waits_, [&](const LocalWait& wait) {
     if (!wait.deadline || now < *wait.deadline) return false;
     answer(wait);

@@ -15,7 +15,7 @@ class Waits {
   Waits(Shared& shared, const Neighbours& neighbours)
       : shared_{shared},
         neighbours_{neighbours},
-        replica_{shared.replica},
+        clock_{shared.clock},
         out_{shared.out},
         log_{shared.rumours} {}
 
@@ -33,7 +33,7 @@ class Waits {
 
   Shared& shared_;
   const Neighbours& neighbours_;
-  replica::Replica& replica_;
+  replica::Clock& clock_;
   Outgoing& out_;
   gossip::RumourLog& log_;
   std::vector<LocalWait> waits_;

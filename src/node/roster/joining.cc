@@ -40,6 +40,8 @@ std::pair<core::NodeId, membership::Address> place_of(const std::string& line) {
 Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership& members,
                  Neighbours& neighbours, const Persisted& persisted, core::Prng prng)
     : replica_{shared.replica},
+      storage_{shared.replica.storage},
+      clock_{shared.clock},
       out_{shared.out},
       links_{shared.links},
       options_{shared.options},
@@ -90,7 +92,6 @@ membership::Contact Joining::self() const {
 }
 
 void Joining::start() {
-  started_at_ = replica_.present().instant;
   dial_rejoin_addresses();
   for (const auto& [id, member] : roster_.contacts()) {
     if (id != options_.id) neighbours_.on_address(id, member.address);
@@ -101,12 +102,12 @@ void Joining::start() {
     links_.recall(id, address);
     neighbours_.recall(id);
   }
-  discovery_.hurry(started_at_);
+  discovery_.hurry(clock_.instant());
   if (replica_.has_begun()) return commit();  // This node may have a new name or address.
   if (rejoin_addresses_.empty()) {
     commit();
   } else {
-    timeout_ = replica_.present().instant + options_.first_start_timeout;
+    timeout_ = clock_.instant() + options_.first_start_timeout;
   }
 }
 
@@ -130,7 +131,7 @@ void Joining::dial_rejoin_addresses() {
       for (const auto& line : decode_meta_lines(places_met_)) met.push_back(place_of(line).second);
       std::ranges::move(some_undialled(std::move(met)), std::back_inserter(homes));
     }
-    look_further_at_ = replica_.present().instant + homes_pause;
+    look_further_at_ = clock_.instant() + homes_pause;
     for (; looked_at_.size() + homes.size() > homes_dialled_max; looked_at_.pop_front()) {
       links_.stop_looking(looked_at_.front());
     }
@@ -144,7 +145,7 @@ void Joining::on_link_up(const LinkUp& link) {
   asked_.erase(link.peer);
   note_address(link.address, link.peer);
   note_address(links_.met_at(link.peer), link.peer);
-  if (!save_places_at_) save_places_at_ = replica_.present().instant + save_places_after;
+  if (!save_places_at_) save_places_at_ = clock_.instant() + save_places_after;
   on_keys_proved(link.peer, link.keys);
   if (reunion_ && (reunion_->order.address == link.address ||
                    reunion_->order.address == links_.met_at(link.peer))) {
@@ -158,13 +159,13 @@ void Joining::on_link_down(core::NodeId peer) {
   unanswered_.erase(peer);
   parts_of_peers_.erase(peer);
   if (!next_roster_.contains(peer)) links_.forget(peer);
-  discovery_.hurry(replica_.present().instant);
+  discovery_.hurry(clock_.instant());
 }
 
 // Also of a peer that gets no link, because another process uses a copy of its data directory. If
 // only one of them has the newest key, the other one must not get a new id with the old key.
 void Joining::on_keys_proved(core::NodeId peer, std::span<const core::Bytes> keys) {
-  if (!replica_.is_renewing() && next_roster_.set_keys(with_keys(peer, keys))) commit();
+  if (!storage_.is_renewing() && next_roster_.set_keys(with_keys(peer, keys))) commit();
   drop_old_keys();
 }
 
@@ -184,11 +185,11 @@ void Joining::on_dial_answered(const DialAnswered& answer) {
 }
 
 void Joining::on_beacon(const BeaconReceived& beacon) {
-  discovery_.on_beacon(beacon.from, misses_member(), replica_.present().instant);
+  discovery_.on_beacon(beacon.from, misses_member(), clock_.instant());
 }
 
 void Joining::on_address_changed() {
-  discovery_.hurry(replica_.present().instant);
+  discovery_.hurry(clock_.instant());
   if (replica_.has_begun()) commit();
 }
 
@@ -216,9 +217,9 @@ void Joining::save_places_met() {
   // dial_rejoin_addresses() needs the stored places until this node has joined.
   if (introducers_.size() > limits::small_cluster_members_max) return;
   auto places = places_met();
-  if (replica_.is_renewing() || places == places_met_) return;
+  if (storage_.is_renewing() || places == places_met_) return;
   places_met_ = places;
-  replica_.records.write_meta(ports::Meta::places_met, std::move(places));
+  storage_.records.write_meta(ports::Meta::places_met, std::move(places));
 }
 
 membership::RosterContents Joining::roster_as_met(membership::PartSet parts) const {
@@ -282,9 +283,9 @@ void Joining::set_rejoin_addresses(Addresses rejoin_addresses) {
   rejoin_addresses_ = std::move(rejoin_addresses);
   if (rejoin_addresses_.empty() && introducers_.size() > 0) {
     introducers_ = {};
-    replica_.records.write_meta(ports::Meta::introducers, {});
+    storage_.records.write_meta(ports::Meta::introducers, {});
   }
-  replica_.records.write_meta(ports::Meta::rejoin_addresses, encode_meta_lines(rejoin_addresses_));
+  storage_.records.write_meta(ports::Meta::rejoin_addresses, encode_meta_lines(rejoin_addresses_));
 }
 
 PeerTrust Joining::trust_of(core::NodeId id, core::BytesView key) const {
@@ -319,7 +320,7 @@ membership::Contact Joining::with_keys(core::NodeId peer, std::span<const core::
   const auto* known = next_roster_.find(peer);
   if (known == nullptr) known = introducers_.find(peer);
   auto member = known == nullptr ? membership::Contact{peer} : *known;
-  membership::follow_keys(member, keys, replica_.hlc());
+  membership::follow_keys(member, keys, clock_.hlc());
   return member;
 }
 
@@ -350,14 +351,14 @@ bool Joining::is_growing() const {
 }
 
 bool Joining::expects_host() const {
-  return roster_.size() == 1 && !has_past() && replica_.hlc() < host_expected_;
+  return roster_.size() == 1 && !has_past() && clock_.hlc() < host_expected_;
 }
 
 // A delete that this node purges alone would not meet what that host has written before it.
 void Joining::on_host_let_in() {
-  if (replica_.is_renewing() || has_past()) return;
-  host_expected_ = core::Hlc::from_ms(replica_.hlc().ms() + limits::host_expected_ms);
-  replica_.records.write_meta(ports::Meta::host_expected,
+  if (storage_.is_renewing() || has_past()) return;
+  host_expected_ = core::Hlc::from_ms(clock_.hlc().ms() + limits::host_expected_ms);
+  storage_.records.write_meta(ports::Meta::host_expected,
                               core::little_endian(host_expected_.value));
 }
 
@@ -378,7 +379,7 @@ bool Joining::is_welcome(core::NodeId peer) const {
 }
 
 std::uint64_t Joining::uptime_ms() const {
-  const auto uptime = replica_.present().instant - started_at_;
+  const auto uptime = clock_.uptime();
   return static_cast<std::uint64_t>(
       std::chrono::duration_cast<std::chrono::milliseconds>(uptime).count());
 }
@@ -392,17 +393,17 @@ membership::PartSet Joining::parts_to_send(core::NodeId peer) const {
 }
 
 void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
-  if (replica_.is_renewing() || !is_welcome(peer)) return;
+  if (storage_.is_renewing() || !is_welcome(peer)) return;
   if (wants_answer) {
-    asked_.insert_or_assign(peer, replica_.present().instant);
+    asked_.insert_or_assign(peer, clock_.instant());
     if (!has_past() && !roster_.contains(peer)) unanswered_.insert(peer);
   }
   const auto parts = parts_to_send(peer);
   Introduction ours{.self = members_.self(),
-                    .horizon = replica_.stability.horizon(),
+                    .horizon = storage_.stability.horizon(),
                     .reach = tracker_.reach(),
                     .roster = roster_as_met(parts),
-                    .seen = replica_.origins.newest(peer),
+                    .seen = storage_.origins.newest(peer),
                     .wants_answer = wants_answer,
                     .uptime_ms = uptime_ms()};
   if (is_large()) {
@@ -411,7 +412,7 @@ void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
   } else if (!wants_answer) {
     for (const auto& member : members_.members().rows()) ours.members.push_back(member.claim());
   }
-  out_.at_once(SendFrame{peer, {replica_.hlc(), std::move(ours)}});
+  out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(ours)}});
 }
 
 void Joining::on_other_roster(core::NodeId peer) {
@@ -421,7 +422,7 @@ void Joining::on_other_roster(core::NodeId peer) {
 bool Joining::may_ask_again(core::NodeId peer) const {
   const auto asked = asked_.find(peer);
   const auto pause = apart_.contains(peer) ? ask_strangers_after : ask_again_after;
-  return asked == asked_.end() || replica_.present().instant >= asked->second + pause;
+  return asked == asked_.end() || clock_.instant() >= asked->second + pause;
 }
 
 // `seen` is our newest stamp that the peer knows. All stamps that a node sends are below its
@@ -430,8 +431,8 @@ bool Joining::may_ask_again(core::NodeId peer) const {
 // below `seen`, but it has issued nothing above its present lease.
 bool Joining::has_gone_back_in_time(core::Hlc seen) const {
   if (seen == core::Hlc{} || seen < lease_at_start_) return false;
-  const auto first = replica_.first_stamp();
-  return !first || seen < *first || seen >= replica_.clock_lease();
+  const auto first = clock_.first_stamp();
+  return !first || seen < *first || seen >= clock_.lease();
 }
 
 bool Joining::has_all_parts(core::NodeId peer, const Introduction& theirs) {
@@ -475,8 +476,8 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   if (!theirs.wants_answer) unanswered_.erase(peer);
   // A horizon in the future would drop recent records. Ignored without an error, since our clock
   // may be the wrong one.
-  if (std::max(theirs.horizon, theirs.reach) > replica_.hlc()) return {};
-  if (replica_.is_renewing() || !is_welcome(peer)) return {};
+  if (std::max(theirs.horizon, theirs.reach) > clock_.hlc()) return {};
+  if (storage_.is_renewing() || !is_welcome(peer)) return {};
   if (has_gone_back_in_time(theirs.seen)) {
     // This store may be older than the membership of the peer, and then knows no way to it.
     auto rejoin_addresses = rejoin_addresses_from_here();
@@ -503,7 +504,7 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   }
   auto news = theirs.members;
   news.insert(news.begin(), theirs.self);
-  if (auto added = members_.add(news, replica_.present().instant, effects); !added) return added;
+  if (auto added = members_.add(news, clock_.instant(), effects); !added) return added;
 
   // Every check has passed. From here on nothing can fail.
   if (met.relation == Relation::we_renew) {
@@ -537,7 +538,7 @@ void Joining::introduce_when_committed(core::NodeId peer, bool wants_answer) {
 
 void Joining::log_separate(core::NodeId peer) {
   apart_.insert(peer);
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   if (logged_separate_at_ && now < *logged_separate_at_ + alarm_pause) return;
   logged_separate_at_ = now;
   const auto* member = members_.members().find(peer);
@@ -613,7 +614,7 @@ void Joining::unite(const stability::MergedHistory& met, std::optional<membershi
   const auto id = options_.id;
   const auto since = met.membership_history.find(id)->since;
   // Our clock must reach the beginning of our membership interval: earlier stamps would not count.
-  if (!replica_.observe(since)) {
+  if (!clock_.observe(since)) {
     out_.notice(
         core::Severity::alarm, "roster",
         "cannot join yet: this node's clock is too far behind the other members; correct it");
@@ -659,7 +660,7 @@ void Joining::take_members(membership::Roster next) {
 // again under the new horizon.
 void Joining::start_over(core::Hlc horizon) {
   if (!replica_.begin_renewing()) return;
-  auto& records = replica_.records;
+  auto& records = storage_.records;
   records.write_meta(ports::Meta::roster, next_roster_.encode());
   records.write_meta(ports::Meta::horizon, core::little_endian(horizon.value));
   records.write_meta(ports::Meta::completeness, core::little_endian(0));
@@ -669,8 +670,7 @@ void Joining::start_over(core::Hlc horizon) {
 }
 
 void Joining::commit_soon() {
-  const bool is_too_soon =
-      commit_at_ && replica_.present().instant < *commit_at_ + limits::roster_pause;
+  const bool is_too_soon = commit_at_ && clock_.instant() < *commit_at_ + limits::roster_pause;
   if (roster_.size() < limits::roster_together_from || !is_too_soon) return commit();
   drop_old_keys();
   is_change_waiting_ = true;
@@ -694,17 +694,17 @@ void Joining::persist_roster() {
   drop_old_keys();
   if (next_roster_ == persisted_) return;
   persisted_ = next_roster_;
-  commit_at_ = replica_.present().instant;
+  commit_at_ = clock_.instant();
   const bool is_void = stability::starts_from_nothing(options_.id, roster_.membership_history(),
                                                       next_roster_.membership_history());
   if (is_void) tracker_.start_from_nothing();
-  replica_.records.write_meta(ports::Meta::roster, next_roster_.encode());
+  storage_.records.write_meta(ports::Meta::roster, next_roster_.encode());
   // Persist first: if power loss took back a roster that others know, the horizon could move
   // without its new members.
   out_.after_synced([this, next = next_roster_]() mutable {
-    if (replica_.is_renewing()) return;
+    if (storage_.is_renewing()) return;
     set_roster(std::move(next));
-    const auto now = replica_.present().instant;
+    const auto now = clock_.instant();
     discovery_.hurry(now);
     if (!save_places_at_) save_places_at_ = now + save_places_after;
     if (!is_large()) return;
@@ -726,16 +726,16 @@ void Joining::set_roster(membership::Roster roster) {
   }
   replica_.begin_serving();
   // Completeness that was never sent does not cover the new members.
-  replica_.stability.forget_above(tracker_.told());
-  replica_.stability.set_membership_history(roster_.membership_history());
+  storage_.stability.forget_above(tracker_.told());
+  storage_.stability.set_membership_history(roster_.membership_history());
   std::erase_if(unanswered_, [this](core::NodeId id) { return roster_.contains(id); });
   finish_rejoin();
 }
 
 void Joining::end_turn() {
   if (tracker_.has_found_copy()) on_copy_found();
-  if (replica_.is_renewing()) return;
-  if (replica_.has_lost() && replica_.present().instant >= next_loss_at_) note_loss();
+  if (storage_.is_renewing()) return;
+  if (storage_.has_lost() && clock_.instant() >= next_loss_at_) note_loss();
   if (is_large() && rejoin_addresses_.empty()) {
     for (; !looked_at_.empty(); looked_at_.pop_front()) links_.stop_looking(looked_at_.front());
   }
@@ -745,15 +745,15 @@ void Joining::end_turn() {
 }
 
 void Joining::note_loss() {
-  replica_.on_loss_recorded();
-  next_loss_at_ = replica_.present().instant + loss_pause;
-  const auto lost = replica_.hlc();
+  storage_.on_loss_recorded();
+  next_loss_at_ = clock_.instant() + loss_pause;
+  const auto lost = clock_.hlc();
   auto membership_history = next_roster_.membership_history();
   membership_history.add({.id = options_.id, .lost = lost});
   if (!next_roster_.follow(std::move(membership_history))) return;
   // This node knows which keys are corrupt and never reports them as absent, so it may stay
   // current.
-  if (replica_.stability.is_current()) tracker_.declare_complete(lost);
+  if (storage_.stability.is_current()) tracker_.declare_complete(lost);
   commit();
 }
 
@@ -783,7 +783,7 @@ void Joining::on_changed(const membership::Changed& change) {
 // ---- time ---------------------------------------------------------------------------------------
 
 void Joining::on_time() {
-  const auto now = replica_.present().instant;
+  const auto now = clock_.instant();
   if (timeout_ && now >= *timeout_) {
     out_.notice(core::Severity::warning, "roster",
                 "no member answered in time: this node starts a roster of its own");
@@ -799,7 +799,7 @@ void Joining::on_time() {
   if (save_places_at_ && now >= *save_places_at_) save_places_met();
   if (look_further_at_ && now >= *look_further_at_) dial_rejoin_addresses();
   const bool is_due = is_change_waiting_ && now >= *commit_at_ + limits::roster_pause;
-  if (is_due && !replica_.is_renewing()) commit();
+  if (is_due && !storage_.is_renewing()) commit();
 }
 
 std::optional<core::Instant> Joining::next_deadline() const {
@@ -807,7 +807,7 @@ std::optional<core::Instant> Joining::next_deadline() const {
   if (reunion_ && (!next || reunion_->until < *next)) next = reunion_->until;
   if (const auto look = discovery_.next_deadline(); look && (!next || *look < *next)) next = look;
   if (save_places_at_ && (!next || *save_places_at_ < *next)) next = save_places_at_;
-  if (replica_.has_lost() && (!next || next_loss_at_ < *next)) next = next_loss_at_;
+  if (storage_.has_lost() && (!next || next_loss_at_ < *next)) next = next_loss_at_;
   return next;
 }
 

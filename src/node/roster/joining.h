@@ -192,6 +192,8 @@ class Joining {
   membership::Contact self() const;
 
   replica::Replica& replica_;
+  replica::Storage& storage_;
+  replica::Clock& clock_;
   Outgoing& out_;
   Links& links_;
   const NodeOptions& options_;
@@ -231,7 +233,6 @@ class Joining {
   std::optional<core::Instant> logged_separate_at_;
   bool has_logged_namesakes_ = false;
   core::Instant next_loss_at_{};
-  core::Instant started_at_;
   struct Reunion {
     LocalMeet order;
     core::Instant until;

@@ -22,19 +22,19 @@ constexpr core::Duration reunion_timeout = 10s;
 // ---- a new id -----------------------------------------------------------------------------------
 
 void Joining::renew_shared(const std::string& why, Addresses rejoin_addresses) {
-  if (replica_.is_renewing()) return;
+  if (storage_.is_renewing()) return;
   renew(why, std::move(rejoin_addresses));
   // What both have written under one id would otherwise seem to be a series of writes.
-  const auto since = replica_.first_stamp().value_or(core::Hlc{});
-  replica_.records.write_meta(ports::Meta::shared_since, core::little_endian(since.value));
-  replica_.records.write_meta(ports::Meta::shared_origin, core::little_endian(options_.id.value));
+  const auto since = clock_.first_stamp().value_or(core::Hlc{});
+  storage_.records.write_meta(ports::Meta::shared_since, core::little_endian(since.value));
+  storage_.records.write_meta(ports::Meta::shared_origin, core::little_endian(options_.id.value));
 }
 
 void Joining::on_newer_key_known() {
-  if (replica_.is_renewing()) return;
+  if (storage_.is_renewing()) return;
   renew_shared("members know a newer key of it: an old disk was put back, or a copy is in use",
                rejoin_addresses_from_here());
-  replica_.records.write_meta(ports::Meta::key, {});
+  storage_.records.write_meta(ports::Meta::key, {});
 }
 
 Joining::Addresses Joining::rejoin_addresses_from_here() const {
@@ -55,8 +55,8 @@ void Joining::renew(const std::string& why, Addresses rejoin_addresses, bool is_
   const auto old = options_.id;
   rejoin_addresses.erase(members_.self().address);
   const bool sets_aside =
-      is_clock_right && replica_.is_clock_far_ahead() && core::holds(core::Guard::stamps_ahead);
-  const auto bound = sets_aside ? replica_.newest_acceptable() : replica_.clock_lease();
+      is_clock_right && clock_.are_stamps_far_ahead() && core::holds(core::Guard::stamps_ahead);
+  const auto bound = sets_aside ? clock_.newest_acceptable() : clock_.lease();
   // The next start makes a new key, from which the id follows.
   auto facts = facts_of_new_id(known_id(), {}, bound, rejoin_addresses,
                                membership::Roster::of_forgotten(next_roster_));
@@ -64,7 +64,7 @@ void Joining::renew(const std::string& why, Addresses rejoin_addresses, bool is_
   facts.emplace_back(ports::Meta::introducers, next_roster_.with(introducers_).encode());
   if (sets_aside) facts.emplace_back(ports::Meta::stamped_up_to, core::little_endian(bound.value));
   // All entries are in one batch, so that power loss cannot leave a store with half an identity.
-  for (auto& [name, value] : facts) replica_.records.write_meta(name, std::move(value));
+  for (auto& [name, value] : facts) storage_.records.write_meta(name, std::move(value));
   std::string text = options_.name + " rejoins under a new id because " + why +
                      "; it keeps its data, but sets aside records that no other member has";
   if (!next_roster_.membership_history().is_forgotten(old)) {
@@ -88,7 +88,7 @@ bool Joining::may_be_alive(core::NodeId id) const {
   // No member reaches a suspect. Where few are left to confirm that, it is declared dead late.
   // In a large cluster only its neighbours have heard it before.
   const auto heard_at = is_large() ? std::max(member->heard_at, member->since) : member->heard_at;
-  const auto silent = replica_.present().instant - heard_at;
+  const auto silent = clock_.instant() - heard_at;
   if (member->state == membership::MemberState::suspect &&
       silent >= core::limits::link_silence_max) {
     return false;
@@ -105,7 +105,7 @@ bool Joining::may_be_alive(core::NodeId id) const {
 
 void Joining::on_forget(const LocalForget& order) {
   const auto refuse = [&](std::string why) { say(order.reply_to, false, std::move(why)); };
-  if (!replica_.has_begun() || replica_.is_renewing()) return refuse("this node has no roster yet");
+  if (!replica_.has_begun() || storage_.is_renewing()) return refuse("this node has no roster yet");
   const auto named = next_roster_.called(order.member);
   if (named.empty()) {
     const auto id = core::from_hex(order.member);
@@ -139,7 +139,7 @@ void Joining::on_forget(const LocalForget& order) {
                   core::to_text(id) + " --expel");
   }
   auto membership_history = next_roster_.membership_history();
-  membership_history.forget(id, replica_.stability.known_to_all(), order.is_expulsion);
+  membership_history.forget(id, storage_.stability.known_to_all(), order.is_expulsion);
   if (auto fine = next_roster_.follow(std::move(membership_history)); !fine)
     return refuse(fine.error().detail);
   drop_member(id);
@@ -177,11 +177,11 @@ void Joining::on_welcomed(Welcomed&& event) {
       doubts += ", which counts there: if it must stay out, type starling forget --expel again";
     }
   }
-  auto facts = facts_of_new_id(known_id(), event.id, replica_.clock_lease(),
+  auto facts = facts_of_new_id(known_id(), event.id, clock_.lease(),
                                rejoin_addresses_of(event.introducers, event.address),
                                forgotten.with(membership::Roster::of_forgotten(there)));
   const auto shared = stability::shared_after_invitation(shared_origin_, known_id(),
-                                                         replica_.stability.is_current());
+                                                         storage_.stability.is_current());
   if (shared != shared_origin_) {
     facts.emplace_back(ports::Meta::shared_origin, core::little_endian(shared.value));
     facts.emplace_back(ports::Meta::shared_since, core::little_endian(0));  // No copy is proven.
@@ -190,7 +190,7 @@ void Joining::on_welcomed(Welcomed&& event) {
   facts.emplace_back(ports::Meta::key, std::move(event.key));
   facts.emplace_back(ports::Meta::introducers, std::move(event.introducers));
   facts.emplace_back(ports::Meta::voucher, std::move(event.voucher));
-  for (auto& [name, value] : facts) replica_.records.write_meta(name, std::move(value));
+  for (auto& [name, value] : facts) storage_.records.write_meta(name, std::move(value));
   say(event.reply_to, true,
       "the member at " + event.address + " has accepted this node, which restarts as " +
           core::to_text(event.id) + doubts);
@@ -200,7 +200,7 @@ void Joining::on_welcomed(Welcomed&& event) {
 }
 
 core::Result<void> Joining::may_rotate_key() const {
-  if (replica_.is_renewing() || !replica_.has_begun()) {
+  if (storage_.is_renewing() || !replica_.has_begun()) {
     return core::fail(core::Errc::refused, "this node is starting, try again");
   }
   const auto* const us = next_roster_.find(options_.id);
@@ -230,8 +230,8 @@ void Joining::on_key_rotated(KeyRotated&& event) {
   membership::follow_keys(us, std::array{key_, event.key}, membership::KeyChange::unseen);
   next_roster_.set_keys(us);
   key_ = event.key;
-  replica_.records.write_meta(ports::Meta::key, std::move(event.key));
-  replica_.records.write_meta(ports::Meta::voucher, std::move(event.voucher));
+  storage_.records.write_meta(ports::Meta::key, std::move(event.key));
+  storage_.records.write_meta(ports::Meta::voucher, std::move(event.voucher));
   out_.after_synced(KeyInForce{});
   commit();
   say(event.reply_to, true,
@@ -257,21 +257,21 @@ void Joining::on_meet(const LocalMeet& order) {
     return linked == order.peer || (member != nullptr && member->address == order.address) ||
            links_.met_at(linked) == order.address;
   });
-  if (replica_.is_renewing() || reunion_) {
+  if (storage_.is_renewing() || reunion_) {
     return say(order.reply_to, false, "this node is joining already");
   }
   if (peer == links_.up().end()) {
-    reunion_ = Reunion{order, replica_.present().instant + reunion_timeout};
+    reunion_ = Reunion{order, clock_.instant() + reunion_timeout};
     links_.look_at(order.address);
     return;
   }
   const auto whom = core::to_text(*peer) + " at " + order.address;
-  if (roster_.contains(*peer) && !replica_.is_clock_far_ahead()) {
+  if (roster_.contains(*peer) && !clock_.are_stamps_far_ahead()) {
     return say(order.reply_to, true,
                "this node has a link to " + whom + ", which is a member with it");
   }
   // Peers ignore an introduction whose horizon lies in the future.
-  if (!has_past() && !replica_.is_clock_far_ahead() && replica_.lead_ms() == 0) {
+  if (!has_past() && !clock_.are_stamps_far_ahead() && clock_.lead_ms() == 0) {
     introduce_to(*peer, true);
     return say(order.reply_to, true, "asked " + whom + " to take this node in");
   }

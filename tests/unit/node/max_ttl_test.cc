@@ -1,5 +1,7 @@
 // Databases with a max_ttl, on several nodes: see "A maximum TTL" in src/stability/README.md.
 
+#include "replica/max_ttl.h"
+
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -7,7 +9,6 @@
 #include <string>
 
 #include "fake_trio.h"
-#include "replica/max_ttl_job.h"
 
 namespace starling::node::max_ttl_test {
 namespace {

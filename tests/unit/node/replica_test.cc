@@ -132,7 +132,7 @@ struct Bare {
   // `acknowledged`, `shared`: see replica::Persisted.
   explicit Bare(core::Hlc completeness, core::Hlc acknowledged = {}, core::NodeId shared = {})
       : bare{store, persisted(completeness, acknowledged, shared)} {
-    replica.stability.set_membership_history(
+    replica.storage.stability.set_membership_history(
         testing::make_roster({{{1}, "n1", ""}, {{2}, "n2", ""}}).membership_history());
   }
   static replica::Persisted persisted(core::Hlc completeness, core::Hlc acknowledged,
@@ -163,19 +163,19 @@ struct Bare {
   std::uint64_t merge(core::Hlc stamped, const stability::RepairTerms& terms) {
     core::Record record{{.stamp = {stamped, {2}}, .value_hash = merkle::value_hash("v")}, "v"};
     std::uint64_t won = 0;
-    replica.merge({{the_key, record}}, terms,
-                  [&](replica::Replica::Merged all) { won = all.taken; });
+    replica.merger.merge({{the_key, record}}, terms,
+                         [&](replica::Merger::Merged all) { won = all.taken; });
     turn();
     return won;
   }
-  replica::Replica::Merged merge_rumour(core::Record record) {
-    replica::Replica::Merged merged{.taken = 99, .refused = 99};
-    replica.merge_rumours({{the_key, std::move(record)}},
-                          [&](replica::Replica::Merged all) { merged = all; });
+  replica::Merger::Merged merge_rumour(core::Record record) {
+    replica::Merger::Merged merged{.taken = 99, .refused = 99};
+    replica.merger.merge_rumours({{the_key, std::move(record)}},
+                                 [&](replica::Merger::Merged all) { merged = all; });
     turn();
     return merged;
   }
-  replica::Replica::Merged merge_rumour(core::Hlc stamped) {
+  replica::Merger::Merged merge_rumour(core::Hlc stamped) {
     return merge_rumour({{.stamp = {stamped, {2}}, .value_hash = merkle::value_hash("v")}, "v"});
   }
   // Uses a record of `origin`, stamped 900.
@@ -184,10 +184,10 @@ struct Bare {
     auto stored = head;
     stored.stamp.hlc = {stored_at};
     store.records[the_key] = {stored, "v", false};
-    replica.index.load({the_key, stored});
-    replica.index.finish_loading();
-    replica.when_readable({the_key}, ports::Want::values, 1,
-                          [&] { replica.drop_or_rescue(the_key, head, terms); });
+    replica.storage.index.load({the_key, stored});
+    replica.storage.index.finish_loading();
+    replica.storage.when_readable({the_key}, ports::Want::values, 1,
+                                  [&] { replica.writer.drop_or_rescue(the_key, head, terms); });
     turn();
   }
 
@@ -213,16 +213,16 @@ TEST_CASE("below the horizon a record is taken only from a current peer with the
     CHECK(behind.merge(horizon, session_terms({999}, true, false)) == 0);
     CHECK(behind.merge({horizon.value + 1}, session_terms({999}, true, false)) == 1);
   }
-  CHECK(behind.replica.counters.lost_below_horizon == 0);
+  CHECK(behind.replica.storage.counters.lost_below_horizon == 0);
 }
 
 TEST_CASE("a rumour is taken above the horizon, and only if its writer was a member") {
   Bare bare{horizon};
   CHECK(bare.merge_rumour(horizon).refused == 1);
   CHECK(bare.merge_rumour(core::Hlc{horizon.value + 1}).taken == 1);
-  auto membership_history = bare.replica.stability.membership_history();
+  auto membership_history = bare.replica.storage.stability.membership_history();
   membership_history.add({.id = {2}, .since = {2000}});
-  bare.replica.stability.set_membership_history(std::move(membership_history));
+  bare.replica.storage.stability.set_membership_history(std::move(membership_history));
   CHECK(bare.merge_rumour(core::Hlc{2000}).refused == 1);
   CHECK(bare.merge_rumour(core::Hlc{2001}).taken == 1);
 }
@@ -249,7 +249,7 @@ TEST_CASE("a change of TTL without the value is taken where that very value is h
   CHECK(bare.merge_rumour(core::Hlc{1002}).taken == 1);  // A write that had not seen the change.
   CHECK(bare.store.records.at(the_key).head.expiry_ms == 0);
   CHECK(bare.merge_rumour(bare_amendment(1001, 1009, 99)).refused == 1);
-  CHECK(bare.replica.counters.same_stamp_conflicts == 0);
+  CHECK(bare.replica.storage.counters.same_stamp_conflicts == 0);
 }
 
 core::Record written(std::uint64_t hlc, std::uint64_t origin, core::Bytes value) {
@@ -264,13 +264,13 @@ TEST_CASE("a large batch is merged in slices, and clients are served in between"
     records.push_back({core::encode_key(std::to_string(i)), written(1001 + i, 2, "v")});
   }
   std::uint64_t taken = 0;
-  bare.replica.merge(std::move(records), session_terms(horizon, true, true),
-                     [&](replica::Replica::Merged all) { taken = all.taken; });
+  bare.replica.merger.merge(std::move(records), session_terms(horizon, true, true),
+                            [&](replica::Merger::Merged all) { taken = all.taken; });
   int turns = 0;
   for (; taken == 0 && turns < 10; ++turns) {
     bare.turn();
     CHECK(bare.store.records.size() == static_cast<std::size_t>(turns) * 128);
-    CHECK(bare.replica.next_deadline() <= bare.replica.present().instant);
+    CHECK(bare.replica.next_deadline() <= bare.bare.clock.instant());
     bare.replica.on_time();
     bare.turn();
   }
@@ -296,7 +296,7 @@ TEST_CASE("the version that is unreadable here comes back from any member, or a 
   Bare current{horizon};
   CHECK(current.merge({900}, session_terms(horizon, true, true)) == 1);
   current.store.corrupt.insert(the_key);
-  current.replica.records.forget(the_key);
+  current.replica.storage.records.forget(the_key);
   CHECK(current.merge({899}, session_terms(horizon, false, true)) == 0);
   SUBCASE("the same") { CHECK(current.merge({900}, session_terms(horizon, false, true)) == 1); }
   SUBCASE("a newer one, of which the others know nothing") {
@@ -310,13 +310,13 @@ TEST_CASE("what a copy may have acknowledged in our name is set aside, not dropp
     Bare behind{{0}, {899}, {2}};
     behind.drop_or_rescue({2}, horizon);
     CHECK(behind.store.records.empty());
-    CHECK(behind.replica.counters.rescued == 1);
+    CHECK(behind.replica.storage.counters.rescued == 1);
   }
   SUBCASE("written before it") {
     Bare behind{{0}, {900}, {2}};
     behind.drop_or_rescue({2}, horizon);
     CHECK(behind.store.records.empty());
-    CHECK(behind.replica.counters.rescued == 0);
+    CHECK(behind.replica.storage.counters.rescued == 0);
   }
 }
 
@@ -337,7 +337,7 @@ TEST_CASE("the loser of a conflict is in the journal with its value, whichever a
   CHECK(journal[0].key == the_key);
   CHECK(journal[0].loser == early);
   CHECK(journal[0].winner == late);
-  CHECK(bare.replica.counters.conflicts == 1);
+  CHECK(bare.replica.storage.counters.conflicts == 1);
   CHECK(bare.store.records.at(the_key).value == "late");
 
   auto aware = written(1005, 2, "has seen both");
@@ -418,12 +418,12 @@ TEST_CASE("the TTL of a value from below the horizon can still change") {
   // Also by a node that is behind.
   const auto terms = session_terms(horizon, false, true);
   std::uint64_t won = 0;
-  current.replica.merge({{the_key, bare_amendment(900, 1006, 78)}}, terms,
-                        [&](replica::Replica::Merged all) { won = all.taken; });
+  current.replica.merger.merge({{the_key, bare_amendment(900, 1006, 78)}}, terms,
+                               [&](replica::Merger::Merged all) { won = all.taken; });
   current.turn();
   CHECK(won == 1);
   CHECK(current.store.records.at(the_key).head.expiry_ms == 78);
-  CHECK(current.replica.counters.lost_below_horizon == 0);
+  CHECK(current.replica.storage.counters.lost_below_horizon == 0);
 }
 
 TEST_CASE("a late change of TTL counts at the cut before the write that replaced the value") {
@@ -433,7 +433,7 @@ TEST_CASE("a late change of TTL counts at the cut before the write that replaced
   const auto change = bare_amendment(900, core::Hlc::from_ms(cut_ms - 10).value, 0);
   const auto later = written(core::Hlc::from_ms(cut_ms + 10).value, 2, "later");
   for (auto* bare : {&first, &second}) {
-    bare->replica.index.finish_loading();
+    bare->replica.storage.index.finish_loading();
     CHECK(bare->merge({900}, session_terms(horizon, true, false)) == 1);
   }
   first.merge_rumour(change);
@@ -441,35 +441,36 @@ TEST_CASE("a late change of TTL counts at the cut before the write that replaced
   second.merge_rumour(later);
   CHECK(second.merge_rumour(change).refused == 0);
   for (auto* bare : {&first, &second}) {
-    bare->replica.index.advance(core::Hlc::from_ms(cut_ms + 3'000));
+    bare->replica.storage.index.advance(core::Hlc::from_ms(cut_ms + 3'000));
     CHECK(bare->store.records.at(the_key).value == "later");
   }
   const core::Cut cut{cut_ms / 1000};
-  CHECK(first.replica.index.root(cut) == second.replica.index.root(cut));
-  CHECK(first.replica.index.root(cut).count == 1);
+  CHECK(first.replica.storage.index.root(cut) == second.replica.storage.index.root(cut));
+  CHECK(first.replica.storage.index.root(cut).count == 1);
 }
 
 TEST_CASE("a change of TTL that only a node behind had made is no loss") {
   Bare current{horizon};
   CHECK(current.merge({900}, session_terms(horizon, true, false)) == 1);
   const auto merge = [&](const core::Record& amendment, bool is_giver_current) {
-    current.replica.merge({{the_key, amendment}}, session_terms(horizon, is_giver_current, true),
-                          [](replica::Replica::Merged all) { CHECK(all.taken == 1); });
+    current.replica.merger.merge({{the_key, amendment}},
+                                 session_terms(horizon, is_giver_current, true),
+                                 [](replica::Merger::Merged all) { CHECK(all.taken == 1); });
     current.turn();
   };
   merge(bare_amendment(900, 950, 77), false);
-  CHECK(current.replica.counters.lost_below_horizon == 0);
+  CHECK(current.replica.storage.counters.lost_below_horizon == 0);
   merge(bare_amendment(900, 960, 78), true);
-  CHECK(current.replica.counters.lost_below_horizon == 1);
+  CHECK(current.replica.storage.counters.lost_below_horizon == 1);
 }
 
 TEST_CASE("a current node that gains a record from below the horizon raises an alarm") {
   Bare current{horizon};
   CHECK(current.merge({horizon.value + 1}, session_terms(horizon, true, true)) == 1);
-  CHECK(current.replica.counters.lost_below_horizon == 0);
+  CHECK(current.replica.storage.counters.lost_below_horizon == 0);
   Bare other{horizon};
   CHECK(other.merge(horizon, session_terms(horizon, true, true)) == 1);
-  CHECK(other.replica.counters.lost_below_horizon == 1);
+  CHECK(other.replica.storage.counters.lost_below_horizon == 1);
 }
 
 TEST_CASE(
@@ -484,7 +485,7 @@ TEST_CASE(
     behind.drop_or_rescue(stranger, horizon);
     CHECK(behind.store.records.empty());
     CHECK(behind.store.rescued.at(the_key).value == "v");
-    CHECK(behind.replica.counters.rescued == 1);
+    CHECK(behind.replica.storage.counters.rescued == 1);
   }
   SUBCASE("another record by now") {
     behind.drop_or_rescue({2}, horizon, 901);

@@ -33,8 +33,8 @@ struct Filling {
     bare.emplace(store, replica::Persisted{}, options);
     replica = &bare->replica;
     if (!is_loaded) return;
-    for (const auto& [key, record] : store.records) replica->index.load({key, record.head});
-    replica->index.finish_loading();
+    for (const auto& [key, record] : store.records) replica->storage.index.load({key, record.head});
+    replica->storage.index.finish_loading();
   }
 
   // Runs one turn. Listings see the store as it is before the turn's batch.
@@ -54,7 +54,7 @@ struct Filling {
 
   void write(int number) {
     const auto key = key_of(number);
-    replica->when_readable({key}, ports::Want::values, key.size(), [this, key] {
+    replica->storage.when_readable({key}, ports::Want::values, key.size(), [this, key] {
       auto& transaction = replica->transaction;
       transaction.begin(replica::Transaction::Role::admitted);
       transaction.write(key, {{}, "another"});
@@ -64,14 +64,15 @@ struct Filling {
   }
 
   bool is_exact() {
-    const auto& key = replica->index.digest_key();
+    const auto& key = replica->storage.index.digest_key();
     merkle::Sketch expected{.cells = std::vector<merkle::SketchCell>(options.sketch_cells)};
     for (const auto& [record_key, record] : store.records) {
       expected.move(key.key_hash(record_key), {}, record.head.stamp.hlc);
     }
-    replica->index.advance(core::Hlc::from_ms(static_cast<std::uint64_t>(noon.wall.ms) + 9'000));
-    const auto cut = replica->index.newest_cut();
-    return replica->index.sketch_part(0, options.sketch_cells, cut) == expected;
+    replica->storage.index.advance(
+        core::Hlc::from_ms(static_cast<std::uint64_t>(noon.wall.ms) + 9'000));
+    const auto cut = replica->storage.index.newest_cut();
+    return replica->storage.index.sketch_part(0, options.sketch_cells, cut) == expected;
   }
 
   replica::Options options = starling::testing::replica_options();
@@ -89,7 +90,7 @@ struct Filling {
 TEST_CASE("the sketch is filled in parts, and changes made meanwhile are counted once") {
   Filling filling{5'000};
   int parts = 0;
-  for (int i = 0; !filling.replica->index.has_sketch(); i += 500) {
+  for (int i = 0; !filling.replica->storage.index.has_sketch(); i += 500) {
     filling.write(i);  // In the batch that follows the snapshot of the listing.
     filling.turn();
     REQUIRE(filling.done);
@@ -132,7 +133,7 @@ TEST_CASE("a node that keeps no sketch lists nothing for it") {
   Filling filling{10, 0};
   filling.turn();
   CHECK_FALSE(filling.done);
-  CHECK_FALSE(filling.replica->index.has_sketch());
+  CHECK_FALSE(filling.replica->storage.index.has_sketch());
 }
 
 }

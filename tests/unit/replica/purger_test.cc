@@ -38,15 +38,15 @@ struct Fixture {
   explicit Fixture(testing::FakeStore disk = {}, core::Hlc horizon = {})
       : store{std::move(disk)}, bare{store, store.tree(horizon)} {
     settle();
-    REQUIRE(replica.is_loaded());
+    REQUIRE(replica.storage.is_loaded());
   }
 
   void put(const std::string& name, core::Record record) {
     const auto key = core::encode_key(name);
-    replica.when_readable({key}, ports::Want::heads, 1,
-                          [this, key, record = std::move(record)]() mutable {
-                            replica.records.merge_in(key, std::move(record));
-                          });
+    replica.storage.when_readable({key}, ports::Want::heads, 1,
+                                  [this, key, record = std::move(record)]() mutable {
+                                    replica.storage.records.merge_in(key, std::move(record));
+                                  });
   }
 
   // Ends turns and performs their requests until a turn has none, without passing time.
@@ -63,8 +63,8 @@ struct Fixture {
   }
   void pass(core::Duration duration) {
     now = testing::after(now, duration);
-    replica.set_now(now);
-    replica.index.advance(replica.hlc());
+    bare.set_now(now);
+    replica.storage.index.advance(bare.clock.hlc());
     replica.on_time();
     settle();
   }
@@ -101,7 +101,7 @@ struct Fixture {
   bool is_stored(const std::string& name) const {
     return store.records.contains(core::encode_key(name));
   }
-  std::uint64_t in_tree() const { return replica.index.newest().count; }
+  std::uint64_t in_tree() const { return replica.storage.index.newest().count; }
 
   testing::FakeStore store;
   core::Now now = testing::noon_now;
@@ -157,7 +157,7 @@ TEST_CASE(
   CHECK_FALSE(host.is_stored("a"));
   CHECK(host.is_stored("b"));
   CHECK(host.is_stored("e"));
-  CHECK(host.replica.records.passed_records() == 2);
+  CHECK(host.replica.storage.records.passed_records() == 2);
   CHECK(host.purger.purged_total() == 1);
   CHECK_FALSE(host.purger.has_purgeable_at(at_ms(299)));
   CHECK(host.purger.has_purgeable_at(at_ms(300)));
@@ -168,9 +168,9 @@ TEST_CASE(
   CHECK_FALSE(host.is_stored("e"));
   CHECK(host.is_stored("c"));
   CHECK(host.is_stored("d"));
-  CHECK(host.replica.records.passed_records() == 0);
-  CHECK(host.replica.records.tombstones() == 1);
-  CHECK(host.replica.records.live_records()[0] == 1);
+  CHECK(host.replica.storage.records.passed_records() == 0);
+  CHECK(host.replica.storage.records.tombstones() == 1);
+  CHECK(host.replica.storage.records.live_records()[0] == 1);
   CHECK(host.in_tree() == 2);
 }
 
@@ -193,18 +193,18 @@ TEST_CASE("a large step runs in parts, and a large purge in passes and batches")
   Fixture host;
   for (int i = 0; i < 20'000; ++i) host.put("k" + std::to_string(i), deleted(100));
   host.settle();
-  const auto leaves = host.replica.index.leaves();
+  const auto leaves = host.replica.storage.index.leaves();
   CHECK(leaves > 200);
   host.step_to(100, 100);
   CHECK(host.in_tree() == 0);
-  CHECK(host.replica.index.leaves() == 1);
+  CHECK(host.replica.storage.index.leaves() == 1);
   CHECK(host.store.records.size() == 10'000);
   CHECK(host.largest_batch == replica::limits::purge_batch_records_max);
   CHECK(host.purger.next_deadline() == host.now.instant + 1s);
   host.pass(1s);
   CHECK(host.store.records.empty());
   CHECK(host.spans_purged == 40);
-  CHECK_FALSE(host.replica.index.has_splits_pending());
+  CHECK_FALSE(host.replica.storage.index.has_splits_pending());
 }
 
 TEST_CASE("on a full disk a purge may use twice what deletes of clients may") {
@@ -214,9 +214,9 @@ TEST_CASE("on a full disk a purge may use twice what deletes of clients may") {
   constexpr auto part = replica::limits::purge_batch_records_max;
   const auto part_bytes = part * core::encode_key("k10000").size();
   const auto free = 16 * part_bytes * 5 / 4;
-  host.replica.on(DiskMeasured{free, 1000 * free, false, free + 1});
-  REQUIRE(host.replica.disk.is_full());
-  REQUIRE(host.replica.disk.allowance() == part_bytes * 5 / 4);
+  host.replica.storage.on_disk_measured(DiskMeasured{free, 1000 * free, false, free + 1});
+  REQUIRE(host.replica.storage.disk.is_full());
+  REQUIRE(host.replica.storage.disk.allowance() == part_bytes * 5 / 4);
   host.step_to(100, 100);
   // Three parts are more than that. The store lists the next one before it writes the third.
   CHECK(host.purger.purged_total() == 4 * part);
@@ -294,7 +294,7 @@ TEST_CASE("for records that change during a listing, the present version decides
   host.answer();
   CHECK_FALSE(host.purger.is_stepping());
   CHECK(host.in_tree() == 1);
-  CHECK(host.replica.records.passed_records() == 3);
+  CHECK(host.replica.storage.records.passed_records() == 3);
 
   // The same applies between the request for records to purge and its answer.
   host.settle();
@@ -307,9 +307,9 @@ TEST_CASE("for records that change during a listing, the present version decides
   CHECK_FALSE(host.is_stored("new"));
   CHECK(host.store.records.at(core::encode_key("back")).value == "re-created");
   CHECK(host.in_tree() == 2);
-  CHECK(host.replica.records.live_records()[0] == 2);
-  CHECK(host.replica.records.tombstones() == 0);
-  CHECK(host.replica.records.passed_records() == 0);
+  CHECK(host.replica.storage.records.live_records()[0] == 2);
+  CHECK(host.replica.storage.records.tombstones() == 0);
+  CHECK(host.replica.storage.records.passed_records() == 0);
 }
 
 TEST_CASE("a key for which an operation waits is purged later") {
@@ -348,13 +348,13 @@ TEST_CASE("a corrupt record is not removed from the tree twice, but is purged fr
   host.settle();
   const auto key = core::encode_key("k");
   host.store.corrupt.insert(key);
-  CHECK(host.replica.records.on_corrupt(key, host.store.records.at(key).head));
+  CHECK(host.replica.storage.records.on_corrupt(key, host.store.records.at(key).head));
   CHECK(host.in_tree() == 0);
   host.step_to(100, 100);
   CHECK(host.in_tree() == 0);
   CHECK_FALSE(host.is_stored("k"));
-  CHECK_FALSE(host.replica.records.is_missing(key));
-  CHECK(host.replica.records.live_records()[0] == 0);
+  CHECK_FALSE(host.replica.storage.records.is_missing(key));
+  CHECK(host.replica.storage.records.live_records()[0] == 0);
 }
 
 TEST_CASE("after a start the tree matches the horizon, and the purge continues") {
@@ -364,7 +364,7 @@ TEST_CASE("after a start the tree matches the horizon, and the purge continues")
   Fixture host{disk, at_ms(100)};
   CHECK(host.in_tree() == 1);
   CHECK_FALSE(host.purger.is_stepping());
-  CHECK(host.replica.records.passed_records() == 1);
+  CHECK(host.replica.storage.records.passed_records() == 1);
   CHECK_FALSE(host.purger.has_purgeable_at(at_ms(150)));
   CHECK(host.is_stored("a"));
   host.replica.set_horizon(at_ms(100), at_ms(100));
