@@ -7,7 +7,7 @@
 //   trial/HASH            a specification that every member tries on itself; expires after a minute
 //   answer/HASH/NODE      the result of such a trial; expires likewise
 //   precedent/ID          a conflict rule
-//   life/DATABASE/SECONDS the max_ttl of a database; replica/max_ttl_job.h reads it
+//   life/DATABASE/SECONDS the max_ttl of a database; replica/jobs/max_ttl_job.h reads it
 //   verdict/ID            how an operator has decided a conflict; expires after half a year
 
 #include <cstdint>

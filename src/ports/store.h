@@ -95,7 +95,7 @@ enum class Meta : std::uint8_t {
   shared_origin,     // 8 bytes: a former node id of this store, which a copy may have used, too.
   acknowledged,      // 8 bytes: the largest acknowledgement given, under any id: stability.h.
   rejoin_addresses,  // Where to ask for admission under a new node id.
-  tree,              // What the saved leaves belong to: replica/leaf_saver.h.
+  tree,              // What the saved leaves belong to: replica/jobs/leaf_saver.h.
   live_records,      // core/by_space.h: records that are not deleted, database 0 left out.
   stamped_up_to,     // 8 bytes: the next start sets aside what is stamped above: store/set_aside.h.
   introducers,       // membership/roster.h: members that a node with a new id accepts as peers.

@@ -14,7 +14,8 @@ using namespace std::chrono_literals;
 inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
 // Elements that one run of a call may look at: some 50 ms.
 inline constexpr std::size_t call_rows_max = 2'000'000;
-// One listing of elements. A call that reads many gets longer ones, see replica/range_loader.h.
+// One listing of elements. A call that reads many gets longer ones, see
+// replica/state/range_loader.h.
 inline constexpr std::size_t run_bytes = 64 * 1024;
 // One run of a call lists so many elements from the memory of the store: some 10 ms. A listing
 // counts as 8 more, and 64 bytes count as one. Then a worker goes on.

@@ -1,7 +1,7 @@
 #pragma once
 // The rules of a database in which no value outlives its write by more than `max_ttl`. There a
 // tombstone may be purged by its age alone: every value that it has deleted has expired by then,
-// also on a host that is away. Pure rules over one record; replica/max_ttl_job.h applies them.
+// also on a host that is away. Pure rules over one record; replica/jobs/max_ttl_job.h applies them.
 //
 //   write ──at most max_ttl──▶ expiry or delete ──max_ttl + margin──▶ aged: purged and refused
 

@@ -1,7 +1,7 @@
 // Two replicas purge at different times. In whatever order writes, horizon steps, answers of the
 // store and restarts come, at the same horizon both trees equal a tree built from scratch.
 
-#include "replica/purger.h"
+#include "replica/jobs/purger.h"
 
 #include <doctest/doctest.h>
 #include <rapidcheck.h>

@@ -7,7 +7,7 @@
 
 #include "core/key.h"
 #include "core/little_endian.h"
-#include "replica/max_ttl.h"
+#include "replica/state/max_ttl.h"
 #include "sim/checkers.h"
 #include "transport/limits.h"
 #include "transport/link_pool.h"

@@ -6,7 +6,7 @@
 #include <set>
 
 #include "ports/store.h"
-#include "replica/options.h"
+#include "replica/state/options.h"
 
 namespace starling::testing {
 

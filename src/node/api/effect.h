@@ -10,7 +10,7 @@
 #include "core/notice.h"
 #include "node/api/event.h"
 #include "node/api/local_api.h"
-#include "replica/request.h"
+#include "replica/state/request.h"
 
 namespace starling::node {
 

@@ -13,7 +13,7 @@
 #include "node/api/local_api.h"
 #include "node/api/messages.h"
 #include "node/api/status.h"
-#include "replica/request.h"
+#include "replica/state/request.h"
 
 namespace starling::node {
 

@@ -24,10 +24,10 @@
 #include "node/api/key_report.h"
 #include "node/api/member_metrics.h"
 #include "ports/store.h"
-#include "replica/collection.h"
-#include "replica/range_loader.h"
-#include "replica/refusal.h"
-#include "replica/scrub.h"
+#include "replica/jobs/scrub.h"
+#include "replica/state/range_loader.h"
+#include "replica/state/refusal.h"
+#include "replica/write/collection.h"
 
 namespace starling::node {
 

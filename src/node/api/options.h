@@ -17,7 +17,7 @@
 #include "membership/roster.h"
 #include "node/limits.h"
 #include "ports/store.h"
-#include "replica/options.h"
+#include "replica/state/options.h"
 
 namespace starling::node {
 

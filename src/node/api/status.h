@@ -12,7 +12,7 @@
 #include "core/time.h"
 #include "membership/messages.h"
 #include "merkle/summary.h"
-#include "replica/counters.h"
+#include "replica/state/counters.h"
 
 namespace starling::node {
 

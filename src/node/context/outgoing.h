@@ -8,7 +8,7 @@
 #include <variant>
 
 #include "node/api/effect.h"
-#include "replica/outbox.h"
+#include "replica/state/outbox.h"
 
 namespace starling::node {
 

@@ -6,7 +6,7 @@
 
 #include "core/limits.h"
 #include "node/limits.h"
-#include "replica/rewrite.h"
+#include "replica/write/rewrite.h"
 
 namespace starling::node {
 namespace {

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "core/limits.h"
-#include "replica/rewrite.h"
+#include "replica/write/rewrite.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "core/limits.h"
-#include "replica/max_ttl.h"
+#include "replica/state/max_ttl.h"
 #include "resp/dispatch/commands.h"
 #include "resp/protocol/numbers.h"
 

@@ -1,4 +1,4 @@
-#include "replica/leaf_saver.h"
+#include "replica/jobs/leaf_saver.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/loader.h"
+#include "replica/jobs/loader.h"
 
 #include <doctest/doctest.h>
 

@@ -1,6 +1,6 @@
 // Databases with a max_ttl, on several nodes: see "A maximum TTL" in src/stability/README.md.
 
-#include "replica/max_ttl.h"
+#include "replica/state/max_ttl.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/scrub.h"
+#include "replica/jobs/scrub.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/sketch_filler.h"
+#include "replica/jobs/sketch_filler.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/disk_watch.h"
+#include "replica/state/disk_watch.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/future_records.h"
+#include "replica/merge/future_records.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/merge_decision.h"
+#include "replica/merge/merge_decision.h"
 
 #include <doctest/doctest.h>
 

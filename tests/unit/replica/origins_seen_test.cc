@@ -1,4 +1,4 @@
-#include "replica/origins_seen.h"
+#include "replica/state/origins_seen.h"
 
 #include <doctest/doctest.h>
 

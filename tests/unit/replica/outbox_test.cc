@@ -1,4 +1,4 @@
-#include "replica/outbox.h"
+#include "replica/state/outbox.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/pending_reads.h"
+#include "replica/state/pending_reads.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/purger.h"
+#include "replica/jobs/purger.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/recent_records.h"
+#include "replica/state/recent_records.h"
 
 #include <doctest/doctest.h>
 

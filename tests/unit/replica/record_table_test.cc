@@ -1,4 +1,4 @@
-#include "replica/record_table.h"
+#include "replica/state/record_table.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/refusal.h"
+#include "replica/state/refusal.h"
 
 #include <doctest/doctest.h>
 

@@ -1,0 +1,132 @@
+#include "replica/jobs/expiry_watch.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "replica/limits.h"
+#include "types/share.h"
+
+namespace starling::replica {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Between two listings. The purger needs the store, too.
+constexpr core::Duration pause = 20ms;
+// Listeners must be able to follow.
+constexpr core::Duration pause_for_each = 50us;
+// The wall clock may step. A node wakes every second anyway.
+constexpr std::uint64_t wait_ms_max = 1000;
+constexpr std::size_t listed_late_max = 4 * 1024;
+
+// A tombstone with an expiry holds the TTL of a key with elements. The expiry of a share that
+// was taken is no TTL.
+bool has_ttl(core::BytesView key, const core::RecordHead& head) {
+  return head.expiry_ms != 0 &&
+         !(head.expiry_ms == types::Share::taken_expiry_ms && core::is_share(key));
+}
+
+// The store lists the record at its end, and not at its stamp.
+bool is_listed_in_time(const core::RecordHead& head) {
+  return core::purgeable_from(head) == core::Hlc::from_ms(head.expiry_ms);
+}
+
+}
+
+void ExpiryWatch::set_on(bool is_on) {
+  if (is_on == this->is_on()) return;
+  told_.reset();
+  next_.reset();
+  listed_late_.clear();
+  forgotten_.reset();
+  if (!is_on) return;
+  told_ = core::PurgePoint::end_of(core::Hlc::from_ms(clock_.expiry_now().ms()));
+  next_ = core::Hlc{};
+}
+
+bool ExpiryWatch::is_reported(const core::Bytes& key, const core::RecordHead& head) const {
+  return is_listed_in_time(head) ? told_->has_passed(key, head)
+                                 : !listed_late_.contains({head.expiry_ms, key});
+}
+
+// The TTL of a key stays when its last element is removed.
+void ExpiryWatch::report(const core::Bytes& key, const core::RecordHead& head) {
+  if (!head.tombstone || storage_.records.metadata_filter().may_have(key)) on_expired_(key);
+}
+
+void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::RecordHead>& before,
+                             const core::RecordHead& after, std::uint64_t since) {
+  const bool was_live = before && before->is_live(since);
+  const bool has_ended = before && before->is_expired(since);
+  if (before && has_ttl(key, *before)) {
+    if (has_ended && !is_reported(key, *before)) report(key, *before);
+    listed_late_.erase({before->expiry_ms, key});
+  }
+  if (!has_ttl(key, after)) return;
+  if (is_listed_in_time(after) && !told_->has_passed(key, after)) {
+    core::take_earlier(next_, core::purgeable_from(after));
+  } else if (after.is_expired(since)) {
+    if (after.tombstone ? !has_ended : was_live) report(key, after);
+  } else {
+    listed_late_.emplace(after.expiry_ms, key);
+    if (listed_late_.size() <= listed_late_max) return;
+    const auto last = std::prev(listed_late_.end());
+    core::take_earlier(forgotten_, std::optional{last->first});
+    listed_late_.erase(last);
+  }
+}
+
+std::optional<core::Instant> ExpiryWatch::next_deadline() const {
+  auto next = next_;
+  if (!listed_late_.empty()) {
+    core::take_earlier(next, std::optional{core::Hlc::from_ms(listed_late_.begin()->first)});
+  }
+  if (forgotten_) core::take_earlier(next, std::optional{core::Hlc::from_ms(*forgotten_)});
+  if (!next || !storage_.may_list_purgeable()) return std::nullopt;
+  const auto now_ms = clock_.expiry_now().ms();
+  const auto wait_ms = std::min(next->ms() - std::min(next->ms(), now_ms), wait_ms_max);
+  return std::max(clock_.instant() + std::chrono::milliseconds{wait_ms}, may_list_at_);
+}
+
+void ExpiryWatch::on_time(std::uint64_t since) {
+  while (!listed_late_.empty() && listed_late_.begin()->first <= since) {
+    on_expired_(listed_late_.extract(listed_late_.begin()).value().second);
+  }
+  if (forgotten_ && *forgotten_ <= since) {
+    forgotten_.reset();
+    has_missed_ = true;
+  }
+}
+
+void ExpiryWatch::end_turn(std::uint64_t since) {
+  const auto up_to = core::Hlc::from_ms(since);
+  const auto now = clock_.instant();
+  if (!next_ || *next_ > up_to || now < may_list_at_ || !storage_.may_list_purgeable()) return;
+  may_list_at_ = now + pause;
+  next_.reset();
+  storage_.list_purgeable(*told_, up_to, limits::horizon_part_entries,
+                          [this, up_to](ports::PurgeListing listing) {
+                            on_listed(core::PurgePoint::end_of(up_to), std::move(listing));
+                          });
+}
+
+void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
+  const auto changed = storage_.records.end_watch();
+  if (!told_) return;
+  if (!changed) {
+    next_ = core::Hlc{};
+    return;
+  }
+  for (const auto& [key, head] : listing.records) {
+    // on_changed() has told the end of a record that has changed since.
+    const bool is_news = has_ttl(key, head) && !changed->contains(key) && is_listed_in_time(head) &&
+                         !told_->has_passed(key, head);
+    if (!is_news) continue;
+    report(key, head);
+    may_list_at_ += pause_for_each;
+  }
+  told_ = std::max(*told_, listing.is_complete ? std::move(end) : std::move(listing.covered));
+  core::take_earlier(next_, listing.is_complete ? listing.next : core::Hlc{});
+}
+
+}

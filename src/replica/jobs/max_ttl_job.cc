@@ -1,0 +1,220 @@
+#include "replica/jobs/max_ttl_job.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "core/key.h"
+#include "core/limits.h"
+#include "replica/limits.h"
+
+namespace starling::replica {
+
+MaxTtlJob::MaxTtlJob(Storage& storage, Clock& clock, Sweeper& sweeper, const Purger& purger,
+                     const core::BySpace& walked)
+    : storage_{storage}, clock_{clock}, sweeper_{sweeper}, purger_{purger}, walked_{walked} {}
+
+void MaxTtlJob::end_turn() {
+  if (max_ttl_.databases().empty() && !max_ttl_.is_stale() && walked_ == core::BySpace{}) return;
+  lead_seconds_ = (clock_.lead_ms() + 999) / 1000;
+  bool has_risen = false;
+  for (auto& [space, database] : max_ttl_.databases()) {
+    const auto bound = bound_now(database);
+    has_risen |= std::exchange(database.bound, bound) < bound;
+    database.removed = std::min(database.removed, core::PurgePoint::end_of(bound));
+  }
+  if (is_busy_ || storage_.is_renewing()) return;
+  if (max_ttl_.is_stale()) return read_documents();
+  // A listing would miss what the batch of this turn has taken under the former bound.
+  const bool may_list = !has_risen && storage_.may_list_purgeable();
+  if (must_wait()) return;
+  for (const auto& [space, database] : max_ttl_.databases()) {
+    if (!has_aged_records(database, database.bound)) continue;
+    if (!may_list) return;
+    is_busy_ = true;
+    return storage_.list_purgeable(std::max(database.removed, storage_.index.passed()),
+                                   database.bound, limits::horizon_part_entries,
+                                   [this, space, up_to = database.bound](auto listing) {
+                                     on_aged_listed(space, up_to, std::move(listing));
+                                   });
+  }
+  if (!to_walk_.empty()) return walk_on();
+  if (walked_ != max_ttl_.seconds() && storage_.is_loaded()) begin_walk();
+}
+
+std::optional<core::Instant> MaxTtlJob::next_deadline() const {
+  // If nothing may be listed, an answer of the store comes first and ends a turn.
+  if (is_busy_ || storage_.is_renewing() || !storage_.may_list_purgeable()) return std::nullopt;
+  if (!max_ttl_.is_stale() && !is_stepping() && to_walk_.empty()) {
+    if (max_ttl_.databases().empty() || walked_ == max_ttl_.seconds()) return std::nullopt;
+  }
+  return clock_.next_turn() + std::chrono::milliseconds{must_wait() ? 10 : 0};
+}
+
+// As in the purger: clients go first, and on a full disk removals take space, too.
+bool MaxTtlJob::must_wait() const {
+  return storage_.outbox.is_congested(clock_.instant()) || storage_.is_disk_used_up(2);
+}
+
+// ---- documents ----------------------------------------------------------------------------------
+
+void MaxTtlJob::read_documents() {
+  max_ttl_.set_stale(false);
+  is_busy_ = true;
+  storage_.list(max_ttl_documents(), {ports::Want::heads, core::limits::scan_records_max, SIZE_MAX},
+                [this](const ports::Listing& listing) { on_documents_listed(listing); });
+}
+
+void MaxTtlJob::on_documents_listed(const ports::Listing& listing) {
+  is_busy_ = false;
+  if (max_ttl_.is_stale()) return;
+  max_ttl_.load(listing);
+  // While a limit is not in force, records that break it may be stored.
+  for (core::Space space = 0; space < core::databases; ++space) {
+    if (max_ttl_.databases().contains(space)) continue;
+    walking_[space] = 0;
+    if (std::exchange(walked_[space], 0) == 0) continue;
+    storage_.records.write_meta(ports::Meta::max_ttl, core::encode_by_space(walked_));
+  }
+}
+
+// ---- records whose writers did not know the limit -----------------------------------------------
+
+void MaxTtlJob::begin_walk() {
+  walking_ = max_ttl_.seconds();
+  for (const auto& [space, database] : max_ttl_.databases()) {
+    if (walked_[space] == walking_[space]) continue;
+    const auto bases = core::range_of_prefix({}, space);
+    to_walk_.insert(to_walk_.end(), {bases, core::siblings_of(bases), core::elements_of(bases)});
+  }
+  // The listings must have all that was written before the limit was known. And a shortened record
+  // may leave this node at once, so its value must be durable.
+  is_busy_ = true;
+  storage_.outbox.after_synced([this] { is_busy_ = false; });
+}
+
+void MaxTtlJob::walk_on() {
+  is_busy_ = true;
+  storage_.list(to_walk_.back(), {ports::Want::heads, limits::purge_batch_records_max, SIZE_MAX},
+                [this](const ports::Listing& listing) { on_walked(listing); });
+}
+
+void MaxTtlJob::on_walked(const ports::Listing& listing) {
+  auto& rest = to_walk_.back();
+  rest.begin = listing.covered.end;
+  std::vector<core::Bytes> keys;
+  std::size_t bytes = 0;
+  for (const auto& [key, record, value_bytes] : listing.records) {
+    const auto ttl = max_ttl_.of(key);
+    if (!ttl || (ttl->allows(record.head) && !core::is_element(key))) continue;
+    if (bytes > core::limits::listing_bytes_max) {
+      rest.begin = key;
+      break;
+    }
+    keys.push_back(key);
+    bytes += key.size() + value_bytes;
+  }
+  if (rest.is_empty()) to_walk_.pop_back();
+  storage_.when_readable(keys, ports::Want::values, bytes, [this, keys] {
+    for (const auto& key : keys) bring_within_limit(key);
+    storage_.outbox.after_written([this] {
+      is_busy_ = false;
+      if (to_walk_.empty()) end_walk();
+    });
+  });
+}
+
+void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
+  auto& records = storage_.records;
+  const auto* const database = max_ttl_.find(key);
+  const auto& stored = records.pinned(key);
+  if (database == nullptr || stored.presence != ports::Presence::found) return;
+  if (database->ttl.allows(stored.record.head) && !core::is_element(key)) return;
+  auto record = stored.record;
+  // The node that declared the limit saw an empty database, so nobody meant it for older values.
+  const bool is_older =
+      record.head.stamp.hlc < database->declared && core::space_of(key) != core::siblings;
+  if (record.head.is_live(clock_.expiry_now().ms()) && (is_older || core::is_element(key))) {
+    ++set_aside_;
+    ++storage_.counters.rescued;
+    records.rescue(key, record);
+  }
+  if (core::is_element(key)) {
+    records.remove_pinned(key);
+    return storage_.request_recount(core::key_for_users(key));
+  }
+  record.head = database->ttl.shortened(record.head);
+  records.merge_in(key, std::move(record));
+}
+
+void MaxTtlJob::end_walk() {
+  walked_ = walking_;
+  storage_.records.write_meta(ports::Meta::max_ttl, core::encode_by_space(walked_));
+  // A shortened record may have aged long ago.
+  for (auto& [space, database] : max_ttl_.databases()) database.removed = {};
+  if (set_aside_ == 0) return;
+  storage_.notice(core::Severity::warning, "life_max",
+                  std::to_string(std::exchange(set_aside_, 0)) +
+                      " records were in a database that has got a life_max. They are older than "
+                      "that, or no strings. Copies are kept: starling rescue list");
+}
+
+// ---- records that have aged ---------------------------------------------------------------------
+
+// TTLs follow the wall clock, so the lead of the common clock does not count.
+core::Hlc MaxTtlJob::bound_now(const Database& database) const {
+  if (!clock_.is_trusted()) return database.bound;
+  const auto cut = storage_.index.newest_cut().second;
+  return database.ttl.aged_at(database.ttl.step_below({cut - std::min(cut, lead_seconds_)}));
+}
+
+bool MaxTtlJob::has_aged_records(const Database& database, core::Hlc bound) const {
+  return database.removed < core::PurgePoint::end_of(bound) &&
+         storage_.index.passed().hlc < bound && purger_.has_purgeable_at(bound);
+}
+
+bool MaxTtlJob::is_stepping() const {
+  return std::ranges::any_of(max_ttl_.databases(), [this](const auto& one) {
+    return has_aged_records(one.second, bound_now(one.second));
+  });
+}
+
+void MaxTtlJob::on_aged_listed(core::Space space, core::Hlc up_to, ports::PurgeListing listing) {
+  auto& records = storage_.records;
+  const auto touched = records.end_watch();
+  // The clock may have been set back meanwhile.
+  if (!touched || max_ttl_.databases().at(space).bound < up_to) {
+    is_busy_ = false;
+    return;
+  }
+  bool has_all = true;
+  const auto purged_before = storage_.counters.purged;
+  for (const auto& [key, head] : listing.records) {
+    if (core::space_of(core::key_for_users(key)) != space) continue;
+    if (touched->contains(key) || storage_.pending_reads().is_waited_for(key) ||
+        !records.remove(key, head)) {
+      has_all = false;
+      continue;
+    }
+    ++storage_.counters.purged;
+    if (!head.tombstone) ++storage_.counters.expired;
+    const auto base = core::key_for_users(key);
+    if (records.metadata_filter().may_have(base)) sweeper_.visit(base);
+  }
+  const bool has_removed = storage_.counters.purged > purged_before;
+  auto reached = listing.is_complete ? core::PurgePoint::end_of(up_to) : std::move(listing.covered);
+  storage_.outbox.after_written([this, space, has_all, has_removed, reached = std::move(reached)] {
+    is_busy_ = false;
+    if (has_all) max_ttl_.databases().at(space).removed = reached;
+    // No cut before this moment can be compared. A peer may not have taken the step yet. And an
+    // aged record that was overwritten just before its removal is still in the cuts before that
+    // write.
+    auto& index = storage_.index;
+    if (has_removed || index.changes_above(index.oldest_cut()) > 0) {
+      index.prepare_passing(clock_.hlc());
+    }
+  });
+}
+
+}

@@ -1,0 +1,71 @@
+#pragma once
+// Applies the maximum TTLs of databases (replica/state/max_ttl.h) in the background: reads their
+// documents, brings stored records within a new limit, and removes records that have aged. See "A
+// maximum TTL" in stability/README.md.
+//
+//   document ─▶ limit in force ─▶ walk of the database ─▶ Meta::max_ttl: no start repeats it
+//
+//   new step ─▶ the merger refuses aged records ─▶ they leave store and tree
+//               └───────────────────── is_stepping ────────────────────────┘
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "core/by_space.h"
+#include "core/purge_point.h"
+#include "core/range.h"
+#include "core/time.h"
+#include "ports/store.h"
+#include "replica/jobs/purger.h"
+#include "replica/state/clock.h"
+#include "replica/state/storage.h"
+#include "replica/write/sweeper.h"
+
+namespace starling::replica {
+
+class MaxTtlJob {
+ public:
+  // `walked`: as persisted in Meta::max_ttl.
+  MaxTtlJob(Storage& storage, Clock& clock, Sweeper& sweeper, const Purger& purger,
+            const core::BySpace& walked);
+
+  // Records that have aged at the newest cut may still be in the tree: no root may be sent or
+  // compared.
+  bool is_stepping() const;
+
+  // Starts listings: see Storage::list.
+  void end_turn();
+  std::optional<core::Instant> next_deadline() const;
+
+ private:
+  using Database = MaxTtl::Database;
+
+  void read_documents();
+  void on_documents_listed(const ports::Listing& listing);
+
+  void begin_walk();
+  void walk_on();
+  void on_walked(const ports::Listing& listing);
+  void bring_within_limit(const core::Bytes& key);
+  void end_walk();
+
+  core::Hlc bound_now(const Database& database) const;
+  bool has_aged_records(const Database& database, core::Hlc bound) const;
+  bool must_wait() const;
+  void on_aged_listed(core::Space space, core::Hlc up_to, ports::PurgeListing listing);
+
+  Storage& storage_;
+  Clock& clock_;
+  Sweeper& sweeper_;
+  const Purger& purger_;
+  MaxTtl& max_ttl_ = storage_.max_ttl;
+  bool is_busy_ = false;  // A listing runs, or its changes are on their way to the store.
+  core::BySpace walked_;  // The limits that all stored records keep.
+  core::BySpace walking_{};
+  std::vector<core::Range> to_walk_;
+  std::uint64_t set_aside_ = 0;  // By the present walk.
+  std::uint64_t lead_seconds_ = 0;
+};
+
+}

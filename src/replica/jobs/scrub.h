@@ -1,0 +1,91 @@
+#pragma once
+// Reads the whole store leaf by leaf and checks each value against its hash and each leaf of the
+// tree against its records. This runs slowly in the background, once per period, and at once for a
+// range that an operator names (`starling verify`). A wrong leaf is counted again. An unreadable
+// record counts as missing from then on.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "core/range.h"
+#include "core/time.h"
+#include "merkle/summary.h"
+#include "ports/store.h"
+#include "replica/state/clock.h"
+#include "replica/state/storage.h"
+
+namespace starling::replica {
+
+// The result of a check. Leaves are always checked whole, even if the range ends within one.
+struct Verified {
+  std::uint64_t leaves = 0;
+  std::uint64_t leaves_wrong = 0;
+  std::uint64_t records = 0;
+  std::uint64_t bytes = 0;    // Total size of the values.
+  std::uint64_t corrupt = 0;  // Unreadable records; they count as missing from now on.
+  std::uint64_t counts = 0;   // Keys whose elements were counted.
+  std::uint64_t counts_wrong = 0;
+  core::Range rest{};  // Still to be checked; empty at the end of the range.
+};
+
+class Scrub {
+ public:
+  Scrub(Storage& storage, Clock& clock) : storage_{storage}, clock_{clock} {}
+
+  using OnVerified = std::move_only_function<void(Verified)>;
+  // Checks a bounded part of `range` at once, for an operator. `repairs`: wrong leaves are counted
+  // again. False, and nothing happens, if such a check is running. A range of the key metadata is
+  // checked as metadata_check.h says.
+  bool verify(core::Range range, bool repairs, OnVerified done);
+  // Ends the operator's check; its `done` does not run.
+  void cancel();
+  // When the background check has last reached the end of the store; none: not since the start.
+  std::optional<core::Instant> completed_at() const { return completed_at_; }
+  // Starts a listing: see Storage::list.
+  void end_turn();
+
+ private:
+  // The leaf that is being checked.
+  struct Job {
+    core::Range leaf;
+    merkle::Summary told;  // The tree's summary when the check began.
+    core::Bytes next;      // The next part to read begins here.
+    merkle::Summary found;
+    bool is_asked = false;    // A part of the leaf is being listed.
+    bool is_ordered = false;  // For the operator's check.
+    Verified metrics;
+  };
+  // The operator's check.
+  struct Verification {
+    core::Range range;  // Still to be checked.
+    bool repairs;
+    OnVerified done;
+    Verified metrics;
+    std::shared_ptr<void> metadata_check{};
+  };
+
+  void begin(core::BytesView key, bool is_ordered);
+  // Whether the next leaf is due. If so, that one counts as begun.
+  bool take_due();
+  void read_on();
+  void begin_metadata_check();
+  void on_listed(const ports::Listing& listing);
+  bool is_wrong(const Job& job) const;
+  void mend(const Job& job);
+  void report(const Job& job);
+
+  Storage& storage_;
+  Clock& clock_;
+  std::optional<Job> job_;
+  std::optional<Verification> order_;
+  core::Bytes next_{core::keys_begin};  // The background check continues at this key's leaf.
+  std::optional<core::Instant> completed_at_;
+  core::Instant looked_at_;
+  // Time passed multiplied by the number of leaves. One leaf is due for each period in it, so that
+  // all leaves are checked once per period.
+  core::Duration owed_{};
+};
+
+}

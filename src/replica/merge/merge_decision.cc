@@ -1,0 +1,73 @@
+#include "replica/merge/merge_decision.h"
+
+#include <algorithm>
+
+#include "replica/limits.h"
+
+namespace starling::replica {
+namespace {
+
+bool holds(core::Writes siblings, const core::Stamp& stamp) {
+  return std::ranges::any_of(siblings, [&](const auto* one) { return one->head.stamp == stamp; });
+}
+
+// There is no conflict if the winner's writer had seen the loser, or if both values are equal. Nor
+// if all members held the loser: then it met the winner on the node of the winner's writer.
+// `is_unseen`: the winner's context does not tell, but its writer had not seen the loser.
+bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core::Record& loser,
+                 bool is_unseen) {
+  const auto& [stamp, value_hash, tombstone, expiry_ms, amended] = loser.head;
+  if (core::is_reserved(stamp.origin)) return false;  // It has only a TTL.
+  const auto& stability = facts.stability;
+  const bool is_covered = stability.membership_history().covers(stamp.origin, stamp.hlc);
+  // The mark of a context covers only what nodes wrote while they were members.
+  const bool is_seen = !is_unseen && core::has_seen(winner, stamp);
+  if (is_seen && (is_covered || !core::is_ruled(winner))) return false;
+  if (value_hash == winner.head.value_hash && tombstone == winner.head.tombstone) return false;
+  const bool was_held_by_all =
+      !is_unseen && is_covered &&
+      stamp.hlc <= stability.held_by_all(winner.head.stamp.origin, stamp.origin);
+  // A node that joins passes at once what it has deleted before, although no other node knew that.
+  const bool has_passed = is_covered && facts.has_passed(loser.head);
+  return !was_held_by_all && !has_passed && !loser.head.is_expired(facts.now_ms);
+}
+
+// This node holds its newest write of a key, unless another one has replaced it. So if the incoming
+// record has seen a newer one under this node's id, that was made by a process with a copy of this
+// store, which had not seen ours.
+bool is_by_copy(const MergeFacts& facts) {
+  const auto& ours = facts.stored.record.head.stamp;
+  return facts.has_written_stored && !core::is_ruled(facts.incoming) &&
+         core::has_seen(facts.incoming, {core::Hlc{ours.hlc.value + 1}, ours.origin});
+}
+
+}
+
+MergeDecision decide_merge(const MergeFacts& facts) {
+  const auto& incoming = facts.incoming;
+  const auto& stored = facts.stored;
+  const bool is_found = stored.presence == ports::Presence::found;
+  const bool wins = core::wins_over(incoming, stored.record);
+  const auto& winner = wins ? incoming : stored.record;
+  const auto& loser = wins ? stored.record : incoming;
+  // The head of a corrupt record is often readable. If that record is newer than the incoming one,
+  // a peer will send it again, and the conflict is found then.
+  const bool has_head = stored.record.head.stamp.origin != core::NodeId{};
+  const bool journals = (wins ? has_head && !facts.is_stored_dead : is_found) &&
+                        is_conflict(facts, winner, loser, wins && is_by_copy(facts));
+  // What a current node does not hold below the horizon was replaced by a write that it has seen.
+  const bool is_new = wins || !facts.stability.is_current() ||
+                      incoming.head.stamp.hlc > facts.stability.horizon() ||
+                      holds(facts.siblings, incoming.head.stamp);
+  const bool keeps = is_found && is_new && !facts.has_passed(loser.head) &&
+                     !core::is_reserved(loser.head.stamp.origin) &&
+                     core::stays_as_sibling(winner, loser, facts.siblings);
+  const bool fits_journal = stored.value_bytes() <= limits::conflict_winner_bytes_max;
+  return {.wins = wins,
+          .journals_loser = journals,
+          .keeps_loser = keeps,
+          .needs_stored_value =
+              wins ? incoming.is_bare || journals || keeps : journals && fits_journal};
+}
+
+}

@@ -1,0 +1,527 @@
+#include "replica/merge/merger.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <string>
+#include <utility>
+
+#include "core/guards.h"
+#include "core/key.h"
+#include "core/limits.h"
+#include "core/siblings.h"
+#include "merkle/hash.h"
+#include "replica/limits.h"
+#include "replica/merge/merge_decision.h"
+#include "stability/rules.h"
+#include "types/other_horizon.h"
+
+namespace starling::replica {
+namespace {
+
+// The record amends the very version that is stored here.
+bool amends(const core::RecordHead& head, const ports::ReadResult& stored) {
+  const auto& held = stored.record.head;
+  return head.is_amended() && stored.presence == ports::Presence::found &&
+         held.stamp == head.stamp && held.value_hash == head.value_hash;
+}
+
+// The record amends a version that a later write has replaced here. It cannot win, but between the
+// two stamps there may be a cut at which the peers hold it. The stamps of the writes decide: of two
+// amended records, the one that was amended first may win.
+bool is_late(const core::RecordHead& head, const ports::ReadResult& stored) {
+  return head.is_amended() && stored.presence == ports::Presence::found &&
+         head.stamp < stored.record.head.stamp && head.made() < stored.record.head.made();
+}
+
+std::vector<const core::Record*> siblings_at(const RecordTable& records,
+                                             const std::vector<core::Bytes>& places) {
+  std::vector<const core::Record*> siblings;
+  for (const auto& place : places) {
+    const auto& stored = records.pinned(place);
+    if (stored.presence == ports::Presence::found) siblings.push_back(&stored.record);
+  }
+  return siblings;
+}
+
+// An amendment writes the stored value again.
+std::size_t bytes_to_store(const core::Record& record, const ports::ReadResult& stored) {
+  return record.is_bare ? stored.value_bytes() : record.value.size();
+}
+
+bool is_sound(const ports::KeyedRecord& whole) {
+  const auto& [key, record] = whole;
+  const auto& head = record.head;
+  if (!head.tombstone && merkle::value_hash(record.value) != head.value_hash) return false;
+  if (core::is_element(key)) return types::is_well_formed(core::split_element(key), record);
+  return !core::is_reserved(head.stamp.origin) || (head.tombstone && head.is_amended());
+}
+
+}
+
+void Merger::merge(std::vector<ports::KeyedRecord> records,
+                   const std::optional<stability::RepairTerms>& terms, OnMerged done) {
+  const auto sifted = sift(records);
+  Work work{.records = {}, .terms = terms, .done = std::move(done), .merged = {.refused = sifted}};
+  work.later = std::move(records);
+  if (work.later.size() <= limits::merge_slice_records) return merge_slice(std::move(work));
+  sliced_.push_back(std::move(work));
+}
+
+void Merger::merge_slice(Work work) {
+  const auto end = std::min(work.next + limits::merge_slice_records, work.later.size());
+  for (; work.next < end; ++work.next) {
+    work.records.push_back(std::move(work.later[work.next]));
+  }
+  merge_when_readable(std::move(work), ports::Want::heads);
+}
+
+std::uint64_t Merger::sift(std::vector<ports::KeyedRecord>& records) {
+  auto& counters = storage_.counters;
+  return std::erase_if(records, [&](ports::KeyedRecord& record) {
+    const auto& [head, value, is_bare, context] = record.record;
+    if (!is_bare && !is_sound(record)) {
+      ++counters.corrupt_received;
+      return true;
+    }
+    if (clock_.observe_stored(head.made().hlc)) return false;
+    ++counters.future_records;
+    // A node whose clock is further ahead will set its records aside when the clock is right again.
+    // If it does not, repair brings them when their time comes.
+    const auto ahead_ms = head.made().hlc.ms() - clock_.newest_acceptable().ms();
+    if (ahead_ms <= core::limits::clock_wait_ms_max) future_records_.add(std::move(record));
+    return true;
+  });
+}
+
+void Merger::merge_when_readable(Work work, ports::Want want) {
+  const auto& records = storage_.records;
+  work.keys.insert(work.keys.end(), work.lacks.keys.begin(), work.lacks.keys.end());
+  auto keys = work.keys;
+  std::size_t bytes = 0;
+  for (const auto& [key, record] : work.records) {
+    keys.push_back(key);
+    const auto of_users = core::key_for_users(key);
+    std::ranges::move(records.siblings().of(of_users), std::back_inserter(keys));
+    if (of_users.size() != key.size()) keys.emplace_back(of_users);
+    if (records.metadata_filter().may_have(of_users)) keys.push_back(core::metadata_key(of_users));
+    bytes += key.size() + record.value.size();
+  }
+  auto ranges = std::exchange(work.lacks, {}).ranges;
+  if (!ranges.empty() && !work.held) work.held = std::make_shared<HeldRuns>();
+  auto held = work.held;
+  auto take_all = [this, work = std::move(work)]() mutable { take_slice(std::move(work)); };
+  if (want == ports::Want::heads) {
+    return storage_.when_readable(std::move(keys), want, bytes, std::move(take_all));
+  }
+  range_loader_.when_supplied(std::move(keys), std::move(ranges), std::move(held),
+                              std::move(take_all));
+}
+
+void Merger::take_slice(Work work) {
+  for (auto& record : std::exchange(work.records, {})) take(work, std::move(record));
+  if (const auto base = std::exchange(work.lacks.count, std::nullopt)) {
+    return sweeper_.when_counted(*base, [this, work = std::move(work)]() mutable {
+      merge_when_readable(std::move(work), ports::Want::values);
+    });
+  }
+  if (!work.records.empty()) return merge_when_readable(std::move(work), ports::Want::values);
+  work.keys.clear();
+  work.held.reset();
+  if (work.next == work.later.size()) return finish(std::move(work));
+  sliced_.push_back(std::move(work));
+}
+
+void Merger::take(Work& work, ports::KeyedRecord incoming) {
+  const auto& records = storage_.records;
+  const auto is_pinned = [&](const core::Bytes& key) { return records.is_pinned(key); };
+  const auto of_users = core::key_for_users(incoming.key);
+  // A sibling may have appeared since the keys were listed. Records of one key keep their order.
+  const auto is_of_same_key = [&](const auto& one) {
+    return core::key_for_users(one.key) == of_users;
+  };
+  if (!std::ranges::all_of(records.siblings().of(of_users), is_pinned) ||
+      std::ranges::any_of(work.records, is_of_same_key)) {
+    work.records.push_back(std::move(incoming));
+    return;
+  }
+  storage_.origins.note(incoming.record.head);
+  const auto& stored = records.pinned(incoming.key);
+  if (!work.terms && types::is_beyond(incoming.record.head, storage_.stability.horizon())) {
+    wait_for_horizon(work, std::move(incoming));
+  } else if (!may_take(work, incoming, stored)) {
+    ++work.merged.refused;
+  } else if (core::space_of(incoming.key) == core::siblings) {
+    take_sibling(work, std::move(incoming));
+  } else if (!core::is_element(incoming.key) && !records.metadata_filter().may_have(incoming.key)) {
+    take_record(work, std::move(incoming));
+  } else {
+    if (stored.presence == ports::Presence::corrupt) {
+      storage_.note_corrupt(incoming.key, stored.record.head);
+    }
+    transaction_.begin(Transaction::Role::upkeep);
+    // A delete of this node must not take increments that arrive after it.
+    if (transaction_.collection(of_users).entry().is_clearing()) {
+      work.lacks.count = of_users;
+      return take_again(work, std::move(incoming));
+    }
+    core::is_element(incoming.key) ? take_element(work, std::move(incoming))
+                                   : take_base(work, std::move(incoming));
+  }
+}
+
+// ---- keys with elements: each of these ends the transaction -------------------------------------
+
+void Merger::take_again(Work& work, ports::KeyedRecord incoming) {
+  transaction_.drop(&work.lacks);
+  work.records.push_back(std::move(incoming));
+}
+
+void Merger::take_base(Work& work, ports::KeyedRecord incoming) {
+  auto& transaction = transaction_;
+  auto& collection = transaction.collection(incoming.key);
+  const auto& stored = storage_.records.pinned(incoming.key);
+  const bool is_found = stored.presence == ports::Presence::found;
+  if (!work.terms && is_found && collection.entry().has_shares &&
+      types::may_revive_shares(incoming.record, stored.record.head, storage_.stability.horizon(),
+                               storage_.stability.completeness())) {
+    transaction.drop();
+    return wait_for_horizon(work, std::move(incoming));
+  }
+  if (!is_found || incoming.record.head > stored.record.head) {
+    collection.stage(incoming.key, incoming.record);
+  }
+  if (!transaction.finish()) return take_again(work, std::move(incoming));
+  take_record(work, std::move(incoming)) ? void(transaction.commit()) : transaction.drop();
+}
+
+void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
+  auto& [key, record] = incoming;
+  auto& transaction = transaction_;
+  const auto split = core::split_element(key);
+  auto& collection = transaction.collection(split.base);
+  const auto* const stored = transaction.hold(key, ports::Want::values);
+  if (transaction.lacks_records()) return take_again(work, std::move(incoming));
+  if (collection.is_dead(split, record.head)) return refuse_dead(work, incoming, collection);
+  const bool is_found = stored->presence == ports::Presence::found;
+  const auto& ours = stored->record;
+  // An older version of a share may still be the newest one of some cut.
+  const bool is_older = is_found && split.is_share && record.head < ours.head &&
+                        record.head.made() != ours.head.made();
+  const auto older = is_older ? std::optional{record} : std::nullopt;
+  if (is_found && split.is_share && ours.head.stamp == record.head.stamp) {
+    record = types::join_shares(split, ours, record);
+  } else if (record.is_bare && amends(record.head, *stored)) {
+    record.value = ours.value;
+    record.is_bare = false;
+  }
+  const bool is_joined = is_found && split.is_share && ours.head.stamp == record.head.stamp;
+  const bool wins = !is_found || (is_joined ? record.head != ours.head : record.head > ours.head);
+  const bool is_stored_dead = is_found && wins && collection.is_covered(split, ours.head);
+  if (wins) collection.stage(key, record);
+  if (!transaction.finish()) return take_again(work, std::move(incoming));
+  if (older) storage_.records.merge_in(key, *older);
+  const bool is_stored = split.is_share ? wins && take_share(work, std::move(incoming))
+                                        : take_record(work, std::move(incoming), is_stored_dead);
+  is_stored ? void(transaction.commit()) : transaction.drop();
+}
+
+void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection) {
+  auto& transaction = transaction_;
+  if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record);
+  // Nodes that got the element before its end have lost the tombstone that it replaces. If the
+  // element is late, a repair may have restored their tombstones, so this node keeps its own.
+  const auto& ours = storage_.records.pinned(incoming.key);
+  const bool has_cut_passed =
+      core::cut_of(incoming.record.head.made().hlc) <= storage_.index.newest_cut();
+  if (!has_cut_passed && ours.presence == ports::Presence::found && ours.record.head.tombstone &&
+      ours.record.head < incoming.record.head) {
+    collection.remove_dead(incoming.key);
+  }
+  if (!transaction.finish()) return take_again(work, incoming);
+  transaction.commit();
+  // A base record that the horizon has passed is hidden from the peer. If the current members hold
+  // an element that it ends, they have dropped it, or never knew it. The next session brings the
+  // element.
+  const core::Bytes base{core::key_for_users(incoming.key)};
+  const auto& stored = storage_.records.pinned(base);
+  if (stored.presence != ports::Presence::found || !knows_better(work) ||
+      !storage_.index.has_passed(base, stored.record.head)) {
+    return;
+  }
+  if (stored.bytes_left_out > 0) return work.records.push_back(incoming);
+  writer_.drop_or_rescue(base, core::RecordHead{stored.record.head}, storage_.stability.horizon());
+}
+
+// Versions of a share are no conflict: they join, or the later one has begun the share again.
+bool Merger::take_share(Work& work, ports::KeyedRecord incoming) {
+  auto& [key, record] = incoming;
+  // A share that has ended is part of a delete, which a full disk takes, too.
+  const core::RecordHead change{.tombstone = record.head.is_expired(clock_.expiry_now().ms())};
+  if (!storage_.has_room_for(change, record.value.size())) {
+    ++work.merged.refused;
+    return false;
+  }
+  ++work.merged.taken;
+  if (storage_.records.pinned(key).presence == ports::Presence::found) {
+    storage_.records.write_joined(key, std::move(record));
+  } else {
+    storage_.records.merge_in(key, std::move(record));
+  }
+  return true;
+}
+
+// ---- single records -----------------------------------------------------------------------------
+
+bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored_dead) {
+  auto& [key, record] = incoming;
+  auto& records = storage_.records;
+  const auto& stored = records.pinned(key);
+  const bool is_found = stored.presence == ports::Presence::found;
+  const auto places =
+      core::is_element(key) ? std::vector<core::Bytes>{} : records.siblings().of(key);
+  const auto siblings = siblings_at(records, places);
+  const auto [wins, journals_loser, keeps_loser, needs_stored_value] = decide_merge(
+      {.incoming = record,
+       .stored = stored,
+       .siblings = siblings,
+       .stability = storage_.stability,
+       .has_passed = [&](const auto& head) { return storage_.index.has_passed(key, head); },
+       .has_written_stored = writer_.has_written(stored.record.head.stamp),
+       .now_ms = clock_.expiry_now().ms(),
+       .is_stored_dead = is_stored_dead});
+  const auto& winner = wins ? record : stored.record;
+  const auto& loser = wins ? stored.record : record;
+  if (needs_stored_value && stored.bytes_left_out > 0) {
+    work.records.push_back(std::move(incoming));
+    return false;
+  }
+  const auto copies_of_loser = std::size_t{journals_loser} + std::size_t{keeps_loser};
+  const auto bytes =
+      (wins ? bytes_to_store(record, stored) : 0) + copies_of_loser * loser.value.size();
+  if (!storage_.has_room_for(record.head, bytes)) {
+    ++work.merged.refused;  // Repair brings it when there is space again.
+    return false;
+  }
+  if (is_found && wins && stored.record.head.stamp.origin == storage_.options.id) {
+    writer_.keep_context(key, stored.record);
+  }
+  if (journals_loser) {
+    ports::Conflict conflict{key, loser, winner, clock_.expiry_now(), loser.value.size()};
+    if (!is_found) conflict.loser.is_bare = true;
+    if ((wins ? record.value.size() : stored.value_bytes()) > limits::conflict_winner_bytes_max) {
+      conflict.winner.value = {};
+      conflict.winner.is_bare = true;
+    }
+    records.journal(std::move(conflict));
+    ++(keeps_loser ? storage_.counters.conflicts_combined : storage_.counters.conflicts);
+  }
+  if (record.is_bare && wins) {
+    record.value = stored.record.value;
+    record.is_bare = false;
+  }
+  if (keeps_loser) keep_as_sibling(key, loser);
+  remove_replaced(record, places);
+  if (stored.presence == ports::Presence::corrupt) storage_.note_corrupt(key, stored.record.head);
+  // Under a max_ttl, what had replaced an expired value may have aged before that value does.
+  const bool may_have_aged =
+      storage_.max_ttl.of(key) && !record.head.is_live(clock_.expiry_now().ms());
+  const bool is_gain = !may_have_aged && was_lost(work, record.head, stored);
+  const auto taken_before = work.merged.taken;
+  merge_in(work, key, std::move(record));
+  if (is_gain && work.merged.taken > taken_before) ++work.gained;
+  return true;
+}
+
+// A sibling of a peer. This node may hold a write that has replaced it.
+void Merger::take_sibling(Work& work, ports::KeyedRecord incoming) {
+  auto& [key, record] = incoming;
+  auto& records = storage_.records;
+  const auto of_users = core::key_for_users(key);
+  const auto places = records.siblings().of(of_users);
+  auto others = siblings_at(records, places);
+  const auto& newest = records.pinned(of_users);
+  if (newest.presence == ports::Presence::found) others.push_back(&newest.record);
+  if (!core::survives(record, others)) {
+    // A record that the horizon has passed is hidden from the peer.
+    const bool is_hidden = newest.presence == ports::Presence::found &&
+                           storage_.index.has_passed(of_users, newest.record.head);
+    if (!is_hidden || !knows_better(work)) return;
+    if (newest.bytes_left_out > 0) {
+      work.records.push_back(std::move(incoming));
+    } else {
+      // The current members have dropped it, or never knew it. The next session brings the sibling.
+      writer_.drop_or_rescue(core::Bytes{of_users}, core::RecordHead{newest.record.head},
+                             storage_.stability.horizon());
+    }
+    return;
+  }
+  const auto& stored = records.pinned(key);
+  if (!storage_.has_room_for(record.head, bytes_to_store(record, stored))) {
+    ++work.merged.refused;
+    return;
+  }
+  if (record.is_bare && stored.bytes_left_out > 0) {
+    work.records.push_back(std::move(incoming));
+    return;
+  }
+  if (record.is_bare) {
+    record.value = stored.record.value;
+    record.is_bare = false;
+  }
+  remove_replaced(record, places);
+  merge_in(work, key, std::move(record));
+}
+
+void Merger::merge_in(Work& work, const core::Bytes& key, core::Record record) {
+  const auto outcome = storage_.records.merge_in(key, std::move(record));
+  if (outcome == MergeOutcome::taken) ++work.merged.taken;
+  if (outcome != MergeOutcome::conflict) return;
+  ++storage_.counters.same_stamp_conflicts;
+  storage_.notice(core::Severity::alarm, "conflict", "two different records under one stamp");
+}
+
+void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
+  auto& records = storage_.records;
+  const auto place = core::encode_sibling(key, record.head.stamp.origin);
+  // A place that is not pinned is empty: see take().
+  const auto pin = records.is_pinned(place) ? records.pin(place, ports::Want::heads)
+                                            : records.pin(place, ports::ReadResult{});
+  const auto& stored = pin->stored();
+  // An amendment may come without its value. If the value is not here, repair brings both.
+  const bool has_value =
+      !record.is_bare || (amends(record.head, stored) && stored.bytes_left_out == 0);
+  if (record.is_bare && has_value) record.value = stored.record.value;
+  record.is_bare = false;
+  if (has_value) records.merge_in(place, std::move(record));
+  records.unpin(*pin);
+}
+
+void Merger::remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings) {
+  auto& records = storage_.records;
+  for (const auto& key : siblings) {
+    if (core::replaces(record, records.pinned(key).record.head.stamp)) records.remove_pinned(key);
+  }
+}
+
+// The records come from a current member, and this node is behind.
+bool Merger::knows_better(const Work& work) const {
+  return work.terms && terms_now(*work.terms).is_peer_current && !storage_.stability.is_current() &&
+         core::holds(core::Guard::hidden_tombstones);
+}
+
+bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
+                      const ports::ReadResult& stored) const {
+  const auto& record = incoming.record;
+  const auto& head = record.head;
+  const auto& stability = storage_.stability;
+  const bool is_share = core::is_share(incoming.key);
+  const bool joins_ours = is_share && stored.presence == ports::Presence::found &&
+                          stored.record.head.stamp == head.stamp;
+  const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
+  if (record.is_bare && (!amends_ours || is_share)) return false;
+  if (!storage_.max_ttl.admits(incoming.key, head)) return false;
+  if (stored.presence == ports::Presence::corrupt) {
+    // Any member may bring back the very version that is unreadable here. If no member has it any
+    // more, a newer one takes its place. That was not deleted: the delete would be here.
+    const auto& ours = stored.record.head;
+    const bool is_newer = ours.stamp.origin && ours < head && work.terms;
+    if (ours == head || is_newer) return true;
+  }
+  if (!work.terms) {
+    const auto is_covered = [&](const core::Stamp& stamp) {
+      return stability.membership_history().covers(stamp.origin, stamp.hlc);
+    };
+    if (is_fresh_amendment(incoming, stored) && is_covered(head.made())) return true;
+    return stability::takes_rumour(
+        stability.horizon(), head.stamp.hlc, amends_ours,
+        (amends_ours || is_covered(head.stamp)) && is_covered(head.made()));
+  }
+  return terms_now(*work.terms).may_take(head, amends_ours);
+}
+
+// The horizon has passed the record that this one amends, but its writer had not heard of that.
+bool Merger::is_fresh_amendment(const ports::KeyedRecord& incoming,
+                                const ports::ReadResult& stored) const {
+  const auto& [key, record] = incoming;
+  const auto& stability = storage_.stability;
+  const bool is_gone = stored.presence == ports::Presence::absent ||
+                       storage_.index.has_passed(key, stored.record.head);
+  return is_gone && stability.is_current() && record.head.stamp.hlc <= stability.horizon() &&
+         types::is_fresh_amendment(record.head, core::is_share(key), stability.completeness());
+}
+
+// It counts as refused: if the horizon does not move soon, repair brings it.
+void Merger::wait_for_horizon(Work& work, ports::KeyedRecord incoming) {
+  ++work.merged.refused;
+  if (beyond_horizon_.records() == 0) waiting_at_ = storage_.stability.horizon();
+  beyond_horizon_.add(std::move(incoming));
+}
+
+bool Merger::has_horizon_moved() const {
+  return beyond_horizon_.records() > 0 && waiting_at_ != storage_.stability.horizon();
+}
+
+// A peer that was current under an old horizon need not be current now.
+stability::RepairTerms Merger::terms_now(stability::RepairTerms terms) const {
+  const auto horizon = storage_.stability.horizon();
+  terms.is_peer_current &= core::meets(core::Guard::session_horizon, terms.horizon == horizon);
+  terms.horizon = horizon;
+  return terms;
+}
+
+// A current node held every record below the horizon, so it had lost each one that it takes. The
+// exception is an amendment that no horizon has waited for: its writer was no member then, or is
+// behind. The first current member that meets it takes it, and passes it on.
+bool Merger::was_lost(const Work& work, const core::RecordHead& head,
+                      const ports::ReadResult& stored) const {
+  const bool is_below = head.made().hlc <= storage_.stability.horizon();
+  if (!is_below || !work.terms || !work.terms->are_we_current) return false;
+  if (!amends(head, stored)) return true;
+  const auto& made = head.made();
+  return terms_now(*work.terms).is_peer_current && !core::is_reserved(made.origin) &&
+         storage_.stability.membership_history().covers(made.origin, made.hlc);
+}
+
+void Merger::finish(Work work) {
+  auto& counters = storage_.counters;
+  if (work.gained > 0) {
+    counters.lost_below_horizon += work.gained;
+    storage_.notice(
+        core::Severity::alarm, "loss",
+        std::to_string(work.gained) +
+            " records from below the horizon came from a peer: this node had lost them");
+  }
+  storage_.outbox.after_written(
+      [done = std::move(work.done), merged = work.merged]() mutable { done(merged); });
+}
+
+// ---- records stamped too far ahead --------------------------------------------------------------
+
+void Merger::on_time() {
+  if (!sliced_.empty()) {
+    auto work = std::move(sliced_.front());
+    sliced_.pop_front();
+    merge_slice(std::move(work));
+  }
+  auto due = future_records_.take_up_to(clock_.newest_acceptable());
+  if (has_horizon_moved()) {
+    std::ranges::move(beyond_horizon_.take_up_to({~std::uint64_t{0}}), std::back_inserter(due));
+  }
+  // The terms under which they arrived are not kept. The rules for rumours are the strictest; a
+  // later session brings again what they refuse.
+  if (!due.empty()) merge(std::move(due), std::nullopt, [](Merged) {});
+}
+
+std::optional<core::Instant> Merger::next_deadline() const {
+  if (!sliced_.empty() || has_horizon_moved()) return clock_.next_turn();
+  const auto oldest = future_records_.oldest();
+  if (!oldest) return std::nullopt;
+  const auto common_ms = core::hlc_of(clock_.common()).ms();
+  const auto due_ms = oldest->ms() - std::min(oldest->ms(), storage_.options.clock_ahead_ms_max);
+  const auto wait = std::chrono::milliseconds{due_ms > common_ms ? due_ms - common_ms : 0};
+  // At most a minute: the wall clock may step.
+  return clock_.instant() + std::min<core::Duration>(wait, std::chrono::minutes{1});
+}
+
+}

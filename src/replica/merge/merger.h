@@ -1,0 +1,118 @@
+#pragma once
+// Merges records from peers. The rules for deletes decide which of them may be taken, at the moment
+// of the merge, since horizon and roster may change while records wait for the disk. Where two
+// writes meet that had not seen each other, the loser goes into the conflict journal. If they were
+// made under a conflict rule, it also stays as a sibling: see core/siblings.h. Elements, and base
+// records that have some, are merged together with their metadata entry.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "core/time.h"
+#include "ports/store.h"
+#include "replica/merge/future_records.h"
+#include "replica/state/clock.h"
+#include "replica/state/range_loader.h"
+#include "replica/state/storage.h"
+#include "replica/write/local_writer.h"
+#include "replica/write/sweeper.h"
+#include "replica/write/transaction.h"
+#include "stability/repair_terms.h"
+
+namespace starling::replica {
+
+class Merger {
+ public:
+  // The references outlive this.
+  Merger(Storage& storage, Clock& clock, LocalWriter& writer, RangeLoader& range_loader,
+         Transaction& transaction, Sweeper& sweeper)
+      : storage_{storage},
+        clock_{clock},
+        writer_{writer},
+        range_loader_{range_loader},
+        transaction_{transaction},
+        sweeper_{sweeper} {}
+
+  struct Merged {
+    std::uint64_t taken = 0;  // Won their merge.
+    // Corrupt, too far ahead, without room, not allowed by horizon or roster, or an amendment
+    // without value of a version that is not here.
+    std::uint64_t refused = 0;
+  };
+  // Called when the store holds each record that was not refused, or a newer version of its key.
+  using OnMerged = std::move_only_function<void(Merged)>;
+
+  // `terms`: of the repair that brought the records; none: they are rumours.
+  void merge(std::vector<ports::KeyedRecord> records,
+             const std::optional<stability::RepairTerms>& terms, OnMerged done);
+  void merge_rumours(std::vector<ports::KeyedRecord> records, OnMerged done) {
+    merge(std::move(records), std::nullopt, std::move(done));
+  }
+
+  // Merges the next slice of a large batch, and records stamped ahead whose time has come.
+  void on_time();
+  std::optional<core::Instant> next_deadline() const;
+  std::size_t future_records() const { return future_records_.records(); }
+
+ private:
+  struct Work {
+    std::vector<ports::KeyedRecord> records;  // Of the present slice, not merged yet.
+    std::vector<ports::KeyedRecord> later{};  // Of further slices, from `next` on.
+    std::size_t next = 0;
+    std::optional<stability::RepairTerms> terms;
+    OnMerged done;
+    Merged merged{};
+    std::uint64_t gained = 0;         // Taken from below the horizon by a current node.
+    Lacks lacks{};                    // Of the records that must be taken again.
+    std::vector<core::Bytes> keys{};  // That earlier tries of this slice have lacked.
+    std::shared_ptr<HeldRuns> held{};
+  };
+
+  // Removes records that cannot be merged now. Returns how many.
+  std::uint64_t sift(std::vector<ports::KeyedRecord>& records);
+  void merge_slice(Work work);
+  // `want`: what is read of the stored records. Those of which more is needed are merged after
+  // that.
+  void merge_when_readable(Work work, ports::Want want);
+  void take(Work& work, ports::KeyedRecord incoming);
+  // False: nothing was stored. `is_stored_dead`: the stored record is no conflict for this one.
+  bool take_record(Work& work, ports::KeyedRecord incoming, bool is_stored_dead = false);
+  void take_base(Work& work, ports::KeyedRecord incoming);
+  void take_element(Work& work, ports::KeyedRecord incoming);
+  void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection);
+  bool take_share(Work& work, ports::KeyedRecord incoming);
+  void take_again(Work& work, ports::KeyedRecord incoming);
+  void take_slice(Work work);
+  void take_sibling(Work& work, ports::KeyedRecord incoming);
+  void merge_in(Work& work, const core::Bytes& key, core::Record record);
+  void keep_as_sibling(const core::Bytes& key, core::Record record);
+  void remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings);
+  bool may_take(const Work& work, const ports::KeyedRecord& incoming,
+                const ports::ReadResult& stored) const;
+  bool is_fresh_amendment(const ports::KeyedRecord& incoming,
+                          const ports::ReadResult& stored) const;
+  void wait_for_horizon(Work& work, ports::KeyedRecord incoming);
+  bool has_horizon_moved() const;
+  stability::RepairTerms terms_now(stability::RepairTerms terms) const;
+  bool knows_better(const Work& work) const;
+  bool was_lost(const Work& work, const core::RecordHead& head,
+                const ports::ReadResult& stored) const;
+  void finish(Work work);
+
+  Storage& storage_;
+  Clock& clock_;
+  LocalWriter& writer_;
+  RangeLoader& range_loader_;
+  Transaction& transaction_;
+  Sweeper& sweeper_;
+  std::deque<Work> sliced_;  // Large batches, each waiting for a turn of the loop.
+  FutureRecords future_records_;
+  FutureRecords beyond_horizon_;  // Rumours that need a later horizon than `waiting_at_`.
+  core::Hlc waiting_at_;
+};
+
+}

@@ -1,0 +1,48 @@
+#include "replica/state/disk_watch.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "replica/limits.h"
+
+namespace starling::replica {
+
+DiskWatch::Bounds DiskWatch::bounds_for(const DiskMeasured& measured) const {
+  const auto percent = measured.total_bytes / 100;
+  const auto needed = std::min(measured.needed_bytes, limits::disk_full_bytes_max);
+  return {.full = bounds_.full > 0 ? bounds_.full
+                                   : std::min(percent * limits::disk_full_percent, needed),
+          .tight = bounds_.tight > 0 ? bounds_.tight
+                                     : std::min(percent * limits::disk_tight_percent, 2 * needed)};
+}
+
+bool DiskWatch::on_measured(const DiskMeasured& measured) {
+  free_ = std::min(measured.free_bytes, measured.total_bytes);
+  total_ = measured.total_bytes;
+  const auto bounds = bounds_for(measured);
+  const auto is_below = [this](std::uint64_t bound, bool was_below) {
+    return free_ < (was_below ? bound / 4 * 5 : bound);
+  };
+  auto state = State::roomy;
+  if (is_below(bounds.tight, is_tight())) state = State::tight;
+  if (measured.is_out_of_room || is_below(bounds.full, is_full())) state = State::full;
+  reserve_ = bounds.full;
+  is_out_of_room_ = measured.is_out_of_room;
+  return std::exchange(state_, state) != state;
+}
+
+// The store writes each value twice, to the log and to a table, and may be behind with the latter.
+// A delete takes about five times the bytes that are counted for it.
+std::uint64_t DiskWatch::allowance() const {
+  if (total_ == 0) return std::numeric_limits<std::uint64_t>::max();
+  if (!is_full()) return std::max(free_ - std::min(free_, reserve_), reserve_ / 2) / 4;
+  return has_room_for_peers() ? free_ / 16 : free_ / 64;
+}
+
+// Rounded up, but a disk with at least 1 % free is never at 100.
+std::uint64_t DiskWatch::used_percent() const {
+  return total_ < 100 ? 0 : 100 - std::min<std::uint64_t>(free_ / (total_ / 100), 100);
+}
+
+}

@@ -1,0 +1,67 @@
+#pragma once
+// Decides from the free disk space which data this node still accepts.
+//
+//   roomy ◀──▶ tight ◀──▶ full
+//
+// Both bounds follow from what the store needs to flush, to compact and to delete, and are at most
+// a share of the disk. An operator may set them. A state is left only when a quarter more than its
+// bound is free again. Otherwise a disk near the bound would change state with every compaction.
+//
+// Rumours of peers are accepted a little longer than writes of applications. So members that fill
+// up at the same time still get each other's last writes, and are equal. Only then can they purge.
+
+#include <cstdint>
+
+#include "replica/state/request.h"
+
+namespace starling::replica {
+
+class DiskWatch {
+ public:
+  enum class State : std::uint8_t {
+    roomy,
+    tight,  // Repair brings this node deletes and only few other records.
+    full,   // In addition, it refuses writes of applications, except deletes.
+  };
+  // Free bytes below which a disk is full, or tight. 0: what the store needs decides.
+  struct Bounds {
+    std::uint64_t full = 0;
+    std::uint64_t tight = 0;
+  };
+
+  DiskWatch() = default;
+  explicit DiskWatch(const Bounds& bounds) : bounds_{bounds} {}
+
+  // Returns whether the state has changed.
+  bool on_measured(const DiskMeasured& measured);
+
+  State state() const { return state_; }
+  bool is_tight() const { return state_ != State::roomy; }
+  bool is_full() const { return state_ == State::full; }
+  // The disk has refused changes that the store still holds.
+  bool is_out_of_room() const { return is_out_of_room_; }
+  // Whether the disk can take `bytes` of values from peers, counted from the last measurement.
+  // Half of the reserve is left for deletes.
+  bool has_room_for_peers(std::uint64_t bytes = 0) const {
+    return !is_out_of_room_ && (total_ == 0 || free_ >= reserve_ / 2 + bytes);
+  }
+  // What may be written until the next measurement, or on a full disk until the store has tried
+  // again to free space. Otherwise a fast writer could use up the disk in between, or deletes the
+  // rest of a full one.
+  std::uint64_t allowance() const;
+  std::uint64_t free_bytes() const { return free_; }
+  std::uint64_t total_bytes() const { return total_; }
+  std::uint64_t used_percent() const;
+
+ private:
+  Bounds bounds_for(const DiskMeasured& measured) const;
+
+  Bounds bounds_;
+  State state_ = State::roomy;
+  bool is_out_of_room_ = false;
+  std::uint64_t reserve_ = 0;  // The bound of `full` at the last measurement.
+  std::uint64_t free_ = 0;
+  std::uint64_t total_ = 0;  // 0: never measured.
+};
+
+}

@@ -1,0 +1,75 @@
+#pragma once
+// The input of the storage engine at its start: settings of the operator, and the state that the
+// store has kept from the previous run.
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "core/by_space.h"
+#include "core/bytes.h"
+#include "core/ids.h"
+#include "core/limits.h"
+#include "core/stamp.h"
+#include "core/time.h"
+#include "ports/store.h"
+#include "replica/limits.h"
+#include "replica/state/disk_watch.h"
+#include "replica/state/metadata_filter.h"
+#include "replica/state/sibling_places.h"
+#include "types/key_metadata.h"
+
+namespace starling::replica {
+
+struct Options {
+  core::NodeId id;             // The origin in all stamps that this node issues.
+  core::Bytes cluster_secret;  // The key of digests and of leaf boundaries; never empty.
+  std::uint64_t clock_ahead_ms_max = limits::clock_ahead_ms_default;
+  std::size_t cut_sums_bytes_max = limits::cut_sums_bytes_max;
+  std::size_t recent_records_bytes = 0;  // Size of the record cache; 0: no cache.
+  std::size_t sketch_cells = 0;  // Size of the sketch that is kept beside the tree; 0: no sketch.
+  // The horizon moves in steps of this much HLC time.
+  std::uint64_t horizon_step_seconds = core::limits::horizon_step_seconds;
+  // How long a write waits for its sync if nothing else waits for it. At most sync_delay_max.
+  core::Duration sync_delay = core::limits::sync_delay_default;
+  DiskWatch::Bounds disk;
+  // The scrub reads and checks the whole store once per period; zero: never.
+  core::Duration scrub_period = std::chrono::days{7};
+
+  // By how much our writes reach peers later than with the default.
+  std::uint16_t sync_later_ms() const {
+    const auto later = std::max(sync_delay, core::Duration{core::limits::sync_delay_default}) -
+                       core::limits::sync_delay_default;
+    return static_cast<std::uint16_t>(
+        std::chrono::duration_cast<std::chrono::milliseconds>(later).count());
+  }
+};
+
+struct Persisted {
+  core::Hlc clock_lease;
+  core::Hlc horizon;
+  core::Hlc completeness;
+  std::uint64_t rescued_records = 0;  // Length of the rescue list.
+  core::Bytes tree;                   // Describes the saved leaves, see leaf_saver.cc.
+  std::vector<ports::SavedLeaf> leaves;
+  core::BySpace live_records{};  // Those of database 0 follow from the tree.
+  ports::PurgeCount purgeable;
+  SiblingPlaces siblings;
+  core::Hlc acknowledged{};  // See Stability::acknowledged.
+  // A former id of this store under which another process may have written with a copy of it; zero:
+  // there was none. Certain for stamps since then; an hlc of zero: for no stamp.
+  core::Stamp shared_since{};
+  MetadataFilter metadata_filter{};
+  bool needs_sweeps = false;
+  core::BySpace max_ttl_seconds{};  // See Meta::max_ttl.
+
+  // Call it for each key metadata, when `horizon` is set.
+  void note_entry(core::BytesView key, core::BytesView value) {
+    metadata_filter.on_change(core::base_of_derived(key), std::nullopt, value);
+    needs_sweeps = needs_sweeps || types::KeyMetadata::decode(value).may_need_sweep(horizon);
+  }
+};
+
+}

@@ -1,0 +1,63 @@
+#pragma once
+// Operations that wait for records to be read from disk. An operation names its keys. It runs at
+// once if all of them can be read from memory and no other operation waits for any of them; else it
+// runs when the last key has been fetched. Operations on one key run in order of arrival, so that
+// no write comes between a fetch and its use.
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "replica/state/record_table.h"
+
+namespace starling::replica {
+
+class PendingReads {
+ public:
+  using Operation = std::move_only_function<void()>;
+
+  explicit PendingReads(RecordTable& records) : records_{records} {}
+
+  // Runs `operation` now with its keys pinned, or queues it. Returns the keys that the caller must
+  // fetch; keys that another operation waits for are being fetched already. `bytes`: memory that
+  // the operation holds while it waits.
+  std::vector<core::Bytes> admit(std::vector<core::Bytes> keys, ports::Want want, std::size_t bytes,
+                                 Operation operation);
+  // Runs the operations that now have all their keys, in order.
+  // The answer: keys whose values must be fetched as well, for an operation that waited behind
+  // another one.
+  std::vector<core::Bytes> on_fetched(const core::Bytes& key, ports::ReadResult result);
+
+  // An operation waits for this key, so the stored record must not be changed or removed.
+  bool is_waited_for(core::BytesView key) const { return places_.contains(key); }
+
+  std::size_t operations() const { return operations_; }
+  bool is_full() const;
+
+ private:
+  struct Waiting {
+    std::vector<core::Bytes> keys;
+    ports::Want want;
+    std::size_t missing;  // Number of keys that are not fetched, or in use by an earlier operation.
+    std::size_t bytes;
+    Operation operation;
+  };
+  struct Place {
+    bool is_fetched = false;
+    bool is_held = false;  // The record is pinned for this place.
+    // Shared by the queues of all its keys. Usually just one, so a vector takes the least memory.
+    std::vector<std::shared_ptr<Waiting>> queue;
+  };
+
+  std::vector<core::Bytes> enqueue(std::vector<core::Bytes> keys, ports::Want want,
+                                   std::size_t bytes, Operation operation);
+  std::vector<core::Bytes> settle(std::vector<core::Bytes> keys);
+
+  RecordTable& records_;
+  std::map<core::Bytes, Place, std::less<>> places_;
+  std::size_t operations_ = 0;
+  std::size_t bytes_ = 0;
+};
+
+}

@@ -1,0 +1,104 @@
+#include "replica/state/range_loader.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "replica/limits.h"
+
+namespace starling::replica {
+namespace {
+
+constexpr std::size_t loads_at_once_max = 4;
+constexpr std::size_t doublings_max = 5;  // Of a listing: 4,096 records, 2 MiB.
+
+}
+
+void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held,
+                       Continuation done) {
+  if (ranges.empty()) return done();
+  if (held->bytes > limits::held_rows_bytes_free && !take_room(held)) {
+    return wait_for_room(std::move(held), std::move(done));
+  }
+  waiting_.push_back({std::move(ranges), std::move(held), std::move(done)});
+}
+
+void RangeLoader::when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
+                                std::shared_ptr<HeldRuns> held, PendingReads::Operation done) {
+  auto run = [this, keys, done = std::move(done)]() mutable {
+    for (const auto& key : keys) {
+      const auto& stored = storage_.records.pinned(key);
+      if (stored.presence == ports::Presence::corrupt)
+        storage_.note_corrupt(key, stored.record.head);
+    }
+    done();
+  };
+  load(std::move(ranges), std::move(held),
+       [this, keys = std::move(keys), run = std::move(run)]() mutable {
+         const auto bytes = keys.size() * core::limits::read_key_bytes;
+         storage_.when_readable(std::move(keys), ports::Want::values, bytes, std::move(run));
+       });
+}
+
+bool RangeLoader::take_room(const std::shared_ptr<HeldRuns>& held) {
+  if (large_.expired() && waiting_for_room_.empty()) large_ = held;
+  return large_.lock() == held;
+}
+
+void RangeLoader::wait_for_room(std::shared_ptr<HeldRuns> held, Continuation done) {
+  *held = {};
+  waiting_for_room_.push_back({{}, std::move(held), std::move(done)});
+}
+
+std::optional<core::Instant> RangeLoader::next_deadline() const {
+  if (waiting_for_room_.empty() || !large_.expired()) return std::nullopt;
+  return clock_.next_turn();
+}
+
+void RangeLoader::on_time() {
+  if (!next_deadline()) return;
+  auto next = std::move(waiting_for_room_.front());
+  waiting_for_room_.pop_front();
+  large_ = next.held;
+  next.done();
+}
+
+std::size_t RangeLoader::held_bytes_max() const {
+  return std::max(limits::held_rows_bytes_least, storage_.options.recent_records_bytes / 2);
+}
+
+void RangeLoader::end_turn() {
+  for (; !waiting_.empty() && running_ < loads_at_once_max; waiting_.pop_front()) {
+    start(std::move(waiting_.front()));
+  }
+}
+
+void RangeLoader::start(Load started) {
+  ++running_;
+  const auto load = std::make_shared<Load>(std::move(started));  // Shared by its listings.
+  load->listings_out = load->ranges.size();
+  const auto doublings = std::min(load->held->listings++, doublings_max);
+  const bool is_large = large_.lock() == load->held;
+  for (const auto& [range, direction, needs_rows] : load->ranges) {
+    const auto bytes_max =
+        (limits::run_bytes << (is_large || !needs_rows ? doublings : 0)) / load->ranges.size();
+    const ports::ListOptions options{ports::Want::values, core::limits::run_rows << doublings,
+                                     bytes_max, direction, true};
+    const auto watch = storage_.records.watch_range(range);
+    storage_.list(range, options, [this, load, watch, needs_rows](const ports::Listing& listing) {
+      auto& held = *load->held;
+      for (auto& run : storage_.records.fill_range(watch, listing)) {
+        if (needs_rows) {
+          held.bytes += run->bytes;
+          held.parts.push_back(run->rows);
+        }
+        held.parts.push_back(std::move(run));
+      }
+      if (--load->listings_out > 0) return;
+      --running_;
+      load->done();
+    });
+  }
+}
+
+}

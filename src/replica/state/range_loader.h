@@ -1,0 +1,78 @@
+#pragma once
+// Lists ranges of elements on a worker, and puts them into the RangeCache. The operation that asked
+// holds what was listed until it ends, so each listing brings it further.
+//
+// An operation may hold little memory freely. Only one at a time may hold more: the others give up
+// what they hold, and wait in order. Its listings grow, so that it need not run again too often.
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "core/range.h"
+#include "core/time.h"
+#include "replica/state/clock.h"
+#include "replica/state/storage.h"
+
+namespace starling::replica {
+
+struct RangeWanted {
+  core::Range range;
+  core::Direction direction = core::Direction::forwards;
+  bool needs_rows = true;  // False: their number is enough.
+};
+
+// The runs that one operation keeps in the cache.
+struct HeldRuns {
+  std::vector<std::shared_ptr<const void>> parts;
+  std::size_t bytes = 0;
+  std::size_t listings = 0;
+};
+
+class RangeLoader {
+ public:
+  using Continuation = std::move_only_function<void()>;
+
+  // The references outlive this.
+  RangeLoader(Storage& storage, Clock& clock) : storage_{storage}, clock_{clock} {}
+
+  // Lists the beginning of each range, then runs `done`; at once if there is no range. `held` is
+  // shared by the operation and its listings.
+  void load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held, Continuation done);
+  // Runs `done` when a run of a transaction will find what an earlier run has lacked. `keys` are
+  // those of all runs so far. Notes the corrupt ones among them.
+  void when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
+                     std::shared_ptr<HeldRuns> held, PendingReads::Operation done);
+  // Makes this operation the one that may hold much. False: another one is, or waits for that.
+  bool take_room(const std::shared_ptr<HeldRuns>& held);
+  // Gives up what `held` has, and runs `done` when the operation may hold much.
+  void wait_for_room(std::shared_ptr<HeldRuns> held, Continuation done);
+  // An operation that holds more must be refused.
+  std::size_t held_bytes_max() const;
+  // Starts the listings that may start.
+  void end_turn();
+  void on_time();
+  std::optional<core::Instant> next_deadline() const;
+
+ private:
+  struct Load {
+    std::vector<RangeWanted> ranges;
+    std::shared_ptr<HeldRuns> held;
+    Continuation done;
+    std::size_t listings_out = 0;
+  };
+
+  void start(Load load);
+
+  Storage& storage_;
+  Clock& clock_;
+  std::deque<Load> waiting_;
+  std::deque<Load> waiting_for_room_;
+  std::weak_ptr<HeldRuns> large_;  // Of the operation that may hold much.
+  std::size_t running_ = 0;
+};
+
+}

@@ -1,0 +1,193 @@
+#include "replica/state/recent_records.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "core/key.h"
+
+namespace starling::replica {
+namespace {
+
+// The table has one place for so many bytes of the budget: records are rarely smaller.
+constexpr std::size_t bytes_per_place = 128;
+// What the allocator adds to a block, on average.
+constexpr std::size_t rounding_bytes = 12;
+// A record larger than 1/64 of the cache is not cached: it would evict too many others.
+constexpr std::size_t share_max = 64;
+// Evicting so many bytes of small records holds up the event loop for some milliseconds.
+constexpr std::size_t evicted_at_once_max = 24 * 1024 * 1024;
+
+}
+
+RecentRecords::RecentRecords(std::size_t bytes_max)
+    : sets_(bytes_max / bytes_per_place / Set::places),
+      bytes_max_{bytes_max - sets_.size() * sizeof(Set)} {}
+
+// A cache that shrinks evicts many records at once. If it evicted one for each new one, the
+// allocator would put the new record into the place that has just become free. The cache would stay
+// scattered over all the pages that it ever had, and none could be returned.
+void RecentRecords::limit(std::size_t bytes_max) {
+  const auto table = sets_.size() * sizeof(Set);
+  bytes_max_ = std::max(bytes_max, table) - table;
+  const auto excess = std::min(bytes_ - std::min(bytes_, bytes_max_), evicted_at_once_max);
+  make_room(std::max(excess, sets_.size() * Set::places * bytes_per_place / share_max));
+}
+
+RecentRecords::Header RecentRecords::header_of(const Block& block) {
+  Header header;
+  std::memcpy(&header, block.get(), sizeof header);
+  return header;
+}
+
+void RecentRecords::read_context(const Block& block, const Header& header, core::Context& context) {
+  context.resize(header.context_entries);
+  if (context.empty()) return;
+  std::memcpy(context.data(), block.get() + header.context_at(),
+              context.size() * sizeof(core::Stamp));
+}
+
+core::BytesView RecentRecords::key_of(const Block& block, const Header& header) {
+  return {block.get() + header.key_at(), header.key_bytes};
+}
+
+core::BytesView RecentRecords::value_of(const Block& block, const Header& header) {
+  return {block.get() + header.key_at() + header.key_bytes, header.value_bytes};
+}
+
+// Two keys of one set with the same tag take this place in turn.
+std::size_t RecentRecords::Set::find(std::uint32_t tag) const {
+  return static_cast<std::size_t>(std::ranges::find(tags, tag) - tags.begin());
+}
+
+// True in the second half of the taken places. A record in the first half stays where it is: it is
+// safe from eviction, and moving it costs time.
+bool RecentRecords::Set::is_near_end(std::size_t place) const {
+  const auto twice = 2 * place + 1;
+  return place > 0 && (twice >= places || tags[twice] == 0);
+}
+
+void RecentRecords::Set::move_to_front(std::size_t place) {
+  const auto move = [place](auto& row) {
+    std::ranges::rotate(row.begin(), row.begin() + place, row.begin() + place + 1);
+  };
+  move(tags);
+  move(bytes);
+  move(blocks);
+}
+
+// In two steps, because the set must have arrived before it can tell where the record is.
+void RecentRecords::prefetch(std::uint64_t hash, Lane lane) {
+  if (sets_.empty()) return;
+  const auto before = std::exchange(expected_[std::to_underlying(lane)], hash);
+  const auto& present = set_of(before);
+  if (const auto place = present.find(tag_of(before)); place != Set::places) {
+    const auto* const block = present.blocks[place].get();
+    for (const std::size_t line : {0, 64, 128}) __builtin_prefetch(block + line);
+  }
+  const auto& next = set_of(hash);
+  __builtin_prefetch(&next.tags);
+  __builtin_prefetch(&next.bytes);
+  __builtin_prefetch(&next.blocks[0]);
+  __builtin_prefetch(&next.blocks[Set::places / 2]);
+}
+
+bool RecentRecords::find(const HashedKey& hashed, ports::Want want, ports::ReadResult& result) {
+  if (sets_.empty()) return false;
+  const auto& [hash, key] = hashed;
+  auto& set = set_of(hash);
+  // Loads what will be needed while the tags are still on their way.
+  __builtin_prefetch(&set.blocks[0]);
+  __builtin_prefetch(&set.blocks[Set::places / 2]);
+  auto place = set.find(tag_of(hash));
+  if (place == Set::places) return false;
+  if (set.is_near_end(place)) {
+    set.move_to_front(place);
+    place = 0;
+  }
+  const auto& block = set.blocks[place];
+  if (want == ports::Want::values) {
+    __builtin_prefetch(block.get() + 64);
+    __builtin_prefetch(block.get() + 128);
+  }
+  const auto header = header_of(block);
+  if (key_of(block, header) != key) return false;
+  result.presence = header.is_found ? ports::Presence::found : ports::Presence::absent;
+  result.bytes_left_out = want == ports::Want::values ? 0 : header.value_bytes;
+  auto& record = result.record;
+  record.head = {};
+  if (header.has_head) std::memcpy(&record.head, block.get() + sizeof header, sizeof record.head);
+  record.value = want == ports::Want::values ? value_of(block, header) : core::BytesView{};
+  read_context(block, header, record.context);
+  return true;
+}
+
+void RecentRecords::keep(const HashedKey& hashed, const ports::ReadResult& stored) {
+  if (sets_.empty()) return;
+  const auto& [hash, key] = hashed;
+  const auto& [presence, record, bytes_left_out] = stored;
+  const bool is_large = key.size() + record.value.size() > bytes_max_ / share_max;
+  if (presence == ports::Presence::corrupt || is_large) return forget(hashed);
+
+  const Header header{.value_bytes = static_cast<std::uint32_t>(record.value.size()),
+                      .key_bytes = static_cast<std::uint16_t>(key.size()),
+                      .context_entries = static_cast<std::uint8_t>(record.context.size()),
+                      .is_found = presence == ports::Presence::found,
+                      .has_head = !core::is_derived(key) && record.head != core::RecordHead{}};
+  const auto key_at = header.key_at();
+  const auto bytes = key_at + key.size() + record.value.size();
+
+  auto& set = set_of(hash);
+  auto place = set.find(tag_of(hash));
+  if (place == Set::places) {
+    place = Set::places - 1;
+    clear(set, place);
+    set.move_to_front(place);
+    place = 0;
+  }
+  auto& block = set.blocks[place];
+  if (set.bytes[place] != bytes + rounding_bytes) {
+    clear(set, place);
+    block = std::make_unique_for_overwrite<char[]>(bytes);
+    set.bytes[place] = static_cast<std::uint32_t>(bytes + rounding_bytes);
+    bytes_ += set.bytes[place];
+  }
+  set.tags[place] = tag_of(hash);
+  std::memcpy(block.get(), &header, sizeof header);
+  if (header.has_head) std::memcpy(block.get() + sizeof header, &record.head, sizeof record.head);
+  if (!record.context.empty()) {
+    std::memcpy(block.get() + header.context_at(), record.context.data(),
+                key_at - header.context_at());
+  }
+  std::ranges::copy(key, block.get() + key_at);
+  std::ranges::copy(record.value, block.get() + key_at + key.size());
+  make_room(set.bytes[place]);
+}
+
+void RecentRecords::forget(const HashedKey& key) {
+  if (sets_.empty()) return;
+  auto& set = set_of(key.hash);
+  if (const auto place = set.find(tag_of(key.hash)); place != Set::places) clear(set, place);
+}
+
+void RecentRecords::clear(Set& set, std::size_t place) {
+  bytes_ -= std::exchange(set.bytes[place], 0);
+  set.tags[place] = 0;
+  set.blocks[place].reset();
+}
+
+void RecentRecords::make_room(std::size_t bytes) {
+  if (bytes_ <= bytes_max_) return;
+  const auto enough = bytes_ - std::min(bytes_, bytes);
+  while (bytes_ > enough) {
+    hand_ = (hand_ + 1) % sets_.size();
+    auto& set = sets_[hand_];
+    for (auto place = Set::places; place > 0; --place) {
+      if (set.tags[place - 1] == 0) continue;
+      clear(set, place - 1);
+      break;
+    }
+  }
+}
+
+}

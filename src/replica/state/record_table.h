@@ -1,0 +1,268 @@
+#pragma once
+// The records as the node sees them inside a turn: the store, overlaid with changes that are not in
+// it yet. Collects the changes of a turn into one batch. The index changes only when the store has
+// taken the batch.
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <list>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "core/record.h"
+#include "merkle/index.h"
+#include "merkle/watch.h"
+#include "ports/store.h"
+#include "replica/state/options.h"
+#include "replica/state/range_cache.h"
+#include "replica/state/recent_records.h"
+#include "replica/state/sibling_places.h"
+
+namespace starling::replica {
+
+// `known`: the same record is stored already. `lost`: a newer record is stored. `conflict`: another
+// record is stored under the same stamp; the larger of the two stays.
+enum class MergeOutcome { taken, known, lost, conflict };
+
+class RecordTable {
+  // A record that is pinned, or whose newest change is not in the store yet.
+  struct Busy {
+    ports::ReadResult stored;  // Changes included.
+    std::uint64_t batch = 0;   // The newest batch that changes the record.
+    std::uint32_t pins = 0;
+    std::uint32_t moves = 0;    // Changes of the index that wait for their batch.
+    bool is_in_ranges = false;  // It is in `changed_in_ranges_`.
+  };
+  // In the order of their hashes: comparing keys that begin alike takes longer.
+  struct ByHash {
+    using is_transparent = void;
+    bool operator()(const auto& a, const auto& b) const {
+      return a.hash != b.hash ? a.hash < b.hash : a.key < b.key;
+    }
+  };
+  using BusyRecords = std::map<Hashed<core::Bytes>, Busy, ByHash>;
+  using BusyRecord = BusyRecords::iterator;
+
+ public:
+  // Holds one record in memory, with its changes, until unpin(). So no eviction can remove a record
+  // between its fetch and its use.
+  class Pin {
+   public:
+    const core::Bytes& key() const { return at_->first.key; }
+    // Shows later changes, too.
+    const ports::ReadResult& stored() const { return at_->second.stored; }
+
+   private:
+    friend class RecordTable;
+    explicit Pin(BusyRecord at) : at_{at} {}
+    BusyRecord at_;
+  };
+
+  // `recent_bytes_max`: size of the record cache.
+  RecordTable(const ports::StoreView& store, merkle::Index& index, const Persisted& persisted = {},
+              std::size_t recent_bytes_max = 0);
+
+  // See RecentRecords::prefetch.
+  void prefetch(core::BytesView key) {
+    recent_.prefetch(hashed(key).hash);
+    metadata_filter_.prefetch(key);
+  }
+  // The same for a base record, its metadata entry and one of its elements.
+  void prefetch(core::BytesView base, core::BytesView element);
+  // Sets `result` to the newest version of the record, found or absent, and reuses its memory.
+  // False if the record must be fetched from disk, or is unreadable. Sets `is_unwritten` if the
+  // store does not have this version yet.
+  bool read(core::BytesView key, ports::Want want, ports::ReadResult& result, bool& is_unwritten);
+
+  // None, and nothing is pinned: the key must be fetched, or its value.
+  std::optional<Pin> pin(core::BytesView key, ports::Want want);
+  Pin pin(core::BytesView key, ports::ReadResult fetched);
+  // Requires that the key is pinned.
+  Pin pin_of(core::BytesView key);
+  void unpin(Pin pin);
+  void unpin(core::BytesView key) { unpin(pin_of(key)); }
+  bool is_pinned(core::BytesView key) const;
+  // The key is pinned, with its value if `want` says so.
+  bool is_at_hand(core::BytesView key, ports::Want want) const;
+  // Requires that the key is pinned. The reference is valid until unpin(), and shows later changes.
+  const ports::ReadResult& pinned(core::BytesView key) const;
+
+  // Merges a record from a peer. Requires that the key is pinned.
+  MergeOutcome merge_in(const core::Bytes& key, core::Record record);
+  // The record was written by this node, and is stamped above the stored one.
+  void write_local(Pin pin, core::Record record);
+  // The record is the join of the stored version of a share and that of a peer.
+  void write_joined(const core::Bytes& key, core::Record record);
+  // Sets a derived entry (core/key.h), or removes it if `after` is absent.
+  void write_derived(Pin pin, ports::ReadResult after);
+  void write_meta(ports::Meta meta, core::Bytes value);
+  // Removes the record from the store and from every cut, if it is still exactly `head`. The caller
+  // knows this from the pinned copy, or from a listing whose watch shows no change of the key.
+  // False, and nothing happens, if the key holds another record or was changed in this turn.
+  bool remove(const core::Bytes& key, const core::RecordHead& head);
+  // A batch that the store has not taken yet brings a record into `span`. Changes of the open turn
+  // do not count.
+  bool is_any_on_its_way(const core::PurgeSpan& span) const;
+  // The removals of this turn take every record in `span`: see ports::Batch.
+  void note_purged(core::PurgeSpan span) { batch_.purged = std::move(span); }
+  const SiblingPlaces& siblings() const { return siblings_; }
+  const MetadataFilter& metadata_filter() const { return metadata_filter_; }
+  // Removes a sibling or an element that another write has replaced, even one that was written in
+  // this turn. If a corrupt one is still needed, a peer will send its copy. Requires that the key
+  // is pinned.
+  // `ended_at`: see merkle::Index::on_removed.
+  void remove_pinned(const core::Bytes& key, core::Hlc ended_at = {});
+  // The rescue list holds records that were set aside. It is local and never replicated.
+  void rescue(const core::Bytes& key, core::Record record);
+  void drop_rescued(const core::Bytes& key);
+  // The conflict journal is local, too.
+  void journal(ports::Conflict conflict);
+  // The stored bytes are unreadable: removes the key from the index, so that a peer's copy is
+  // taken. `head` holds what could be read. False if this was known already.
+  bool on_corrupt(const core::Bytes& key, const core::RecordHead& head);
+  // The newest change of this key is not in the store yet.
+  bool is_unwritten(core::BytesView key) const;
+  bool is_unwritten(Pin pin) const { return pin.at_->second.batch > written_; }
+  // Drops the cached copy, so that the next read goes to the store.
+  void forget(core::BytesView key) { recent_.forget(hashed(key)); }
+  std::size_t cached_bytes() const { return recent_.bytes() + ranges_.bytes(); }
+  // For both caches together.
+  void limit_cache(std::size_t bytes_max);
+  // The same for the ranges alone, with the last limit.
+  void limit_ranges() { ranges_.limit(ranges_bytes_max_); }
+  // The stored record is unreadable and has not been replaced yet.
+  bool is_missing(core::BytesView key) const { return missing_.contains(key); }
+
+  // Ranges of elements, and of their orders, with all changes so far.
+  RangeCache& ranges() { return ranges_; }
+  // Puts the first records of this gap into the cache. None: they must be read from disk.
+  RangeCache::Runs list_now(const core::Range& gap, core::Direction direction);
+  // Collects the changes that a listing of this range may lack, if that is requested now.
+  struct RangeWatch {
+    core::Range range;
+    RangeCache::Changes changes;
+  };
+  std::list<RangeWatch>::iterator watch_range(const core::Range& range);
+  // Ends the watch, and puts the listing into the cache.
+  RangeCache::Runs fill_range(std::list<RangeWatch>::iterator watch, const ports::Listing& listing);
+
+  // Returns the changes of the turn. The index takes them over in on_written(batch).
+  ports::Batch take_batch(std::uint64_t batch);
+  // Takes at most `changes_max` changes into the index. False: call it again for the others.
+  bool on_written(std::uint64_t batch, std::size_t changes_max = SIZE_MAX);
+
+  // Records which keys change in the index from now on. Begins when a listing's snapshot is taken,
+  // while the store has taken all batches. One watch runs at a time. end_watch() answers none if
+  // there were too many changes to record.
+  void begin_watch();
+  std::optional<merkle::Watch::Changes> end_watch() { return watch_.end(); }
+  // Ends the watch and removes from the index the purgeable records up to `point`. `listed` holds
+  // those records as of the snapshot. False, and nothing happens, if the watch has overflowed.
+  bool pass(const core::PurgePoint& point, std::vector<ports::Purgeable> listed);
+  // Ends a step of the horizon. `next`: when the next record of the snapshot becomes purgeable.
+  void finish_passing(std::optional<core::Hlc> next);
+
+  // Saves leaves of the tree for the next start. They describe the store as it is before this
+  // turn's changes.
+  void save_leaves(const std::vector<merkle::SavedLeaf>& leaves);
+  void drop_all_leaves() { batch_.drops_all_leaves = true; }
+  // Whether the range has a key for which is_missing() holds.
+  bool is_missing_in(const core::Range& range) const;
+  // Total size of all batches since the start.
+  std::uint64_t bytes_written() const { return bytes_written_; }
+  // Elements and entries of orders whose changes are still kept in memory.
+  std::size_t changed_elements() const { return changed_in_ranges_.size(); }
+  // Of the open turn.
+  std::size_t batch_bytes() const { return batch_.bytes; }
+
+  // All records that the index has counted, tombstones included.
+  std::uint64_t size() const { return index_.newest().count + passed_; }
+  // Without tombstones, with all changes so far. In database 0, only records that the index has
+  // counted.
+  core::BySpace live_records() const;
+  // Records with an expiry, also base records that are tombstones. They count until they are
+  // purged.
+  const core::BySpace& expiring_records() const { return expiring_; }
+  bool has_expiring() const { return expiring_ != core::BySpace{}; }
+  // How often the system's documents have changed since the start.
+  std::uint64_t document_changes() const { return document_changes_; }
+  std::uint64_t tombstones() const { return tombstones_; }
+  // Keys and stamps of the tombstones.
+  std::uint64_t tombstone_bytes() const { return tombstone_bytes_; }
+  // Records that have left the tree and are still in the store.
+  std::uint64_t passed_records() const { return passed_; }
+  // No record in the tree is purgeable before this reading; none: no record ever is. This is a
+  // lower bound, since the oldest such record may have been overwritten.
+  std::optional<core::Hlc> oldest_waiting() const { return oldest_waiting_; }
+  // Length of the rescue list. A key that was set aside twice counts twice until the next start.
+  void count_rescued(std::uint64_t records) { rescued_ = records; }
+  std::uint64_t rescued() const { return rescued_; }
+  // How often this process has set a record aside. If this has grown since a listing of the rescue
+  // list was requested, the listing may lack records.
+  std::uint64_t set_aside_ever() const { return set_aside_ever_; }
+
+ private:
+  struct IndexMove {
+    std::uint64_t batch;
+    BusyRecord at;
+    std::optional<core::RecordHead> before;
+    std::optional<core::RecordHead> after;  // None: removed.
+    bool is_loser;                          // `after` lost its merge against `before`.
+    core::Hlc ended_at{};
+  };
+
+  template <typename Key>
+  Hashed<Key> hashed(Key key) const {
+    return {index_.digest_key().key_hash(key), std::move(key)};
+  }
+  void take_out(BusyRecord at, const core::RecordHead& head);
+  void mark_missing(core::BytesView key, ports::ReadResult& stored) const;
+  void release(BusyRecord at);
+  void change(Pin pin, const std::optional<core::RecordHead>& before, core::Record after,
+              bool is_ours);
+  void add_move(BusyRecord at, const std::optional<core::RecordHead>& before,
+                const std::optional<core::RecordHead>& after, bool is_loser);
+  void note_in_ranges(BusyRecord at, bool was_there);
+  RangeCache::Changes unwritten_in(const core::Range& range) const;
+  void prefetch_next_moves();
+  void move_index(const IndexMove& move);
+  void count(core::BytesView key, const core::RecordHead& head, bool added);
+  void save_live_records();
+
+  const ports::StoreView& store_;
+  merkle::Index& index_;
+  std::uint64_t open_batch_ = 1;  // Number of the open turn's batch.
+  std::uint64_t written_ = 0;
+  ports::Batch batch_;
+  BusyRecords busy_;
+  RecentRecords recent_;
+  std::deque<IndexMove> moves_;
+  std::set<core::Bytes, std::less<>> missing_;  // Corrupt in the store, absent from the index.
+  merkle::Watch watch_;
+  SiblingPlaces siblings_;          // With all changes so far.
+  MetadataFilter metadata_filter_;  // Likewise.
+  RangeCache ranges_;
+  std::size_t ranges_bytes_max_ = 0;
+  std::list<RangeWatch> range_watches_;
+  std::map<core::BytesView, BusyRecord> changed_in_ranges_;  // Of `busy_`, in key order.
+  std::vector<BusyRecord> derived_;                          // Changed in the open batch.
+  std::uint64_t bytes_written_ = 0;
+  core::BySpace live_;           // Those of database 0 are not counted, see live_records().
+  core::BySpace live_moving_{};  // What the waiting changes will add.
+  core::BySpace live_saved_;     // As the store has them; corrupt records count until replaced.
+  core::BySpace expiring_;
+  std::uint64_t document_changes_ = 0;
+  std::uint64_t tombstones_ = 0;
+  std::uint64_t tombstone_bytes_ = 0;
+  std::uint64_t passed_ = 0;
+  std::optional<core::Hlc> oldest_waiting_;
+  std::optional<core::Hlc> oldest_added_;  // As oldest_waiting_, of records added during the watch.
+  std::uint64_t rescued_ = 0;
+  std::uint64_t set_aside_ever_ = 0;
+};
+
+}

@@ -1,0 +1,228 @@
+#include "replica/state/storage.h"
+
+#include <algorithm>
+#include <iterator>
+#include <limits>
+
+#include "core/assert.h"
+#include "core/limits.h"
+#include "replica/limits.h"
+
+namespace starling::replica {
+
+Storage::Storage(const Options& options_, const Persisted& persisted, const ports::StoreView& store,
+                 const Clock& clock, Outbox::Emit emit, OnRecountNeeded on_recount_needed)
+    : options{options_},
+      index{merkle::DigestKey{options.cluster_secret},
+            options.cut_sums_bytes_max,
+            {.cells = options.sketch_cells}},
+      records{store, index, persisted, options.recent_records_bytes},
+      outbox{std::move(emit), options.sync_delay},
+      stability{options.id, persisted.horizon, persisted.completeness,
+                options.horizon_step_seconds},
+      max_ttl{persisted.max_ttl_seconds, records.live_records()[core::documents] > 0},
+      disk{options.disk},
+      clock_{clock},
+      on_recount_needed_{std::move(on_recount_needed)} {
+  records.count_rescued(persisted.rescued_records);
+  stability.recall_acknowledged(persisted.acknowledged);
+}
+
+void Storage::update_loaded() {
+  const bool is_counted = index.is_counted();
+  if (is_counted == is_loaded_) return;
+  is_loaded_ = is_counted;
+  if (is_counted) first_sendable_ = core::cut_of(index.largest_hlc());
+}
+
+core::BySpace Storage::keys() const {
+  auto keys = records.live_records();
+  std::ranges::transform(keys, records.metadata_filter().keys(), keys.begin(), std::plus{});
+  return keys;
+}
+
+void Storage::list(const core::Range& range, ports::ListOptions list_options, OnListed done) {
+  auto on_listed = [this, done = std::move(done)](ports::Listing listing) mutable {
+    for (const auto& key : listing.corrupt) {
+      // look_again() may answer after the caller has run. The caller must not combine the old
+      // key metadata and orders with rows that lack this element.
+      if (core::is_element(key) && !records.is_missing(key))
+        request_recount(core::key_for_users(key));
+      look_again(key);
+    }
+    // A key that counts as missing must not be listed as present, or no peer would send its copy.
+    std::erase_if(listing.records, [&](const ports::Listed& listed) {
+      if (!records.is_missing(listed.key)) return false;
+      listing.corrupt.push_back(listed.key);
+      return true;
+    });
+    done(std::move(listing));
+  };
+  outbox.before_batch(ListRange{range, list_options, std::move(on_listed)});
+}
+
+void Storage::list_heads(const core::Range& range, std::size_t records_max, OnHeads done) {
+  constexpr auto unbounded = std::numeric_limits<std::size_t>::max();
+  list(range, {ports::Want::heads, records_max, unbounded},
+       [this, done = std::move(done)](ports::Listing listing) mutable {
+         // The index may still hold such a record, and would split its leaf wrongly without it.
+         for (const auto& key : listing.corrupt) {
+           if (!records.is_missing(key)) index.recount(key);
+         }
+         std::vector<merkle::KeyHead> heads;
+         heads.reserve(listing.records.size());
+         for (auto& listed : listing.records) {
+           heads.push_back({std::move(listed.key), listed.record.head});
+         }
+         done(listing.covered.end, std::move(heads));
+       });
+}
+
+void Storage::list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
+                             std::size_t entries_max, OnPurgeable done) {
+  STARLING_ASSERT(may_list_purgeable());
+  is_listing_purgeable_ = true;
+  records.begin_watch();
+  outbox.before_batch(
+      ListPurgeable{after, up_to, entries_max,
+                    [this, done = std::move(done)](ports::PurgeListing listing) mutable {
+                      is_listing_purgeable_ = false;
+                      done(std::move(listing));
+                    }});
+}
+
+void Storage::when_readable(std::vector<core::Bytes> keys, ports::Want want, std::size_t bytes,
+                            PendingReads::Operation done) {
+  fetch(pending_reads_.admit(std::move(keys), want, bytes, std::move(done)), want);
+}
+
+void Storage::fetch(std::vector<core::Bytes> keys, ports::Want want) {
+  if (keys.empty()) return;
+  counters.misses += keys.size();
+  outbox.at_once(FetchRecords{std::move(keys), want, [this](FetchRecords::Found found) {
+                                std::vector<core::Bytes> to_fetch;
+                                for (auto& [key, result] : found) {
+                                  std::ranges::move(
+                                      pending_reads_.on_fetched(key, std::move(result)),
+                                      std::back_inserter(to_fetch));
+                                }
+                                fetch(std::move(to_fetch), ports::Want::values);
+                              }});
+}
+
+void Storage::read(std::vector<core::Bytes> keys, decltype(FetchRecords::done) done) {
+  outbox.at_once(FetchRecords{std::move(keys), ports::Want::values,
+                              [this, done = std::move(done)](FetchRecords::Found found) mutable {
+                                for (auto& [key, result] : found) {
+                                  if (result.presence == ports::Presence::corrupt) look_again(key);
+                                  if (records.is_missing(key)) result = {};
+                                }
+                                done(std::move(found));
+                              }});
+}
+
+void Storage::prefetch(core::BytesView base, types::Type type, core::BytesView name) {
+  const bool is_counter = type == types::Type::string;
+  auto element = types::element_key(base, types::kind_of(type), is_counter ? "" : name);
+  if (is_counter) element = core::encode_share(element, options.id, 0);
+  records.prefetch(base, element);
+}
+
+void Storage::look_again(const core::Bytes& key) {
+  records.forget(key);  // The cache may hold a copy from before the bytes went bad.
+  when_readable({key}, ports::Want::values, key.size(), [this, key] {
+    const auto& stored = records.pinned(key);
+    if (stored.presence == ports::Presence::corrupt) note_corrupt(key, stored.record.head);
+  });
+}
+
+void Storage::note_corrupt(const core::Bytes& key, const core::RecordHead& head) {
+  if (core::is_derived(key)) {
+    if (records.on_corrupt(key, {})) request_recount(core::base_of_derived(key));
+    return;
+  }
+  if (!records.on_corrupt(key, head)) return;
+  if (core::is_encoded_key(key)) request_recount(core::key_for_users(key));
+  ++counters.corrupt_records;
+  has_lost_ = true;
+  const auto user_key = core::decode_key(key);
+  notice(core::Severity::alarm, "corrupt",
+         "the stored bytes of key " + (user_key ? *user_key : key) +
+             " fail their check; the key counts as missing until a peer sends its copy");
+}
+
+void Storage::request_recount(core::BytesView base, bool may_lack_entry) {
+  if (!may_lack_entry && !records.metadata_filter().may_have(base)) return;
+  const auto key = core::metadata_key(base);
+  when_readable({key}, ports::Want::values, key.size(), [this, key, may_lack_entry] {
+    const auto pin = records.pin_of(key);
+    if (!may_lack_entry && pin.stored().presence == ports::Presence::absent) return;
+    // An empty entry knows nothing.
+    records.write_derived(pin, {ports::Presence::found, {}});
+    on_recount_needed_(core::base_of_derived(key));
+  });
+}
+
+bool Storage::on_disk_measured(const DiskMeasured& measured) {
+  const bool has_changed = disk.on_measured(measured);
+  const bool was_freed = std::exchange(times_freed_, measured.times_freed) != measured.times_freed;
+  if (has_changed || was_freed || !disk.is_full()) {
+    bytes_before_allowance_ = records.bytes_written();
+  }
+  const auto step = disk.is_tight() ? std::min(options.horizon_step_seconds,
+                                               limits::horizon_step_seconds_if_tight)
+                                    : options.horizon_step_seconds;
+  stability.set_step(step);
+  return has_changed;
+}
+
+bool Storage::is_disk_used_up(std::uint64_t times) const {
+  return (records.bytes_written() - bytes_before_allowance_) / times > disk.allowance();
+}
+
+bool Storage::has_room_for(const core::RecordHead& change, std::size_t bytes) const {
+  const auto all =
+      records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() + bytes;
+  if (disk.has_room_for_peers(all)) return true;
+  return change.tombstone && (bytes == 0 || all <= disk.free_bytes());
+}
+
+void Storage::on_clients_hold(std::size_t bytes) {
+  clients_bytes_ = bytes;
+  limit_cache();
+}
+
+void Storage::on_large_call(std::size_t bytes) {
+  if (bytes < large_call_bytes_ / 2) return;
+  large_call_bytes_ = std::max(large_call_bytes_, bytes);
+  large_call_at_ = clock_.instant();
+  limit_cache();
+}
+
+// The record cache gives up memory for two reasons: a large tree, and large calls of clients.
+void Storage::limit_cache() {
+  const auto bytes = options.recent_records_bytes;
+  // The tree counts one and a half times, because evicted records leave gaps that it cannot use.
+  const auto tree_bytes = index.tree_bytes() / 2 * 3;
+  const auto for_tree = tree_bytes - std::min(tree_bytes, bytes / 3);
+
+  if (clock_.instant() > large_call_at_ + limits::large_call_remembered) large_call_bytes_ = 0;
+  // A request or reply is in memory about three times while its call runs. The changes of a call
+  // are there twice: here and in the store.
+  const auto wanted = std::max(3 * clients_bytes_, 2 * large_call_bytes_);
+  // The log of cuts gives first: it drops old cuts, and has room that it does not use.
+  const auto cuts_max = options.cut_sums_bytes_max;
+  index.lend(std::min(wanted, cuts_max / 2));
+  const auto from_cuts = cuts_max - std::min(cuts_max, index.settling_bytes());
+  const auto for_calls = std::min(wanted - std::min(wanted, from_cuts), bytes / 5 * 4);
+  records.limit_cache(bytes - std::min(bytes, for_tree + for_calls));
+}
+
+void Storage::notice(core::Severity severity, std::string topic, std::string text) {
+  outbox.after_written(
+      [this, told = core::Notice{severity, std::move(topic), std::move(text)}]() mutable {
+        outbox.at_once(std::move(told));
+      });
+}
+
+}

@@ -1,0 +1,153 @@
+#pragma once
+// The stored state of one node, and the ways to read it: the records, their Merkle index, the steps
+// that wait for the disk, and the state of that disk. Writers, the merger and the background jobs
+// all work on this one object. It knows none of them.
+//
+//   list, read, when_readable ─▶ outbox ─▶ request to the driver ─▶ callback, in a later turn
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/conflict_rules.h"
+#include "core/notice.h"
+#include "merkle/index.h"
+#include "replica/state/clock.h"
+#include "replica/state/counters.h"
+#include "replica/state/disk_watch.h"
+#include "replica/state/max_ttl.h"
+#include "replica/state/options.h"
+#include "replica/state/origins_seen.h"
+#include "replica/state/outbox.h"
+#include "replica/state/pending_reads.h"
+#include "replica/state/record_table.h"
+#include "replica/state/refusal.h"
+#include "replica/state/request.h"
+#include "stability/stability.h"
+#include "types/element.h"
+
+namespace starling::replica {
+
+class Storage {
+ public:
+  // Receives the base record's key when request_recount() has invalidated its metadata.
+  using OnRecountNeeded = std::move_only_function<void(core::BytesView base)>;
+
+  // `store` and `clock` outlive this.
+  Storage(const Options& options, const Persisted& persisted, const ports::StoreView& store,
+          const Clock& clock, Outbox::Emit emit, OnRecountNeeded on_recount_needed);
+
+  // ---- state ------------------------------------------------------------------------------------
+  // replica.h draws the life cycle, and has its transitions.
+  Lifecycle lifecycle() const { return lifecycle_; }
+  void set_lifecycle(Lifecycle lifecycle) { lifecycle_ = lifecycle; }
+  bool is_renewing() const { return lifecycle_ == Lifecycle::renewing; }
+  // At the last update_loaded(), the index had counted everything that the store holds.
+  bool is_loaded() const { return is_loaded_; }
+  void update_loaded();
+  // No root of an earlier cut may be sent: the store may hold stamps up to this cut.
+  core::Cut first_sendable() const { return first_sendable_; }
+  // The number of keys in each database. Expired keys count until they are purged.
+  core::BySpace keys() const;
+  // The rules decide how keys with siblings are read, and which keys get new siblings.
+  const core::ConflictRules& conflict_rules() const { return *conflict_rules_; }
+  // `rules` is not null. It is shared with the policy that has made it.
+  void set_conflict_rules(std::shared_ptr<const core::ConflictRules> rules) {
+    conflict_rules_ = std::move(rules);
+  }
+
+  // ---- listing ranges ---------------------------------------------------------------------------
+  // Lists a snapshot that holds exactly the records of the index: it is taken when the store has
+  // all earlier batches, and before it gets the batch of this turn.
+  using OnListed = std::move_only_function<void(ports::Listing)>;
+  void list(const core::Range& range, ports::ListOptions options, OnListed done);
+  // As list(), but lists heads only, in the form that the index takes.
+  using OnHeads =
+      std::move_only_function<void(core::BytesView covered_end, std::vector<merkle::KeyHead>)>;
+  void list_heads(const core::Range& range, std::size_t records_max, OnHeads done);
+  // As list(), but lists records that may be purged. Begins a watch (record_table.h), which `done`
+  // must end. Requires may_list_purgeable(), and that the turn is ending.
+  using OnPurgeable = std::move_only_function<void(ports::PurgeListing)>;
+  void list_purgeable(const core::PurgePoint& after, core::Hlc up_to, std::size_t entries_max,
+                      OnPurgeable done);
+  bool may_list_purgeable() const {
+    return is_loaded() && !is_listing_purgeable_ && !outbox.is_writing();
+  }
+
+  // ---- reading keys -----------------------------------------------------------------------------
+  // Runs `done` when every key can be read from `records`, at once if possible. The keys are pinned
+  // while `done` runs. `bytes` is the memory that the operation holds while it waits.
+  void when_readable(std::vector<core::Bytes> keys, ports::Want want, std::size_t bytes,
+                     PendingReads::Operation done);
+  const PendingReads& pending_reads() const { return pending_reads_; }
+  // Reads these keys from the store, on a worker. This suits records that will be sent: `done` must
+  // not change them, because writes may have come meanwhile. Corrupt records are absent or marked.
+  void read(std::vector<core::Bytes> keys, decltype(FetchRecords::done) done);
+  // As RecordTable::prefetch, for a call on the element `name`. Type::string means a counter.
+  void prefetch(core::BytesView base, types::Type type, core::BytesView name);
+
+  // ---- damage -----------------------------------------------------------------------------------
+  // The stored bytes of the key are unreadable. The key counts as missing until it is written
+  // again.
+  void note_corrupt(const core::Bytes& key, const core::RecordHead& head);
+  // A corrupt record was found since on_loss_recorded(). The roster must record the loss.
+  bool has_lost() const { return has_lost_; }
+  void on_loss_recorded() { has_lost_ = false; }
+  // Schedules a recount of the key: its elements changed, but its metadata did not.
+  // `may_lack_entry`: the key has elements, so it gets metadata if it has none.
+  void request_recount(core::BytesView base, bool may_lack_entry = false);
+
+  // ---- disk and memory --------------------------------------------------------------------------
+  // Returns whether the state of `disk` has changed.
+  bool on_disk_measured(const DiskMeasured& measured);
+  // Whether writes have used more than `times` times DiskWatch::allowance().
+  bool is_disk_used_up(std::uint64_t times = 1) const;
+  // Whether the disk has room for a peer's change. Counts all writes since the last measurement.
+  // `bytes`: the values that the change stores, including a loser in the journal or as a sibling.
+  bool has_room_for(const core::RecordHead& change, std::size_t bytes) const;
+  // `bytes` is the memory that client buffers use now. The caches shrink to make room for it.
+  void on_clients_hold(std::size_t bytes);
+  // A call has needed `bytes` for its elements. The caches make room for more such calls.
+  void on_large_call(std::size_t bytes);
+  // Fits the record cache and the log of cuts into the memory that the tree and clients leave.
+  void limit_cache();
+
+  // Logs a line for the operator when the changes so far are written.
+  void notice(core::Severity severity, std::string topic, std::string text);
+
+  const Options options;
+  merkle::Index index;
+  RecordTable records;
+  Outbox outbox;
+  OriginsSeen origins;
+  stability::Stability stability;  // The committed membership history, and the horizon.
+  MaxTtl max_ttl;
+  DiskWatch disk;
+  Counters counters;
+
+ private:
+  void fetch(std::vector<core::Bytes> keys, ports::Want want);
+  // Reads a key again that a listing or read() has found corrupt.
+  void look_again(const core::Bytes& key);
+
+  const Clock& clock_;
+  OnRecountNeeded on_recount_needed_;
+  PendingReads pending_reads_{records};
+  std::shared_ptr<const core::ConflictRules> conflict_rules_ =
+      std::make_shared<const core::ConflictRules>();
+  Lifecycle lifecycle_ = Lifecycle::starting;
+  bool is_loaded_ = false;
+  bool is_listing_purgeable_ = false;
+  bool has_lost_ = false;
+  core::Cut first_sendable_;
+  std::size_t clients_bytes_ = 0;
+  std::size_t large_call_bytes_ = 0;
+  core::Instant large_call_at_;
+  std::uint64_t bytes_before_allowance_ = 0;  // RecordTable::bytes_written() when it began.
+  std::uint64_t times_freed_ = 0;             // At the last measurement.
+};
+
+}

@@ -1,0 +1,251 @@
+#include "replica/write/local_writer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/guards.h"
+#include "core/limits.h"
+#include "core/little_endian.h"
+#include "core/siblings.h"
+#include "merkle/hash.h"
+#include "replica/limits.h"
+#include "stability/rules.h"
+#include "types/floors.h"
+
+namespace starling::replica {
+namespace {
+
+// The memory of a lost context.
+std::size_t cost_of(const std::pair<const core::Bytes, core::Context>& lost) {
+  return sizeof lost + lost.first.size() + lost.second.size() * sizeof(core::Stamp);
+}
+
+}
+
+LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persisted)
+    : storage_{storage},
+      clock_{clock},
+      shared_since_{persisted.shared_since},
+      durable_below_{persisted.clock_lease} {}
+
+std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
+  return refusal_of(change, {.lifecycle = storage_.lifecycle(),
+                             .is_clock_behind = clock_.is_behind_stamps(),
+                             .is_clock_off = clock_.off_by_ms().has_value(),
+                             .is_disk_full = storage_.disk.is_full(),
+                             .is_out_of_room = storage_.disk.is_out_of_room(),
+                             .are_rules_broken = is_refused_by_rules_});
+}
+
+std::uint64_t LocalWriter::amount_of(Refusal why) const {
+  if (why == Refusal::clock_behind) return clock_.stamps_ahead_ms();
+  if (why == Refusal::clock_off) return clock_.off_by_ms().value_or(0);
+  if (why == Refusal::disk_full) return storage_.disk.used_percent();
+  return 0;
+}
+
+void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is_write) {
+  const auto& key = pin.key();
+  ++storage_.counters.local_writes;
+  last_stamp_ = record.head.made().hlc;
+  if (!oldest_in_batch_) oldest_in_batch_ = last_stamp_;
+  // An amendment keeps its value, but that of a share changes.
+  if (!record.head.tombstone && (is_write || core::is_element(key))) {
+    record.head.value_hash = merkle::value_hash(record.value);
+  }
+  const bool may_replace = is_write || core::is_reserved(record.head.stamp.origin);
+  const auto places = may_replace && !core::is_element(key) ? records_.siblings().of(key)
+                                                            : std::vector<core::Bytes>{};
+  if (is_write) {
+    seen_.clear();
+    const auto see = [&](const ports::ReadResult& stored) {
+      if (stored.presence == ports::Presence::found) seen_.push_back(&stored.record);
+    };
+    see(pin.stored());
+    for (const auto& place : places) see(records_.pinned(place));
+    record.context = context_of(pin, seen_, record.context);
+  }
+  for (const auto& place : places) {
+    const bool is_replaced =
+        is_write || (records_.is_pinned(place) &&
+                     core::replaces(record, records_.pinned(place).record.head.stamp));
+    if (is_replaced) records_.remove_pinned(place);
+  }
+  records_.write_local(pin, std::move(record));
+}
+
+std::uint64_t LocalWriter::series() {
+  is_confirmed_ |= core::end_of(stability_.acknowledgement()) >= clock_.first_reading();
+  return is_confirmed_ ? 0 : clock_.first_reading().value;
+}
+
+// The key got its TTL on a node that was behind, so the base record is as old as what that node
+// held then. Now a current member has shown that there is no delete which that base record had not
+// seen.
+void LocalWriter::keep_ttl(const core::Bytes& key, core::RecordHead base) {
+  base.stamp = types::stamp_without_floor(stability_.horizon());
+  base.amended = *issue_above(base.amended.hlc);
+  store_own(records_.pin_of(key), {base}, false);
+}
+
+void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead& head,
+                                 core::Hlc horizon) {
+  const bool is_same = horizon == stability_.horizon() && !stability_.is_current();
+  if (!core::meets(core::Guard::session_horizon, is_same)) return;
+  const auto& stored = records_.pinned(key);
+  if (stored.presence != ports::Presence::found || stored.record.head != head) return;
+  // Without its value the record cannot go to the rescue list; a later session asks again.
+  if (stored.bytes_left_out > 0) return;
+  // A share holds the increments up to its amendment. Some base records have nothing but their TTL.
+  const bool is_ttl = core::is_reserved(head.stamp.origin) && head.expiry_ms != 0;
+  const auto& written = core::is_share(key) || is_ttl ? head.made() : head.stamp;
+  const auto covers = [this](const core::Stamp& stamp) {
+    return stability_.membership_history().covers(stamp.origin, stamp.hlc);
+  };
+  const bool is_covered = covers(head.stamp) && covers(written);
+  // The fence is that of the session. With another one the record would neither move nor leave.
+  const auto fence =
+      stability::fence_for(stability_.horizon(), stability_.since(), covers(head.stamp));
+  const bool is_unheard =
+      stability::is_unheard(written, shared_since_.origin, stability_.acknowledged());
+  const auto fate = stability::fate_of(fence, head.stamp.hlc, is_covered && !is_unheard);
+  if (fate == stability::Fate::stays) return;
+  const bool is_new_ttl = head.stamp.origin == core::origin_without_floor &&
+                          head.stamp.hlc <= horizon && head.made().hlc > horizon;
+  if (is_new_ttl && !refusal({.needs_room = false}) && clock_.can_stamp_above(head)) {
+    return keep_ttl(key, head);
+  }
+  auto record = stored.record;
+  if (!records_.remove(key, head)) return;
+  if (core::space_of(key) == core::documents) {
+    storage_.outbox.after_written([this] { storage_.max_ttl.set_stale(true); });
+  }
+  if (core::space_of(key) != core::siblings) storage_.request_recount(core::key_for_users(key));
+  if (fate != stability::Fate::rescued) return;
+  // The rescue list has one record for each key, so a sibling goes into the journal.
+  if (core::space_of(key) == core::siblings) {
+    const auto bytes = record.value.size();
+    records_.journal({core::Bytes{core::key_for_users(key)},
+                      std::move(record),
+                      {head, {}, true},
+                      clock_.expiry_now(),
+                      bytes});
+    return;
+  }
+  ++storage_.counters.rescued;
+  records_.rescue(key, std::move(record));
+}
+
+void LocalWriter::on_rumours_taken(core::NodeId peer, core::Hlc newest) {
+  auto& heard = heard_.try_emplace(peer, Heard{clock_.hlc()}).first->second;
+  heard.newest = std::max(heard.newest, newest);
+}
+
+void LocalWriter::on_rumours_missed(core::NodeId peer) {
+  heard_.insert_or_assign(peer, Heard{clock_.hlc()});
+}
+
+core::Hlc LocalWriter::heard_up_to(core::NodeId origin) const {
+  const auto frontier = stability_.frontier_of(origin);
+  if (!frontier || origin == storage_.options.id) return {~std::uint64_t{0}};
+  const auto held = std::max(core::end_of(*frontier), stability_.completeness());
+  const auto heard = heard_.find(origin);
+  if (heard == heard_.end() || held < heard->second.gap_at) return held;
+  return std::max(held, heard->second.newest);
+}
+
+core::Hlc LocalWriter::context_bound(core::NodeId origin) const {
+  const auto held_ms = stability_.held_by_all(storage_.options.id, origin).ms();
+  return core::Hlc::from_ms(held_ms - std::min(held_ms, limits::context_margin_ms));
+}
+
+core::Context LocalWriter::context_of(const RecordTable::Pin& pin,
+                                      std::span<const core::Record* const> seen,
+                                      const core::Context& beside) {
+  auto context = take_lost_context(pin.key());
+  if (storage_.conflict_rules().rule_for(pin.key()) != nullptr) {
+    const auto held = stability_.is_current() ? stability_.horizon() : core::Hlc{};
+    return core::context_under_rule(seen, held, storage_.options.id);
+  }
+  const bool has_others = std::ranges::any_of(seen, [this](const core::Record* before) {
+    return before->head.stamp.origin != storage_.options.id || !before->context.empty();
+  });
+  if (!has_others && beside.empty()) return context;
+  for (const auto& stamp : beside) core::add_to(context, stamp);
+  for (const auto* before : seen) context = core::join(*before, std::move(context));
+  const auto& members = stability_.membership_history();
+  core::shorten(context, storage_.options.id, [&](const core::Stamp& one) {
+    return one.hlc <= context_bound(one.origin) && members.covers(one.origin, one.hlc);
+  });
+  // It stands for no write: see types/other_horizon.h.
+  const auto ended = std::ranges::find(beside, core::origin_of_expiry, &core::Stamp::origin);
+  if (ended != beside.end() && context.size() < core::limits::context_entries_max) {
+    core::add_to(context, *ended);
+  }
+  return context;
+}
+
+void LocalWriter::keep_context(const core::Bytes& key, const core::Record& ours) {
+  if (ours.context.empty()) return;
+  take_lost_context(key);
+  lost_context_bytes_ += cost_of(*lost_contexts_.emplace(key, ours.context).first);
+  while (lost_context_bytes_ > limits::lost_contexts_bytes_max) {
+    // Evicts any entry but the new one.
+    const auto other = lost_contexts_.upper_bound(key);
+    const auto victim = other == lost_contexts_.end() ? lost_contexts_.begin() : other;
+    lost_context_bytes_ -= cost_of(*victim);
+    lost_contexts_.erase(victim);
+  }
+}
+
+core::Context LocalWriter::take_lost_context(const core::Bytes& key) {
+  const auto lost = lost_contexts_.find(key);
+  if (lost == lost_contexts_.end()) return {};
+  lost_context_bytes_ -= cost_of(*lost);
+  auto context = std::move(lost->second);
+  lost_contexts_.erase(lost);
+  return context;
+}
+
+void LocalWriter::end_turn() {
+  if (oldest_in_batch_) {
+    renew_lease();
+    note_when_durable({last_stamp_.value + 1});
+  } else if (records_.batch_bytes() > 0 && clock_.has_outgrown_lease()) {
+    renew_lease();
+  }
+  oldest_in_flight_ = std::exchange(oldest_in_batch_, std::nullopt);
+}
+
+// The lease is a bound above all stamps of the turn. It is written in the same batch as the records
+// that need it.
+void LocalWriter::renew_lease() {
+  const auto bound = clock_.lease_to_persist();
+  if (!bound) return;
+  records_.write_meta(ports::Meta::clock_lease, core::little_endian(bound->value));
+}
+
+void LocalWriter::note_when_durable(core::Hlc bound) {
+  if (!core::holds(core::Guard::durable_first)) durable_below_ = bound;
+  storage_.outbox.after_next_sync(
+      [this, bound] { durable_below_ = std::max(durable_below_, bound); });
+}
+
+bool LocalWriter::has_stored_up_to(core::Hlc bound) const {
+  const auto oldest = oldest_in_flight_ ? oldest_in_flight_ : oldest_in_batch_;
+  return !oldest || *oldest > bound;
+}
+
+bool LocalWriter::may_send(const core::Record& record) const {
+  const auto& made = record.head.made();
+  return made.origin != storage_.options.id || made.hlc < durable_below_;
+}
+
+bool LocalWriter::has_written(const core::Stamp& stamp) const {
+  const auto& first = clock_.first_stamp();
+  if (stamp.origin == storage_.options.id) return first && stamp.hlc >= *first;
+  const auto since = shared_since_.hlc;
+  return since != core::Hlc{} && stamp.origin == shared_since_.origin && stamp.hlc >= since;
+}
+
+}

@@ -1,0 +1,111 @@
+#pragma once
+// Stores the writes of this node, and follows them until they are durable. Gives each write its
+// context (a version vector: core/context.h), which says what this node had seen.
+//
+//   store_own ─▶ open batch ──end_turn──▶ in flight ──on_written──▶ stored ──sync──▶ may_send
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "core/context.h"
+#include "replica/state/clock.h"
+#include "replica/state/refusal.h"
+#include "replica/state/storage.h"
+
+namespace starling::replica {
+
+class LocalWriter {
+ public:
+  // `storage` and `clock` outlive this.
+  LocalWriter(Storage& storage, Clock& clock, const Persisted& persisted);
+
+  // ---- writing ----------------------------------------------------------------------------------
+  // Why such a change is refused now; none if it is accepted.
+  std::optional<Refusal> refusal(const Change& change = {}) const;
+  void refuse_by_rules(bool refuses) { is_refused_by_rules_ = refuses; }
+  // The number in the error text of a refusal: see node::Refused.
+  std::uint64_t amount_of(Refusal why) const;
+  // Returns a new stamp of this node; none if `floor` is too far ahead.
+  std::optional<core::Stamp> issue_above(core::Hlc floor) {
+    const auto hlc = clock_.issue_above(floor);
+    return hlc ? std::optional{core::Stamp{*hlc, storage_.options.id}} : std::nullopt;
+  }
+  // Stores a record whose newest stamp this node has just issued. `is_write`: the record is no
+  // amendment, and replaces all siblings, which must be pinned.
+  void store_own(RecordTable::Pin pin, core::Record&& record, bool is_write);
+  // The series in which this node's shares count now (types/README.md).
+  std::uint64_t series();
+  // This node is behind, and no current member holds this record. Removes the record from the
+  // store, or moves it to the rescue list. Does nothing if the record has changed or `horizon` is
+  // no longer in force. Requires that the key is pinned.
+  void drop_or_rescue(const core::Bytes& key, const core::RecordHead& head, core::Hlc horizon);
+
+  // ---- what this node has seen ------------------------------------------------------------------
+  // This node has taken all rumours of `peer` since the last gap, up to the reading `newest`.
+  void on_rumours_taken(core::NodeId peer, core::Hlc newest);
+  void on_rumours_missed(core::NodeId peer);
+  // This node holds all writes of `origin` up to this reading, or the records that replaced them.
+  core::Hlc heard_up_to(core::NodeId origin) const;
+  // A record of a peer replaces `ours`. The next own write of the key inherits the context of
+  // `ours`. Such contexts are dropped at a restart, and when there are too many; then some
+  // overwrites count as conflicts.
+  void keep_context(const core::Bytes& key, const core::Record& ours);
+
+  // ---- the way to the disk ----------------------------------------------------------------------
+  // The open batch is about to close. Adds the clock lease to it, if that must be renewed.
+  void end_turn();
+  // The store has taken the batch that was in flight.
+  void on_written() { oldest_in_flight_.reset(); }
+  // Whether the store has all records that this node has stamped up to `bound`.
+  bool has_stored_up_to(core::Hlc bound) const;
+  // All records that this node has stamped below this reading are durable.
+  core::Hlc durable_below() const { return durable_below_; }
+  // Whether the record may be sent to a peer. A record that this node wrote must be durable first.
+  bool may_send(const core::Record& record) const;
+  // The newest stamp of a record that this process has written; zero if there is none.
+  core::Hlc last_stamp() const { return last_stamp_; }
+  // Whether a stored write is this node's own, and the newest write of its key that this node has
+  // made under that id. The answer is certain for writes since the start of the process.
+  bool has_written(const core::Stamp& stamp) const;
+
+ private:
+  struct Heard {
+    core::Hlc gap_at;
+    core::Hlc newest{};
+  };
+
+  // `beside`: further writes that the record replaces.
+  core::Context context_of(const RecordTable::Pin& pin, std::span<const core::Record* const> seen,
+                           const core::Context& beside);
+  // All members have held the writes of `origin` up to here for a while, so the contexts of own
+  // writes leave them out.
+  core::Hlc context_bound(core::NodeId origin) const;
+  core::Context take_lost_context(const core::Bytes& key);
+  void keep_ttl(const core::Bytes& key, core::RecordHead base);
+  void renew_lease();
+  void note_when_durable(core::Hlc bound);
+
+  Storage& storage_;
+  Clock& clock_;
+  RecordTable& records_ = storage_.records;
+  const stability::Stability& stability_ = storage_.stability;
+  const core::Stamp shared_since_;  // See Persisted.
+  bool is_refused_by_rules_ = false;
+  bool is_confirmed_ = false;  // This node has held all that the members held when it started.
+
+  std::vector<const core::Record*> seen_;  // A buffer of store_own(), kept to save allocations.
+  std::map<core::NodeId, Heard> heard_;
+  std::map<core::Bytes, core::Context> lost_contexts_;  // See keep_context().
+  std::size_t lost_context_bytes_ = 0;
+
+  core::Hlc last_stamp_;
+  core::Hlc durable_below_;
+  // The oldest stamp of this node in the open batch, and in the batch that is being written.
+  std::optional<core::Hlc> oldest_in_batch_;
+  std::optional<core::Hlc> oldest_in_flight_;
+};
+
+}

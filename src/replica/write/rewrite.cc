@@ -1,0 +1,79 @@
+#include "replica/write/rewrite.h"
+
+#include <optional>
+
+namespace starling::replica {
+namespace {
+
+// A tombstone has only the first part of a long name. `begin` is that part.
+void erase_by_key(Collection& collection, const core::ElementKey& key, core::Bytes begin) {
+  const auto type = types::type_of(key.kind);
+  const auto is_meant = [&](core::BytesView name) {
+    return types::element_key(key.base, key.kind, name) == key.element;
+  };
+  auto name = begin;
+  if (!is_meant(name)) {
+    collection.each(type, begin, 0, [&](const Element& element) {
+      if (is_meant(element.name)) name = element.name;
+      return name == begin && element.name.starts_with(begin);
+    });
+  }
+  if (is_meant(name)) collection.erase(type, name);
+}
+
+bool can_add(std::optional<core::BytesView> text, types::Decimal gain) {
+  const auto number = text ? types::Decimal::parse(*text) : types::Decimal{};
+  return number && number->checked_sum(gain);
+}
+
+Rewritten add_gain(Collection& collection, core::Kind kind, core::BytesView name,
+                   const types::Share& share, const core::Record* string) {
+  if (!share.has_gain()) return Rewritten::done;
+  if (kind == core::Kind::number) {
+    const auto text =
+        string == nullptr ? std::nullopt : std::optional{core::BytesView{string->value}};
+    if (!can_add(text, share.gain())) return Rewritten::no_number;
+    collection.add(share.gain());
+    return Rewritten::done;
+  }
+  const auto present = collection.find(types::type_of(kind), name);
+  if (kind == core::Kind::scored) {
+    const auto gain = share.gain_of_score();
+    const auto sum = gain + (present ? present->score : 0);
+    if (sum != sum) return Rewritten::no_number;  // NaN.
+    collection.add_to_score(name, gain);
+    return Rewritten::done;
+  }
+  const bool is_new = !present;
+  if (!can_add(is_new ? std::nullopt : std::optional{present->value}, share.gain())) {
+    return Rewritten::no_number;
+  }
+  collection.add_to_field(name, share.gain());
+  if (is_new && share.expiry_ms != 0) collection.amend_field(name, share.expiry_ms);
+  return Rewritten::done;
+}
+
+}
+
+Rewritten rewrite(Collection& collection, core::BytesView encoded, const core::Record& record,
+                  const core::Record* string) {
+  const auto key = core::split_element(encoded);
+  const auto type = types::type_of(key.kind);
+  const auto present = collection.state().type;
+  if (present != type && present != types::Type::none) return Rewritten::other_type;
+  const auto name = types::name_of(key, record.value);
+  const auto payload = types::split_value(key, record.value).payload;
+  if (key.is_share) {
+    return add_gain(collection, key.kind, name, *types::Share::decode(payload), string);
+  }
+  if (record.head.tombstone) {
+    erase_by_key(collection, key, name);
+  } else if (type == types::Type::zset) {
+    collection.put(type, {.name = name, .score = types::decode_score(payload)});
+  } else {
+    collection.put(type, {.name = name, .value = payload, .expiry_ms = record.head.expiry_ms});
+  }
+  return Rewritten::done;
+}
+
+}

@@ -1,0 +1,152 @@
+#include "replica/write/sweeper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/limits.h"
+#include "replica/limits.h"
+
+namespace starling::replica {
+namespace {
+
+constexpr core::Duration sweep_pause = std::chrono::milliseconds{10};  // While the disk is behind.
+constexpr std::uint64_t rows_per_step_least = 4;  // Base record and entry cost, too.
+constexpr std::size_t jobs_on_disk_max = 64;
+constexpr std::size_t searched_entries_max = 1024;
+
+}
+
+Sweeper::Jobs::iterator Sweeper::add(core::BytesView base) {
+  auto at = jobs_.find(base);
+  if (at != jobs_.end()) return at;
+  at = jobs_.emplace(base, Job{clock_.instant()}).first;
+  queue_.push_back(at);
+  return at;
+}
+
+void Sweeper::visit(core::BytesView base, bool has_passed) {
+  if (jobs_.size() >= limits::sweeps_max && !jobs_.contains(base)) {
+    must_search_ = true;
+    return;
+  }
+  auto& job = add(base)->second;
+  if (has_passed) set_overdue(job, true);
+}
+
+void Sweeper::when_counted(core::BytesView base, Continuation done) {
+  const auto at = add(base);
+  auto& job = at->second;
+  job.waiting.push_back(std::move(done));
+  if (job.waiting.size() > 1) return;
+  ++awaited_;
+  if (!job.is_queued) return;
+  std::erase(queue_, at);
+  queue_.push_front(at);
+}
+
+void Sweeper::set_overdue(Job& job, bool is_overdue) {
+  if (std::exchange(job.is_overdue, is_overdue) != is_overdue) is_overdue ? ++overdue_ : --overdue_;
+}
+
+bool Sweeper::is_busy() const { return jobs_.size() >= limits::sweeps_max / 2; }
+
+// Removals take space on the disk, as those of the purger do.
+bool Sweeper::must_wait() const {
+  return clock_.instant() < paused_until_ || storage_.outbox.is_congested(clock_.instant()) ||
+         storage_.records.batch_bytes() >= core::limits::batch_bytes_max ||
+         jobs_.size() - queue_.size() >= jobs_on_disk_max ||
+         (storage_.is_disk_used_up(2) && awaited_ == 0);
+}
+
+bool Sweeper::may_search() const {
+  return (must_search_ || search_) && !is_listing_ && jobs_.size() < searched_entries_max;
+}
+
+std::optional<core::Instant> Sweeper::next_deadline() const {
+  if (storage_.is_renewing()) return std::nullopt;
+  if (may_search()) return clock_.next_turn();
+  if (queue_.empty()) return std::nullopt;
+  return must_wait() ? clock_.instant() + sweep_pause : clock_.next_turn();
+}
+
+void Sweeper::on_time() {
+  if (storage_.is_renewing()) return;
+  if (may_search()) search();
+  for (std::uint64_t rows = 0; rows < limits::sweep_rows_per_turn;) {
+    if (queue_.empty() || must_wait()) return;
+    const auto at = queue_.front();
+    queue_.pop_front();
+    at->second.is_queued = false;
+    rows += std::max(step(at), rows_per_step_least);
+  }
+}
+
+std::uint64_t Sweeper::step(Jobs::iterator at) {
+  auto& [base, job] = *at;
+  auto& transaction = transaction_;
+  transaction.begin(Transaction::Role::upkeep);
+  auto progress = job.progress;
+  auto& collection = transaction.collection(base);
+  // Amending shares is a write of this node.
+  const bool is_refused =
+      collection.entry().is_clearing() &&
+      (writer_.refusal({.needs_room = false}) || storage_.index.is_full() || clock_.is_unjudged());
+  if (is_refused) paused_until_ = clock_.instant() + sweep_pause;
+  const bool is_done = !is_refused && !transaction.lacks_records() && collection.sweep(progress);
+  const auto rows = transaction.rows_used();
+  if (!transaction.finish()) {
+    Lacks lacks;
+    transaction.drop(&lacks);
+    job.keys.insert(job.keys.end(), lacks.keys.begin(), lacks.keys.end());
+    if (!job.held) job.held = std::make_shared<HeldRuns>();
+    range_loader_.when_supplied(job.keys, std::move(lacks.ranges), job.held,
+                                [this, at] { step(at); });
+    return rows;
+  }
+  const auto& entry = collection.entry();
+  const bool is_late = entry.dead.highest() <= storage_.stability.horizon() ||
+                       clock_.instant() - job.since > limits::sweep_timeout;
+  set_overdue(job, entry.is_removing && is_late);
+  if (!entry.is_removing) job.since = clock_.instant();
+  auto waiting =
+      entry.blocks_calls() ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
+  transaction.commit();
+  if (!waiting.empty()) --awaited_;
+  if (is_done) {
+    jobs_.erase(at);
+  } else {
+    job.progress = std::move(progress);
+    job.keys.clear();
+    job.held.reset();
+    job.is_queued = true;
+    job.waiting.empty() || is_refused ? queue_.push_back(at) : queue_.push_front(at);
+  }
+  for (auto& done : waiting) done();
+  return rows;
+}
+
+void Sweeper::search() {
+  if (!search_) {
+    search_ = core::metadata_of(core::all_databases());
+    must_search_ = false;
+  }
+  is_listing_ = true;
+  // The listing must have the entries of the keys that did not fit.
+  storage_.outbox.after_written([this] {
+    storage_.list(*search_,
+                  {ports::Want::values, searched_entries_max, core::limits::batch_bytes_max},
+                  [this](const ports::Listing& listing) {
+                    is_listing_ = false;
+                    const auto horizon = storage_.stability.horizon();
+                    for (const auto& [key, record, bytes] : listing.records) {
+                      const auto entry = types::KeyMetadata::decode(record.value);
+                      // It counts as overdue until its first step has looked.
+                      if (entry.may_need_sweep(horizon)) visit(core::base_of_derived(key), true);
+                    }
+                    search_->begin = listing.covered.end;
+                    if (search_->is_empty()) search_.reset();
+                  });
+  });
+}
+
+}

@@ -1,0 +1,88 @@
+#pragma once
+// Works on keys with elements in the background (Collection::sweep), a bounded part in each turn.
+// The key metadata says what each key needs, so the work goes on after a crash. Keys take turns.
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "core/time.h"
+#include "replica/state/clock.h"
+#include "replica/state/range_loader.h"
+#include "replica/state/storage.h"
+#include "replica/write/collection.h"
+#include "replica/write/local_writer.h"
+#include "replica/write/transaction.h"
+
+namespace starling::replica {
+
+class Sweeper {
+ public:
+  using Continuation = std::move_only_function<void()>;
+
+  // The references outlive this. `has_work`: the previous process has left some.
+  Sweeper(Storage& storage, Clock& clock, LocalWriter& writer, RangeLoader& range_loader,
+          Transaction& transaction, bool has_work)
+      : storage_{storage},
+        clock_{clock},
+        writer_{writer},
+        range_loader_{range_loader},
+        transaction_{transaction},
+        must_search_{has_work} {}
+
+  // The key with this base record may need a sweep. `has_passed`: the horizon has passed its
+  // expired base record.
+  void visit(core::BytesView base, bool has_passed = false);
+  // Runs `done` when the key blocks no calls any more (KeyMetadata::blocks_calls).
+  void when_counted(core::BytesView base, Continuation done);
+
+  void on_time();
+  std::optional<core::Instant> next_deadline() const;
+
+  // The tree has dead elements that other nodes have removed: no root may be sent or compared.
+  bool is_behind() const { return overdue_ > 0 || must_search_ || search_.has_value(); }
+  // So many keys wait that nothing more should be deleted or purged now.
+  bool is_busy() const;
+  std::size_t pending() const { return jobs_.size(); }
+
+ private:
+  struct Job {
+    core::Instant since;
+    SweepProgress progress{};
+    std::vector<core::Bytes> keys{};  // That the present step has waited for.
+    std::shared_ptr<HeldRuns> held{};
+    std::vector<Continuation> waiting{};
+    bool is_overdue = false;
+    bool is_queued = true;  // Else it waits for the disk.
+  };
+  using Jobs = std::map<core::Bytes, Job, std::less<>>;
+
+  Jobs::iterator add(core::BytesView base);
+  void set_overdue(Job& job, bool is_overdue);
+  bool must_wait() const;
+  bool may_search() const;
+  // Returns the number of rows that it has used.
+  std::uint64_t step(Jobs::iterator at);
+  void search();
+
+  Storage& storage_;
+  Clock& clock_;
+  LocalWriter& writer_;
+  RangeLoader& range_loader_;
+  Transaction& transaction_;
+  Jobs jobs_;
+  std::deque<Jobs::iterator> queue_;
+  core::Instant paused_until_{};
+  std::size_t overdue_ = 0;
+  std::size_t awaited_ = 0;  // Jobs with calls that wait.
+  // Not all keys that need a sweep are in `jobs_`. A search of the key metadata finds them.
+  bool must_search_;
+  std::optional<core::Range> search_;  // What is left of it.
+  bool is_listing_ = false;
+};
+
+}

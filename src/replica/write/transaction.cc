@@ -1,0 +1,502 @@
+#include "replica/write/transaction.h"
+
+#include <algorithm>
+#include <iterator>
+#include <ranges>
+#include <span>
+#include <utility>
+
+#include "core/assert.h"
+#include "core/limits.h"
+#include "replica/limits.h"
+#include "replica/write/sweeper.h"
+
+namespace starling::replica {
+namespace {
+
+using core::Direction;
+using ports::Presence;
+using ports::Want;
+
+constexpr std::size_t few_slots = 8;  // Searched one by one.
+constexpr std::size_t ranges_wanted_max = 32;
+constexpr std::size_t read_bytes_kept_max = 64 * 1024;
+
+bool is_there(const ports::ReadResult& stored) {
+  return stored.presence == Presence::found && !stored.record.head.tombstone;
+}
+
+core::Hlc made_of(const ports::ReadResult& stored) {
+  return stored.presence == Presence::found ? stored.record.head.made().hlc : core::Hlc{};
+}
+
+}
+
+Transaction::Transaction(Storage& storage, Clock& clock, LocalWriter& writer, Sweeper& sweeper)
+    : storage_{storage},
+      clock_{clock},
+      writer_{writer},
+      sweeper_{sweeper},
+      records_{storage.records} {}
+Transaction::~Transaction() = default;
+
+void Transaction::begin(Role role) {
+  STARLING_ASSERT(!is_open_);
+  is_open_ = true;
+  role_ = role;
+  now_ms_ = clock_.expiry_now().ms();
+  has_read_unwritten_ = false;
+  rows_used_ = listed_ = 0;
+  rows_to_clear_ = limits::cleared_at_once_max;
+  being_cleared_.clear();
+}
+
+// ---- single records -----------------------------------------------------------------------------
+
+const Transaction::Slots& Transaction::slots_by_key() {
+  for (auto at = by_key_.size(); at < slots_.size(); ++at) {
+    by_key_.emplace(slots_[at].pin.key(), &slots_[at]);
+  }
+  return by_key_;
+}
+
+Transaction::Slot* Transaction::find(core::BytesView key) {
+  if (last_ == nullptr || last_->pin.key() == key) return last_;
+  if (slots_.size() > few_slots) {
+    const auto at = slots_by_key().find(key);
+    return at == by_key_.end() ? nullptr : at->second;
+  }
+  for (auto& slot : slots_) {
+    if (slot.pin.key() == key) return &slot;
+  }
+  return nullptr;
+}
+
+void Transaction::lack(core::BytesView key) {
+  has_lacks_ = true;
+  if (lacks_.keys.size() < core::limits::call_records_max) lacks_.keys.emplace(key);
+}
+
+std::size_t Transaction::memory_max() const {
+  return std::max(3 * limits::held_rows_bytes_least, storage_.options.recent_records_bytes);
+}
+
+void Transaction::refuse(Refusal why) {
+  // A run that lacks records may have gone astray.
+  if (!std::exchange(has_lacks_, true)) lacks_.refusal = why;
+}
+
+void Transaction::wait_for_count(core::BytesView base) {
+  if (role_ == Role::upkeep) return;
+  has_lacks_ = true;
+  lacks_.count = base;
+}
+
+void Transaction::answer_after_sweep(core::BytesView base) {
+  if (role_ == Role::newcomer) lack(base);  // Only a call that has waited can be answered later.
+  being_cleared_.emplace_back(base);
+}
+
+Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known) {
+  auto* const slot = find(key);
+  if (slot != nullptr && slot->present().is_enough_for(want)) return slot;
+  const bool is_of_elements = core::is_element(key) || core::is_derived(key);
+  if (is_of_elements &&
+      (element_slots_ >= core::limits::call_records_max || element_memory_ > memory_max())) {
+    refuse(Refusal::too_many_elements);
+    return nullptr;
+  }
+  // A key that is being fetched must not change.
+  const bool has_waited = role_ != Role::newcomer && records_.is_pinned(key);
+  std::optional<RecordTable::Pin> pinned;
+  if (has_waited || !storage_.pending_reads().is_waited_for(key)) {
+    const auto presence = known == Known::absent ? Presence::absent : Presence::found;
+    pinned = known == Known::nothing ? records_.pin(key, want) : records_.pin(key, {presence, {}});
+  }
+  // The caller looks at a corrupt record after it has waited for it.
+  const bool is_usable = pinned && (has_waited || pinned->stored().presence != Presence::corrupt);
+  if (pinned && (!is_usable || slot != nullptr)) records_.unpin(*pinned);
+  if (!is_usable) {
+    lack(key);
+    return nullptr;
+  }
+  if (slot != nullptr) return slot;
+  if (is_of_elements) {
+    ++element_slots_;
+    element_memory_ += memory_for(key);
+  }
+  return last_ = &slots_.emplace_back(*pinned);
+}
+
+const ports::ReadResult* Transaction::read(core::BytesView key, Want want) {
+  if (last_ != nullptr && find(key) != nullptr) return hold(key, want);
+  if (role_ != Role::newcomer && records_.is_pinned(key)) {
+    if (!records_.is_at_hand(key, want)) return hold(key, want);
+    has_read_unwritten_ |= records_.is_unwritten(key);
+    return &records_.pinned(key);
+  }
+  // Earlier operations that wait for this key go first.
+  if (!storage_.pending_reads().is_waited_for(key) &&
+      records_.read(key, want, read_, has_read_unwritten_)) {
+    return &read_;
+  }
+  // The record may be in use without its value.
+  if (records_.is_pinned(key) || records_.is_unwritten(key)) return hold(key, want);
+  lack(key);
+  return nullptr;
+}
+
+const ports::ReadResult* Transaction::hold(core::BytesView key, Want want) {
+  const auto* const slot = pin(key, want);
+  if (slot == nullptr) return nullptr;
+  has_read_unwritten_ |= records_.is_unwritten(slot->pin);
+  return &slot->present();
+}
+
+std::vector<std::pair<core::Bytes, const ports::ReadResult*>> Transaction::siblings_of(
+    core::BytesView key, Want want) {
+  std::vector<std::pair<core::Bytes, const ports::ReadResult*>> siblings;
+  if (records_.siblings().is_empty() || core::is_element(key)) return siblings;
+  if (const auto* slot = find(key); slot != nullptr && slot->how == How::written) return siblings;
+  for (auto& place : records_.siblings().of(key)) {
+    const auto* const stored = hold(place, want);
+    if (stored != nullptr && stored->presence == Presence::found) {
+      siblings.emplace_back(std::move(place), stored);
+    }
+  }
+  return siblings;
+}
+
+Collection& Transaction::collection(core::BytesView base) {
+  if (const auto at = collections_.find(base); at != collections_.end()) return *at->second;
+  if (collections_.size() >= core::limits::call_records_max) refuse(Refusal::too_many_elements);
+  auto opened = std::make_unique<Collection>(storage_, clock_, writer_, *this, base);
+  const core::BytesView key = opened->key_;
+  return *collections_.emplace(key, std::move(opened)).first->second;
+}
+
+// ---- ranges -------------------------------------------------------------------------------------
+
+// The run with the first rows of `rest`. Null: it is lacking.
+RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool needs_rows) {
+  auto& ranges = records_.ranges();
+  const auto place = direction == Direction::forwards ? rest.begin : rest.end;
+  auto* run = ranges.find(place, direction);
+  if (run != nullptr && (run->rows || !needs_rows)) return run;
+  if (run != nullptr) ranges.forget(run->range.begin);
+  auto gap = ranges.gap({core::Bytes{rest.begin}, core::Bytes{rest.end}}, direction);
+  if (listed_ < limits::listed_at_once_max) {
+    const auto runs = records_.list_now(gap, direction);
+    listed_ += 8;
+    for (const auto& listed : runs) listed_ += std::max(listed->count, listed->bytes / 64);
+    if (!runs.empty()) return ranges.find(place, direction);
+  }
+  has_lacks_ = true;
+  if (lacks_.ranges.size() < ranges_wanted_max) {
+    lacks_.ranges.push_back({std::move(gap), direction, needs_rows});
+  }
+  return nullptr;
+}
+
+// Visits one range, run by run.
+class Transaction::Walk {
+ public:
+  Walk(Transaction& transaction, Direction direction, std::uint64_t skip, Visit visit)
+      : transaction_{transaction}, direction_{direction}, skip_{skip}, visit_{visit} {}
+
+  // Returns how many rows are still to be left out.
+  std::uint64_t over(const core::Range& range) {
+    core::Bytes reached;  // The end of the last run, which may leave the cache.
+    for (Span rest{range.begin, range.end}; rest.begin < rest.end;) {
+      auto* run = transaction_.run_at(rest, direction_, skip_ < 2 * core::limits::run_rows);
+      const bool is_skipped = run != nullptr && can_skip(*run, rest);
+      if (run != nullptr && !is_skipped && !run->rows) {
+        run = transaction_.run_at(rest, direction_, true);
+      }
+      if (run == nullptr || !charge(1)) break;
+      const auto kept = run->shared_from_this();  // A visit may list other runs, and drop this one.
+      Span part{std::max<core::BytesView>(rest.begin, run->range.begin),
+                std::min<core::BytesView>(rest.end, run->range.end)};
+      if (is_skipped) {
+        if (!skip_from(*run, rest, part)) break;
+      } else if (!visit(*run, part)) {
+        break;
+      }
+      if (part.begin == rest.begin && part.end == rest.end) break;
+      direction_ == Direction::forwards ? rest.begin = reached = part.end
+                                        : rest.end = reached = part.begin;
+    }
+    return skip_;
+  }
+
+ private:
+  bool charge(std::uint64_t rows) {
+    transaction_.rows_used_ += rows;
+    if (transaction_.rows_used_ <= limits::call_rows_max) return true;
+    transaction_.refuse(Refusal::too_many_elements);
+    return false;
+  }
+
+  std::ranges::subrange<Slots::const_iterator> slots_in(const Span& range) const {
+    if (transaction_.element_slots_ == 0) return {};
+    const auto& slots = transaction_.slots_by_key();
+    return {slots.lower_bound(range.begin), slots.lower_bound(range.end)};
+  }
+
+  bool can_skip(const RangeCache::Run& run, const Span& rest) const {
+    return skip_ > 0 && skip_ >= run.count && rest.begin <= run.range.begin &&
+           run.range.end <= rest.end && slots_in({run.range.begin, run.range.end}).empty();
+  }
+
+  // Leaves out this run, and as many further ones as possible. Extends `part` by these. False: the
+  // walk ends.
+  bool skip_from(const RangeCache::Run& run, const Span& rest, Span& part) {
+    skip_ -= run.count;
+    if (!slots_in(rest).empty()) return true;
+    const bool is_forwards = direction_ == Direction::forwards;
+    const auto [last, rows, runs] = transaction_.records_.ranges().pass_from(
+        run, is_forwards ? rest.end : rest.begin, direction_, skip_);
+    skip_ -= rows;
+    is_forwards ? part.end = last->range.end : part.begin = last->range.begin;
+    return charge(runs);
+  }
+
+  // False: the walk ends.
+  bool visit(const RangeCache::Run& run, const Span& part) {
+    const auto cached = run.rows_in(part.begin, part.end);
+    const auto slots = slots_in(part);
+    if (slots.empty()) return visit(cached.size(), [&](auto at) { return cached[at].row(); });
+    std::vector<types::Row> rows;
+    auto next = cached.begin();
+    std::uint64_t changes = 0;
+    for (const auto& [key, slot] : slots) {
+      ++changes;
+      if (slot->how == How::unchanged) continue;
+      for (; next != cached.end() && next->key() <= key; ++next) {
+        if (next->key() != key) rows.push_back(next->row());
+      }
+      const auto& [head, value, is_bare, context] = slot->after.record;
+      if (is_there(slot->after)) rows.push_back({key, value, head.stamp, head.expiry_ms});
+    }
+    for (; next != cached.end(); ++next) rows.push_back(next->row());
+    return charge(changes / 8) && visit(rows.size(), [&](auto at) { return rows[at]; });
+  }
+
+  bool visit(std::size_t count, const auto& row_at) {
+    const auto skipped = std::min<std::uint64_t>(skip_, count);
+    skip_ -= skipped;
+    for (auto at = skipped; at < count; ++at) {
+      if (!charge(1)) return false;
+      if (!visit_(row_at(direction_ == Direction::forwards ? at : count - 1 - at))) return false;
+    }
+    return true;
+  }
+
+  Transaction& transaction_;
+  Direction direction_;
+  std::uint64_t skip_;
+  Visit visit_;
+};
+
+std::uint64_t Transaction::each(const core::Range& range, Direction direction, std::uint64_t skip,
+                                Visit visit) {
+  return skip - Walk{*this, direction, skip, visit}.over(range);
+}
+
+std::uint64_t Transaction::count(const core::Range& range) {
+  return each(range, Direction::forwards, ~std::uint64_t{0},
+              [](const types::Row&) { return true; });
+}
+
+// ---- changing -----------------------------------------------------------------------------------
+
+core::Stamp Transaction::stamp_above(core::Hlc floor) {
+  const auto stamp = writer_.issue_above(floor);
+  if (!stamp) refuse(Refusal::record_ahead);
+  return stamp.value_or(core::Stamp{floor, storage_.options.id});
+}
+
+void Transaction::keep_max_ttl(core::BytesView key, core::RecordHead& head) {
+  const auto ttl = storage_.max_ttl.of(key);
+  if (!ttl) return;
+  if (core::is_element(key)) {
+    // A sweep may still end elements from before the limit.
+    if (role_ != Role::upkeep || head.is_live(now_ms_)) refuse(Refusal::strings_only);
+  } else if (!head.tombstone) {
+    // Stamps may be ahead of the clock that TTLs follow.
+    head.expiry_ms = ttl->expiry_for(std::min(head.stamp.hlc.ms(), now_ms_), head.expiry_ms);
+  }
+}
+
+const core::Record* Transaction::change(Slot& slot, How how, core::Record&& after,
+                                        Presence presence) {
+  const auto& key = slot.pin.key();
+  const bool was_there = is_there(slot.present());
+  const auto is_own = [](How one) { return one == How::written || one == How::amended; };
+  if (is_own(how) && !is_own(slot.how)) own_.push_back(&slot);
+  slot.how = how;
+  slot.after.presence = presence;
+  slot.after.record = std::move(after);
+  if (is_own(how)) keep_max_ttl(key, slot.after.record.head);
+  bytes_ -= std::exchange(slot.bytes, key.size() + slot.after.record.value.size());
+  bytes_ += slot.bytes;
+  if (core::is_element(key) || how == How::derived) {
+    ++rows_used_;
+  } else if (was_there != is_there(slot.after)) {
+    bases_added_[core::space_of(key)] += was_there ? ~std::uint64_t{0} : 1;
+  }
+  return &slot.after.record;
+}
+
+const core::Record* Transaction::write(core::BytesView key, core::Record&& record,
+                                       core::Hlc floor) {
+  if (!records_.siblings().is_empty()) {
+    for (const auto& [place, stored] : siblings_of(key, Want::heads)) {
+      floor = std::max(floor, made_of(*stored));
+    }
+  }
+  auto* const slot = pin(key, Want::heads);
+  if (slot == nullptr) return nullptr;
+  record.head.stamp = stamp_above(std::max(floor, made_of(slot->present())));
+  if (slot->how == How::written) {
+    for (const auto& seen : slot->after.record.context) core::add_to(record.context, seen);
+  }
+  return change(*slot, How::written, std::move(record));
+}
+
+const core::Record* Transaction::amend(core::BytesView key, std::uint64_t expiry_ms,
+                                       core::Hlc floor) {
+  auto* const slot = pin(key, Want::values);
+  if (slot == nullptr) return nullptr;
+  const auto stamp = stamp_above(std::max(floor, made_of(slot->present())));
+  auto record =
+      slot->how == How::unchanged ? slot->pin.stored().record : std::move(slot->after.record);
+  record.head.amended = stamp;
+  record.head.expiry_ms = expiry_ms;
+  // A moved record keeps its head, which change() compares.
+  return change(*slot, slot->how == How::written ? How::written : How::amended, std::move(record));
+}
+
+void Transaction::write_stamped(core::BytesView key, core::Record record) {
+  auto* const slot = pin(key, Want::heads);
+  if (slot == nullptr) return;
+  if (!clock_.can_stamp_above(slot->present().record.head)) refuse(Refusal::record_ahead);
+  change(*slot, How::amended, std::move(record));
+}
+
+std::optional<core::Bytes> Transaction::take_written_value(core::BytesView key) {
+  auto* const slot = find(key);
+  if (slot == nullptr || slot->how != How::written) return std::nullopt;
+  return std::exchange(slot->after.record.value, {});
+}
+
+bool Transaction::set_written_expiry(core::BytesView key, std::uint64_t expiry_ms) {
+  auto* const slot = find(key);
+  if (slot == nullptr || slot->how != How::written) return false;
+  slot->after.record.head.expiry_ms = expiry_ms;
+  keep_max_ttl(key, slot->after.record.head);
+  return true;
+}
+
+void Transaction::stage(core::BytesView key, core::Record record) {
+  if (auto* const slot = pin(key, Want::heads)) change(*slot, How::staged, std::move(record));
+}
+
+void Transaction::remove(core::BytesView key, core::Hlc ended_at) {
+  if (auto* const slot = pin(key, Want::heads))
+    change(*slot, How::removed, {{.stamp = {ended_at, {}}}}, Presence::absent);
+}
+
+void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> value, Known known) {
+  // A run that lacks records may be wrong about what is stored, and the cache would keep that.
+  if (has_lacks_ && known != Known::nothing) return;
+  auto* const slot = pin(key, Want::values, known);
+  if (slot == nullptr) return;
+  const auto presence = value ? Presence::found : Presence::absent;
+  change(*slot, How::derived, {{}, std::move(value).value_or(core::Bytes{})}, presence);
+}
+
+std::uint64_t Transaction::keys_added(core::Space database) const {
+  auto added = bases_added_[database];
+  for (const auto& [base, collection] : collections_) {
+    if (core::space_of(base) != database) continue;
+    added += static_cast<std::uint64_t>(collection->keys_added());
+  }
+  return added;
+}
+
+// ---- ending -------------------------------------------------------------------------------------
+
+void Transaction::flush_collections() {
+  for (const auto& [base, collection] : collections_) collection->flush();
+}
+
+core::Hlc Transaction::apply() {
+  STARLING_ASSERT(!has_lacks_);
+  // Rumours leave in the order of their stamps.
+  const auto made = [](const Slot* slot) { return slot->after.record.head.made().hlc; };
+  if (own_.size() > 1) std::ranges::sort(own_, {}, made);
+  const auto written = own_.empty() ? core::Hlc{} : made(own_.back());
+  for (auto* const slot : own_) {
+    writer_.store_own(slot->pin, std::move(slot->after.record), slot->how == How::written);
+  }
+  if (element_slots_ > 0) {
+    for (auto& [pin, how, after, bytes] : slots_) {
+      if (how == How::removed) records_.remove_pinned(pin.key(), after.record.head.stamp.hlc);
+      if (how == How::derived) records_.write_derived(pin, std::move(after));
+    }
+  }
+  for (auto& conflict : conflicts_) {
+    ++storage_.counters.conflicts;
+    records_.journal(std::move(conflict));
+  }
+  for (const auto& [base, collection] : collections_) {
+    if (collection->is_changed_ && !collection->is_dropped_ && collection->entry_.needs_sweep()) {
+      sweeper_.visit(base);
+    }
+  }
+  close();
+  return written;
+}
+
+void Transaction::drop(Lacks* lacks) {
+  if (has_lacks_ && lacks != nullptr) {
+    lacks->keys.merge(lacks_.keys);
+    for (auto& range : lacks_.ranges) {
+      if (lacks->ranges.size() < ranges_wanted_max) lacks->ranges.push_back(std::move(range));
+    }
+    if (lacks_.count) lacks->count = std::move(lacks_.count);
+    if (lacks_.refusal) lacks->refusal = lacks_.refusal;
+  }
+  if (std::exchange(has_lacks_, false)) lacks_ = {};
+  close();
+}
+
+core::Hlc Transaction::close() {
+  is_open_ = false;
+  if (read_.record.value.capacity() > read_bytes_kept_max) core::Bytes{}.swap(read_.record.value);
+  if (last_ != nullptr || !collections_.empty()) clear();
+  if (listed_ > 0) records_.limit_ranges();  // A turn may have many such runs.
+  return {};
+}
+
+void Transaction::clear() {
+  for (const auto& slot : slots_) records_.unpin(slot.pin);
+  if (slots_.size() > core::limits::slice_keys) {
+    std::deque<Slot>{}.swap(slots_);
+    std::vector<Slot*>{}.swap(own_);
+  }
+  slots_.clear();
+  last_ = nullptr;
+  own_.clear();
+  if (!by_key_.empty()) by_key_.clear();
+  if (!collections_.empty()) {
+    conflicts_.clear();
+    collections_.clear();
+  }
+  if (element_memory_ > limits::large_call_bytes) storage_.on_large_call(element_memory_);
+  element_slots_ = element_memory_ = bytes_ = 0;
+  bases_added_ = {};
+}
+
+}

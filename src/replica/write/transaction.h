@@ -1,0 +1,194 @@
+#pragma once
+// One run of an operation on records: a call of a client, the merge of an element, a step of a
+// sweep. It reads the records as they are now, overlaid with its own changes, and notes what is not
+// in memory. Its changes take effect together, or not at all.
+//
+//   begin ─▶ read, write, collection … ─▶ finish ──true──▶ commit
+//                                            └────false──▶ drop, RangeLoader::when_supplied, begin
+//                                            …
+//
+// Runs are atomic, so a replica has one such object, and uses its memory again.
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "core/function_ref.h"
+#include "replica/state/clock.h"
+#include "replica/state/range_loader.h"
+#include "replica/state/record_table.h"
+#include "replica/state/refusal.h"
+#include "replica/state/storage.h"
+#include "replica/write/collection.h"
+#include "replica/write/local_writer.h"
+
+namespace starling::replica {
+
+class Sweeper;
+
+// What a record of this key takes, without its value, until the store and the peers have it. The
+// key is copied into the batch, the log of cuts, the rumours and the caches.
+constexpr std::size_t memory_for(core::BytesView key) { return 600 + 6 * key.size(); }
+
+// Why a run does not count.
+struct Lacks {
+  std::set<core::Bytes, std::less<>> keys;  // To be read.
+  std::vector<RangeWanted> ranges;          // To be listed.
+  std::optional<core::Bytes> count;         // The base record of a key that must be counted first.
+  std::optional<Refusal> refusal;           // No later run would count either.
+};
+
+class Transaction {
+ public:
+  enum class Role : std::uint8_t {
+    newcomer,  // Gives way to operations that wait for a key.
+    admitted,  // Storage::when_readable runs it: it has waited for the keys that are pinned.
+    upkeep,    // The same, and it also uses keys that are being counted.
+  };
+  // What the caller knows of a record without reading it.
+  enum class Known : std::uint8_t { nothing, absent, present };
+  using Visit = core::FunctionRef<bool(const types::Row&)>;
+
+  // The references outlive this.
+  Transaction(Storage& storage, Clock& clock, LocalWriter& writer, Sweeper& sweeper);
+  ~Transaction();
+
+  void begin(Role role);
+  // Ends the changes. False: the run lacks something, see drop().
+  bool finish() {
+    if (!collections_.empty()) flush_collections();
+    return !has_lacks_;
+  }
+  // Requires that finish() was true. Returns the newest stamp; zero: no record was written.
+  core::Hlc commit() { return last_ == nullptr && collections_.empty() ? close() : apply(); }
+  // Nothing takes effect. Adds what the run has lacked to `lacks`.
+  void drop(Lacks* lacks = nullptr);
+
+  bool lacks_records() const { return has_lacks_; }
+  // The newest version of a record that the run has read is not in the store yet.
+  bool has_read_unwritten() const { return has_read_unwritten_; }
+  std::uint64_t now_ms() const { return now_ms_; }
+  // A run that needs more for its elements is refused: see memory_for().
+  std::size_t memory_max() const;
+  // Keys and values of the changes.
+  std::size_t bytes_to_write() const { return bytes_; }
+  // The keys whose delete a sweep completes. The call is answered after that.
+  const std::vector<core::Bytes>& being_cleared() const { return being_cleared_; }
+  std::uint64_t rows_used() const { return rows_used_; }
+  // By how much the changes raise the number of keys; counts modulo 2^64.
+  std::uint64_t keys_added(core::Space database) const;
+
+  // ---- reading ----------------------------------------------------------------------------------
+  // The record with the changes so far. Null: it is not in memory. Valid until the next call.
+  const ports::ReadResult* read(core::BytesView key, ports::Want want);
+  // Keeps the record in memory until the run ends, and returns it as read() does. The pointer stays
+  // valid, but shows no later change.
+  const ports::ReadResult* hold(core::BytesView key, ports::Want want);
+  // The same for all places where the key may have siblings. None after write().
+  std::vector<std::pair<core::Bytes, const ports::ReadResult*>> siblings_of(core::BytesView key,
+                                                                            ports::Want want);
+  // Visits elements or entries of an order, without tombstones, after leaving out `skip` of them.
+  // Returns how many were left out. A row is valid until the next change.
+  std::uint64_t each(const core::Range& range, core::Direction direction, std::uint64_t skip,
+                     Visit visit);
+  std::uint64_t count(const core::Range& range);
+  // Valid until the run ends.
+  Collection& collection(core::BytesView base);
+  bool has_collection(core::BytesView base) const {
+    return !collections_.empty() && collections_.contains(base);
+  }
+  // The run does not count, and the next one has this key among those that it has waited for.
+  void lack(core::BytesView key);
+
+  // ---- changing ---------------------------------------------------------------------------------
+  // A new stamp of this node.
+  core::Stamp stamp_above(core::Hlc floor);
+  // Stamps the record above `floor` and above what it replaces, siblings included. Its context may
+  // name further writes that it replaces. Returns it; null: records are lacking.
+  const core::Record* write(core::BytesView key, core::Record&& record, core::Hlc floor = {});
+  // Changes the TTL of the record, which is there. Returns as write() does.
+  const core::Record* amend(core::BytesView key, std::uint64_t expiry_ms, core::Hlc floor = {});
+  // Stores a record whose newest stamp is from stamp_above(), as it is.
+  void write_stamped(core::BytesView key, core::Record record);
+  // The value that write() was given in this run, for the next write(); none: there was no write.
+  std::optional<core::Bytes> take_written_value(core::BytesView key);
+  // Changes the expiry that write() was given in this run. False: there was no write.
+  bool set_written_expiry(core::BytesView key, std::uint64_t expiry_ms);
+  // The run reads this record as if it were stored. The caller stores it.
+  void stage(core::BytesView key, core::Record record);
+  // Removes a record from this node, without a tombstone. `ended_at`: the stamp of its delete.
+  void remove(core::BytesView key, core::Hlc ended_at);
+  // None: removes the entry.
+  void set_derived(core::BytesView key, std::optional<core::Bytes> value,
+                   Known known = Known::nothing);
+  void journal(ports::Conflict conflict) { conflicts_.push_back(std::move(conflict)); }
+
+ private:
+  friend class Collection;
+  enum class How : std::uint8_t { unchanged, written, amended, staged, removed, derived };
+  struct Slot {
+    RecordTable::Pin pin;
+    How how = How::unchanged;
+    ports::ReadResult after{};
+    std::size_t bytes = 0;
+
+    const ports::ReadResult& present() const {
+      return how == How::unchanged ? pin.stored() : after;
+    }
+  };
+  using Slots = std::map<core::BytesView, Slot*>;
+  struct Span {
+    core::BytesView begin;
+    core::BytesView end;
+  };
+  class Walk;
+
+  Slot* find(core::BytesView key);
+  Slot* pin(core::BytesView key, ports::Want want, Known known = Known::nothing);
+  const Slots& slots_by_key();
+  // In a database with a max_ttl: shortens the TTL of a string, and refuses an element.
+  void keep_max_ttl(core::BytesView key, core::RecordHead& head);
+  const core::Record* change(Slot& slot, How how, core::Record&& after,
+                             ports::Presence presence = ports::Presence::found);
+  RangeCache::Run* run_at(const Span& rest, core::Direction direction, bool needs_rows);
+  void wait_for_count(core::BytesView base);
+  void answer_after_sweep(core::BytesView base);
+  void refuse(Refusal why);
+  void flush_collections();
+  core::Hlc apply();
+  core::Hlc close();
+  void clear();
+
+  Storage& storage_;
+  Clock& clock_;
+  LocalWriter& writer_;
+  Sweeper& sweeper_;
+  RecordTable& records_;
+  Role role_ = Role::newcomer;
+  bool is_open_ = false;
+  bool has_lacks_ = false;
+  bool has_read_unwritten_ = false;
+  std::uint64_t now_ms_ = 0;
+  Lacks lacks_;
+  ports::ReadResult read_;  // By read().
+  std::deque<Slot> slots_;
+  Slot* last_ = nullptr;  // Of these; null: there is none.
+  Slots by_key_;          // Of the first slots; made when there are many.
+  std::vector<Slot*> own_;
+  std::size_t element_slots_ = 0;  // Of elements and derived entries.
+  std::size_t element_memory_ = 0;
+  std::size_t bytes_ = 0;
+  std::uint64_t rows_used_ = 0;
+  std::size_t listed_ = 0;           // See limits::listed_at_once_max.
+  std::uint64_t rows_to_clear_ = 0;  // What is left of limits::cleared_at_once_max.
+  std::vector<core::Bytes> being_cleared_;
+  core::BySpace bases_added_{};
+  std::vector<ports::Conflict> conflicts_;
+  std::map<core::BytesView, std::unique_ptr<Collection>> collections_;  // By their own keys.
+};
+
+}
