@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/limits.h"
 #include "core/little_endian.h"
 #include "node/limits.h"
 
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t full_heartbeat_interval = 10;  // In cuts.
 // A node says that it differs from its neighbours after so many cuts. Repairs take fewer.
 constexpr std::uint64_t differs_for_long = 30;
 constexpr core::Duration watch_pause = std::chrono::milliseconds{500};
@@ -30,21 +28,25 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
           shared_,
           members_,
           neighbours_,
-          {.has_root = [this](const auto& theirs) { return has_root_of(theirs); },
+          {.has_root = [this](const auto& theirs) { return exchange_.has_root_of(theirs); },
            .look_up = [this](auto key, auto done) { key_reports_.look_up(key, std::move(done)); },
            .measure = [this] { return own_metrics(); }}},
       heartbeats_{prng.fork("heartbeats")},
-      relay_{heartbeats_, shared_.links, prng.fork("relay")},
+      router_{shared_, members_, paths_},
       tracker_{shared_},
       rumours_{shared_, neighbours_, forwarding_},
       joining_{shared_, tracker_, members_, neighbours_, persisted, prng.fork("joining")},
       sessions_{shared_, heartbeats_, forwarding_, prng.fork("sessions")},
+      exchange_{shared_,
+                {members_, neighbours_, heartbeats_, router_},
+                {tracker_, rumours_, sessions_, joining_},
+                prng.fork("relay")},
       compares_{shared_, members_, sessions_, neighbours_, surveys_},
       rescue_{shared_},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_},
       local_calls_{shared_},
-      clock_watch_{options.clock_ahead_ms_max},
+      clock_guard_{shared_, joining_, tracker_},
       conflict_watch_{options.conflict_alarm} {}
 
 void Node::start(core::Now now) {
@@ -55,7 +57,7 @@ void Node::start(core::Now now) {
   members_.start(now.instant, effects);
   perform(std::move(effects));
   joining_.start();
-  judge_clock();
+  clock_guard_.judge_clock();
 }
 
 void Node::handle(Event event, core::Now now) {
@@ -75,7 +77,7 @@ Effects Node::end_turn(core::Now now) {
   // The parts below depend on the newest cut, and it may make room in a full index.
   on_new_cut();
   // After on_new_cut(): whether this node is ready for repairs depends on the newest cut.
-  sessions_.update_local_state(may_send_roots());
+  sessions_.update_local_state(exchange_.may_send_roots());
   // After on_new_cut(), which compares roots: an equal root shows which writes a peer holds.
   rumours_.end_turn();
   forwarding_.end_turn();
@@ -88,7 +90,7 @@ Effects Node::end_turn(core::Now now) {
   // Before the tracker: while the roster may still grow, completeness and horizon must not move.
   storage_.stability.wait_for_others(joining_.is_growing());
   tracker_.end_turn();
-  send_horizon();
+  exchange_.send_horizon();
   // After the tracker, which may want a history id: joining adds it to the roster.
   joining_.end_turn();
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
@@ -99,33 +101,9 @@ Effects Node::end_turn(core::Now now) {
   // Behind the rumours of the writes that the messages may tell of.
   publications_.end_turn();
   auto effects = out_.take(std::move(first));
-  fill_lead(effects);
-  direct(effects);
+  clock_guard_.fill_lead(effects);
+  router_.fill_addresses(effects);
   return effects;
-}
-
-// Datagrams go to where their receiver was met, which need not be where it says that it is.
-void Node::direct(Effects& effects) const {
-  for (auto& effect : effects) {
-    auto* const datagram = std::get_if<SendDatagram>(&effect);
-    if (datagram == nullptr) continue;
-    if (auto route = shared_.links.route_to(datagram->peer)) datagram->to = *std::move(route);
-  }
-}
-
-// Every message says if the reading in it is far ahead of the wall clock.
-void Node::fill_lead(Effects& effects) {
-  const core::ClockLead lead{.ms = clock_.ahead_of_wall_ms(),
-                             .is_common = clock_.lead_ms() > 0 && !joining_.is_joiner() &&
-                                          !clock_watch_.is_on_trial(clock_.instant())};
-  if (lead.ms <= options_.clock_ahead_ms_max) return;
-  for (auto& effect : effects) {
-    if (auto* const datagram = std::get_if<SendDatagram>(&effect)) {
-      datagram->datagram.lead = lead;
-    } else if (auto* const frame = std::get_if<SendFrame>(&effect)) {
-      frame->frame.lead = lead;
-    }
-  }
 }
 
 std::optional<core::Instant> Node::next_deadline() const {
@@ -139,16 +117,9 @@ std::optional<core::Instant> Node::next_deadline() const {
   core::take_earlier(earliest, rumours_.next_deadline());
   core::take_earlier(earliest, key_reports_.next_deadline());
   core::take_earlier(earliest, local_calls_.next_deadline());
-  const auto judged_at = clock_.started_at() + limits::clock_timeout;
-  if (clock_.is_unjudged() && clock_.instant() < judged_at) {
-    core::take_earlier(earliest, std::optional{judged_at});
-  }
-  // Cuts follow a clock that may step, so this node wakes at least once a second.
-  const auto into_second = clock_.common().ms % 1000;
-  const auto settle = static_cast<std::int64_t>(cut_settle_ms_ % 1000);
-  const auto wait = ((settle - into_second) % 1000 + 1000) % 1000;
-  const auto next_cut = clock_.instant() + std::chrono::milliseconds{wait == 0 ? 1000 : wait};
-  return std::min(earliest.value_or(next_cut), next_cut);
+  core::take_earlier(earliest, clock_guard_.next_deadline());
+  core::take_earlier(earliest, std::optional{exchange_.next_deadline()});
+  return earliest;
 }
 
 void Node::on(TimePassed&&) {
@@ -170,12 +141,12 @@ void Node::on(TimePassed&&) {
 
 void Node::watch() {
   watched_at_ = clock_.instant();
-  judge_clock();
+  clock_guard_.judge_clock();
   membership::Effects effects;
   neighbours_.on_time(effects);
   perform(std::move(effects));
   send_condition();
-  try_datagrams();
+  router_.try_datagrams();
   log_missing_links();
 }
 
@@ -183,7 +154,8 @@ void Node::on(DatagramReceived&& event) {
   const auto& datagram = event.datagram;
   if (joining_.is_forgotten(datagram.sender)) return;
   shared_.links.on_datagram(datagram.sender, event.from);
-  on_heard(datagram.sender, datagram.hlc, datagram.lead, false);
+  clock_guard_.on_heard(datagram.sender, datagram.hlc, datagram.lead, false);
+  sessions_.on_heard(datagram.sender);
   if (std::holds_alternative<membership::Ack>(datagram.membership.question)) {
     paths_.on_answered(datagram.sender);
   }
@@ -207,14 +179,8 @@ core::Result<void> Node::take(const membership::Address& from, core::NodeId send
     if (result.error().code == core::Errc::refused) return {};
     return result;
   }
-  if (datagram.heartbeat) on_heartbeat(sender, *datagram.heartbeat);
+  if (datagram.heartbeat) exchange_.on_heartbeat(sender, *datagram.heartbeat);
   return {};
-}
-
-void Node::on_heartbeat(core::NodeId sender, const gossip::Heartbeat& heartbeat) {
-  ++counters_.heartbeats_heard;
-  tracker_.on_heartbeat(sender, heartbeat);
-  judge(sender, heartbeat);
 }
 
 void Node::on(AddressChanged&& event) {
@@ -273,8 +239,7 @@ void Node::on(LinkEnded&& event) {
   publications_.on_link_down(event.peer);
   neighbours_.on_link_ended(event.peer);
   forwarding_.on_link_ended(event.peer);
-  frontier_gossip_.on_link_ended(event.peer);
-  if (neighbours_.is_large()) heartbeats_.forget(event.peer);
+  exchange_.on_link_ended(event.peer);
 }
 
 void Node::on(LinkDrained&& event) {
@@ -284,8 +249,8 @@ void Node::on(LinkDrained&& event) {
 }
 
 void Node::on(AwaitEquality&&) {
-  if (!neighbours_.is_large()) return relay_.on_someone_waits(clock_.instant());
-  if (may_send_roots()) surveys_.ask_for_root(heartbeat_at(cut_reached_by_all()));
+  if (!neighbours_.is_large()) return exchange_.on_someone_waits();
+  if (exchange_.may_send_roots()) surveys_.ask_for_root(exchange_.recent_heartbeat());
 }
 
 void Node::on(LinkMoved&& event) {
@@ -302,7 +267,8 @@ void Node::on(FrameReceived&& event) {
     static_cast<void>(clock_.observe(event.frame.hlc));
   }
   paths_.on_heard_by_link(event.peer);
-  on_heard(event.peer, event.frame.hlc, event.frame.lead, true);
+  clock_guard_.on_heard(event.peer, event.frame.hlc, event.frame.lead, true);
+  sessions_.on_heard(event.peer);
   members_.on_heard(event.peer, clock_.instant());
   const auto result = std::visit([&](auto&& body) { return on_body(event.peer, std::move(body)); },
                                  std::move(event.frame.body));
@@ -312,27 +278,11 @@ void Node::on(FrameReceived&& event) {
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, membership::Introduction&& theirs) {
-  const std::chrono::milliseconds uptime{theirs.uptime_ms};
-  if (joining_.hears(peer)) {
-    clock_watch_.on_introduced(peer, uptime > clock_.uptime());
-  }
-  judge_clock();
+  clock_guard_.on_introduced(peer, std::chrono::milliseconds{theirs.uptime_ms});
   membership::Effects effects;
   auto result = joining_.on_introduction(peer, theirs, effects);
   perform(std::move(effects));
   return result;
-}
-
-core::Result<void> Node::on_body(core::NodeId peer, gossip::FullHeartbeat&& full) {
-  ++counters_.heartbeats_heard;
-  const auto& stability = storage_.stability;
-  const auto members = stability.member_count();
-  tracker_.on_heartbeat(peer, full.heartbeat, gossip::cuts_of(full.acknowledgements, members));
-  judge(peer, full.heartbeat, gossip::cuts_of(full.frontier, members));
-  frontier_gossip_.on_needed(full.needed_until, storage_.index.newest_cut(),
-                             stability.step_seconds());
-  if (full.wants_answer) send_full_heartbeat(peer, false);
-  return {};
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, membership::Claims&& claims) {
@@ -342,34 +292,19 @@ core::Result<void> Node::on_body(core::NodeId peer, membership::Claims&& claims)
   return result;
 }
 
+core::Result<void> Node::on_body(core::NodeId peer, gossip::FullHeartbeat&& full) {
+  exchange_.on_full_heartbeat(peer, full);
+  return {};
+}
+
 core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatRequest&& request) {
-  if (!joining_.hears(peer)) return {};
-  if (std::ranges::contains(request.members, options_.id)) send_root_to(peer);
-  if (auto reply = relay_.reply_to(request); !reply.heard.empty()) {
-    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{std::move(reply)}}});
-  }
-  ask(relay_.passed_on(request, options_.id, storage_.index.newest_cut()));
+  exchange_.on_request(peer, request);
   return {};
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatReply&& reply) {
-  if (!joining_.hears(peer)) return {};
-  const auto now = clock_.instant();
-  const auto common_ms = core::hlc_of(clock_.common()).ms();
-  for (const auto& [id, heartbeat] : reply.heard) {
-    if (id == options_.id || !joining_.roster().contains(id)) continue;
-    // The member was alive at the end of the cut, whoever has heard it.
-    const auto end_ms = std::min(core::end_of(heartbeat.cut).ms(), common_ms);
-    members_.on_heard(id, now - std::chrono::milliseconds{common_ms - end_ms});
-    on_heartbeat(id, heartbeat);
-  }
+  exchange_.on_reply(peer, reply);
   return {};
-}
-
-void Node::ask(HeartbeatRelay::Requests requests) {
-  for (auto& [peer, request] : requests) {
-    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{std::move(request)}}});
-  }
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, reconcile::Message&& message) {
@@ -473,7 +408,7 @@ void Node::on(LocalAdmin&& event) {
 void Node::perform(membership::Effects effects) {
   for (auto& effect : effects) {
     if (auto* one = std::get_if<membership::Send>(&effect)) {
-      send(one->peer, one->to, {.membership = std::move(one->part)}, one->by_link);
+      router_.send(one->peer, one->to, {.membership = std::move(one->part)}, one->by_link);
     } else if (auto* changed = std::get_if<membership::Changed>(&effect)) {
       joining_.on_changed(*changed);
       neighbours_.on_changed(*changed);
@@ -489,43 +424,6 @@ void Node::perform(membership::Effects effects) {
   }
 }
 
-// Without a working way to the peer, the datagram is lost.
-void Node::send(core::NodeId peer, const membership::Address& to, Datagram datagram, bool by_link) {
-  const bool is_linked = shared_.links.is_up(peer);
-  // An answer to a datagram is one, too. Otherwise the peer could not find out that they pass.
-  const bool is_answer = std::holds_alternative<membership::Ack>(datagram.membership.question);
-  datagram.is_unanswered = paths_.is_unanswered(peer);
-  const bool is_for_link = by_link || (paths_.is_blocked(peer) && !is_answer);
-  if (is_linked && is_for_link && (is_answer || paths_.does_link_carry(peer))) {
-    if (!is_answer) paths_.on_sent_by_link(peer);
-    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{std::move(datagram)}}});
-    return;
-  }
-  if (to.empty()) return;
-  const bool is_question = std::holds_alternative<membership::Ping>(datagram.membership.question);
-  if (is_linked && is_question) paths_.on_asked(peer, clock_.instant());
-  send_datagram(peer, to, std::move(datagram));
-}
-
-// Fills in the head.
-void Node::send_datagram(core::NodeId peer, const membership::Address& to, Datagram datagram) {
-  datagram.sender = options_.id;
-  datagram.incarnation = members_.self().incarnation;
-  datagram.hlc = clock_.hlc();
-  out_.at_once(SendDatagram{peer, to, std::move(datagram)});
-}
-
-// Asks peers whose answers are missing, by datagram whatever the links carry.
-void Node::try_datagrams() {
-  for (const auto peer : paths_.take_due(clock_.instant())) {
-    const auto* member = members_.members().find(peer);
-    if (member == nullptr) continue;
-    send_datagram(peer, member->address,
-                  {.membership = {membership::Ping{0, peer}, {}},
-                   .is_unanswered = paths_.is_unanswered(peer)});
-  }
-}
-
 void Node::log_missing_links() {
   for (const auto& [peer, reason] : link_news_.take_missing(clock_.instant())) {
     const auto* member = members_.members().find(peer);
@@ -536,202 +434,17 @@ void Node::log_missing_links() {
   }
 }
 
-void Node::judge_clock() {
-  const auto now = clock_.present();
-  clock_watch_.keep_only([this](core::NodeId peer) { return joining_.hears(peer); });
-  const bool follows_soon = settle_common_clock();
-  tracker_.set_lead(std::max(clock_.lead_ms(), clock_watch_.lead_ms_max(now.instant)));
-  const auto before = clock_watch_.off_by_ms();
-  if (!follows_soon) clock_watch_.judge(clock_.hlc(), now);
-  const auto after = clock_watch_.off_by_ms();
-  clock_.set_off_by(after);
-  // A restarted member may have booted with a wrong clock. Its first write waits for a peer that
-  // can tell, but not for long: all others may be away.
-  const bool is_unjudged = !clock_watch_.has_met_peer() && joining_.roster().size() > 1 &&
-                           now.instant < clock_.started_at() + limits::clock_timeout;
-  clock_.set_unjudged(is_unjudged || follows_soon);
-  if (after.has_value() != before.has_value()) {
-    // Not after_written: the node may write nothing now.
-    out_.at_once(core::Notice{
-        after ? core::Severity::alarm : core::Severity::info, "clock",
-        after ? "this node's clock is " + std::to_string(*after) +
-                    " ms off that of its peers: it refuses writes until the clock is right"
-              : "this node's clock agrees with its peers again: writes are accepted"});
-  }
-}
-
-// Returns whether the common clock will soon follow that of the members. Writes wait for that.
-bool Node::settle_common_clock() {
-  using Kind = stability::ClockVerdict::Kind;
-  const auto now = clock_.present();
-  const auto verdict =
-      clock_watch_.vote({.common = core::hlc_of(clock_.common()),
-                         .stamped = clock_.hlc(),
-                         .has_others = joining_.roster().size() > 1 || joining_.is_joiner(),
-                         .is_joiner = joining_.is_joiner(),
-                         .lead_ms = static_cast<std::int64_t>(clock_.lead_ms())},
-                        now);
-  const bool goes_on_with_others =
-      verdict.kind == Kind::go_on && clock_watch_.hears_any(now.instant);
-  if (clock_.was_ahead_in_vain(storage_.stability.horizon()) && !goes_on_with_others &&
-      verdict.kind != Kind::soon) {
-    if (!replica_.begin_renewing()) return false;
-    out_.after_synced(RestartProcess{
-        options_.name + " restarts because its clock was ahead and has been set back"});
-    return false;
-  }
-  switch (verdict.kind) {
-    case Kind::agreed:
-    case Kind::unclear:
-      return false;
-    case Kind::soon:
-      return !clock_.are_stamps_far_ahead() && clock_.lead_ms() == 0;
-    case Kind::set_aside:
-      joining_.on_clock_set_back();
-      return false;
-    case Kind::go_on:
-      clock_.move_common_clock(std::max(verdict.by, clock_.set_back_by_ms()));
-      break;
-    case Kind::follow:
-      clock_.move_common_clock(verdict.by);
-      break;
-    case Kind::give_way:
-      clock_.move_common_clock(-verdict.by);
-      break;
-  }
-  out_.at_once(
-      core::Notice{core::Severity::warning, "clock",
-                   verdict.kind == Kind::give_way
-                       ? "most members were not ahead: this node's stamps follow theirs"
-                       : "the clocks of the members were ahead: new writes are stamped " +
-                             std::to_string(clock_.lead_ms()) +
-                             " ms ahead of this node's clock until real time has caught up"});
-  return false;
-}
-
-// Only members have a say about the clock. What forgotten nodes and strangers send does not move
-// it.
-void Node::on_heard(core::NodeId peer, core::Hlc hlc, const core::ClockLead& lead,
-                    bool may_have_waited) {
-  if (joining_.hears(peer)) {
-    clock_watch_.on_heard(peer, hlc, lead, clock_.instant(), may_have_waited);
-    // A reading too far ahead does not advance our clock. The clock watch decides whose clock is
-    // wrong.
-    static_cast<void>(clock_.observe(hlc));
-  }
-  sessions_.on_heard(peer);
-}
-
-void Node::judge(core::NodeId peer, const gossip::Heartbeat& heartbeat,
-                 std::vector<core::Cut> frontier) {
-  // An early heartbeat may have waited since before the member was forgotten.
-  if (joining_.is_forgotten(peer)) return heartbeats_.forget(peer);
-  const auto* known = heartbeats_.peer(peer);
-  const bool was_equal = known != nullptr && known->equal_at && !known->differs;
-  const auto comparison =
-      heartbeats_.on_heartbeat(peer, heartbeat, heartbeat_at(heartbeat.cut), storage_.index,
-                               may_send_roots(), storage_.first_sendable());
-  if (comparison == gossip::RootVerdict::unrelated) {
-    ++counters_.heartbeats_foreign;
-    if (heartbeat.roster_hash != storage_.stability.roster_hash()) joining_.on_other_roster(peer);
-  } else if (heartbeat.keys_hash != joining_.hash_of_keys()) {
-    joining_.on_other_roster(peer);
-  }
-  if (comparison == gossip::RootVerdict::equal) {
-    // A node sends only durable roots, so the peer holds these records durably.
-    tracker_.on_equal(peer, heartbeat.cut, std::move(frontier));
-    rumours_.on_equal(peer, heartbeat.cut);
-  }
-  const bool may_repair = !shared_.is_frozen() && !heartbeat.frozen && shared_.links.is_up(peer);
-  if (comparison != gossip::RootVerdict::differs || !may_repair) return;
-  rumours_.on_differs(peer);
-  // Under a conflict rule, a write moves earlier ones to or from their places as siblings, in all
-  // cuts at once. So roots differ until it has reached both nodes; the next root will tell.
-  if (was_equal && !storage_.conflict_rules().by_prefix.empty()) return;
-  if (may_repair_now(peer, heartbeat.catching_up)) {
-    sessions_.on_root_heard(peer, heartbeat.cut, heartbeat.root);
-  }
-}
-
-// A repair is unnecessary if rumours on their way bring all missing records. But if the two nodes
-// were never equal since this process started, rumours may have been lost at a restart.
-bool Node::may_repair_now(core::NodeId peer, bool is_peer_catching_up) const {
-  const auto* known = heartbeats_.peer(peer);
-  const bool are_strangers = known == nullptr || !known->equal_at;
-  return rumours_.needs_repair(peer, is_peer_catching_up) || are_strangers;
-}
-
 bool Node::is_unlinked_member(core::NodeId peer) const {
   return joining_.roster().contains(peer) && !shared_.links.is_up(peer);
 }
 
-bool Node::may_send_roots() const {
-  const auto newest = storage_.index.newest_cut();
-  return storage_.is_loaded() && replica_.has_begun() && newest >= storage_.first_sendable() &&
-         storage_.index.is_kept(newest) && !replica_.is_stepping();
-}
-
-gossip::Heartbeat Node::heartbeat_at(core::Cut cut) const {
-  gossip::Heartbeat heartbeat;
-  heartbeat.cut = cut;
-  if (storage_.index.is_kept(cut)) heartbeat.root = storage_.index.root(cut);
-  heartbeat.horizon = storage_.stability.horizon();
-  heartbeat.roster_hash = storage_.stability.roster_hash();
-  heartbeat.keys_hash = joining_.hash_of_keys();
-  heartbeat.acknowledgement = core::end_of(tracker_.acknowledgement());
-  heartbeat.digest_version = merkle::digest_version;
-  heartbeat.frozen = shared_.is_frozen();
-  heartbeat.catching_up = rumours_.is_catching_up();
-  return heartbeat;
-}
-
 void Node::on_new_cut() {
-  storage_.index.advance(clock_.hlc(), cut_settle_ms_);
-  const auto newest = storage_.index.newest_cut();
-  forwarding_.on_cut(newest);
-  if (newest <= told_ || !may_send_roots()) return;
-  told_ = newest;
-  cut_settle_ms_ = core::limits::cut_settle_ms + members_.sync_later_ms();
-  send_root(newest);
+  forwarding_.on_cut(exchange_.advance_cut());
+  if (!exchange_.send_new_root()) return;
   watch_horizon();
   watch_conflicts();
   watch_paths();
-  for (const auto& [peer, heartbeat] : heartbeats_.take_due(newest)) judge(peer, heartbeat);
-  neighbours_.is_large() ? send_frontiers(newest) : ask_for_roots(newest);
-}
-
-// In a small cluster every node compares its root with those of all others.
-void Node::ask_for_roots(core::Cut newest) {
-  auto alive = members_.alive_peers();
-  std::erase_if(alive, [this](core::NodeId id) { return !joining_.roster().contains(id); });
-  // Members without a link to this node show only by their roots what they hold.
-  const bool is_waiting =
-      rumours_.has_waits() &&
-      std::ranges::any_of(alive, [this](core::NodeId id) { return !shared_.links.is_up(id); });
-  if (is_waiting) relay_.on_someone_waits(clock_.instant());
-  ask(relay_.on_cut(newest, alive, clock_.instant()));
-  if (newest.second % full_heartbeat_interval == 0 && tracker_.wants_frontiers()) {
-    const std::vector<core::NodeId> linked{shared_.links.up().begin(), shared_.links.up().end()};
-    if (!linked.empty()) send_full_heartbeat(heartbeats_.pick(linked), true);
-  }
-}
-
-void Node::send_frontiers(core::Cut newest) {
-  if (tracker_.has_use()) frontier_gossip_.on_need(newest, storage_.stability.step_seconds());
-  if (newest >= frontier_gossip_.needed_until()) return;
-  with_full_heartbeat([this](gossip::FullHeartbeat full) {
-    for (const auto peer : frontier_gossip_.receivers_of(full, neighbours_.linked())) {
-      send_full(peer, full);
-    }
-  });
-}
-
-void Node::send_horizon() {
-  const auto& stability = storage_.stability;
-  if (!neighbours_.is_large() || stability.horizon() == horizon_sent_) return;
-  horizon_sent_ = stability.horizon();
-  const gossip::NewHorizon news{horizon_sent_, stability.roster_hash()};
-  for (const auto peer : neighbours_.linked()) out_.at_once(SendFrame{peer, {clock_.hlc(), news}});
+  exchange_.collect_roots();
 }
 
 membership::Condition Node::condition() const {
@@ -744,7 +457,7 @@ membership::Condition Node::condition() const {
            peer->differs_since.second + differs_for_long <= newest.second;
   });
   const bool is_clock_off =
-      clock_watch_.off_by_ms() || replica_.writer.refusal() == Refusal::clock_behind;
+      clock_.off_by_ms() || replica_.writer.refusal() == Refusal::clock_behind;
   const bool is_full = storage_.disk.is_full();
   membership::Condition found = 0;
   for (const auto& [holds, one] :
@@ -770,84 +483,6 @@ void Node::send_condition() {
   membership::Effects effects;
   members_.set_condition(present, effects);
   perform(std::move(effects));
-}
-
-std::optional<bool> Node::has_root_of(const gossip::Heartbeat& theirs) const {
-  const auto ours = heartbeat_at(theirs.cut);
-  const bool can_tell = may_send_roots() && storage_.index.is_kept(theirs.cut) &&
-                        theirs.cut >= storage_.first_sendable() && ours.horizon == theirs.horizon &&
-                        ours.roster_hash == theirs.roster_hash &&
-                        ours.digest_version == theirs.digest_version;
-  return can_tell ? std::optional{ours.root == theirs.root} : std::nullopt;
-}
-
-// Sends a root only when all records in it are durable. Records that arrive meanwhile may change
-// the root; then the new root is sent when it is durable.
-void Node::send_root(core::Cut cut) {
-  out_.after_synced([this, cut, root = storage_.index.root(cut)] {
-    if (!storage_.index.is_kept(cut) || cut < told_ || !may_send_roots()) return;
-    const auto heartbeat = heartbeat_at(cut);
-    if (heartbeat.root != root) return send_root(cut);
-    tracker_.on_own_cut(cut);
-    const bool is_large = neighbours_.is_large();
-    const auto peers = is_large ? neighbours_.linked() : members_.alive_peers();
-    for (const auto peer : heartbeats_.partners(heartbeat, peers, is_large)) {
-      const auto* member = members_.members().find(peer);
-      if (member == nullptr) continue;
-      ++counters_.heartbeats_sent;
-      auto told = heartbeat;
-      told.catching_up = rumours_.is_catching_up_with(peer);
-      send(peer, member->address, {.heartbeat = told});
-    }
-  });
-}
-
-// The peer has asked for it. Without an answer now, it asks again.
-void Node::send_root_to(core::NodeId peer) {
-  if (!may_send_roots() || !storage_.index.is_kept(told_)) return;
-  out_.after_synced([this, peer, cut = told_, root = storage_.index.root(told_)] {
-    if (!storage_.index.is_kept(cut) || !may_send_roots()) return;
-    const auto heartbeat = heartbeat_at(cut);
-    if (heartbeat.root != root) return;
-    ++counters_.heartbeats_sent;
-    send(peer, {}, {.heartbeat = heartbeat}, true);
-  });
-}
-
-// The cut before the newest one, because a peer may not have reached the newest yet.
-core::Cut Node::cut_reached_by_all() const {
-  return storage_.index.is_kept({told_.second - 1}) ? core::Cut{told_.second - 1} : told_;
-}
-
-void Node::send_full_heartbeat(core::NodeId peer, bool wants_answer) {
-  with_full_heartbeat([this, peer, wants_answer](gossip::FullHeartbeat full) {
-    full.wants_answer = wants_answer;
-    send_full(peer, std::move(full));
-  });
-}
-
-// Calls `use` when the root is durable, unless it has changed by then.
-void Node::with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use) {
-  const auto cut = cut_reached_by_all();
-  if (!may_send_roots() || !storage_.index.is_kept(cut)) return;
-  out_.after_synced([this, use = std::move(use), cut, root = storage_.index.root(cut)] {
-    const auto heartbeat = heartbeat_at(cut);
-    if (heartbeat.root != root || !may_send_roots()) return;  // A later one will be sent.
-    const auto step = neighbours_.is_large() ? storage_.stability.step_seconds() : 1;
-    auto frontier = storage_.stability.frontier();
-    // An equal root says nothing about later cuts.
-    for (auto& known : frontier) known = std::min(known, cut);
-    use({.heartbeat = heartbeat,
-         .frontier = gossip::levels_of(frontier, step),
-         .acknowledgements = gossip::levels_of(tracker_.acknowledgements(), step),
-         .needed_until = frontier_gossip_.needed_until()});
-  });
-}
-
-void Node::send_full(core::NodeId peer, gossip::FullHeartbeat full) {
-  full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
-  ++counters_.heartbeats_sent;
-  out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(full)}});
 }
 
 }

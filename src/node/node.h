@@ -22,9 +22,8 @@
 #include "node/api/options.h"
 #include "node/api/status.h"
 #include "node/calls/local_calls.h"
-#include "node/clock/clock_watch.h"
+#include "node/clock/clock_guard.h"
 #include "node/context/shared.h"
-#include "node/horizon/frontier_gossip.h"
 #include "node/horizon/horizon_tracker.h"
 #include "node/horizon/horizon_watch.h"
 #include "node/inspect/compares.h"
@@ -35,8 +34,9 @@
 #include "node/overlay/link_news.h"
 #include "node/overlay/neighbours.h"
 #include "node/overlay/refused_peers.h"
+#include "node/overlay/router.h"
 #include "node/replication/forwarding.h"
-#include "node/replication/heartbeat_relay.h"
+#include "node/replication/heartbeat_exchange.h"
 #include "node/replication/publications.h"
 #include "node/replication/rumour_traffic.h"
 #include "node/replication/sessions.h"
@@ -181,38 +181,13 @@ class Node {
 
   core::Result<void> take(const membership::Address& from, core::NodeId sender,
                           const Datagram& datagram);
-  void on_heartbeat(core::NodeId sender, const gossip::Heartbeat& heartbeat);
   void perform(membership::Effects effects);
-  void send(core::NodeId peer, const membership::Address& to, Datagram datagram,
-            bool by_link = false);
-  void send_datagram(core::NodeId peer, const membership::Address& to, Datagram datagram);
   void watch();
-  void try_datagrams();
-  void ask(HeartbeatRelay::Requests requests);
-  void judge_clock();
   void log_missing_links();
-  bool settle_common_clock();
-  void fill_lead(Effects& effects);
-  void direct(Effects& effects) const;
-  void on_heard(core::NodeId peer, core::Hlc hlc, const core::ClockLead& lead,
-                bool may_have_waited);
-  void judge(core::NodeId peer, const gossip::Heartbeat& heartbeat,
-             std::vector<core::Cut> frontier = {});
   void on_new_cut();
-  void send_root(core::Cut cut);
-  void send_root_to(core::NodeId peer);
-  void send_full_heartbeat(core::NodeId peer, bool wants_answer);
-  void with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use);
-  void send_full(core::NodeId peer, gossip::FullHeartbeat full);
-  core::Cut cut_reached_by_all() const;
-  void ask_for_roots(core::Cut newest);
-  void send_frontiers(core::Cut newest);
-  void send_horizon();
   void send_condition();
   membership::Condition condition() const;
-  std::optional<bool> has_root_of(const gossip::Heartbeat& theirs) const;
 
-  bool may_repair_now(core::NodeId peer, bool is_peer_catching_up) const;
   bool is_unlinked_member(core::NodeId peer) const;
   void watch_horizon();
   void watch_conflicts();
@@ -222,9 +197,6 @@ class Node {
   void add_members(Status& status);
   MemberStatus status_of(const membership::Member& member) const;
   std::string name_of(core::NodeId id) const;
-
-  bool may_send_roots() const;
-  gossip::Heartbeat heartbeat_at(core::Cut cut) const;
 
   Shared shared_;
   replica::Replica& replica_ = shared_.replica;
@@ -237,29 +209,25 @@ class Node {
   Neighbours neighbours_;
   Forwarding forwarding_;
   Surveys surveys_;
-  FrontierGossip frontier_gossip_;
   gossip::Heartbeats heartbeats_;
-  HeartbeatRelay relay_;
   DatagramPaths paths_;
+  Router router_;
   LinkNews link_news_;
   HorizonTracker tracker_;
   RumourTraffic rumours_;
   Joining joining_;
   Sessions sessions_;
+  HeartbeatExchange exchange_;
   Compares compares_;
   Rescue rescue_;
   KeyReports key_reports_;
   Publications publications_;
   LocalCalls local_calls_;
-  ClockWatch clock_watch_;
+  ClockGuard clock_guard_;
   HorizonWatch horizon_watch_;
   ConflictWatch conflict_watch_;
   RefusedPeers refused_peers_;
-  core::Cut told_;  // The newest cut for which on_new_cut() has started to send the root.
-  // When a cut is applied after its end: later if the writes of a member arrive later.
-  std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
   core::Instant watched_at_;
-  core::Hlc horizon_sent_;  // To the neighbours in a large cluster.
   std::optional<core::Instant> condition_sent_at_;
 };
 

@@ -60,7 +60,7 @@ Status Node::status(core::Now now, Members members) {
   status.hlc = clock_.hlc();
   status.clock_lead_ms = clock_.lead_ms();
   status.cut = index.newest_cut();
-  if (may_send_roots()) status.root = index.root(index.newest_cut());
+  if (exchange_.may_send_roots()) status.root = index.root(index.newest_cut());
   status.live_records = storage_.records.live_records();
   status.expiring_records = storage_.records.expiring_records();
   status.keys = storage_.keys();
@@ -169,7 +169,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
   }
   row.is_udp_blocked = paths_.is_blocked(id);
   row.is_tcp_blocked = paths_.has_only_datagrams(id, now);
-  row.offset_ms = clock_watch_.wall_offset_ms(id, clock_.expiry_now(), now);
+  row.offset_ms = clock_guard_.watch().wall_offset_ms(id, clock_.expiry_now(), now);
   if (const auto* peer = heartbeats_.peer(id)) {
     row.is_frozen = peer->is_frozen;
     row.equal_at = peer->equal_at;

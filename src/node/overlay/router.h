@@ -1,0 +1,41 @@
+#pragma once
+// Chooses the way of a message to a peer: a datagram, or the link where datagrams do not pass. See
+// "Which way a message takes" in node/README.md. datagram_paths.h finds out which ways are open.
+
+#include <utility>
+
+#include "membership/membership.h"
+#include "node/context/shared.h"
+#include "node/overlay/datagram_paths.h"
+
+namespace starling::node {
+
+class Router {
+ public:
+  // The references outlive this.
+  Router(Shared& shared, const membership::Membership& members, DatagramPaths& paths)
+      : shared_{shared}, members_{members}, paths_{paths} {}
+
+  // Sends the datagram to the address `to`, or over the peer's link if datagrams do not pass or
+  // `by_link` asks for that. Without a working way, the datagram is lost.
+  void send(core::NodeId peer, const membership::Address& to, Datagram datagram,
+            bool by_link = false);
+  // Sends a message that only a link can carry.
+  void send_frame(core::NodeId peer, StreamBody body) {
+    shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
+  }
+  // Pings the peers whose answers are missing, by datagram even if their links carry all else.
+  void try_datagrams();
+  // Addresses each datagram of the turn to where its receiver was met. That may differ from the
+  // address that the receiver announces.
+  void fill_addresses(Effects& effects) const;
+
+ private:
+  void send_datagram(core::NodeId peer, const membership::Address& to, Datagram datagram);
+
+  Shared& shared_;
+  const membership::Membership& members_;
+  DatagramPaths& paths_;
+};
+
+}

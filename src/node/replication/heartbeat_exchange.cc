@@ -1,0 +1,289 @@
+#include "node/replication/heartbeat_exchange.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::uint64_t full_heartbeat_interval = 10;  // In cuts.
+
+}
+
+HeartbeatExchange::HeartbeatExchange(Shared& shared, Peers peers, Consumers consumers,
+                                     core::Prng prng)
+    : shared_{shared},
+      members_{peers.members},
+      neighbours_{peers.neighbours},
+      heartbeats_{peers.heartbeats},
+      router_{peers.router},
+      tracker_{consumers.tracker},
+      rumours_{consumers.rumours},
+      sessions_{consumers.sessions},
+      joining_{consumers.joining},
+      relay_{heartbeats_, shared.links, prng} {}
+
+// ---- messages of peers --------------------------------------------------------------------------
+
+void HeartbeatExchange::on_heartbeat(core::NodeId sender, const gossip::Heartbeat& heartbeat) {
+  ++shared_.counters.heartbeats_heard;
+  tracker_.on_heartbeat(sender, heartbeat);
+  compare_root(sender, heartbeat);
+}
+
+void HeartbeatExchange::on_full_heartbeat(core::NodeId peer, const gossip::FullHeartbeat& full) {
+  ++shared_.counters.heartbeats_heard;
+  const auto& stability = storage_.stability;
+  const auto members = stability.member_count();
+  tracker_.on_heartbeat(peer, full.heartbeat, gossip::cuts_of(full.acknowledgements, members));
+  compare_root(peer, full.heartbeat, gossip::cuts_of(full.frontier, members));
+  frontier_gossip_.on_needed(full.needed_until, storage_.index.newest_cut(),
+                             stability.step_seconds());
+  if (full.wants_answer) send_full_heartbeat(peer, false);
+}
+
+void HeartbeatExchange::on_request(core::NodeId peer, const gossip::HeartbeatRequest& request) {
+  if (!joining_.hears(peer)) return;
+  if (std::ranges::contains(request.members, shared_.options.id)) send_root_to(peer);
+  if (auto reply = relay_.reply_to(request); !reply.heard.empty()) {
+    router_.send_frame(peer, std::move(reply));
+  }
+  ask(relay_.passed_on(request, shared_.options.id, storage_.index.newest_cut()));
+}
+
+void HeartbeatExchange::on_reply(core::NodeId peer, const gossip::HeartbeatReply& reply) {
+  if (!joining_.hears(peer)) return;
+  const auto now = clock_.instant();
+  const auto common_ms = core::hlc_of(clock_.common()).ms();
+  for (const auto& [id, heartbeat] : reply.heard) {
+    if (id == shared_.options.id || !joining_.roster().contains(id)) continue;
+    // The member was alive at the end of the cut, whoever has heard it.
+    const auto end_ms = std::min(core::end_of(heartbeat.cut).ms(), common_ms);
+    members_.on_heard(id, now - std::chrono::milliseconds{common_ms - end_ms});
+    on_heartbeat(id, heartbeat);
+  }
+}
+
+void HeartbeatExchange::on_link_ended(core::NodeId peer) {
+  frontier_gossip_.on_link_ended(peer);
+  if (neighbours_.is_large()) heartbeats_.forget(peer);
+}
+
+// ---- comparing roots ----------------------------------------------------------------------------
+
+void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat& heartbeat,
+                                     std::vector<core::Cut> frontier) {
+  // An early heartbeat may have waited since before the member was forgotten.
+  if (joining_.is_forgotten(peer)) return heartbeats_.forget(peer);
+  const auto* known = heartbeats_.peer(peer);
+  const bool was_equal = known != nullptr && known->equal_at && !known->differs;
+  const auto comparison =
+      heartbeats_.on_heartbeat(peer, heartbeat, heartbeat_at(heartbeat.cut), storage_.index,
+                               may_send_roots(), storage_.first_sendable());
+  if (comparison == gossip::RootVerdict::unrelated) {
+    ++shared_.counters.heartbeats_foreign;
+    if (heartbeat.roster_hash != storage_.stability.roster_hash()) joining_.on_other_roster(peer);
+  } else if (heartbeat.keys_hash != joining_.hash_of_keys()) {
+    joining_.on_other_roster(peer);
+  }
+  if (comparison == gossip::RootVerdict::equal) {
+    // A node sends only durable roots, so the peer holds these records durably.
+    tracker_.on_equal(peer, heartbeat.cut, std::move(frontier));
+    rumours_.on_equal(peer, heartbeat.cut);
+  }
+  const bool may_repair = !shared_.is_frozen() && !heartbeat.frozen && shared_.links.is_up(peer);
+  if (comparison != gossip::RootVerdict::differs || !may_repair) return;
+  rumours_.on_differs(peer);
+  // Under a conflict rule, a write moves earlier ones to or from their places as siblings, in all
+  // cuts at once. So roots differ until it has reached both nodes; the next root will tell.
+  if (was_equal && !storage_.conflict_rules().by_prefix.empty()) return;
+  if (may_repair_now(peer, heartbeat.catching_up)) {
+    sessions_.on_root_heard(peer, heartbeat.cut, heartbeat.root);
+  }
+}
+
+// A repair is unnecessary if rumours on their way bring all missing records. But if the two nodes
+// were never equal since this process started, rumours may have been lost at a restart.
+bool HeartbeatExchange::may_repair_now(core::NodeId peer, bool is_peer_catching_up) const {
+  const auto* known = heartbeats_.peer(peer);
+  const bool are_strangers = known == nullptr || !known->equal_at;
+  return rumours_.needs_repair(peer, is_peer_catching_up) || are_strangers;
+}
+
+std::optional<bool> HeartbeatExchange::has_root_of(const gossip::Heartbeat& theirs) const {
+  const auto ours = heartbeat_at(theirs.cut);
+  const bool can_tell = may_send_roots() && storage_.index.is_kept(theirs.cut) &&
+                        theirs.cut >= storage_.first_sendable() && ours.horizon == theirs.horizon &&
+                        ours.roster_hash == theirs.roster_hash &&
+                        ours.digest_version == theirs.digest_version;
+  return can_tell ? std::optional{ours.root == theirs.root} : std::nullopt;
+}
+
+// ---- cuts ---------------------------------------------------------------------------------------
+
+core::Cut HeartbeatExchange::advance_cut() {
+  storage_.index.advance(clock_.hlc(), cut_settle_ms_);
+  return storage_.index.newest_cut();
+}
+
+bool HeartbeatExchange::send_new_root() {
+  const auto newest = storage_.index.newest_cut();
+  if (newest <= sent_cut_ || !may_send_roots()) return false;
+  sent_cut_ = newest;
+  cut_settle_ms_ = core::limits::cut_settle_ms + members_.sync_later_ms();
+  send_root(newest);
+  return true;
+}
+
+void HeartbeatExchange::collect_roots() {
+  for (const auto& [peer, heartbeat] : heartbeats_.take_due(sent_cut_))
+    compare_root(peer, heartbeat);
+  neighbours_.is_large() ? send_frontiers(sent_cut_) : ask_for_roots(sent_cut_);
+}
+
+// Cuts follow a clock that may step, so this node wakes at least once a second.
+core::Instant HeartbeatExchange::next_deadline() const {
+  const auto into_second = clock_.common().ms % 1000;
+  const auto settle = static_cast<std::int64_t>(cut_settle_ms_ % 1000);
+  const auto wait = ((settle - into_second) % 1000 + 1000) % 1000;
+  return clock_.instant() + std::chrono::milliseconds{wait == 0 ? 1000 : wait};
+}
+
+// The cut before the newest one, because a peer may not have reached the newest yet.
+core::Cut HeartbeatExchange::cut_reached_by_all() const {
+  return storage_.index.is_kept({sent_cut_.second - 1}) ? core::Cut{sent_cut_.second - 1}
+                                                        : sent_cut_;
+}
+
+// ---- sending roots ------------------------------------------------------------------------------
+
+bool HeartbeatExchange::may_send_roots() const {
+  const auto newest = storage_.index.newest_cut();
+  return storage_.is_loaded() && shared_.replica.has_begun() &&
+         newest >= storage_.first_sendable() && storage_.index.is_kept(newest) &&
+         !shared_.replica.is_stepping();
+}
+
+gossip::Heartbeat HeartbeatExchange::heartbeat_at(core::Cut cut) const {
+  gossip::Heartbeat heartbeat;
+  heartbeat.cut = cut;
+  if (storage_.index.is_kept(cut)) heartbeat.root = storage_.index.root(cut);
+  heartbeat.horizon = storage_.stability.horizon();
+  heartbeat.roster_hash = storage_.stability.roster_hash();
+  heartbeat.keys_hash = joining_.hash_of_keys();
+  heartbeat.acknowledgement = core::end_of(tracker_.acknowledgement());
+  heartbeat.digest_version = merkle::digest_version;
+  heartbeat.frozen = shared_.is_frozen();
+  heartbeat.catching_up = rumours_.is_catching_up();
+  return heartbeat;
+}
+
+void HeartbeatExchange::when_root_is_durable(core::Cut cut, OnDurable use) {
+  const auto may_send = [this, cut] { return may_send_roots() && storage_.index.is_kept(cut); };
+  if (!may_send()) return;
+  shared_.out.after_synced(
+      [this, cut, may_send, root = storage_.index.root(cut), use = std::move(use)]() mutable {
+        if (!may_send()) return;
+        const auto heartbeat = heartbeat_at(cut);
+        use(heartbeat.root == root ? std::optional{heartbeat} : std::nullopt);
+      });
+}
+
+void HeartbeatExchange::send_root(core::Cut cut) {
+  when_root_is_durable(cut, [this, cut](std::optional<gossip::Heartbeat> heartbeat) {
+    if (cut < sent_cut_) return;
+    if (!heartbeat) return send_root(cut);
+    tracker_.on_own_cut(cut);
+    const bool is_large = neighbours_.is_large();
+    const auto peers = is_large ? neighbours_.linked() : members_.alive_peers();
+    for (const auto peer : heartbeats_.partners(*heartbeat, peers, is_large)) {
+      const auto* member = members_.members().find(peer);
+      if (member == nullptr) continue;
+      ++shared_.counters.heartbeats_sent;
+      heartbeat->catching_up = rumours_.is_catching_up_with(peer);
+      router_.send(peer, member->address, {.heartbeat = heartbeat});
+    }
+  });
+}
+
+// The peer has asked for the root. If it gets none now, it asks again.
+void HeartbeatExchange::send_root_to(core::NodeId peer) {
+  when_root_is_durable(sent_cut_, [this, peer](std::optional<gossip::Heartbeat> heartbeat) {
+    if (!heartbeat) return;
+    ++shared_.counters.heartbeats_sent;
+    router_.send(peer, {}, {.heartbeat = heartbeat}, true);
+  });
+}
+
+// In a small cluster every node compares its root with those of all others.
+void HeartbeatExchange::ask_for_roots(core::Cut newest) {
+  auto alive = members_.alive_peers();
+  std::erase_if(alive, [this](core::NodeId id) { return !joining_.roster().contains(id); });
+  // Members without a link to this node show only by their roots what they hold.
+  const bool is_waiting =
+      rumours_.has_waits() &&
+      std::ranges::any_of(alive, [this](core::NodeId id) { return !shared_.links.is_up(id); });
+  if (is_waiting) relay_.on_someone_waits(clock_.instant());
+  ask(relay_.on_cut(newest, alive, clock_.instant()));
+  if (newest.second % full_heartbeat_interval == 0 && tracker_.wants_frontiers()) {
+    const std::vector<core::NodeId> linked{shared_.links.up().begin(), shared_.links.up().end()};
+    if (!linked.empty()) send_full_heartbeat(heartbeats_.pick(linked), true);
+  }
+}
+
+void HeartbeatExchange::ask(HeartbeatRelay::Requests requests) {
+  for (auto& [peer, request] : requests) {
+    router_.send_frame(peer, std::move(request));
+  }
+}
+
+// ---- frontiers and the horizon ------------------------------------------------------------------
+
+// Calls `use` when the root is durable, unless it has changed by then.
+void HeartbeatExchange::with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use) {
+  when_root_is_durable(cut_reached_by_all(), [this, use = std::move(use)](auto heartbeat) {
+    if (!heartbeat) return;  // A later one will be sent.
+    const auto step = neighbours_.is_large() ? storage_.stability.step_seconds() : 1;
+    auto frontier = storage_.stability.frontier();
+    // An equal root says nothing about later cuts.
+    for (auto& known : frontier) known = std::min(known, heartbeat->cut);
+    use({.heartbeat = *heartbeat,
+         .frontier = gossip::levels_of(frontier, step),
+         .acknowledgements = gossip::levels_of(tracker_.acknowledgements(), step),
+         .needed_until = frontier_gossip_.needed_until()});
+  });
+}
+
+void HeartbeatExchange::send_full_heartbeat(core::NodeId peer, bool wants_answer) {
+  with_full_heartbeat([this, peer, wants_answer](gossip::FullHeartbeat full) {
+    full.wants_answer = wants_answer;
+    send_full(peer, std::move(full));
+  });
+}
+
+void HeartbeatExchange::send_frontiers(core::Cut newest) {
+  if (tracker_.has_use()) frontier_gossip_.on_need(newest, storage_.stability.step_seconds());
+  if (newest >= frontier_gossip_.needed_until()) return;
+  with_full_heartbeat([this](gossip::FullHeartbeat full) {
+    for (const auto peer : frontier_gossip_.receivers_of(full, neighbours_.linked())) {
+      send_full(peer, full);
+    }
+  });
+}
+
+void HeartbeatExchange::send_full(core::NodeId peer, gossip::FullHeartbeat full) {
+  full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
+  ++shared_.counters.heartbeats_sent;
+  router_.send_frame(peer, std::move(full));
+}
+
+void HeartbeatExchange::send_horizon() {
+  const auto& stability = storage_.stability;
+  if (!neighbours_.is_large() || stability.horizon() == horizon_sent_) return;
+  horizon_sent_ = stability.horizon();
+  const gossip::NewHorizon news{horizon_sent_, stability.roster_hash()};
+  for (const auto peer : neighbours_.linked()) router_.send_frame(peer, news);
+}
+
+}

@@ -1,0 +1,125 @@
+#pragma once
+// The first step of anti-entropy: sends this node's Merkle root at each cut, and compares the roots
+// of peers with it.
+//
+//   new cut ──root is durable──▶ heartbeat ──▶ peer: compare_root
+//       equal: the sender holds these records ─▶ frontiers (HorizonTracker), WAIT (RumourTraffic)
+//       differs, and no rumours can close the gap ─▶ a repair (Sessions)
+//       made under another roster ─▶ an introduction (Joining)
+//
+// Invariant: a root is sent only when all its records are durable. The purge of deletes rests on
+// that. gossip/heartbeats.h chooses the receivers, and remembers the last result for each peer.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "core/limits.h"
+#include "core/prng.h"
+#include "gossip/heartbeats.h"
+#include "membership/membership.h"
+#include "node/context/shared.h"
+#include "node/horizon/frontier_gossip.h"
+#include "node/horizon/horizon_tracker.h"
+#include "node/overlay/neighbours.h"
+#include "node/overlay/router.h"
+#include "node/replication/heartbeat_relay.h"
+#include "node/replication/rumour_traffic.h"
+#include "node/replication/sessions.h"
+#include "node/roster/joining.h"
+
+namespace starling::node {
+
+class HeartbeatExchange {
+ public:
+  // Who the peers are, and the way to them.
+  struct Peers {
+    membership::Membership& members;
+    const Neighbours& neighbours;
+    gossip::Heartbeats& heartbeats;
+    Router& router;
+  };
+  // The parts that act on the result of a comparison, as drawn above.
+  struct Consumers {
+    HorizonTracker& tracker;
+    RumourTraffic& rumours;
+    Sessions& sessions;
+    Joining& joining;
+  };
+
+  // All references outlive this.
+  HeartbeatExchange(Shared& shared, Peers peers, Consumers consumers, core::Prng prng);
+
+  // ---- messages of peers ------------------------------------------------------------------------
+  void on_heartbeat(core::NodeId sender, const gossip::Heartbeat& heartbeat);
+  void on_full_heartbeat(core::NodeId peer, const gossip::FullHeartbeat& full);
+  // The peer asks for heartbeats of members that it cannot hear, or passes such heartbeats on.
+  void on_request(core::NodeId peer, const gossip::HeartbeatRequest& request);
+  void on_reply(core::NodeId peer, const gossip::HeartbeatReply& reply);
+  void on_link_ended(core::NodeId peer);
+
+  // ---- steps of a turn, in this order -----------------------------------------------------------
+  // Advances the index to the newest cut that has settled, and returns that cut.
+  core::Cut advance_cut();
+  // Sends the root of the newest cut. Returns false if it was sent before, or may not be sent now.
+  bool send_new_root();
+  // After a new root: compares the heartbeats that came too early, and asks for missing ones.
+  void collect_roots();
+  // In a large cluster, sends a horizon that has moved to all neighbours.
+  void send_horizon();
+  // When the next cut settles. That is at most a second away.
+  core::Instant next_deadline() const;
+
+  // ---- for operators and surveys ----------------------------------------------------------------
+  // A client waits for equality, so relayed heartbeats are requested at every cut for a while.
+  void on_someone_waits() { relay_.on_someone_waits(clock_.instant()); }
+  // False while the index is loading or between two horizons: its roots then prove nothing.
+  bool may_send_roots() const;
+  // This node's heartbeat at a cut that all members have reached. Its root may not be durable yet.
+  gossip::Heartbeat recent_heartbeat() const { return heartbeat_at(cut_reached_by_all()); }
+  // Whether this node has the same root; none if the two roots cannot be compared.
+  std::optional<bool> has_root_of(const gossip::Heartbeat& theirs) const;
+
+ private:
+  // `frontier`: that of the peer, if it has sent a full heartbeat.
+  void compare_root(core::NodeId peer, const gossip::Heartbeat& heartbeat,
+                    std::vector<core::Cut> frontier = {});
+  bool may_repair_now(core::NodeId peer, bool is_peer_catching_up) const;
+
+  gossip::Heartbeat heartbeat_at(core::Cut cut) const;
+  core::Cut cut_reached_by_all() const;
+  // Calls `use` when the present root at `cut` is durable. Its argument is empty if records that
+  // arrived meanwhile have changed the root. There is no call if that cut's root may not be sent.
+  using OnDurable = std::move_only_function<void(std::optional<gossip::Heartbeat>)>;
+  void when_root_is_durable(core::Cut cut, OnDurable use);
+  void send_root(core::Cut cut);
+  void send_root_to(core::NodeId peer);
+  void ask_for_roots(core::Cut newest);
+  void ask(HeartbeatRelay::Requests requests);
+
+  void with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use);
+  void send_full_heartbeat(core::NodeId peer, bool wants_answer);
+  void send_frontiers(core::Cut newest);
+  void send_full(core::NodeId peer, gossip::FullHeartbeat full);
+
+  Shared& shared_;
+  replica::Storage& storage_ = shared_.replica.storage;
+  replica::Clock& clock_ = shared_.clock;
+  membership::Membership& members_;
+  const Neighbours& neighbours_;
+  gossip::Heartbeats& heartbeats_;
+  Router& router_;
+  HorizonTracker& tracker_;
+  RumourTraffic& rumours_;
+  Sessions& sessions_;
+  Joining& joining_;
+  HeartbeatRelay relay_;
+  FrontierGossip frontier_gossip_;
+  core::Cut sent_cut_;  // The newest cut whose root was sent, or waits for its sync.
+  // The time from the end of a cut until it settles. It is longer if a member syncs later.
+  std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
+  core::Hlc horizon_sent_;
+};
+
+}
