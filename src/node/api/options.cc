@@ -1,5 +1,7 @@
 #include "node/api/options.h"
 
+#include <algorithm>
+
 #include "core/little_endian.h"
 
 namespace starling::node {
@@ -20,6 +22,16 @@ std::set<std::string> decode_meta_lines(core::BytesView bytes) {
     if (!line.empty()) lines.emplace(line);
   }
   return lines;
+}
+
+std::vector<std::pair<core::NodeId, membership::Address>> decode_places_met(core::BytesView bytes) {
+  std::vector<std::pair<core::NodeId, membership::Address>> places;
+  for (const auto& line : decode_meta_lines(bytes)) {
+    const auto space = std::min(line.find(' '), line.size() - 1);
+    places.emplace_back(core::NodeId{core::from_hex(line.substr(0, space)).value_or(0)},
+                        line.substr(space + 1));
+  }
+  return places;
 }
 
 std::set<std::string> rejoin_addresses_of(core::BytesView roster, const std::string& address) {

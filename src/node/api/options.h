@@ -56,6 +56,8 @@ std::uint64_t decode_meta_number(core::BytesView bytes);
 // Texts without line breaks, stored one per line.
 core::Bytes encode_meta_lines(const std::set<std::string>& lines);
 std::set<std::string> decode_meta_lines(core::BytesView bytes);
+// Reads Meta::places_met, which has a line "ID ADDRESS" for each member.
+std::vector<std::pair<core::NodeId, membership::Address>> decode_places_met(core::BytesView bytes);
 
 // Where a new member looks for the others: at the addresses in a stored roster, and at this one.
 std::set<std::string> rejoin_addresses_of(core::BytesView roster, const std::string& address);

@@ -7,11 +7,9 @@
 //       ▲                                               │ copied store, old copy of the store,
 //       └──────── RestartProcess ◀──── new id ◀─────────┘ or by command of an operator
 //
-// A node with a new id keeps rejoin addresses: those of the members it knew. Until it has met one
-// of them in a common roster it acknowledges nothing, so that it is a joiner, whatever it holds.
+// roster_store.h stores the roster. rejoin.h finds the cluster again after a new id.
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -19,7 +17,6 @@
 #include <string>
 #include <vector>
 
-#include "core/guards.h"
 #include "core/prng.h"
 #include "membership/membership.h"
 #include "membership/roster.h"
@@ -28,6 +25,8 @@
 #include "node/horizon/horizon_tracker.h"
 #include "node/overlay/discovery.h"
 #include "node/overlay/neighbours.h"
+#include "node/roster/rejoin.h"
+#include "node/roster/roster_store.h"
 #include "stability/history_merge.h"
 
 namespace starling::node {
@@ -65,24 +64,24 @@ class Joining {
   // The peer's heartbeat had the hash of another roster: sends it an introduction.
   void on_other_roster(core::NodeId peer);
   // Commands of an operator. Answered by AdminResult when they are carried out.
-  void on_forget(const LocalForget& order);
-  void on_meet(const LocalMeet& order);
+  void on_forget(const LocalForget& request);
+  void on_meet(const LocalMeet& request);
   void on_welcomed(Welcomed&& event);
   void on_key_rotated(KeyRotated&& event);
   // Our clock was far ahead when this node wrote, and is right now. This node takes a new id, and
   // sets aside the records that it stamped ahead.
   void on_clock_set_back();
   // An operator has declared this node complete, so it stops waiting for its rejoin addresses.
-  void on_adopted() { set_rejoin_addresses({}); }
+  void on_adopted() { rejoin_.end_search(); }
   void on_time();
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
 
-  const membership::Roster& roster() const { return roster_; }
+  const membership::Roster& roster() const { return rosters_.committed(); }
   bool is_large() const { return neighbours_.is_large(); }
-  std::uint32_t hash_of_keys() const { return hash_of_keys_; }
+  std::uint32_t hash_of_keys() const { return rosters_.hash_of_keys(); }
   // Where a node with a new id looks for its cluster; empty as soon as they share a roster.
-  const std::set<membership::Address>& rejoin_addresses() const { return rejoin_addresses_; }
+  const std::set<membership::Address>& rejoin_addresses() const { return rejoin_.addresses(); }
   // Whether the node `id`, which has proved to own the key with this hash, may have a link. Zero
   // stands for any id.
   PeerTrust trust_of(core::NodeId id, core::BytesView key) const;
@@ -91,28 +90,25 @@ class Joining {
   // The error is a sentence for people.
   core::Result<void> may_rotate_key() const;
   // Nothing that a forgotten node says counts.
-  bool is_forgotten(core::NodeId id) const {
-    return next_roster_.membership_history().is_forgotten(id) &&
-           core::holds(core::Guard::forgotten_unheard);
-  }
+  bool is_forgotten(core::NodeId id) const { return rosters_.is_forgotten(id); }
   // Whether `id` has a say about this node's clock: a member, or for a joiner the nodes that it
   // joins.
   bool hears(core::NodeId id) const;
   // This node is the only one in its roster, and is to join others.
-  bool is_joiner() const { return roster_.size() == 1 && !rejoin_addresses_.empty(); }
+  bool is_joiner() const { return rosters_.committed().size() == 1 && rejoin_.is_searching(); }
   // The roster may be about to grow. Meanwhile this node acknowledges nothing.
   bool is_growing() const;
   // The previous id of this store, if it is still a member; else zero.
   core::NodeId former_origin() const {
-    return roster_.contains(former_origin_) ? former_origin_ : core::NodeId{};
+    return rosters_.committed().contains(former_origin_) ? former_origin_ : core::NodeId{};
   }
 
  private:
-  using Addresses = std::set<membership::Address>;
+  using Addresses = Rejoin::Addresses;
 
   stability::Position position() const;
   std::uint64_t uptime_ms() const;
-  bool has_past() const { return next_roster_.membership_history().has_past(); }
+  bool has_past() const { return rosters_.newest().membership_history().has_past(); }
   membership::PartSet parts_to_send(core::NodeId peer) const;
   // Sends our introduction, as a request for the peer's or as the answer to it.
   void introduce_to(core::NodeId peer, bool wants_answer);
@@ -136,7 +132,7 @@ class Joining {
   void log_vouched_for(const membership::Roster& next);
   // The id of this store that the other members know: the former one, until it has met them again.
   core::NodeId known_id() const {
-    return introducers_.contains(former_origin_) ? former_origin_ : options_.id;
+    return rejoin_.introducers().contains(former_origin_) ? former_origin_ : options_.id;
   }
 
   // Forgets those that an expelled node has let in, if only one of the two rosters knew of it.
@@ -146,35 +142,22 @@ class Joining {
   void take_members(membership::Roster next);
   // Takes over a horizon lower than ours, which requires a restart.
   void start_over(core::Hlc horizon);
-  // Persists next_roster_ and puts it in force when it is durable.
+  // Commits the newest roster, and then sends the introductions that have waited for that.
   void commit();
   // The same, but in a large roster together with the changes of the next seconds. Meanwhile it is
   // as if the disk were slow: this node acknowledges nothing, and answers no introduction.
   void commit_soon();
   // The peer with the keys that this node knows, and those that it has proved.
   membership::Contact with_keys(core::NodeId peer, std::span<const core::Bytes> keys) const;
-  void persist_roster();
-  void drop_old_keys();
-  void set_roster(membership::Roster roster);
+  void on_committed();
   void note_loss();
   void drop_member(core::NodeId id);
 
   bool misses_member() const;
-  // A few of these rejoin addresses that are not being dialled.
-  std::vector<membership::Address> some_undialled(std::vector<membership::Address> homes);
-  void dial_rejoin_addresses();
   // The roster for another member, which may not reach all members where they say that they are.
   membership::RosterContents roster_as_met(membership::PartSet parts) const;
   core::Bytes places_met() const;
   void save_places_met();
-  // `peer` was reached at this address.
-  void note_address(const membership::Address& address, core::NodeId peer);
-  // Stops looking for the cluster if this node is in one roster with it.
-  void finish_rejoin();
-  // Whether this node is in one roster with those through which it was to join.
-  bool is_home() const;
-  bool has_successors() const;
-  void set_rejoin_addresses(Addresses rejoin_addresses);
 
   // Gives the store a new id and requests a restart when that is durable. `rejoin_addresses`: where
   // the node must join again.
@@ -184,12 +167,10 @@ class Joining {
   // Another process has used our id since our store was copied.
   void renew_shared(const std::string& why, Addresses rejoin_addresses);
   Addresses rejoin_addresses_from_here() const;
-  void say(const ReplyTo& reply_to, bool is_done, std::string text);
+  void reply(const ReplyTo& reply_to, bool is_done, std::string text);
   // The order that waits for a link is carried out, or has failed.
-  void reunite_with(core::NodeId peer);
-  void give_up_reunion(std::string why);
-
-  membership::Contact self() const;
+  void meet_with(core::NodeId peer);
+  void give_up_meeting(std::string why);
 
   replica::Replica& replica_;
   replica::Storage& storage_;
@@ -200,44 +181,32 @@ class Joining {
   HorizonTracker& tracker_;
   membership::Membership& members_;
   Neighbours& neighbours_;
-  core::Prng prng_;
-  core::Bytes key_;  // The hash of our key.
   const core::Hlc lease_at_start_;
   const core::NodeId former_origin_;
   const core::NodeId shared_origin_;  // See Persisted::shared_since.
-  membership::Roster roster_;         // In force: durable, and sent to other nodes.
-  std::uint32_t hash_of_keys_ = 0;    // In `roster_`.
-  membership::Roster next_roster_;    // The newest one; it may not be durable yet.
-  membership::PartHashes parts_;      // Of `roster_`.
+  RosterStore rosters_;
+  Rejoin rejoin_;
   std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.
-  std::optional<core::Instant> commit_at_;                         // When the roster last changed.
-  bool is_change_waiting_ = false;                                 // commit_soon() has put it off.
-  // Peers that get an introduction after that change, and whether it asks for an answer.
+  // Peers that get an introduction after the deferred commit, and whether it asks for an answer.
   std::map<core::NodeId, bool> answers_waiting_;
-  membership::Roster persisted_;  // As last written to the store.
   std::map<core::NodeId, core::Instant> asked_;
   // Peers that owe an answer to an introduction that we sent while we had no past. They may have
   // admitted us as a joiner already.
   std::set<core::NodeId> unanswered_;
   core::Hlc host_expected_;  // Until then.
-  Addresses rejoin_addresses_;
-  std::deque<membership::Address> looked_at_;  // The rejoin addresses that are being dialled.
-  std::optional<core::Instant> look_further_at_;
-  membership::Roster introducers_;  // Accepted as peers until this node is in a roster with them.
   Discovery discovery_;
   core::Bytes places_met_;  // Of the members, as last written to the store.
   std::optional<core::Instant> save_places_at_;
-  std::map<membership::Address, core::NodeId> found_;  // The node last reached at an address.
-  std::set<core::NodeId> apart_;                       // Nodes with a separate membership history.
-  std::optional<core::Instant> timeout_;               // When it stops waiting for its cluster.
+  std::set<core::NodeId> apart_;                 // Nodes with a separate membership history.
+  std::optional<core::Instant> start_alone_at_;  // When it stops waiting for its cluster.
   std::optional<core::Instant> logged_separate_at_;
   bool has_logged_namesakes_ = false;
   core::Instant next_loss_at_{};
-  struct Reunion {
-    LocalMeet order;
+  struct Meeting {
+    LocalMeet request;
     core::Instant until;
   };
-  std::optional<Reunion> reunion_;  // Waits for a link to its address.
+  std::optional<Meeting> meeting_;  // Waits for a link to its address.
 };
 
 }

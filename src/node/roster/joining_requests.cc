@@ -15,7 +15,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr core::Duration reunion_timeout = 10s;
+constexpr core::Duration meeting_timeout = 10s;
 
 }
 
@@ -38,9 +38,9 @@ void Joining::on_newer_key_known() {
 }
 
 Joining::Addresses Joining::rejoin_addresses_from_here() const {
-  auto rejoin_addresses = next_roster_.addresses_without(options_.id);
-  rejoin_addresses.insert(rejoin_addresses_.begin(), rejoin_addresses_.end());
-  for (const auto id : next_roster_.ids()) rejoin_addresses.insert(links_.met_at(id));
+  auto rejoin_addresses = rosters_.newest().addresses_without(options_.id);
+  rejoin_addresses.insert(rejoin_.addresses().begin(), rejoin_.addresses().end());
+  for (const auto id : rosters_.newest().ids()) rejoin_addresses.insert(links_.met_at(id));
   rejoin_addresses.erase(membership::Address{});
   return rejoin_addresses;
 }
@@ -59,15 +59,16 @@ void Joining::renew(const std::string& why, Addresses rejoin_addresses, bool is_
   const auto bound = sets_aside ? clock_.newest_acceptable() : clock_.lease();
   // The next start makes a new key, from which the id follows.
   auto facts = facts_of_new_id(known_id(), {}, bound, rejoin_addresses,
-                               membership::Roster::of_forgotten(next_roster_));
+                               membership::Roster::of_forgotten(rosters_.newest()));
   // This node may have got a new id before, and not have met the other members since.
-  facts.emplace_back(ports::Meta::introducers, next_roster_.with(introducers_).encode());
+  facts.emplace_back(ports::Meta::introducers,
+                     rosters_.newest().with(rejoin_.introducers()).encode());
   if (sets_aside) facts.emplace_back(ports::Meta::stamped_up_to, core::little_endian(bound.value));
   // All entries are in one batch, so that power loss cannot leave a store with half an identity.
   for (auto& [name, value] : facts) storage_.records.write_meta(name, std::move(value));
   std::string text = options_.name + " rejoins under a new id because " + why +
                      "; it keeps its data, but sets aside records that no other member has";
-  if (!next_roster_.membership_history().is_forgotten(old)) {
+  if (!rosters_.newest().membership_history().is_forgotten(old)) {
     text += "; when no other host runs under " + core::to_text(old) + ": starling forget " +
             core::to_text(old);
   }
@@ -76,7 +77,7 @@ void Joining::renew(const std::string& why, Addresses rejoin_addresses, bool is_
 
 // ---- commands of an operator --------------------------------------------------------------------
 
-void Joining::say(const ReplyTo& reply_to, bool is_done, std::string text) {
+void Joining::reply(const ReplyTo& reply_to, bool is_done, std::string text) {
   out_.after_synced(Reply{reply_to.answer, AdminResult{is_done, std::move(text)}});
 }
 
@@ -103,44 +104,44 @@ bool Joining::may_be_alive(core::NodeId id) const {
          });
 }
 
-void Joining::on_forget(const LocalForget& order) {
-  const auto refuse = [&](std::string why) { say(order.reply_to, false, std::move(why)); };
+void Joining::on_forget(const LocalForget& request) {
+  const auto refuse = [&](std::string why) { reply(request.reply_to, false, std::move(why)); };
   if (!replica_.has_begun() || storage_.is_renewing()) return refuse("this node has no roster yet");
-  const auto named = next_roster_.called(order.member);
+  const auto named = rosters_.newest().called(request.member);
   if (named.empty()) {
-    const auto id = core::from_hex(order.member);
-    if (id && next_roster_.membership_history().is_forgotten({*id})) {
-      return refuse(order.member + " is forgotten already");
+    const auto id = core::from_hex(request.member);
+    if (id && rosters_.newest().membership_history().is_forgotten({*id})) {
+      return refuse(request.member + " is forgotten already");
     }
-    return refuse("no member is called " + order.member);
+    return refuse("no member is called " + request.member);
   }
   if (named.size() > 1) {
     std::string ids;
     for (const auto id : named) ids += " " + core::to_text(id);
-    return refuse("several members are called " + order.member + ", say which by its id:" + ids);
+    return refuse("several members are called " + request.member + ", say which by its id:" + ids);
   }
   const auto id = named.front();
   if (id == options_.id) {
     return refuse("a node cannot forget itself; type this on another member");
   }
-  if (next_roster_.membership_history().forgotten().size() >= membership::forgotten_max) {
+  if (rosters_.newest().membership_history().forgotten().size() >= membership::forgotten_max) {
     return refuse(
         "a cluster can forget " + std::to_string(membership::forgotten_max) +
         " nodes, and remembers them for ever, because they could return. To go on, start a "
         "new node, and move the others there with starling invite and starling join "
         "--keep-data");
   }
-  const auto whom = membership::called(*next_roster_.find(id));
-  if (!order.is_expulsion && may_be_alive(id)) {
+  const auto whom = membership::called(*rosters_.newest().find(id));
+  if (!request.is_expulsion && may_be_alive(id)) {
     return refuse(whom +
                   " is alive. If it is forgotten, its links end at once, and what is written there "
                   "reaches no other host until it joins again. If it was switched off just now, "
                   "try again in a minute; if it must be thrown out, type: starling forget " +
                   core::to_text(id) + " --expel");
   }
-  auto membership_history = next_roster_.membership_history();
-  membership_history.forget(id, storage_.stability.known_to_all(), order.is_expulsion);
-  if (auto fine = next_roster_.follow(std::move(membership_history)); !fine)
+  auto membership_history = rosters_.newest().membership_history();
+  membership_history.forget(id, storage_.stability.known_to_all(), request.is_expulsion);
+  if (auto fine = rosters_.newest().follow(std::move(membership_history)); !fine)
     return refuse(fine.error().detail);
   drop_member(id);
   commit();
@@ -148,29 +149,30 @@ void Joining::on_forget(const LocalForget& order) {
               " is forgotten: every member that learns of this stops waiting for it; its links "
               "end. To let it return, type starling invite here, and starling join --keep-data "
               "INVITATION there";
-  const auto invitees = std::ranges::count_if(next_roster_.contacts(), [&](const auto& member) {
-    return member.second.inviter == id && member.first != options_.id;
-  });
-  if (order.is_expulsion && invitees > 0) {
+  const auto invitees =
+      std::ranges::count_if(rosters_.newest().contacts(), [&](const auto& member) {
+        return member.second.inviter == id && member.first != options_.id;
+      });
+  if (request.is_expulsion && invitees > 0) {
     text += ". Other members that have joined with its key stay (" + std::to_string(invitees) +
             "): starling members shows who has invited each, so expel those that are not yours";
   }
   out_.notice(core::Severity::info, "roster", text);
-  say(order.reply_to, true, text);
+  reply(request.reply_to, true, text);
 }
 
 void Joining::on_welcomed(Welcomed&& event) {
   if (!replica_.begin_renewing()) {
-    return say(event.reply_to, false, "this node is restarting already, try again");
+    return reply(event.reply_to, false, "this node is restarting already, try again");
   }
   const auto there = membership::Roster::decode(event.introducers).value_or(membership::Roster{});
   log_vouched_for(there);
   membership::Roster forgotten;
   std::string doubts;
   if (event.is_return) {
-    forgotten = membership::Roster::of_forgotten(next_roster_, there);
+    forgotten = membership::Roster::of_forgotten(rosters_.newest(), there);
     for (const auto& [id, member] : there.contacts()) {
-      if (!next_roster_.membership_history().is_forgotten(id)) continue;
+      if (!rosters_.newest().membership_history().is_forgotten(id)) continue;
       doubts += (doubts.empty() ? "; this node had forgotten " : ", ") + membership::called(member);
     }
     if (!doubts.empty()) {
@@ -191,9 +193,9 @@ void Joining::on_welcomed(Welcomed&& event) {
   facts.emplace_back(ports::Meta::introducers, std::move(event.introducers));
   facts.emplace_back(ports::Meta::voucher, std::move(event.voucher));
   for (auto& [name, value] : facts) storage_.records.write_meta(name, std::move(value));
-  say(event.reply_to, true,
-      "the member at " + event.address + " has accepted this node, which restarts as " +
-          core::to_text(event.id) + doubts);
+  reply(event.reply_to, true,
+        "the member at " + event.address + " has accepted this node, which restarts as " +
+            core::to_text(event.id) + doubts);
   out_.after_synced(RestartProcess{options_.name + " was invited by the member at " +
                                        event.address + " and joins as " + core::to_text(event.id),
                                    core::Severity::info});
@@ -203,8 +205,8 @@ core::Result<void> Joining::may_rotate_key() const {
   if (storage_.is_renewing() || !replica_.has_begun()) {
     return core::fail(core::Errc::refused, "this node is starting, try again");
   }
-  const auto* const us = next_roster_.find(options_.id);
-  if (us->key != key_) {
+  const auto* const us = rosters_.newest().find(options_.id);
+  if (us->key != rosters_.own_key()) {
     return core::fail(core::Errc::refused,
                       "the other members know a newer key of this node, so another host has a copy "
                       "of its old key; type starling forget " +
@@ -224,59 +226,60 @@ core::Result<void> Joining::may_rotate_key() const {
 
 void Joining::on_key_rotated(KeyRotated&& event) {
   if (auto fine = may_rotate_key(); !fine) {
-    return say(event.reply_to, false, fine.error().detail);
+    return reply(event.reply_to, false, fine.error().detail);
   }
-  auto us = *next_roster_.find(options_.id);
-  membership::follow_keys(us, std::array{key_, event.key}, membership::KeyChange::unseen);
-  next_roster_.set_keys(us);
-  key_ = event.key;
+  auto us = *rosters_.newest().find(options_.id);
+  membership::follow_keys(us, std::array{rosters_.own_key(), event.key},
+                          membership::KeyChange::unseen);
+  rosters_.newest().set_keys(us);
+  rosters_.set_own_key(event.key);
   storage_.records.write_meta(ports::Meta::key, std::move(event.key));
   storage_.records.write_meta(ports::Meta::voucher, std::move(event.voucher));
   out_.after_synced(KeyInForce{});
   commit();
-  say(event.reply_to, true,
-      options_.name + " has a new key; its id stays, and members refuse the old key");
+  reply(event.reply_to, true,
+        options_.name + " has a new key; its id stays, and members refuse the old key");
 }
 
-void Joining::give_up_reunion(std::string why) {
-  const auto order = std::exchange(reunion_, {})->order;
-  links_.stop_looking(order.address);
-  say(order.reply_to, false, std::move(why));
+void Joining::give_up_meeting(std::string why) {
+  const auto request = std::exchange(meeting_, {})->request;
+  links_.stop_looking(request.address);
+  reply(request.reply_to, false, std::move(why));
 }
 
-void Joining::reunite_with(core::NodeId peer) {
-  auto order = std::exchange(reunion_, {})->order;
-  links_.stop_looking(order.address);
-  order.peer = peer;
-  on_meet(order);
+void Joining::meet_with(core::NodeId peer) {
+  auto request = std::exchange(meeting_, {})->request;
+  links_.stop_looking(request.address);
+  request.peer = peer;
+  on_meet(request);
 }
 
-void Joining::on_meet(const LocalMeet& order) {
+void Joining::on_meet(const LocalMeet& request) {
   const auto peer = std::ranges::find_if(links_.up(), [&](core::NodeId linked) {
     const auto* member = members_.members().find(linked);
-    return linked == order.peer || (member != nullptr && member->address == order.address) ||
-           links_.met_at(linked) == order.address;
+    return linked == request.peer || (member != nullptr && member->address == request.address) ||
+           links_.met_at(linked) == request.address;
   });
-  if (storage_.is_renewing() || reunion_) {
-    return say(order.reply_to, false, "this node is joining already");
+  if (storage_.is_renewing() || meeting_) {
+    return reply(request.reply_to, false, "this node is joining already");
   }
   if (peer == links_.up().end()) {
-    reunion_ = Reunion{order, clock_.instant() + reunion_timeout};
-    links_.look_at(order.address);
+    meeting_ = Meeting{request, clock_.instant() + meeting_timeout};
+    links_.look_at(request.address);
     return;
   }
-  const auto whom = core::to_text(*peer) + " at " + order.address;
-  if (roster_.contains(*peer) && !clock_.are_stamps_far_ahead()) {
-    return say(order.reply_to, true,
-               "this node has a link to " + whom + ", which is a member with it");
+  const auto whom = core::to_text(*peer) + " at " + request.address;
+  if (rosters_.committed().contains(*peer) && !clock_.are_stamps_far_ahead()) {
+    return reply(request.reply_to, true,
+                 "this node has a link to " + whom + ", which is a member with it");
   }
   // Peers ignore an introduction whose horizon lies in the future.
   if (!has_past() && !clock_.are_stamps_far_ahead() && clock_.lead_ms() == 0) {
     introduce_to(*peer, true);
-    return say(order.reply_to, true, "asked " + whom + " to take this node in");
+    return reply(request.reply_to, true, "asked " + whom + " to take this node in");
   }
-  say(order.reply_to, true, "this node restarts under a new id and joins through " + whom);
-  renew("an operator told it to join " + whom, {order.address}, true);
+  reply(request.reply_to, true, "this node restarts under a new id and joins through " + whom);
+  renew("an operator told it to join " + whom, {request.address}, true);
 }
 
 }

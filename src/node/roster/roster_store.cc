@@ -1,0 +1,108 @@
+#include "node/roster/roster_store.h"
+
+#include "node/limits.h"
+#include "stability/history_merge.h"
+
+namespace starling::node {
+
+RosterStore::RosterStore(Shared& shared, HorizonTracker& tracker, membership::Membership& members,
+                         Neighbours& neighbours, const Persisted& persisted,
+                         OnCommitted on_committed)
+    : shared_{shared},
+      tracker_{tracker},
+      members_{members},
+      neighbours_{neighbours},
+      on_committed_{std::move(on_committed)} {
+  if (!persisted.roster) return;
+  auto decoded = membership::Roster::decode(*persisted.roster);
+  if (!decoded) {
+    shared_.out.notice(core::Severity::alarm, "roster",
+                       "the stored roster is unreadable: " + decoded.error().detail);
+    return;
+  }
+  if (decoded->contains(options_.id)) {
+    persisted_ = newest_ = *decoded;
+    set_committed(*std::move(decoded));
+  } else if (core::holds(core::Guard::forgotten_stay)) {
+    // The store has a new id.
+    newest_ = committed_ = committed_.with(membership::Roster::of_forgotten(*decoded));
+    parts_ = committed_.parts();
+  }
+  for (const auto& interval : newest_.membership_history().forgotten()) {
+    members.forget(interval.id);
+  }
+}
+
+membership::Contact RosterStore::self() const {
+  const auto& address = members_.self().address;
+  return {options_.id, options_.name, membership::has_host(address) ? address : "", own_key_,
+          options_.inviter};
+}
+
+void RosterStore::commit() {
+  is_commit_deferred_ = false;
+  // An operator may name a member as `starling members` shows it.
+  newest_.set_contact(self());
+  for (const auto& member : members_.members().rows()) {
+    newest_.set_contact({member.id, member.name, member.address});
+  }
+  drop_old_keys();
+  if (newest_ == persisted_) return;
+  persisted_ = newest_;
+  persisted_at_ = shared_.clock.instant();
+  const bool is_void = stability::starts_from_nothing(options_.id, committed_.membership_history(),
+                                                      newest_.membership_history());
+  if (is_void) tracker_.start_from_nothing();
+  storage_.records.write_meta(ports::Meta::roster, newest_.encode());
+  shared_.out.after_synced([this, next = newest_]() mutable {
+    if (storage_.is_renewing()) return;
+    set_committed(std::move(next));
+    on_committed_();
+  });
+}
+
+bool RosterStore::defer_commit() {
+  const bool is_too_soon =
+      persisted_at_ && shared_.clock.instant() < *persisted_at_ + limits::roster_pause;
+  if (committed_.size() < limits::roster_together_from || !is_too_soon) return false;
+  drop_old_keys();
+  is_commit_deferred_ = true;
+  return true;
+}
+
+std::optional<core::Instant> RosterStore::commit_due_at() const {
+  if (!is_commit_deferred_) return std::nullopt;
+  return *persisted_at_ + limits::roster_pause;
+}
+
+void RosterStore::set_committed(membership::Roster roster) {
+  const auto former = std::exchange(committed_, std::move(roster));
+  hash_of_keys_ = committed_.hash_of_keys();
+  parts_ = committed_.parts();
+  neighbours_.on_roster(committed_);
+  for (const auto& [id, member] : committed_.contacts()) {
+    if (id != options_.id && !former.contains(id)) neighbours_.on_address(id, member.address);
+  }
+  shared_.replica.begin_serving();
+  // Completeness that was never sent does not cover the new members.
+  storage_.stability.forget_above(tracker_.told());
+  storage_.stability.set_membership_history(committed_.membership_history());
+}
+
+void RosterStore::drop_old_keys() {
+  const auto drop_if_old = [this](core::NodeId id, const core::Bytes& key) {
+    const auto* const member = newest_.find(id);
+    if (id == options_.id || member == nullptr || member->key == key) return;
+    shared_.out.at_once(DropLink{id, "it uses an old key of that member", true});
+  };
+  for (const auto id : shared_.links.up()) {
+    if (const auto keys = shared_.links.keys_of(id); !keys.empty()) drop_if_old(id, keys.back());
+  }
+  if (newest_ == committed_) return;
+  // Without a link, datagrams may still come from a copy.
+  for (const auto& [id, former] : committed_.contacts()) {
+    if (shared_.links.keys_of(id).empty()) drop_if_old(id, former.key);
+  }
+}
+
+}
