@@ -135,6 +135,7 @@ void Node::on(TimePassed&&) {
   sessions_.on_time();
   compares_.on_time();
   rumours_.on_time();
+  rumours_.poll();
   key_reports_.on_time();
   local_calls_.on_time();
 }
@@ -143,7 +144,7 @@ void Node::watch() {
   watched_at_ = clock_.instant();
   clock_guard_.judge_clock();
   membership::Effects effects;
-  neighbours_.on_time(effects);
+  neighbours_.poll(effects);
   perform(std::move(effects));
   send_condition();
   router_.try_datagrams();

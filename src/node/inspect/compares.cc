@@ -314,6 +314,10 @@ std::optional<core::Instant> Compares::next_deadline() const {
     if (!std::holds_alternative<Peer>(walk.reply_to)) continue;
     core::take_earlier(earliest, std::optional{walk.told_at + limits::compare_keepalive});
   }
+  for (const auto& waiting : unlinked_) {
+    const auto wait = waiting.has_called ? core::Duration{limits::neighbour_timeout} : call_after;
+    core::take_earlier(earliest, std::optional{waiting.since + wait});
+  }
   return earliest;
 }
 

@@ -281,7 +281,7 @@ std::vector<core::NodeId> Neighbours::receivers() const {
 
 // ---- time ---------------------------------------------------------------------------------------
 
-void Neighbours::on_time(membership::Effects& effects) {
+void Neighbours::poll(membership::Effects& effects) {
   if (!is_large_) return;
   const auto end = [this](Deadlines& members) {
     if (std::erase_if(members, [this](const auto& one) { return instant() >= one.second; }) > 0) {

@@ -46,8 +46,8 @@ class Neighbours {
   // A command needs a link to this member. It is kept for a minute.
   void visit(core::NodeId id);
 
-  // At least once a second.
-  void on_time(membership::Effects& effects);
+  // Checks the timeouts of all members and links. Call it at least once a second.
+  void poll(membership::Effects& effects);
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
   // Sends the new claims now.

@@ -174,8 +174,7 @@ bool RumourTraffic::is_bringing(core::NodeId peer) const {
   return log_.is_behind(peer, newest) || forwarding_.is_bringing(peer, newest);
 }
 
-void RumourTraffic::on_time() {
-  waits_.on_time();
+void RumourTraffic::poll() {
   const auto bound = clock_.instant() - limits::rumour_answer_timeout;
   if (const auto peer = log_.silent_since(bound)) {
     log_.on_link_down(*peer);

@@ -63,7 +63,9 @@ class RumourTraffic {
   void on_wait(const LocalWait& wait);
   bool has_waits() const { return waits_.size() > 0; }
   void on_cancel(ClientId client) { waits_.on_cancel(client); }
-  void on_time();
+  // Drops a link whose peer has stopped acknowledging. Call it at least once a second.
+  void poll();
+  void on_time() { waits_.on_time(); }
   std::optional<core::Instant> next_deadline() const { return waits_.next_deadline(); }
 
   // Sends rumours and acknowledgements, and answers WAIT calls that are fulfilled.

@@ -621,10 +621,12 @@ void Joining::on_time() {
 
 std::optional<core::Instant> Joining::next_deadline() const {
   auto next = start_alone_at_;
-  if (meeting_ && (!next || meeting_->until < *next)) next = meeting_->until;
-  if (const auto look = discovery_.next_deadline(); look && (!next || *look < *next)) next = look;
-  if (save_places_at_ && (!next || *save_places_at_ < *next)) next = save_places_at_;
-  if (storage_.has_lost() && (!next || next_loss_at_ < *next)) next = next_loss_at_;
+  if (meeting_) core::take_earlier(next, std::optional{meeting_->until});
+  core::take_earlier(next, discovery_.next_deadline());
+  core::take_earlier(next, save_places_at_);
+  core::take_earlier(next, rejoin_.next_deadline());
+  if (!storage_.is_renewing()) core::take_earlier(next, rosters_.commit_due_at());
+  if (storage_.has_lost()) core::take_earlier(next, std::optional{next_loss_at_});
   return next;
 }
 

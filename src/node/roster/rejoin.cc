@@ -87,6 +87,7 @@ void Rejoin::finish_rejoin() {
 
 void Rejoin::end_search() {
   if (!is_searching()) return;
+  dial_more_at_.reset();
   addresses_.clear();
   auto& records = shared_.replica.storage.records;
   if (introducers_.size() > 0) {

@@ -45,6 +45,7 @@ class Rejoin {
   // Ends the search in any case.
   void end_search();
   void on_time();
+  std::optional<core::Instant> next_deadline() const { return dial_more_at_; }
 
  private:
   // Draws a few of the candidates that are rejoin addresses and are not being dialled.
