@@ -1,8 +1,9 @@
 #pragma once
-// Decides whether an event loop polls for a moment before it sleeps. A client that sends its next
-// request as soon as it has an answer needs some 20 µs for that; putting the processor to sleep and
-// waking it again costs as much, and more in a virtual machine. So the loop polls while its waits
-// are as short as that. The idea is that of adaptive halt polling in hypervisors.
+// Adaptive busy polling: decides whether an event loop polls for a moment before it sleeps. A
+// client that sends its next request as soon as it has an answer needs some 20 µs for that; putting
+// the processor to sleep and waking it again costs as much, and more in a virtual machine. So the
+// loop polls while its waits are as short as that. The idea is that of adaptive halt polling in
+// hypervisors.
 
 #include <algorithm>
 
@@ -14,7 +15,7 @@ class BusyPoll {
  public:
   // A poll that ends without an event wastes this much of the processor.
   static constexpr core::Duration poll_max = std::chrono::microseconds{50};
-  // So many short waits pay for one wasted poll, so none of them costs more than 6 µs.
+  // This many short waits pay for one wasted poll, so none of them costs more than 6 µs.
   static constexpr int price = 8;
 
   // How long to poll now, at most. Zero: sleep at once.

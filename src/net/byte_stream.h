@@ -2,7 +2,7 @@
 // A connected TCP or unix socket: bytes in order, in both directions.
 //
 //   open ──finish()──▶ finishing: queued bytes are sent, then our end is closed
-//     │                    │ peer closes, or timeout ends
+//     │                    │ peer closes, or the timeout expires
 //     └──peer, error──▶ closed: on_closed was called, once
 //
 // A peer may close only its sending side, and still read. With a handler for that (on_ended), the
@@ -27,7 +27,7 @@ namespace starling::net {
 struct StreamLimits {
   std::size_t queue_bytes_max;
   std::size_t queue_writes_max = SIZE_MAX;
-  // Of a TCP connection: no packet carries more, in either direction. Zero: the kernel chooses.
+  // The largest TCP segment in either direction (MSS). Zero: the kernel chooses.
   int segment_bytes_max = 0;
 };
 
@@ -45,8 +45,8 @@ struct StreamHandlers {
 
 // Whether streams of this process can use BBR.
 bool is_bbr_offered();
-// Whether the kernel repeats unanswered data every second (since Linux 6.15). Otherwise it doubles
-// the wait each time, and a connection stays idle long after the network works again.
+// Whether the kernel retransmits unacknowledged data every second (since Linux 6.15). Otherwise it
+// doubles the wait each time, and a connection stays idle long after the network works again.
 bool is_repetition_prompt();
 
 class ByteStream {
@@ -79,18 +79,19 @@ class ByteStream {
   const std::string& peer() const;
   // Measured by the kernel; none for unix sockets.
   std::optional<core::Duration> round_trip() const;
-  // The kernel has repeated data at least three times without an acknowledgement. It doubles the
-  // wait before each repetition, so this can last long after the network works again.
+  // True if the kernel has retransmitted data at least three times without an acknowledgement. It
+  // doubles the wait each time, so this can last long after the network works again.
   bool is_stuck() const;
-  // Packets with data, modulo 2^32. While an earlier one is missing, their bytes are not delivered.
+  // The number of data packets received, modulo 2^32. Includes packets whose bytes cannot be
+  // delivered because an earlier packet is missing.
   std::uint32_t packets_received() const;
   // This host no longer has the address that the stream uses here, so nothing can arrive.
   bool is_cut_off() const;
-  // What the network has carried of late, as measured by the kernel. Zero: not known.
+  // The recent delivery rate, as measured by the kernel. Zero: not known.
   std::uint64_t bytes_per_second() const;
   // Whether the network has lost packets of this connection.
   bool has_lost_packets() const;
-  // The kernel takes no more while it has so many bytes that are not on the network yet.
+  // The kernel accepts no more data while it holds this many unsent bytes.
   void limit_unsent(std::size_t bytes);
   // The kernel no longer ends the connection because data is not acknowledged: the owner decides.
   // The kernel would count from the first lost packet, however much has arrived since.

@@ -15,7 +15,7 @@ namespace starling::net {
 
 struct ConnectOptions {
   core::Duration timeout;  // After this time the attempt has failed.
-  StreamLimits limits;     // Of the resulting stream.
+  StreamLimits limits;     // For the resulting stream.
   SocketAddress from{};    // The local host to connect from; any: the system's choice.
 };
 

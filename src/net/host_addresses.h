@@ -14,7 +14,7 @@ bool is_on_this_host(const SocketAddress& address);
 
 struct HostAddress {
   SocketAddress address;
-  bool is_inner = false;  // Of a bridge, behind which there may be containers only.
+  bool is_inner = false;  // The address belongs to a bridge, which may lead to containers only.
 
   friend bool operator==(const HostAddress&, const HostAddress&) = default;
 };

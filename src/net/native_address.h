@@ -16,8 +16,8 @@ struct NativeAddress {
   const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
 };
 
-// `family`: of the socket that will use the address. A socket of AF_INET6 takes IPv4 in mapped
-// form.
+// `family` is the address family of the socket that will use the address. A socket of AF_INET6
+// takes IPv4 in mapped form.
 NativeAddress to_native(const SocketAddress& address, int family);
 // None for families other than IP.
 std::optional<SocketAddress> from_native(const sockaddr& address);

@@ -22,9 +22,9 @@ core::Result<Descriptor> open_unix_listener(const std::string& path, unsigned mo
 
 // Small writes are sent at once, and the kernel detects dead peers too.
 void tune_stream(int socket);
-// Has the kernel repeat unanswered data after a second at most. False: it cannot.
+// Caps the kernel's retransmission timeout at one second. False if the kernel cannot do that.
 bool limit_repetition(int socket);
-// Of a socket that listens or will connect: no packet of its connections carries more. Zero changes
+// Sets the largest TCP segment (MSS) for a socket that listens or will connect. Zero changes
 // nothing.
 void limit_segments(int socket, int bytes_max);
 

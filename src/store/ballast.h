@@ -13,7 +13,8 @@ struct DiskUse {
   bool is_out_of_room = false;    // The disk has refused a write that is still waiting.
   // There is space again, but RocksDB does not go on. Only a restart of the process helps.
   bool is_stuck = false;
-  std::uint64_t needed_bytes = 0;  // What the store needs free to flush, to compact and to delete.
+  // The free space that the store needs to flush, compact and delete.
+  std::uint64_t needed_bytes = 0;
   bool is_short = false;    // So little is free that RocksStore::free_space() must be called.
   std::uint64_t stale = 0;  // Records deleted or replaced since it last gave their space back.
 };

@@ -13,8 +13,8 @@ class Env;
 
 namespace starling::store {
 
-// `env`, whose files are those of the operating system, with reads that obey OnlyCachedReads. Both
-// must outlive the database.
+// Wraps `env`, which uses real files, so that reads obey OnlyCachedReads. `env` and the result must
+// outlive the database.
 std::unique_ptr<rocksdb::Env> with_cached_reads(rocksdb::Env& env);
 
 // While this object exists, its thread opens no table or blob file, and reads only small blocks

@@ -3,7 +3,7 @@
 //
 //   'u' … or above                           a record, under its encoded key (core/key.h)
 //   's' 'p' <HLC, 8 bytes, big-endian> <key> the purge index: the head of the record
-//   's' 'd' …, 's' 'z' …                     derived entries: key metadata and orders (core/key.h)
+//   's' 'd' …, 's' 'z' …                     derived entries: key metadata and indexes (core/key.h)
 //
 // The purge index holds one entry for each tombstone and each expiring record, ordered by the
 // horizon from which they may be purged. Purging reads only entries that it may drop, and no
@@ -28,11 +28,11 @@ std::optional<core::RecordHead> decode_purge_value(core::BytesView bytes);
 core::Bytes purge_keys_after(const core::PurgePoint& point);
 core::Bytes end_of_purge_keys();
 
-// Where a large value lies in its own column family: the length of the record's key (2 bytes,
+// The key of a large value in its own column family: the length of the record's key (2 bytes,
 // big-endian), that key, and the stamp. So an amendment keeps the value, and no write overwrites
 // another one. Formats before 8 had the key alone, which is larger than all of these.
 core::Bytes value_key(core::BytesView key, const core::Stamp& stamp);
-// What the values of all stamps of this key begin with.
+// The common prefix of all value keys of this record key.
 core::Bytes begin_of_values(core::BytesView key);
 
 // Facts about the node are stored by name, so that a dump is readable.

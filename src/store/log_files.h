@@ -17,7 +17,8 @@ class Env;
 
 namespace starling::store {
 
-// `env` with such logs. Both must outlive the database. Whoever reads logs needs this, too.
+// Wraps `env` so that logs are written this way. `env` and the result must outlive the database.
+// Code that reads logs must use the wrapper, too.
 std::unique_ptr<rocksdb::Env> with_logs_ahead(rocksdb::Env& env);
 
 }

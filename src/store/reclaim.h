@@ -24,19 +24,19 @@ namespace starling::store {
 class Reclaimer {
  public:
   struct Options {
-    std::uint64_t file_bytes;                   // Of a new table file.
-    std::function<std::uint64_t()> free_bytes;  // On the disk, for us.
+    std::uint64_t file_bytes;                   // The size of a new table file.
+    std::function<std::uint64_t()> free_bytes;  // The disk space available to this process.
     const std::atomic<bool>& is_cancelled;
   };
 
   // All arguments outlive this.
   Reclaimer(rocksdb::DB& db, Options options);
 
-  // Both block, and leave out what there is no room for.
+  // Both functions block, and skip steps for which the disk has no room.
   rocksdb::Status merge(rocksdb::ColumnFamilyHandle* family);
-  // Of a family with blob files.
+  // `family` has blob files.
   rocksdb::Status rewrite(rocksdb::ColumnFamilyHandle* family);
-  // There was no room for something, or another compaction was at work.
+  // True if a step was skipped for lack of room, or because another compaction was running.
   bool has_left_some() const { return has_left_some_; }
 
  private:

@@ -28,7 +28,7 @@ enum Family : std::size_t { records, values, meta, leaves, rescue, conflicts, un
 inline constexpr std::array family_names{"records", "values",    "meta",   "leaves",
                                          "rescue",  "conflicts", "default"};
 
-// Of one compaction, and of one blob file, on a disk with table files of this size.
+// The size of one compaction and of one blob file, given the size of a table file.
 constexpr std::uint64_t compaction_bytes(std::uint64_t file_bytes) { return 12 * file_bytes; }
 constexpr std::uint64_t blob_file_bytes(std::uint64_t file_bytes) { return 4 * file_bytes; }
 
@@ -38,13 +38,13 @@ struct Memory {
   std::size_t memtable_bytes_max;
 };
 
-// On a small disk memtables are smaller: a full one must have room to flush them. 0: its size is
-// unknown.
+// On a small disk memtables are smaller, because even a full disk must have room to flush them.
+// `disk_bytes` is 0 if the size is unknown.
 Memory divide(std::size_t bytes, std::uint64_t disk_bytes);
 
 rocksdb::DBOptions database_options(const Memory& memory, rocksdb::Env* env);
-// The size of table files on a disk of this size. What one compaction and one rewritten blob file
-// take follows from it, so that a small disk needs little room for them.
+// The size of table files on a disk of this size. The space for one compaction and for one
+// rewritten blob file follows from it, so that a small disk needs little room for them.
 std::uint64_t file_bytes_on(std::uint64_t disk_bytes);
 rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
                                             std::uint64_t file_bytes);

@@ -45,7 +45,7 @@ constexpr std::string_view format_version = "8";
 constexpr std::string_view former_versions[] = {"6", "7"};
 constexpr auto room_interval = 200ms;  // Between two checks for free space.
 constexpr std::uint64_t room_to_resume = 1024 * 1024;
-// Unless it is urgent, free_space() rewrites the records when at least one of so many is stale.
+// Unless it is urgent, free_space() rewrites the records when at least one of this many is stale.
 constexpr std::uint64_t stale_share = 64;
 constexpr std::uint64_t unmerged_files_max = 4;
 

@@ -29,7 +29,7 @@ namespace starling::store {
 
 struct RocksOptions {
   std::string path;  // A directory used only by the store. Created if missing; its parent exists.
-  // For all that RocksDB holds; up to half of it for memtables. Below 8 MiB writes stall early.
+  // RocksDB's memory budget; up to half of it for memtables. Below 8 MiB writes stall early.
   std::size_t memory_bytes = std::size_t{48} * 1024 * 1024;
   rocksdb::Env* env = nullptr;  // For tests that simulate a failing disk. Outlives the store.
   std::size_t files_max = core::limits::store_files_max;
@@ -78,7 +78,7 @@ class RocksStore final : public ports::Store {
   core::Result<ports::PurgeCount> count_purgeable(core::Hlc horizon,
                                                   std::size_t keys_max) const override;
 
-  // Until the next call, read() may take so many blocks from the kernel's page cache. At first
+  // Until the next call, read() may take this many blocks from the kernel's page cache. At first
   // none.
   void allow_cached_reads(std::size_t blocks);
 

@@ -39,7 +39,7 @@ core::Result<StoredRecord> decode_stored(core::BytesView bytes);
 // The result for a reader: found with `value`, or corrupt with the head alone if the hash in the
 // header does not match `value`.
 ports::ReadResult read_result(const StoredRecord& stored, core::BytesView value);
-// Of a record whose value is stored apart and is not read.
+// The result for a record whose value is stored apart and is not read.
 ports::ReadResult head_result(const StoredRecord& stored);
 
 }

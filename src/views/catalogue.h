@@ -26,8 +26,8 @@ struct Metric {
   std::string_view name;
   bool is_counter;  // Starts at zero with the process and only grows.
   Unit unit;
-  // What it means, in one sentence. Empty: the metric belongs to the same family as the metric
-  // before it, and has the same meaning but for its label.
+  // The meaning, in one sentence. Empty: the metric belongs to the same family as the metric before
+  // it, and has the same meaning but for its label.
   std::string_view help;
   // The metrics of one family differ in one label: family "rumours", label "result=sent". A metric
   // without a label is a family by itself, and `family` is empty.
@@ -44,7 +44,7 @@ struct Metric {
   std::string text(const Measurements& from) const;
 };
 
-// Metrics of one family are neighbours.
+// Metrics of one family are adjacent.
 std::span<const Metric> catalogue();
 
 }

@@ -1,5 +1,5 @@
 #pragma once
-// The values that conflict rules make of concurrent writes.
+// Combines concurrent writes into one value, according to a conflict rule.
 
 #include <cstddef>
 #include <optional>
@@ -15,8 +15,8 @@ namespace starling::views {
 // JSON is written anew: without spaces, with sorted names, and numbers as 64 bits can hold them.
 std::optional<core::Record> combine(const core::ConflictRule& rule, core::Writes writes);
 
-// Longest sum of the values of a union or merge, and how deep they may be nested. The event loop
-// waits for them.
+// Limits on the total size and the nesting depth of the values in a union or merge. Combining them
+// blocks the event loop.
 inline constexpr std::size_t combined_bytes_max = 256 * 1024;
 inline constexpr std::size_t json_depth_max = 64;
 

@@ -1,5 +1,5 @@
 #pragma once
-// What an operator should know about a node, in sentences: each topic with its state and, if
+// Describes the health of a node to an operator, in sentences: each topic with its state and, if
 // something is wrong, the command or the place that helps. `starling doctor`, `starling top` and
 // the web page show these sentences.
 
@@ -24,7 +24,7 @@ struct HealthFinding {
   friend bool operator==(const HealthFinding&, const HealthFinding&) = default;
 };
 
-// The words for what a member of a large cluster says about itself.
+// The names of the conditions that a member of a large cluster reports about itself.
 inline constexpr std::pair<membership::Condition, std::string_view> problem_names[] = {
     {membership::condition::refuses_writes, "refuses writes"},
     {membership::condition::disk_tight, "disk tight"},
@@ -34,10 +34,11 @@ inline constexpr std::pair<membership::Condition, std::string_view> problem_name
     {membership::condition::behind, "behind"},
     {membership::condition::differs, "differs from its neighbours"}};
 
-// Whether an operator may be told how to forget the member: for days, nobody has heard it. A host
-// that is only switched off, or cut off, would lose its place in the cluster.
+// True if no node has heard from the member for days. Only then may a finding advise forgetting it:
+// a host that is merely switched off or partitioned would lose its place in the cluster.
 bool is_long_gone(const node::MemberStatus& member, const node::Status& status);
-// What ends the wait for the member that holds the horizon back; empty while waiting is no problem.
+// Advice on how to stop waiting for the member that holds the horizon back. Empty while waiting is
+// no problem.
 std::string advice_about_holder(const node::Status& status);
 
 // One finding for each topic, always in the same order; for "refused", "member", "network" and

@@ -22,14 +22,14 @@ class History {
   void sample(const Measurements& from, core::WallTime now);
 
   // The `newest` minutes: {"type":"history","step_s":60,"end_s":…,"series":{name: [oldest, …]}}.
-  // Metrics that count are given per second. null: no sample, or unknown.
+  // Counters are given as rates per second. null: no sample, or unknown.
   std::string json(std::size_t newest = minutes) const;
   std::size_t bytes() const;
 
  private:
   struct Series {
     std::vector<float> values;  // By minute modulo `minutes`; not a number: unknown.
-    double total = 0;           // Of a counter, when the last sample was taken.
+    double total = 0;           // For a counter: its value at the last sample.
   };
 
   std::vector<Series> series_;

@@ -355,7 +355,7 @@ std::string conflict_json(const ports::Conflict& conflict, const MemberNames& na
                           const Clocks& now) {
   const auto& [key, loser, winner, found, value_bytes] = conflict;
   Json json{{"type", "conflict"}};
-  // An element may have lost against the root of its key, or against a key of another type.
+  // An element may have lost against the base record of its key, or against a key of another type.
   const bool is_element = core::is_element(key);
   put_key(json, key, names, loser.value);
   json["lost"] = side_object(key, loser.head, value_bytes, names, now.common);

@@ -18,9 +18,9 @@
 
 namespace starling::views {
 
-// Every metric of the catalogue under its path, and what is no number.
+// Every metric of the catalogue under its path, and the fields that are not numbers.
 std::string status_json(const Measurements& from);
-// Every metric with its path, metric, value, unit and meaning.
+// Every metric with its path, Prometheus name, value, unit and meaning.
 std::string metrics_json(const Measurements& from);
 std::string members_json(const node::Status& status);
 // Whether every other member that has not left is alive and was equal when last compared.
@@ -32,7 +32,7 @@ std::string health_json(const node::Status& status, bool is_alive, bool is_drain
 // The time for ages and TTLs in a report.
 struct Clocks {
   core::Hlc wall;
-  core::Hlc common;  // That of stamps, see core/common_clock.h.
+  core::Hlc common;  // The clock that stamps use: core/common_clock.h.
 };
 
 using MemberNames = std::map<core::NodeId, std::string>;
@@ -60,10 +60,10 @@ std::string conflict_json(const ports::Conflict& conflict, const MemberNames& na
 
 struct ConflictSummary {
   std::uint64_t shown = 0;
-  bool has_more = false;     // The journal goes on.
-  bool is_restored = false;  // The last one shown was written again.
-  std::string trouble{};     // Why it was not; empty: no trouble.
-  // Rules that would have given the same: see decision_on().
+  bool has_more = false;     // The journal has more entries.
+  bool is_restored = false;  // The last loser shown was written again.
+  std::string trouble{};     // Why it was not restored; empty: no error.
+  // Rules that would have given the same result: see decision_on().
   std::vector<std::string> rules{};
   // For the test of a precedent: conflicts that were replayed, and those of which a value is not
   // known any more.

@@ -35,7 +35,7 @@ void put_key(Json& json, core::BytesView encoded, const MemberNames& names = {},
              core::BytesView value = {});
 // One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its TTL
 // was changed later. Its age is that at `now`. A base record that only holds a TTL has
-// `life_time_only`. Of such a base record and of a share, stamp and age are those of the last
+// `life_time_only`. For such a base record and for a share, stamp and age are those of the last
 // change.
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
                  const MemberNames& names, core::Hlc now);
@@ -45,13 +45,13 @@ Json member_json(const node::MemberStatus& member);
 Json refused_peers_json(const node::Status& status);
 // The member that holds the horizon back; null: none.
 Json holder_json(const node::Status& status);
-// Every metric that is no counter, by its path.
+// Every metric that is not a counter, by its path.
 Json gauges(const Measurements& from);
-// The others, by name.
+// Every counter, by its name.
 Json counters(const Measurements& from);
 // The specification under which this node has the lowest score; null: it follows none.
 Json rules_summary(const policy::Enforcer& enforcer, core::Instant now);
-// All of them, with their documents, and how every member stands to them.
+// All specifications, with their documents and the compliance of every member.
 Json specifications_json(const policy::Documents& documents, const policy::Enforcer& enforcer,
                          const node::Status& status, core::Now now);
 

@@ -1,6 +1,6 @@
 #pragma once
-// What the metrics of the catalogue are read from: the status of the node, and what the daemon
-// measures around it. app/ fills it in.
+// The source of all metrics in the catalogue: the status of the node, and what the daemon measures
+// around it. app/ fills it in.
 
 #include <cstdint>
 #include <map>
@@ -24,7 +24,7 @@ struct Traffic {
 // Numbers by name, where the names are known only at run time: settings, or reasons of errors.
 using Named = std::vector<std::pair<std::string, std::uint64_t>>;
 
-// Everything outside of the node. What is not called a gauge counts since the start.
+// Measurements outside of the node. Numbers not marked as gauges count since the start.
 struct Daemon {
   std::string version;
 
@@ -35,12 +35,13 @@ struct Daemon {
   Traffic client_bytes;
   Named rejected;  // Commands, connections and messages, by reason.
   std::uint64_t http_refused = 0;
-  std::optional<core::WallTime> certificate_ends;  // Of that for clients; none: they have none.
+  // When the certificate shown to clients expires; none if there is no certificate.
+  std::optional<core::WallTime> certificate_ends;
   std::string uncertified_address;  // An address that the node's own certificate does not name.
 
   Traffic peer_bytes;                                  // Over TCP and UDP.
   std::uint64_t link_queue_bytes = 0;                  // Gauge.
-  std::map<core::NodeId, core::Duration> round_trips;  // Of the links to peers, now.
+  std::map<core::NodeId, core::Duration> round_trips;  // The current round-trip time of each link.
   std::uint64_t dropped_queue_full = 0;
   std::uint64_t dropped_no_link = 0;
   // Connections and messages on the peer port that were refused, by reason.

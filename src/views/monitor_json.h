@@ -1,5 +1,5 @@
 #pragma once
-// What the web page and `starling top` show: the metrics of a node, the members that need
+// The data for the web page and `starling top`: the metrics of a node, the members that need
 // attention, where they differ, and the newest lost writes. One JSON object. Field names are
 // interface.
 
@@ -27,7 +27,7 @@ using Cells = std::array<std::uint32_t, cells>;
 struct Difference {
   std::uint64_t keys = 0;
   std::uint64_t leaves = 0;
-  core::Hlc oldest{};  // Of the newer records of all keys that differ.
+  core::Hlc oldest{};  // The oldest stamp among the newer records of the keys that differ.
   Cells by_place{};
   std::vector<core::Bytes> sample;  // A few of the keys, encoded.
   bool is_partial = false;          // More keys differ than were listed.
@@ -40,7 +40,7 @@ struct Sights {
   const policy::Enforcer* rules = nullptr;
 };
 
-// At most so many members are shown, those that need attention first.
+// At most this many members are shown, those that need attention first.
 inline constexpr std::size_t members_shown_max = 32;
 
 std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now);

@@ -18,12 +18,12 @@ std::string precedent_text(const policy::Precedent& precedent);
 
 std::optional<policy::Decision> parse_decision(std::string_view text);
 std::string decision_text(const policy::Decision& decision);
-// The rules that would have given `chosen`, or a delete, in this conflict, the most telling first:
+// The rules that would have given `chosen`, or a delete, in this conflict, the most specific first:
 // "union", "merge-json", "max", "min", or "prefer" with the id of a node.
 policy::Decision decision_on(const ports::Conflict& conflict,
                              const std::optional<core::Bytes>& chosen);
 
-// All precedents, and what the decisions of operators advise.
+// All precedents, and advice derived from the decisions of operators.
 std::string precedents_json(const policy::Documents& documents, const node::Status& status,
                             std::uint64_t now_ms);
 

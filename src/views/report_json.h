@@ -1,5 +1,5 @@
 #pragma once
-// What a node has seen in the last minutes or hours, as evidence that can be kept: for `starling
+// A node's observations of the last minutes or hours, as evidence that can be kept: for `starling
 // report`. Field names are interface.
 
 #include <cstddef>
@@ -14,7 +14,7 @@
 
 namespace starling::views {
 
-// What the key signs the report for.
+// The `use` (domain separation label) under which the node's key signs a report.
 inline constexpr auto report_use = "starling/report/v1";
 
 struct Evidence {

@@ -1,6 +1,6 @@
 #pragma once
-// Specifications, how the members stand to them, and what corrections were made, as JSON. Field
-// names are interface.
+// Specifications, the members' compliance with them, and the corrections made, as JSON. Field names
+// are interface.
 
 #include <map>
 #include <string>
@@ -16,7 +16,7 @@ std::string rules_json(const policy::Documents& documents, const policy::Enforce
                        const node::Status& status, core::Now now);
 // All checks and corrections that a document may name.
 std::string checks_json();
-// What every member says about a document that it has tried on itself.
+// Each member's result from trying a document on itself.
 std::string trial_json(const policy::Document& document,
                        const std::map<core::NodeId, policy::TrialResult>& answers,
                        const node::Status& status);

@@ -1,5 +1,6 @@
 #pragma once
-// Encodes and decodes all that nodes send to each other. The specification is schema/*.capnp.
+// Encodes and decodes all messages that nodes send to each other. The specification is
+// schema/*.capnp.
 //
 // Decoders accept any bytes. They return `malformed`, `over_limit`, or `foreign` for another
 // cluster or protocol version, and allocate at most three times the size of their input (and a
@@ -20,8 +21,8 @@ namespace starling::wire {
 // it.
 core::Result<core::Bytes> encode_datagram(const node::Datagram& datagram, core::ClusterId cluster);
 core::Result<node::Datagram> decode_datagram(core::BytesView bytes, core::ClusterId cluster);
-// For a channel that was keyed by two nodes, so cluster, protocol version and both nodes are known.
-// In packed form.
+// Uses the packed form. For a sealed channel, whose keys already determine the cluster, the
+// protocol version and both nodes.
 core::Result<core::Bytes> encode_sealed_datagram(node::Datagram datagram, core::NodeId receiver);
 core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core::NodeId sender,
                                                     core::NodeId receiver);

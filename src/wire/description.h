@@ -18,7 +18,7 @@
 
 namespace starling::wire {
 
-// What Cap'n Proto generates functions for: getX, setX, initX, hasX, isX.
+// The accessors that Cap'n Proto generates: getX, setX, initX, hasX, isX.
 enum class Access { get, set, init, has, is };
 template <Access access>
 using To = std::integral_constant<Access, access>;
@@ -64,7 +64,7 @@ struct UpTo {  // The last enumerator. The schema and C++ number them alike.
   Enum last;
 };
 
-struct AtMost {  // Of a list. Rules for its elements may follow.
+struct AtMost {  // Limits the length of a list. Rules for its elements may follow.
   std::size_t count;
   std::string_view what;
 };

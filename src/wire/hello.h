@@ -15,7 +15,7 @@ namespace starling::wire {
 // The versions of the protocol that a node speaks. By default those of the schema.
 struct Versions {
   std::uint16_t oldest = 10;
-  std::uint16_t newer = 0;  // How many more.
+  std::uint16_t newer = 0;  // The number of versions after `oldest`.
 
   constexpr std::uint16_t newest() const { return static_cast<std::uint16_t>(oldest + newer); }
   // The newest that both speak; 0: none.
@@ -31,26 +31,28 @@ struct Hello {
   std::string name{};     // For people.
   std::string address{};  // Where the sender says it can be reached, "host:port".
   std::uint16_t digest_version = 0;
-  std::uint64_t run = 0;  // Drawn by each process of the sender.
+  std::uint64_t run = 0;  // A random number, new in each process of the sender.
   core::Bytes voucher{};  // A member's signature under the sender's key: identity/invitation.h.
   bool wants_voucher = false;  // The sender does not know the receiver's key.
-  node::LinkRefusal refusal = node::LinkRefusal::none;  // Else the sender refuses the link.
-  core::Bytes pass{};  // Not empty: of the receiver's invitation. Answered by a Welcome.
-  // From the end that dialled. The link that the connection is for gets a new number, unless the
-  // receiver knows the link that it is to continue.
+  // If not `none`, the sender refuses the link.
+  node::LinkRefusal refusal = node::LinkRefusal::none;
+  // The pass from the receiver's invitation, if any. The receiver answers it with a Welcome.
+  core::Bytes pass{};
+  // Set by the end that dialled. `link` is the number for a new link. It is used unless the
+  // receiver still knows the link that `continues` names.
   std::uint64_t link = 0;
   std::uint64_t continues = 0;  // Zero: none.
   std::uint64_t received = 0;   // Frames of that link which have arrived at the sender.
   Versions versions{};
-  std::string release{};  // Of the sender's program.
+  std::string release{};  // The version of the sender's program.
 
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 
-// What a new member gets for its invitation.
+// The answer to a host that has shown an invitation.
 struct Welcome {
   std::string refusal{};  // Not empty: why the invitation is not accepted.
-  core::Bytes secret{};   // Of the cluster.
+  core::Bytes secret{};   // The cluster's secret.
   core::Bytes roster{};   // As encoded by membership/roster.h.
   core::Bytes voucher{};  // The inviting member's signature under the new member's key.
 

@@ -18,8 +18,8 @@
 
 namespace starling::wire {
 
-// A decoded message takes at most so many times the memory of its bytes. A record with a short key
-// and no value takes almost that much.
+// A decoded message takes at most this many times the memory of its bytes. A record with a short
+// key and no value takes almost that much.
 inline constexpr std::size_t memory_per_byte = 3;
 
 class Intake {

@@ -63,7 +63,7 @@ concept SentAsNumber = !SentAsBytes<T> && requires(const T& value) { number_of(v
 
 class Sending {
  public:
-  // Leaves out what is empty.
+  // Omits the field if the value is empty.
   void optional(this auto& self, auto field, const auto& value, const auto&... rules) {
     if constexpr (requires { value.has_value(); }) {
       if (value) self(field, *value, rules...);
@@ -88,7 +88,7 @@ class Sending {
 
 class Measure : public Sending {
  public:
-  // At least as many as Write will use, without pointer and padding of the root.
+  // An upper bound on the words that Write uses, without the root's pointer and padding.
   std::size_t words() const { return words_; }
 
   template <typename T>
@@ -301,7 +301,7 @@ class Read {
     (fill(others), ...);
   }
 
-  // Of Cap'n Proto's Data and Text.
+  // Accepts Cap'n Proto's Data and Text.
   static std::string_view view_of(const auto& from) {
     return {reinterpret_cast<const char*>(from.begin()), from.size()};
   }

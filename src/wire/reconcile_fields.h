@@ -35,7 +35,7 @@ void fields(auto& pass, Is<reconcile::Basis> auto& basis) {
   pass(FIELD(Salt), basis.salt);
 }
 
-enum class Width { whole, low };  // Of fingerprints.
+enum class Width { whole, low };  // The part of each fingerprint that is sent.
 
 void fields(auto& pass, Is<reconcile::Division> auto& division, Width width) {
   pass(FIELD(Range), division.range);

@@ -157,7 +157,7 @@ TEST_CASE("deleted records give their space back, whatever their size") {
   }
 }
 
-// So much is always free on it.
+// This much is always free on it.
 class SmallDisk final : public rocksdb::FileSystemWrapper {
  public:
   explicit SmallDisk(std::uint64_t free)
