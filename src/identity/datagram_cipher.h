@@ -8,7 +8,7 @@
 
 #include "core/bytes.h"
 
-struct evp_cipher_ctx_st;  // Of OpenSSL.
+struct evp_cipher_ctx_st;  // An OpenSSL type.
 
 namespace starling::identity {
 

@@ -21,7 +21,7 @@ struct Invitation {
   core::ClusterId cluster;
   core::Bytes key;                     // The hash of the inviting member's key.
   core::Bytes pass;                    // Secret. Only that member can check it.
-  std::vector<std::string> addresses;  // Of that member, "host:port".
+  std::vector<std::string> addresses;  // That member's addresses, "host:port".
 
   friend bool operator==(const Invitation&, const Invitation&) = default;
 };
@@ -71,12 +71,12 @@ struct Signer {
 // checks that the signer is a member with this key.
 core::Result<Signer> signer_of(core::BytesView vouchers, core::BytesView joiner_key);
 
-// Goes back from the present key of the node `peer` to one that the roster knows, or to the first
-// one, for which a member has vouched. A member may have changed its key several times since this
-// node has heard of it. `is_member`: whether the roster has the signer with this key. `is_known`:
-// the roster has another key of `peer`. Then the peer itself must have signed its newer ones: an
-// invitation vouches for the first key for ever. Returns the keys in order, `key` last; none if
-// nobody vouches for it.
+// Verifies a chain of vouchers. Goes back from the present key of `peer` to a key that the roster
+// knows, or to its first key, for which a member has vouched. The peer may have changed its key
+// several times since this node last heard of it. `is_member`: whether the roster has the signer
+// with this key. `is_known`: the roster has another key of `peer`. Then the peer itself must have
+// signed its newer keys, because an invitation vouches for the first key for ever. Returns the keys
+// in order, `key` last; empty if no member vouches for `key`.
 std::vector<core::Bytes> keys_vouched_for(core::NodeId peer, const core::Bytes& key,
                                           core::BytesView vouchers, bool is_known,
                                           const std::function<bool(const Signer&)>& is_member);

@@ -5,7 +5,7 @@
 
 namespace starling::identity::limits {
 
-// What a peer may send during a TLS handshake, which takes 7 kB.
+// The most bytes that a peer may send during a TLS handshake. A normal one takes 7 kB.
 inline constexpr std::size_t handshake_bytes_max = 32 * 1024;
 
 }

@@ -10,7 +10,7 @@
 #include "core/limits.h"
 #include "core/result.h"
 
-struct evp_pkey_st;  // Of OpenSSL.
+struct evp_pkey_st;  // An OpenSSL type.
 
 namespace starling::identity {
 

@@ -18,7 +18,7 @@
 
 namespace starling::identity {
 
-// What connections have received and sent, as it was on the wire.
+// The bytes that connections have received and sent, counted on the wire.
 struct StreamTraffic {
   std::uint64_t bytes_in = 0;
   std::uint64_t bytes_out = 0;  // All that was queued for sending.
@@ -35,8 +35,8 @@ struct SecureHandlers {
 
 class SecureStream {
  public:
-  // `tls` is null for a stream in clear; otherwise its handshakes run in `workers`.
-  // `traffic`, which outlives this, is counted up.
+  // `tls` is null for a stream in clear; otherwise its handshakes run in `workers`. The stream adds
+  // its bytes to `traffic`, which outlives it.
   SecureStream(std::shared_ptr<TlsSession> tls, std::unique_ptr<net::ByteStream> stream,
                net::WorkerPool* workers, StreamTraffic& traffic);
 
@@ -83,7 +83,7 @@ class SecureStream {
   // A worker runs a step of the handshake. Reading pauses meanwhile: a client may send its first
   // commands, however long, before it knows that the handshake is over.
   bool is_stepping_ = false;
-  bool is_paused_ = false;  // By the owner.
+  bool is_paused_ = false;  // The owner has paused reading.
   bool has_ended_ = false;  // The owner knows that the peer will send nothing more.
   std::string failure_;     // Why the handshake failed; its last bytes are still being sent.
   std::shared_ptr<int> alive_ = std::make_shared<int>(0);  // A worker may end after this stream.

@@ -10,8 +10,8 @@
 //
 // A session works on memory: the owner moves the encrypted bytes. A handshake takes 2 to 3 ms of
 // processor time on each side, so its steps run on a worker. Each connection leaves a secret at
-// both ends, with which either of them can open the next one. That costs a fifth of the time and a
-// quarter of the bytes, and still exchanges new keys.
+// both ends, with which either of them can open the next one (session resumption). That costs a
+// fifth of the time and a quarter of the bytes, and still exchanges new keys.
 
 #include <functional>
 #include <memory>
@@ -98,7 +98,7 @@ class ServerTls {
   std::unique_ptr<Inside> inside_;
 };
 
-// All connections of a node with its peers.
+// The TLS context for all connections of a node with its peers.
 class Tls {
  public:
   static core::Result<std::unique_ptr<Tls>> make(const NodeKey& key);

@@ -21,7 +21,7 @@ class Beacons {
 
   explicit Beacons(core::BytesView cluster_secret);
 
-  // For a member that sends it from this address.
+  // Makes the beacon that a member sends from this address.
   core::Bytes make(const net::SocketAddress& from) const;
   bool is_beacon(core::BytesView bytes, const net::SocketAddress& from) const;
 

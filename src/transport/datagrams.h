@@ -39,7 +39,8 @@ class Datagrams {
   // From now on, beacons can be sent, and those of other members are reported.
   void use_beacons(core::BytesView cluster_secret,
                    std::move_only_function<void(node::BeaconReceived)> sink);
-  // To all networks of this host. One that listens on a single address hears none.
+  // Broadcasts on all networks of this host. A node that listens on a single address receives no
+  // beacons.
   void send_beacon();
 
   net::SocketAddress address() const { return socket_->address(); }
@@ -60,7 +61,7 @@ class Datagrams {
   SealedChannels& channels_;
   std::optional<Beacons> beacons_;
   std::move_only_function<void(node::BeaconReceived)> beacon_sink_;
-  std::set<net::SocketAddress> beacons_from_;  // Where this node has sent the last ones.
+  std::set<net::SocketAddress> beacons_from_;  // The source addresses of this node's last beacons.
   DatagramCounters counters_;
   std::unique_ptr<net::UdpSocket> socket_;
 };

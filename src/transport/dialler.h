@@ -1,6 +1,6 @@
 #pragma once
 // Connects to one address and never gives up: resolves the name, connects, hands the stream to the
-// owner, and starts again when told that the connection was lost.
+// owner, and starts again when the owner reports that the connection was lost.
 //
 //   resting ──try_later()──▶ waiting ──▶ resolving ──▶ connecting ──▶ given (on_connected)
 //      ▲                        ▲             └─failure──────┘           │

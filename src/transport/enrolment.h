@@ -54,7 +54,7 @@ class Enrolment {
   const wire::Hello self_;
   core::Prng prng_;
   std::move_only_function<void(Outcome)> callback_;
-  std::size_t tried_ = 0;  // Addresses.
+  std::size_t tried_ = 0;  // The index of the address being tried.
   std::string trouble_;
   LinkCounters counters_;
   bool has_greeted_ = false;  // The member has sent its hello.

@@ -16,7 +16,7 @@ inline constexpr std::size_t frame_header_bytes = 4;
 enum class FrameKind : unsigned char {
   whole = 0,  // A message of the handshake, or a keepalive.
   // The following belong to links that are up: see link_buffer.h.
-  part = 1,      // Of a message; more parts follow.
+  part = 1,      // A part of a message; more parts follow.
   end = 2,       // The last part of a message.
   urgent = 3,    // A whole small message. It may pass between the parts of a large one.
   received = 4,  // How many frames of the three kinds above have arrived.

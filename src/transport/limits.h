@@ -26,24 +26,26 @@ inline constexpr std::uint64_t handshakes_per_second_max = 50;
 inline constexpr std::uint64_t handshakes_at_once_max = 100;
 // Accepted connections in their handshake. Half of these places are for members only.
 inline constexpr std::size_t links_half_open_max = 64;
-// On a slow link with short contacts a handshake takes several of them. So it may go on if this
-// node has dialled, or if it comes from the host of a member, for so many at a time.
+// On a slow link with short contacts, a handshake spans several contacts. It may take this long if
+// this node has dialled, or if it comes from the host of a member. The second limit is the number
+// of such accepted handshakes at a time.
 inline constexpr auto link_handshake_longest = 5min;
 inline constexpr std::size_t links_slow_greeting_max = links_half_open_max / 4;
 inline constexpr auto link_ping_interval = 5s;  // Sent on an idle link.
-// The connection may still recover by itself, which is cheaper than a new one. After this time the
-// peer is dialled again.
+// A peer whose link is silent for this long is dialled again. Until then the connection may recover
+// by itself, which is cheaper than a new one.
 inline constexpr auto link_dial_silence = 25s;
-// A link that is down keeps its place for so long: the next connection continues it, and nothing is
-// sent twice. Vehicles and ships have contacts of seconds with minutes between them.
+// A link that is down keeps its state for this long: the next connection continues it, and nothing
+// is sent twice. Vehicles and ships have contacts of seconds with minutes between them.
 inline constexpr auto link_resume_timeout = 5min;
 // Large messages are sent in parts, so that small ones can pass between them. On a slow link a part
-// takes an eighth of a second, but it has at least the second size.
+// takes an eighth of a second, but it has at least link_part_bytes_least.
 inline constexpr std::size_t link_part_bytes_max = 16 * 1024;
 inline constexpr std::size_t link_part_bytes_least = 2 * 1024;
-// The receiver confirms after so much, or after a second. The sender keeps what is not confirmed.
+// The receiver confirms after this many bytes, or after a second. The sender keeps unconfirmed
+// frames.
 inline constexpr std::size_t link_confirm_bytes = 256 * 1024;
-// Bytes between a link and the kernel. A hello with vouchers must fit.
+// Bytes queued between a link and the kernel. A hello with vouchers must fit.
 inline constexpr std::size_t connection_queue_bytes_max = 256 * 1024;
 // A short outage heals at once. A long one costs four attempts a minute.
 inline constexpr auto link_retry_least = 200ms;

@@ -1,7 +1,8 @@
 #pragma once
-// What a link keeps when its connection is lost, so that the next one goes on at the same place:
-// the messages that the peer has not received yet, and the received part of a message. Both ends
-// count the frames that arrive, and tell each other now and then.
+// Resumable delivery by cumulative acknowledgements. A link keeps this buffer when its connection
+// is lost, so that the next connection resumes at the same place. It holds the messages that the
+// peer has not received yet, and the received part of a message. Both ends count the frames that
+// arrive, and send each other the count from time to time.
 //
 //   push ──▶ waiting ──take_frame, cut into parts──▶ sent ──on_confirmed──▶ forgotten
 //               ▲                                      │
@@ -45,12 +46,13 @@ class LinkBuffer {
   // False if the queue is full. One that is not full takes a message of any size. Urgent messages
   // have a reserve, so that acknowledgements do not get lost while a large value is on its way.
   bool push(Message message, Priority priority);
-  // The next frame to write, with at most so much payload; urgent messages are never divided.
+  // The next frame to write, with at most this much payload; urgent messages are never divided.
   std::optional<core::Bytes> take_frame(std::size_t payload_bytes_max);
-  // The peer has received so many frames. Fails if they were never sent.
+  // The peer has received this many frames. Fails if they were never sent.
   core::Result<void> on_confirmed(std::uint64_t frames);
-  // The same at the begin of a new connection: everything later is sent again. Returns the number
-  // of frames before the next one. That may be larger, if the peer's count was out of date.
+  // Like on_confirmed(), at the start of a new connection: everything later is sent again. Returns
+  // the number of frames before the next one. That may be larger, if the peer's count was out of
+  // date.
   core::Result<std::uint64_t> send_again_from(std::uint64_t frames);
 
   bool is_full() const {
@@ -59,25 +61,25 @@ class LinkBuffer {
   bool is_below_half() const {
     return held_bytes_ <= limits_.bytes_max / 2 && messages_ <= limits_.messages_max / 2;
   }
-  // Not received by the peer, as far as this node knows.
+  // The bytes that the peer has not confirmed yet.
   std::size_t held_bytes() const { return held_bytes_; }
   // The memory of all messages, in both directions. Links share some of them: those in `counted` do
   // not count, and the others are added to it.
   std::size_t memory(std::set<const core::Bytes*>& counted) const;
-  // Not written to the connection yet.
+  // The bytes not written to the connection yet.
   std::size_t unsent_bytes() const { return unsent_bytes_; }
 
   // ---- messages of the peer ---------------------------------------------------------------------
   // Passes a complete message to `take`, which may destroy this.
   core::Result<void> on_frame(FrameKind kind, core::BytesView payload,
                               const std::function<void(core::BytesView message)>& take);
-  // After send_again_from(), if the peer does not begin with the first frame that is missing here,
-  // but after so many. Some arrive a second time then.
+  // Call it after send_again_from() if the peer resumes after `frames` frames, and not at the first
+  // frame that is missing here. Some frames then arrive a second time.
   core::Result<void> receive_from(std::uint64_t frames);
   std::uint64_t received() const { return received_; }
-  // Of frames that the peer does not know to have arrived.
+  // The bytes received here and not yet confirmed to the peer.
   std::size_t unconfirmed_bytes() const { return unconfirmed_bytes_; }
-  // The frame that tells the peer.
+  // Returns the frame that confirms them.
   core::Bytes confirm();
 
  private:
@@ -100,14 +102,14 @@ class LinkBuffer {
   std::deque<Waiting> waiting_;
   std::deque<Sent> sent_;
   std::uint64_t confirmed_ = 0;  // Frames before the first one of `sent_`.
-  std::size_t written_ = 0;      // Of `sent_`, to the present connection.
+  std::size_t written_ = 0;      // Frames of `sent_` written to the present connection.
   std::size_t held_bytes_ = 0;
-  std::size_t urgent_bytes_ = 0;  // The urgent part of it.
+  std::size_t urgent_bytes_ = 0;  // The urgent part of `held_bytes_`.
   std::size_t messages_ = 0;
   std::size_t unsent_bytes_ = 0;
 
   std::uint64_t received_ = 0;
-  std::uint64_t repeated_ = 0;  // Frames to come that have arrived before.
+  std::uint64_t repeated_ = 0;  // The number of duplicate frames still to come.
   std::size_t unconfirmed_bytes_ = 0;
   core::Bytes partial_;
 };

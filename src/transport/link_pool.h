@@ -50,7 +50,7 @@ struct LinkReport {
   bool was_dialled;
   std::size_t queued_bytes;
   std::optional<core::Duration> round_trip;
-  std::string group;         // Of the key exchange.
+  std::string group;         // The group of the TLS key exchange.
   bool was_resumed = false;  // It continues an earlier TLS session.
 };
 

@@ -19,7 +19,8 @@ namespace starling::transport {
 struct NameCacheOptions {
   std::size_t names_max = limits::names_resolved_max;
   core::Duration fresh_for = limits::name_fresh_for;
-  core::Duration retry_after = limits::link_try_spacing;  // Of a name without an address.
+  // The wait after a look-up that found no address.
+  core::Duration retry_after = limits::link_try_spacing;
   bool ipv4_only = false;  // The socket that will use the address has no IPv6.
 };
 

@@ -92,8 +92,8 @@ class LinkOwner {
   virtual std::uint64_t draw_number() = 0;
   virtual void on_up(PeerLink& link) = 0;
   virtual void on_message(PeerLink& link, core::BytesView message) = 0;
-  // The link carries data: some of a large message has arrived here, or anything there. At most
-  // once a second.
+  // The link makes progress: part of a large message has arrived here, or any data has arrived at
+  // the peer. Called at most once a second.
   virtual void on_moved(PeerLink& link) = 0;
   virtual void on_drained(PeerLink& link) = 0;
   // Nothing has arrived for silence_max, and again after dial_silence. The connection stays open.
@@ -135,9 +135,9 @@ class PeerLink {
   Side side() const { return side_; }
   // The peer's hello, once received.
   const wire::Hello& peer() const { return peer_; }
-  // Of the protocol, as both hellos allow.
+  // The newest protocol version that both hellos allow.
   std::uint16_t version() const { return terms_.self.versions.common_with(peer_.versions); }
-  // The handshake, or the link if it is up.
+  // When the handshake began or, once the link is up, when it came up.
   core::Instant began_at() const { return began_at_; }
   // Valid until the link is closed.
   const net::ByteStream& stream() const { return stream_.stream(); }
@@ -149,12 +149,12 @@ class PeerLink {
   core::NodeId inviter() const { return inviter_; }
   // Whether the peers of both links have proved the same key.
   bool has_key_of(const PeerLink& other) const;
-  // At a sign that the network works, such as a datagram of the peer: nothing gets through this
-  // connection all the same. Repeated data is not acknowledged, or an
-  // expected empty frame has not arrived. Where the kernel repeats data soon, it gets some time
-  // first. Only the time with such signs counts, since contacts may be short.
+  // Call it at a sign that the network works, such as a datagram from the peer. True if this
+  // connection is stuck nevertheless: retransmitted data is not acknowledged, or an expected empty
+  // frame has not arrived. A kernel that retransmits promptly gets some time first. Only time with
+  // such signs counts, since contacts may be short.
   bool is_stuck_on_sign();
-  // Not written to the network yet.
+  // The bytes not written to the network yet.
   std::size_t queued_bytes() const;
 
  private:
@@ -172,9 +172,9 @@ class PeerLink {
   void on_late_hello(core::BytesView payload);
   void answer_hello();
   void on_refusal();
-  // `may_be_asked`: for vouchers.
+  // `may_be_asked`: the peer may still be asked for vouchers.
   node::Verdict judge(bool may_be_asked);
-  // Carries out the verdict. If false, the link ends, and both operators are told why.
+  // Carries out the verdict. If false, the link ends, and both nodes report the reason.
   bool is_welcome(bool may_be_asked);
   // Sets keys_ if the peer is a member, or if its vouchers say so.
   bool is_vouched_for(node::PeerTrust trust);
@@ -211,13 +211,13 @@ class PeerLink {
   bool awaits_voucher_ = false;  // While confirming: the peer's key is not accepted yet.
   bool awaits_hello_ = false;    // While confirming: `peer_` is from the last connection.
   std::unique_ptr<LinkBuffer> buffer_;
-  std::uint64_t link_number_ = 0;  // Of the link that this connection begins.
-  std::uint64_t continues_ = 0;    // Of the link that our hello has named; zero: none.
+  std::uint64_t link_number_ = 0;  // The link that this connection begins.
+  std::uint64_t continues_ = 0;    // The link that our hello has named; zero: none.
   bool has_continued_ = false;
   bool was_full_ = false;          // on_drained is due.
-  bool is_silent_ = false;         // The owner knows.
-  bool has_told_silence_ = false;  // The owner knows that it lasts.
-  std::size_t unsent_max_ = 0;     // As told to the kernel.
+  bool is_silent_ = false;         // on_silent was called.
+  bool has_told_silence_ = false;  // on_silent was called again, after dial_silence.
+  std::size_t unsent_max_ = 0;     // The last value passed to limit_unsent().
   // Since the connection is stuck: the last sign of a network that works, and how long there have
   // been such signs.
   core::Instant sign_at_{};
@@ -225,7 +225,7 @@ class PeerLink {
   std::uint32_t packets_received_ = 0;  // At the last sign.
   core::Instant confirmed_at_{};
   core::Instant moved_at_{};
-  core::Instant looked_at_{};  // At the network, for the next one.
+  core::Instant looked_at_{};  // When `is_network_lossy_` was last updated.
   bool is_network_lossy_ = false;
   net::Timer follow_up_;
   core::Instant began_at_{};

@@ -42,7 +42,8 @@ class SealedChannels {
     core::NodeId sender;
     core::Bytes plain;
   };
-  // `foreign`: of no channel of this node. `malformed`: altered, cut short, or a repetition.
+  // `foreign`: the datagram belongs to no channel of this node. `malformed`: it was altered,
+  // truncated or replayed.
   core::Result<Opened> unseal(core::BytesView sealed, core::Instant now);
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// What a node needs to authenticate its peers.
+// The dependencies with which a node authenticates its peers.
 
 #include <functional>
 
@@ -18,7 +18,7 @@ struct Security {
   net::WorkerPool& workers;  // For handshakes.
   SealedChannels& channels;  // Each new link opens one.
   core::Bytes voucher;       // For peers that do not know this node's key yet; may be empty.
-  // What the roster says of a node with this key.
+  // Looks up a node with this key in the roster.
   std::function<node::PeerTrust(core::NodeId id, core::BytesView key)> trust_of;
   // Uses an invitation of this node for the host with `joiner_key`, and answers once, later.
   std::function<void(core::Bytes pass, core::Bytes joiner_key,
