@@ -103,7 +103,7 @@ class Connection {
     core::Bytes bytes;
     bool is_done = false;
     bool is_muted = false;
-    node::Ack ack = node::Ack::fast;  // Of a call that waits.
+    node::Ack ack = node::Ack::fast;  // The mode of the call that this slot waits for.
     // If one of these turns is not 0, `bytes` has whole answers of one or more commands. They may
     // leave when the answers of that turn are due (node::AnswersDue).
     std::uint64_t due_fast = 0;
@@ -135,7 +135,7 @@ class Connection {
   const Command* command_called(core::BytesView name) const;
   void keep(core::BytesView bytes);
 
-  // Every command that has arrived, whether it can run or not.
+  // Called for every command that arrives, whether it can run or not.
   void note_command();
   void execute(Arguments arguments);
   const Command* resolve(const Arguments& arguments, std::string& complaint) const;
@@ -147,8 +147,8 @@ class Connection {
   void dispatch(Request& request);
   void count_reply(const Command& command, core::BytesView reply);
   std::size_t take_work_cost();
-  // What a command may answer now. A larger answer needs a call to the node, which waits until
-  // there is memory for it.
+  // The largest answer that a command may give now. A larger answer needs a call to the node, which
+  // waits until there is memory for it.
   std::size_t reply_bytes_now() const;
   bool must_wait_for_memory(ports::Want want) const;
   // These give the call to the node. They answer the command, or block the connection until the
@@ -180,7 +180,7 @@ class Connection {
   std::size_t commands_ahead_ = 0;
   std::deque<Slot> slots_;  // Commands not answered yet, in order, by rising ticket.
   core::Bytes output_;
-  std::unique_ptr<Operation> operation_;  // Of the last slot.
+  std::unique_ptr<Operation> operation_;  // Belongs to the last slot.
   bool must_ask_ = false;                 // The operation's next call waits for resume().
   bool has_asked_ = false;
   std::uint64_t blocked_by_ = 0;  // Ticket of the command that blocks; 0: none.
@@ -188,8 +188,8 @@ class Connection {
   bool has_input_ended_ = false;
   std::size_t filled_ = 0;  // Bytes in slots.
   std::size_t undelivered_ = 0;
-  std::size_t running_bytes_ = 0;  // Of the arguments of the command that blocks.
-  std::chrono::steady_clock::time_point command_began_;  // Where the one before it ended.
+  std::size_t running_bytes_ = 0;  // The size of the blocking command's arguments.
+  std::chrono::steady_clock::time_point command_began_;  // When the previous command ended.
   TurnShares::Used used_;
 };
 

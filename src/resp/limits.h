@@ -21,16 +21,17 @@ inline constexpr auto conflicts_kept_for = std::chrono::days{7};
 
 // ---- messages of applications -------------------------------------------------------------------
 // While a subscriber has left more than this unread, all others wait for it. It is disconnected if
-// that lasts longer than its timeout.
+// that lasts longer than the timeout below.
 inline constexpr std::size_t publications_unread_max = 1024 * 1024;
 inline constexpr auto publications_unread_timeout = 250ms;
-// Messages that wait for all subscribers. Above the first limit publishers wait, and messages of
-// peers are dropped. The second one leaves room for what cannot wait: the events of a turn.
+// Bytes of messages that wait for all subscribers. Above the first limit publishers wait, and
+// messages of peers are dropped. The second one leaves room for what cannot wait: the events of a
+// turn.
 inline constexpr std::size_t publications_queued_soft = 1024 * 1024;
 inline constexpr std::size_t publications_queued_max = 4 * 1024 * 1024;
 // Names and patterns of one client. Each message is compared with all patterns of all clients.
 inline constexpr std::size_t subscriptions_max = 10'000;
-// Of all clients together. The first patterns of clients have as much room again.
+// Patterns of all clients together. As many again are reserved for each client's first pattern.
 inline constexpr std::size_t patterns_max = 1'000;
 // Subscribers that get messages in one turn, and what they get together, with the overhead of each
 // message: either takes some two milliseconds.
@@ -45,21 +46,21 @@ inline constexpr std::size_t command_line_bytes_max = 64 * 1024;
 // Until a client has sent the password, it may send only what a greeting needs.
 inline constexpr std::size_t unproven_arguments_max = 10;
 inline constexpr std::size_t unproven_bulk_bytes_max = 16 * 1024;
-// What the commands of all clients may cost in one turn of the event loop. The rest of a pipeline
+// The total cost of all clients' commands in one turn of the event loop. The rest of a pipeline
 // waits for the next turn. A key that is read costs 1, about 3 microseconds; one that is written 4.
 inline constexpr std::size_t turn_cost_max = 1'000;
-// Of one client, however many are busy. A usual pipeline of 16 writes is not divided: that would
-// cost a tenth of their throughput.
+// The cost granted to one client, however many are busy. A usual pipeline of 16 writes is not
+// divided: that would cost a tenth of their throughput.
 inline constexpr std::size_t turn_cost_least = 64;
-// Of a client that runs although the others have used up the turn. It may do so if it did little
-// the last time, or has waited for more than `turns_waited_max` turns.
+// The cost granted to a client that runs although the others have used up the turn. It may do so if
+// it did little the last time, or has waited for more than `turns_waited_max` turns.
 inline constexpr std::size_t turn_cost_late = 8;
 inline constexpr std::uint64_t turns_waited_max = 10;
 // Memory that the node needs for each key of a call besides the bytes of the request: a call that
 // reads holds the records, one that writes also the changes of store and tree. Measured.
 inline constexpr std::size_t written_key_bytes = 1'000;
-// Each connection may hold so much of its replies, and of one argument, whatever others do. So
-// ordinary commands never wait for large ones.
+// Each connection may hold this many bytes of its replies, and of one argument, whatever others do.
+// So ordinary commands never wait for large ones.
 inline constexpr std::size_t client_free_bytes = 16 * 1024;
 // A command with many arguments gives up its reservation if its client is still sending after this
 // time. One that waits for a reservation is read without it if no such command makes progress.
@@ -69,26 +70,28 @@ inline constexpr int reservation_waiting_seconds = 3;
 inline constexpr auto half_closed_timeout = 10s;
 // Memory for each watched key, besides its bytes.
 inline constexpr std::size_t watched_key_bytes = 128;
-// Above this limit of unsent replies, no further command of that client is read. What one command
-// may answer follows from the memory budget (RespSettings::reply_bytes_max).
+// Above this limit of unsent replies, no further command of that client is read. The largest reply
+// follows from the memory budget (RespSettings::reply_bytes_max).
 inline constexpr std::size_t output_soft_bytes = 256 * 1024;
 // A client that must send the password, and does not, is disconnected after this time. Otherwise
 // strangers could take the places of all clients.
 inline constexpr auto proof_timeout = 10s;
-// Places for clients of the unix socket beyond `max_clients`, so that an operator can always look.
+// Places for clients of the unix socket beyond `max_clients`, so that an operator can always
+// connect.
 inline constexpr std::size_t operators_max = 8;
 // A client that reads nothing for this long is disconnected.
 inline constexpr auto output_timeout = 60s;
-// The same while others wait for the memory that it holds. A client that is only busy takes
-// something meanwhile.
+// The same timeout while other clients wait for the memory that this client holds. A client that is
+// merely busy reads something within this time.
 inline constexpr auto silence_when_short_max = 3s;
 inline constexpr std::size_t cursors_max = 16 * 1024;  // The oldest is dropped first.
 inline constexpr std::size_t cursor_bytes_max = 2 * 1024 * 1024;
-// A step of SCAN that finds fewer keys than COUNT goes on until it has looked at so many records.
+// A step of SCAN that finds fewer keys than COUNT goes on until it has looked at this many records.
 inline constexpr std::size_t scan_looked_at_max = 16 * 1024;
 // The same within one leaf.
 inline constexpr std::size_t scan_in_leaf_max = 1024 * 1024;
-// HSCAN, SSCAN and ZSCAN list a key with so few elements in one answer, whatever COUNT says.
+// HSCAN, SSCAN and ZSCAN list a key with at most this many elements in one answer, whatever COUNT
+// says.
 inline constexpr std::size_t scan_whole_elements_max = 1'000;
 // A long name and its value together. The record has some more bytes, and must fit into one frame.
 inline constexpr std::size_t element_bytes_max = core::limits::value_bytes_max - 1024;
@@ -99,7 +102,7 @@ inline constexpr std::size_t call_lookups_max = 256 * 1024;
 inline constexpr std::size_t pattern_bytes_max = 1024;
 // How many of these steps SCAN and KEYS take in one turn: some milliseconds.
 inline constexpr std::size_t match_steps_max = 2'000'000;
-// By KEYS; above this it fails and names SCAN.
+// KEYS examines at most this many keys; beyond that it fails and recommends SCAN.
 inline constexpr std::size_t keys_looked_at_max = 1'000'000;
 inline constexpr std::size_t diff_entries_default = 100;  // STARLING DIFF in one reply.
 inline constexpr std::size_t diff_entries_max = 10'000;

@@ -76,7 +76,7 @@ struct RespServer::Inside {
   net::AtTurnEnd at_turn_end;
   net::Wakeup next_turn;
   net::Timer timer;
-  net::Timer reading;  // The timeout with `readers`.
+  net::Timer reading;  // The timeout for `readers`.
 
   Inside(net::EventLoop& on, RespSettings settings, World world)
       : loop{on},

@@ -19,7 +19,7 @@
 
 namespace starling::resp {
 
-// For clients of an address that is not on this host only. Both outlive the server.
+// TLS for clients of an address other than loopback. Both outlive the server.
 struct Encryption {
   identity::ServerTls& tls;
   net::WorkerPool& workers;  // For handshakes.

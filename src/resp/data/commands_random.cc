@@ -109,7 +109,7 @@ void reply_random_element(DataCall& call, Type type, bool removes) {
   call.reply.bulk(name);
 }
 
-// `count` negative: so many, and they may repeat.
+// `count` negative: this many, and they may repeat.
 void reply_random_elements(DataCall& call, Type type, Shape shape, std::int64_t count) {
   auto* collection = call.open(1, type);
   if (collection == nullptr) return;

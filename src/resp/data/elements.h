@@ -1,5 +1,5 @@
 #pragma once
-// What the commands on hashes, sets and sorted sets share: elements in replies, copies of elements
+// Helpers for the commands on hashes, sets and sorted sets: elements in replies, copies of elements
 // within a limit of memory, and stored results.
 
 #include <cstdint>
@@ -20,7 +20,7 @@ class ElementWriter {
   enum class Shape : std::uint8_t {
     names,
     values,
-    set,  // Of names.
+    set,  // A set of names.
     // The following have each name with its value or score.
     map,
     pairs,   // As `nested` in RESP3, as `flat` in RESP2.
@@ -75,7 +75,7 @@ class Gathered {
 
 // Ends the call at a limit. The handler has written no reply yet.
 void stop_call(DataCall& call, core::BytesView error);
-// False: one call cannot change so many elements, and is stopped.
+// False: one call cannot change this many elements, and is stopped.
 bool may_change(DataCall& call, std::size_t elements);
 
 void reply_elements(DataCall& call, Type type, Shape shape, std::span<const ElementCopy> elements);

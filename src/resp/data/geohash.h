@@ -1,7 +1,7 @@
 #pragma once
-// Places on the earth as scores of a sorted set, with the numbers that Redis uses. Longitude and
-// latitude have 26 bits each. A score has these bits in turn, so each cell of a coarser grid is one
-// range of scores.
+// Geohash: encodes places on the earth as scores of a sorted set, with the numbers that Redis uses.
+// Longitude and latitude have 26 bits each. A score has these bits in turn, so each cell of a
+// coarser grid is one range of scores.
 
 #include <cstdint>
 #include <optional>
@@ -32,7 +32,7 @@ double distance(Place a, Place b);
 // A circle or a box. Lengths are in metres.
 struct Area {
   Place centre{};
-  double half_width = 0;  // Of a circle, both are its radius.
+  double half_width = 0;  // For a circle, both are its radius.
   double half_height = 0;
   bool is_circle = true;
 

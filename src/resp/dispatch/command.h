@@ -66,7 +66,7 @@ struct DataCall {
 struct Caller {
   Service& service;
   Session& session;
-  std::uint64_t ticket = 0;  // Of the command.
+  std::uint64_t ticket = 0;  // Identifies the command.
 
   // For the calls of the command to the node.
   node::ReplyTo reply_to() const { return service.reply_to(session.id, ticket); }
@@ -83,13 +83,13 @@ class Operation {
   };
   virtual ~Operation() = default;
 
-  // Memory of what it has gathered so far, and still will hold after the next answer. The first
-  // ask() waits until there is so much.
+  // The memory of the data gathered so far, including what the operation will hold after the next
+  // answer. The first ask() waits until that much is free.
   virtual std::size_t held_bytes() const = 0;
   // True: it waits for other nodes, perhaps for ever. So it ends when this node stops, and the
   // first ask() waits until all earlier commands of the connection are answered.
   virtual bool waits_for_peers() const { return false; }
-  // Submits the next call, with the asker of the command.
+  // Submits the next call, with the ReplyTo of the command.
   virtual void ask() = 0;
   // What this writes to `reply` is sent at once, not only when the operation is done.
   virtual Step on_reply(node::LocalReply answer, Reply& reply) = 0;
@@ -98,7 +98,7 @@ class Operation {
 // ---- the four kinds of handler ------------------------------------------------------------------
 using DataHandler = void (*)(DataCall&);
 using ImmediateHandler = void (*)(Caller, const Request&, Reply&);
-// Returns the call to submit, without an asker, or writes the whole reply and returns none.
+// Returns the call to submit, without a ReplyTo, or writes the whole reply and returns none.
 using CallMaker = std::optional<node::LocalCall> (*)(Caller, Request&, Reply&);
 // Returns the operation to run, or writes the whole reply and returns null.
 using OperationMaker = std::unique_ptr<Operation> (*)(Caller, Request&, Reply&);

@@ -32,7 +32,7 @@ inline constexpr unsigned flags_steps = flag_no_multi;
 inline constexpr unsigned flags_listens = flag_loading | flag_no_multi | flag_listens;
 inline constexpr unsigned flags_publishes = flag_fast | flag_heads;
 inline constexpr unsigned flags_scripts = flag_script | flag_per_node;
-// Of commands on elements and shares.
+// Flags of commands on elements and shares.
 inline constexpr unsigned flags_looks = flag_readonly | flag_elements;
 inline constexpr unsigned flags_adds = flag_write | flag_denyoom | flag_elements;
 inline constexpr unsigned flags_stores = flags_adds | flag_per_node;

@@ -22,7 +22,7 @@ class KeyEvents {
   bool choose(core::BytesView classes);
   std::string chosen() const;
 
-  // Somebody wants events.
+  // True if a client has asked for events.
   bool is_on() const { return subscriptions_.has_event_names() || !chosen_.empty(); }
 
   void on_changed(const node::KeysChanged& changed);

@@ -15,7 +15,8 @@ namespace starling::resp {
 
 class AskingOperation : public Operation {
  protected:
-  // What one step of a scan may bring. Most scans end after two; this counts from the beginning.
+  // The most bytes that one step of a scan returns. Most scans end after two steps, so memory for
+  // two is counted from the start.
   static constexpr std::size_t scan_step_bytes =
       core::limits::scan_bytes_max / core::limits::scans_at_once_max;
   static std::size_t held_by_scan(std::size_t gathered) {
@@ -38,7 +39,7 @@ class AskingOperation : public Operation {
   const node::ReplyTo reply_to_;
 
  private:
-  std::optional<std::uint64_t> clock_lead_ms_;  // Asked once.
+  std::optional<std::uint64_t> clock_lead_ms_;  // Cached after the first query.
 };
 
 // Writes the error with which a maker of operations refuses the request, and returns null.

@@ -1,7 +1,7 @@
 #pragma once
-// Lets few long commands be read at one time, in order of arrival. The node runs them one after
-// another. If all were read at once, they would exceed the memory of clients together, and their
-// connections would be closed. A Reservation belongs to one connection.
+// Admission control: lets only a few long commands be read at one time, in order of arrival. The
+// node runs them one after another. If all were read at once, they would exceed the memory of
+// clients together, and their connections would be closed. A Reservation belongs to one connection.
 //
 //   unused ──ask──▶ waits ──its turn──▶ taken ──the command has run──▶ unused
 //                     │                   └──the client sends for over a second──▶ exempt
@@ -19,10 +19,10 @@ namespace starling::resp {
 
 class Reservation {
  public:
-  // What all reservations share.
+  // The state that all reservations share.
   struct Queue {
     std::deque<const Reservation*> waiting;
-    std::size_t bytes = 0;       // Of the reservations that are taken.
+    std::size_t bytes = 0;       // The sum of the reservations that are taken.
     std::uint64_t progress = 0;  // Grows while commands with a reservation run or end.
   };
 
@@ -79,8 +79,8 @@ class Reservation {
   Queue& queue_;
   State state_ = State::unused;
   std::size_t bytes_ = 0;
-  int ticks_ = 0;               // Without progress.
-  std::uint64_t progress_ = 0;  // Of the queue, at the last tick.
+  int ticks_ = 0;               // Ticks without progress.
+  std::uint64_t progress_ = 0;  // The queue's progress at the last tick.
 };
 
 }

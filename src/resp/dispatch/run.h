@@ -25,7 +25,7 @@ std::size_t make_unique(std::vector<core::Bytes>& keys);
 std::function<bool(std::size_t bytes)> room_of(Service& service, node::ClientId client,
                                                std::size_t repeats);
 node::CallTerms terms_of(const Request& request, node::Ack ack);
-// The call that runs one data command. It has no asker yet.
+// The call that runs one data command. It has no ReplyTo yet.
 node::LocalCall make_call(Service& service, const Session& session, Request request);
 
 // Whether the request looks at stored values.

@@ -1,6 +1,6 @@
 #pragma once
-// What all clients share: settings, access to the node, cursors and statistics. Must outlive every
-// call that was submitted through it.
+// The state that all clients share: settings, access to the node, cursors and statistics. Must
+// outlive every call that was submitted through it.
 
 #include <algorithm>
 #include <array>
@@ -42,34 +42,35 @@ struct RespSettings {
   std::vector<std::pair<std::string, std::uint64_t>> memory_parts;  // Its parts by name, for INFO.
   std::size_t buffer_bytes_max = 24 * 1024 * 1024;  // The part for the buffers of all clients.
   std::size_t clients_max = 1000;
-  std::size_t sockets_max = 65'536;  // Of clients, those that are being refused included.
+  std::size_t sockets_max = 65'536;  // Client sockets, including those being refused.
   std::uint64_t script_steps = limits::script_steps_default;
   node::Ack ack = node::Ack::fast;
   std::optional<std::string> password;
   bool allow_flush = false;
-  bool trusts_clients = false;  // They may change node and cluster without a password.
+  bool trusts_clients = false;  // Clients may change node and cluster without a password.
   std::uint16_t tcp_port = 0;   // 0: that of the first address to listen on.
   std::string version;
 
   // A whole command may be twice as large as the largest value. Each argument is checked later
   // (size_complaint).
   std::size_t command_bytes_max() const { return 2 * value_bytes_max; }
-  // What the commands of one transaction may need until EXEC has run them. Others need memory, too.
+  // The most memory that a transaction's commands may take until EXEC has run them. The rest is
+  // left for other clients.
   std::size_t transaction_bytes_max() const { return buffer_bytes_max / 4 * 3; }
-  // What one call may write, if it is more than one command: each value is in memory several times
-  // until the store has it.
+  // The most bytes that one call may write, if it is more than one command: each value is in memory
+  // several times until the store has it.
   std::size_t call_bytes_max() const { return std::max(command_bytes_max(), buffer_bytes_max / 3); }
   std::size_t script_bytes_max() const {
     return std::min(limits::script_memory_bytes_max, memory_bytes / 6);
   }
-  // What one command may answer: at least one value. It must fit into the buffers of all clients,
-  // or the connection would be closed.
+  // The largest reply to one command: at least one value. It must fit into the buffers of all
+  // clients, or the connection would be closed.
   std::size_t reply_bytes_max() const {
     return std::max({value_bytes_max, buffer_bytes_max / 3,
                      std::min(2 * value_bytes_max, buffer_bytes_max / 16 * 15)});
   }
-  // The same for values of so many keys that they are read in slices. The memory is reserved before
-  // the first one is read.
+  // The same limit for a command whose keys are read in slices. The memory is reserved before the
+  // first value is read.
   std::size_t sliced_reply_bytes_max() const {
     return std::min(reply_bytes_max(), buffer_bytes_max / 2);
   }
@@ -84,7 +85,7 @@ struct World {
   std::function<views::Measurements()> measure;  // Also contains the status.
   // Copies the store into `folder`. Answered later, by node::AdminResult.
   std::function<void(node::OnReply, const std::string& folder)> back_up;
-  // A line with which that many hosts can join this node's cluster.
+  // Returns an invitation with which `uses` hosts can join this node's cluster.
   std::function<core::Result<std::string>(std::uint16_t uses, std::chrono::seconds valid_for)>
       invite;
   // Joins the cluster of the member that made the invitation. Refused if this node holds keys,
@@ -92,16 +93,16 @@ struct World {
   std::function<void(node::ReplyTo, const identity::Invitation& invitation, bool keeps_data)> join;
   // Changes the key of this node. Answered later, by node::AdminResult.
   std::function<void(node::ReplyTo)> rotate_key;
-  // What the web page shows, and the last 24 hours: JSON.
+  // The data for the web page, and the last 24 hours: JSON.
   std::function<std::string()> monitor;
   std::function<std::string()> history;
-  // The specifications of the fleet, and how the members stand to them: JSON.
+  // The specifications of the fleet, and the members' compliance with them: JSON.
   std::function<std::string()> rules;
   // Answered later, by node::AdminResult.
   std::function<void(node::OnReply, policy::Action order, const std::string& text)> specify;
   // The documents of the fleet. Valid until the next event.
   std::function<const policy::Documents&()> book;
-  // What this node has seen in the last minutes, signed by it: lines of JSON. Answered later, by
+  // This node's observations of the last minutes, signed by it: lines of JSON. Answered later, by
   // node::AdminResult.
   std::function<void(node::OnReply, std::size_t minutes)> report;
   // node::Node::prefetch and run.
@@ -146,14 +147,15 @@ class Service {
     return buffered_bytes + subscriptions.waiting_bytes() + bytes <= settings.buffer_bytes_max;
   }
 
-  // Whether there is so much room, and some for the small commands of others, which never wait.
+  // Whether there is room for `bytes`, plus a reserve for other clients' small commands, which
+  // never wait.
   bool has_room_for_answer(std::size_t bytes) const {
     return has_room(bytes + settings.buffer_bytes_max / 8);
   }
   // Reserves memory for the answer to the command that blocks this client. False: there is too
   // little now, and it is asked for again when there is more.
   bool reserve_answer(node::ClientId client, std::size_t bytes);
-  // The same for an answer that is complete, and may be larger than what was known before: of a
+  // The same for an answer that is complete, and may be larger than what was known before, as in a
   // transaction that reads what it has written.
   bool holds_answer(node::ClientId client, std::size_t bytes);
 
@@ -168,24 +170,25 @@ class Service {
   ClientStatistics clients;
   Rates rates;
   std::vector<CommandStatistics> commands;      // Parallel to the command table.
-  std::map<node::ClientId, Session*> sessions;  // Of the connected clients.
+  std::map<node::ClientId, Session*> sessions;  // One for each connected client.
   std::size_t buffered_bytes = 0;               // Held by all clients together.
   Reservation::Queue reservations;
-  // The node holds back calls that read large values, until there is so much room for the answer to
-  // the first one; zero: it does not.
+  // The node holds back calls that read large values until this many bytes are free for the first
+  // call's answer. Zero: no call is held back.
   std::size_t awaited_bytes = 0;
   TurnShares turn_shares;
-  std::uint64_t script_steps = 0;  // That no client was charged with yet.
-  // For the command that runs. Its memory, and that of its key, is used again.
+  std::uint64_t script_steps = 0;  // Steps not yet charged to a client.
+  // The call of the running command. Its memory, and that of its key, is reused.
   node::LocalCall call;
-  std::uint64_t rows_used = 0;  // Likewise: elements that commands have used.
+  std::uint64_t rows_used = 0;  // Elements used, not yet charged to a client.
   core::Bytes key_memory;
   // The turns up to which the answers of World::run may leave.
   std::uint64_t due_fast = 0;
   std::uint64_t due_durable = 0;
   Subscriptions subscriptions;
   KeyEvents key_events{subscriptions};
-  // Tells the node what the clients want to hear, if that has changed. Not at the end of a turn.
+  // Reports to the node what the clients subscribe to, if that has changed. Do not call it at the
+  // end of a turn.
   void report_interest();
   // Made for the first script.
   ScriptEngine& scripts();

@@ -35,7 +35,8 @@ struct Request {
   Protocol protocol = Protocol::resp2;
   std::size_t value_bytes_max = 0;
   core::Space database = 0;
-  std::uint64_t seed = 0;  // Of a script: drawn by its first run, so that later ones are the same.
+  // Drawn by the request's first run, so that later runs make the same random choices.
+  std::uint64_t seed = 0;
 
   // Encodes the argument at `index`, which is a key.
   core::Bytes key(std::size_t index) const { return core::encode_key(arguments[index], database); }
@@ -61,7 +62,7 @@ inline bool is_client_word(core::BytesView text) {
          std::ranges::all_of(text, [](char byte) { return byte >= '!' && byte <= '~'; });
 }
 
-// What the commands of a client choose for its connection.
+// The settings that a client chooses for its connection.
 struct Choices {
   enum class Replies : std::uint8_t { on, off, skip_next };
 
@@ -85,7 +86,7 @@ struct Session : Choices {
   const Command* last_command = nullptr;
 
   bool is_authenticated = false;
-  core::Instant unproven_since{};  // Without a password, if one is required.
+  core::Instant unproven_since{};  // Since when the client has lacked a required password.
   bool is_closing = false;         // Closes after the replies so far.
 
   // The newest stamp among the answered writes of this connection.
@@ -96,7 +97,7 @@ struct Session : Choices {
 
   std::size_t subscriptions = 0;  // To channels and patterns.
   std::size_t held_bytes = 0;     // Input and output in memory; counts against the common budget.
-  // Of these, what the command that blocks has reserved for the values that it reads.
+  // The part of `held_bytes` that the blocking command has reserved for the values that it reads.
   std::size_t reserved_bytes = 0;
 };
 

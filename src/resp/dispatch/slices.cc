@@ -13,7 +13,7 @@
 namespace starling::resp {
 namespace {
 
-// Reads of so many keys take some 10 ms, for which others wait.
+// Reads of this many keys take some 10 ms, for which others wait.
 constexpr std::size_t keys_read_at_once_max = 4'000;
 
 class SlicedCommand final : public AskingOperation {

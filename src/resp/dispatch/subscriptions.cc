@@ -11,7 +11,7 @@ namespace starling::resp {
 namespace {
 
 constexpr std::string_view event_prefix = "__key";
-constexpr std::size_t subscription_overhead = 256;  // Of a name, in both directories.
+constexpr std::size_t subscription_overhead = 256;  // Per name, in both maps.
 
 std::size_t place(Subscriptions::Kind kind) { return static_cast<std::size_t>(kind); }
 
@@ -227,7 +227,8 @@ void Subscriptions::begin_round() {
       bytes += audience->clients.size() * message.bytes();
     }
   }
-  // Few deliveries need no groups. Otherwise a group has so many clients that the turn stays short.
+  // Few deliveries need no groups. Otherwise a group has few enough clients that the turn stays
+  // short.
   constexpr auto clients_max = limits::subscribers_per_turn;
   const auto share = clients_.size() * limits::delivered_bytes_per_turn;
   group_clients_ = deliveries <= clients_max && bytes <= limits::delivered_bytes_per_turn

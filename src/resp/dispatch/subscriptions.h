@@ -1,6 +1,6 @@
 #pragma once
-// Who listens to which messages, and the messages that are on their way to them. A waiting message
-// is in memory once, however many clients it is for.
+// Publish/subscribe: the subscriptions of all clients, and the messages that are on their way to
+// them. A waiting message is in memory once, however many clients it is for.
 //
 //   publish ──▶ waiting ──next round──▶ one group of clients after another ──▶ gone
 //
@@ -29,11 +29,11 @@ class Subscriptions {
   enum class Kind : std::uint8_t { channel, pattern, shard_channel };
   using Names = std::set<core::Bytes, std::less<>>;
 
-  // False: the client had this name already, or had not.
+  // False if nothing changed: the client was already subscribed (add), or was not (remove).
   bool add(node::ClientId client, Kind kind, core::BytesView name);
   bool remove(node::ClientId client, Kind kind, core::BytesView name);
   void remove_all(node::ClientId client);
-  // Whether one more fits into the limits of the client, and of all clients.
+  // Whether one more subscription fits into the limits of the client, and of all clients.
   bool has_room(node::ClientId client, Kind kind) const;
 
   const Names& names_of(node::ClientId client, Kind kind) const;
@@ -49,15 +49,15 @@ class Subscriptions {
     std::map<node::ClientId, std::uint64_t> clients;
     std::uint64_t missed = 0;  // The number of the last message that had no room.
   };
-  // Of all clients. Shared with the messages that wait for this audience.
+  // The audiences by name, over all clients. Each is shared with the messages that wait for it.
   using Listeners = std::map<core::Bytes, std::shared_ptr<Audience>, std::less<>>;
   const Listeners& listeners(Kind kind) const { return listeners_[static_cast<std::size_t>(kind)]; }
   bool is_empty() const;
-  // Somebody has asked for events of keys by name.
+  // True if a client has subscribed to keyspace events by name.
   bool has_event_names() const { return event_names_ > 0; }
 
-  // Puts the message on its way. Returns how many subscriptions it matches. None: there is no room,
-  // and nobody gets it.
+  // Queues the message. Returns how many subscriptions it matches. None: there is no room, and
+  // nobody gets it.
   std::optional<std::size_t> publish(Kind kind, core::BytesView channel, core::BytesView text);
   // The same for a body that the node runs. The body may still fail or run again, so the message
   // is held until release(). drop() takes back all but the first `count` of those held.
@@ -66,15 +66,16 @@ class Subscriptions {
   void drop(std::size_t count);
   // `tell` gets each message, for the subscribers of the other members.
   void release(const std::function<void(node::Event)>& tell);
-  // The same for an event of a key, whose publisher cannot be told. If there is no room, its
-  // subscribers are disconnected, so that they know. `only_by_name`: leaves out patterns like "*".
+  // Like publish(), for a keyspace event, which has no publisher to receive an error. If there is
+  // no room, its subscribers are disconnected, so that they know. `only_by_name`: leaves out
+  // patterns like "*".
   void publish_event(core::BytesView channel, core::BytesView text, bool only_by_name);
-  // Disconnects all that have asked for events by name: some cannot be told.
+  // Disconnects all clients that subscribe to events by name, because some events cannot be sent.
   void miss_events();
 
   std::size_t waiting_bytes() const { return waiting_bytes_; }
   bool has_messages() const { return !waiting_.empty() || !held_.empty() || !missing_.empty(); }
-  // Publishers should wait.
+  // Backpressure: publishers should wait.
   bool is_full() const { return waiting_bytes_ > limits::publications_queued_soft; }
 
   // Hands out a part of the round: `push` gets an encoded message, `lose` a client that has missed
@@ -120,11 +121,11 @@ class Subscriptions {
   std::uint64_t published_ = 0;
   std::vector<Message> held_;
   std::deque<Message> waiting_;
-  std::size_t waiting_bytes_ = 0;  // Of both.
-  Audiences missing_;              // Whose clients are to be disconnected.
+  std::size_t waiting_bytes_ = 0;  // The size of `held_` and `waiting_` together.
+  Audiences missing_;              // Audiences whose clients are to be disconnected.
   // The present round: its messages are the first of `waiting_`.
   std::size_t round_ = 0;
-  std::size_t group_clients_ = 0;  // In one group.
+  std::size_t group_clients_ = 0;  // The number of clients in one group.
   node::ClientId served_;          // All clients up to this one have its messages.
 };
 

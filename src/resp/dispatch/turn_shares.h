@@ -1,6 +1,6 @@
 #pragma once
-// Divides each turn of the event loop between the clients that are busy, so that nobody waits long
-// behind the pipelines of others.
+// Fair scheduling: divides each turn of the event loop between the busy clients, so that no client
+// waits long behind the pipelines of others.
 
 #include <algorithm>
 #include <cstddef>
@@ -12,16 +12,16 @@ namespace starling::resp {
 
 class TurnShares {
  public:
-  // What one client has used of the present turn, or else of the last one in which it ran anything.
+  // One client's cost in the present turn, or else in the last turn in which it ran a command.
   struct Used {
     std::uint64_t turn = 0;
     std::size_t cost = 0;
-    std::size_t granted = 0;  // What it may use of that turn, whatever others do.
+    std::size_t granted = 0;  // The cost allowed in that turn, whatever others do.
   };
-  // Nobody knows what its commands cost, so it counts as one that did much.
+  // The cost of a new client's commands is unknown, so it starts as a heavy user.
   Used of_newcomer() const { return {turn_ - 1, limits::turn_cost_least}; }
 
-  // Nobody has run anything in this turn yet.
+  // True if no client has run a command in this turn yet.
   bool is_unused() const { return cost_ == 0; }
   // `busy`: number of clients that had commands in the last turn.
   void begin_turn(std::size_t busy) {
@@ -30,8 +30,8 @@ class TurnShares {
     share_ = limits::turn_cost_max / std::max<std::size_t>(busy, 1);
   }
   // Each client may run a few commands, and more up to its share, until all clients together have
-  // used up the turn. After that, only those may run one or two that did little the last time, or
-  // that have waited for many turns.
+  // used up the turn. After that, a client may run one or two commands only if it did little the
+  // last time, or has waited for many turns.
   bool may_run(const Used& used) const {
     const bool has_room = cost_ < limits::turn_cost_max;
     if (used.turn == turn_) return used.cost < used.granted || (has_room && used.cost < share_);
@@ -46,7 +46,8 @@ class TurnShares {
     used.cost += cost;
     cost_ += cost;
   }
-  // The texts that a transaction composes, for instance reports: slower than copying a value.
+  // Charges for texts that a transaction composes, such as reports. Composing is slower than
+  // copying a value.
   void charge_for_text(std::size_t bytes) { cost_ += bytes / bytes_composed_per_cost; }
 
   static constexpr std::size_t bytes_composed_per_cost = 32;

@@ -28,7 +28,7 @@ constexpr std::size_t instructions_counted_max = 100;
 constexpr std::size_t bytes_between_looks = 2 * 1024 * 1024;
 // Steps are an estimate of some 8 nanoseconds each. This is the last resort if it is wrong.
 constexpr auto time_least = std::chrono::milliseconds{50};
-// Reading the processor time is a system call, so scripts share one reading for so long.
+// Reading the processor time is a system call, so scripts share one reading for this long.
 constexpr auto reading_shared_for = std::chrono::milliseconds{1};
 constexpr std::uint64_t steps_per_microsecond = 25;
 

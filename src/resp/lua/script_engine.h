@@ -21,8 +21,8 @@ namespace starling::resp {
 class ScriptCommands {
  public:
   virtual ~ScriptCommands() = default;
-  // Appends the reply, and adds the work to `steps`. A text: the script must end, whatever it
-  // tries. The client gets this error, or nothing if it is empty.
+  // Appends the reply, and adds the work to `steps`. If it returns a text, the script must end and
+  // cannot catch the error. The client gets this error, or nothing if it is empty.
   virtual std::optional<std::string> run(Arguments arguments, Reply& reply,
                                          std::uint64_t& steps) = 0;
 };
@@ -37,7 +37,7 @@ class ScriptEngine {
   // Keeps a script. Returns its name, the SHA-1 of its text in hex; the error says what is wrong
   // with the text. The scripts that were not used for the longest time are forgotten first.
   std::expected<std::string, std::string> load(core::BytesView text);
-  // Names count in any case.
+  // Ignores the case of `name`.
   bool has(core::BytesView name) const;
   // The first line of the script declares that it writes nothing ("#!lua flags=no-writes").
   bool only_reads(core::BytesView name) const;
@@ -45,14 +45,14 @@ class ScriptEngine {
   std::size_t size() const;
 
   enum class End : std::uint8_t {
-    answered,  // Perhaps with an error of the script. What it has changed counts.
-    stopped,   // Nothing that it has changed may count. The reply is an error, or empty.
+    answered,  // Perhaps with a script error. The script's changes take effect.
+    stopped,   // No change may take effect. The reply is an error, or empty.
   };
-  // Requires has(name). Appends the reply. `seed`: of its random numbers.
+  // Requires has(name). Appends the reply. `seed` seeds the script's random numbers.
   End run(core::BytesView name, std::span<const core::Bytes> keys,
           std::span<const core::Bytes> arguments, std::uint64_t seed, ScriptCommands& commands,
           Reply& reply);
-  // What the last run has taken, its commands included.
+  // The steps of the last run, its commands included.
   std::uint64_t steps() const;
 
  private:

@@ -21,13 +21,13 @@ namespace starling::resp {
 // The running script, as its functions see it. It is the user data of Lua's allocator.
 struct ScriptWork {
   ScriptCommands* commands = nullptr;
-  Protocol protocol = Protocol::resp2;  // In which commands answer the script.
+  Protocol protocol = Protocol::resp2;  // The protocol in which commands answer the script.
   std::uint64_t steps = 0;
   std::uint64_t steps_max = 0;
   std::size_t memory_max = 0;
   bool is_running = false;
   bool has_set_json = false;              // It has changed how JSON is read or written.
-  bool must_get_memory = false;           // A library is running that cannot be refused any.
+  bool must_get_memory = false;           // A library is running whose allocations must not fail.
   std::optional<std::string> stopped_by;  // The error for the client; empty: no reply at all.
   core::Prng random{0};                   // The same in each run of one call.
 
@@ -37,7 +37,7 @@ struct ScriptWork {
   // Steps are an estimate. This stops the script if they were wrong.
   virtual void look_at_clock() = 0;
   void stop(std::string why);
-  // False: these were too many, and the script is stopped.
+  // Counts `count` steps. False if that exceeds the limit; the script is then stopped.
   bool has_spent(std::uint64_t count);
   // The same, but raises an error in Lua.
   void spend(lua_State* lua, std::uint64_t count);

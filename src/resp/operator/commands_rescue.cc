@@ -30,7 +30,7 @@ struct RescueOptions {
                                    // record, then its elements.
   bool names_keys = false;
   std::size_t shown_max = limits::diff_entries_default;
-  std::size_t records_max = SIZE_MAX;  // LIST stops after so many records.
+  std::size_t records_max = SIZE_MAX;  // LIST stops after this many records.
 };
 
 class RescueOperation final : public AskingOperation {
@@ -116,7 +116,7 @@ class RescueOperation final : public AskingOperation {
   const views::MemberNames names_;
   views::RescueSummary summary_;
   std::vector<std::string> kept_;
-  std::size_t bytes_ = 0;  // Of these.
+  std::size_t bytes_ = 0;  // The size of `kept_`.
   std::size_t looked_at_ = 0;
   core::Bytes last_key_;
   core::Bytes unlisted_;  // The present named key, while none of its records was found.

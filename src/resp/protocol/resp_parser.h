@@ -54,7 +54,8 @@ class RespParser {
   // Memory that the unfinished command takes. Announced bytes that have not arrived do not count.
   std::size_t held_bytes() const;
   bool is_within_command() const { return state_ != State::between; }
-  // What the present argument still lacks, as announced. Zero for one that is only read past.
+  // The announced bytes of the present argument that have not arrived. Zero if the argument is
+  // being skipped.
   std::size_t bytes_to_come() const;
   // The unfinished command has outgrown limits::client_free_bytes, and many arguments are to come.
   bool is_long() const;
@@ -80,8 +81,8 @@ class RespParser {
   State state_ = State::between;
   std::size_t arguments_left_ = 0;
   std::size_t payload_left_ = 0;  // With its CRLF.
-  std::size_t bytes_ = 0;         // Of the arguments so far.
-  bool is_too_large_ = false;     // What is left of the command is read past.
+  std::size_t bytes_ = 0;         // The size of the arguments so far.
+  bool is_too_large_ = false;     // The rest of the command is skipped.
   core::Bytes partial_line_;
   core::Bytes whole_line_;  // Owns the line that take_line returns when it arrived in pieces.
   Arguments arguments_;

@@ -22,7 +22,7 @@ struct QueuedCommand {
 };
 
 // Texts such as that of INFO take much longer to compose than to send, and nobody else is served
-// while a transaction runs. So many bytes of them take some 30 ms.
+// while a transaction runs. This many bytes of them take some 30 ms.
 constexpr std::size_t composed_bytes_max = 512 * 1024;
 
 // What PING and ECHO repeat is not composed.

@@ -83,7 +83,7 @@ TEST_CASE("memory for an answer is reserved before its values are read, and give
   REQUIRE(service.reserve_answer(server.client->session().id, budget / 2));
   CHECK(service.buffered_bytes >= budget / 2);
   CHECK_FALSE(service.reserve_answer(other.session().id, budget / 2));
-  CHECK(service.awaited_bytes > budget / 2);  // The node asks again when there is so much.
+  CHECK(service.awaited_bytes > budget / 2);  // The node asks again when there is this much.
   CHECK(service.reserve_answer(other.session().id, budget / 4));
   CHECK(service.has_room(budget / 8));  // For small commands.
 
