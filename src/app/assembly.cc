@@ -55,14 +55,14 @@ constexpr core::Duration tight_disk_interval = 100ms;
 // Between two calls of free_space(). After a long one, the disk belongs to others for as long,
 // unless clients wait for the space.
 constexpr core::Duration free_space_pause = 500ms;
-// Each call rewrites much of the store. So it waits for so long while deletes are still coming.
+// Each call rewrites much of the store. So it waits for this long while deletes are still coming.
 constexpr core::Duration deletes_collected = 1s;
 // In one load_interval. Fewer commands come from monitors and people, who do not notice some
 // milliseconds.
 constexpr std::uint64_t commands_of_clients_min = 10;
 // While the node starts: a restart by systemd is over when the node is reported as ready.
 constexpr core::Duration starting_interval = 50ms;
-// When the store does not answer for so long, the daemon reports itself as not alive.
+// When the store does not answer for this long, the daemon reports itself as not alive.
 constexpr core::Duration probe_timeout = 30s;
 constexpr core::Duration stop_timeout = 10s;
 constexpr core::Duration anew_timeout = 1s;

@@ -28,7 +28,7 @@ struct Manifest {
   std::string name;
   core::Cut cut;  // The newest applied cut: the backup holds all writes stamped up to it.
   core::WallTime time;
-  std::string version;  // Of the daemon.
+  std::string version;  // The daemon's version.
 };
 
 std::string to_text(const Manifest& manifest);
@@ -43,7 +43,8 @@ core::Result<void> back_up(const store::RocksStore& store, const std::string& fo
 // removes it. Replaces one that a client has left behind. Returns its path.
 core::Result<std::string> back_up_for_client(const store::RocksStore& store,
                                              const std::string& data_dir, const Manifest& manifest);
-// Removes what a client has left behind: it keeps old files of the store from being deleted.
+// Removes a backup that a client has left behind: it keeps old files of the store from being
+// deleted.
 void remove_backup_for_client(const std::string& data_dir);
 
 // Blocks. Copies the backup into `data_dir`, which must be empty or not exist, or be the folder of

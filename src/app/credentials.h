@@ -47,8 +47,8 @@ core::Result<identity::NodeKey> next_key(const std::string& data_dir);
 // Keeps the secret of the cluster that this node is about to join.
 core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret);
 
-// Makes the store, whose node is not running, that of a new member, as node::Welcomed does. `key`:
-// its hash.
+// Turns the store into that of a new member, as node::Welcomed does. The node must not be running.
+// `key`: the hash of the new member's key.
 core::Result<void> join_as(ports::Store& store, core::BytesView key, const wire::Welcome& welcome,
                            const std::string& address, core::Bytes invitation);
 

@@ -64,7 +64,7 @@ class Driver {
   std::optional<core::Instant> oldest_job() const;
 
  private:
-  // Tells the node that its last batch is written, if it does not know yet.
+  // Reports to the node that its last batch is written, unless that was reported already.
   void report_written();
   // Returns true if it must be called again once the answers have left.
   bool end_turn();
@@ -110,10 +110,11 @@ class Driver {
   net::Timer timer_;
   std::uint64_t batch_turn_ = 0;          // The turn that ended with the newest batch.
   std::optional<node::Written> written_;  // See report_written().
-  bool are_answers_due_ = false;          // They leave before the node is told.
+  bool are_answers_due_ = false;          // The answers are sent before report_written().
   std::atomic<std::uint64_t> stalls_{0};
   std::multiset<core::Instant> jobs_;  // When each unfinished job was given to a worker.
-  net::WorkerPool writer_;             // Of batches. Last, because its thread uses the others.
+  // Writes batches. Declared last, because its thread uses the other members.
+  net::WorkerPool writer_;
 };
 
 }

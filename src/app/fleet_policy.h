@@ -1,7 +1,7 @@
 #pragma once
-// Keeps this node within the specifications of the fleet: reads the documents when they change,
-// and lets policy::Corrector judge and correct the node. Publishes how the node
-// stands, and answers the trials of others.
+// Keeps this node within the specifications of the fleet: reads the documents when they change, and
+// lets policy::Corrector judge and correct the node. Publishes the node's compliance, and answers
+// the trials of others.
 
 #include <cstdint>
 #include <functional>
@@ -27,18 +27,18 @@ class FleetPolicy {
     std::function<void(node::Event)> submit;
     const identity::NodeKey& key;
   };
-  // All references outlive this. `program`: its version.
+  // All references outlive this. `program`: the version of this program.
   FleetPolicy(net::WorkerPool& workers, const ports::Store& store, std::string program,
               Callbacks callbacks);
 
-  // Before clients are served: reads follow the conflict rules from the first one on.
+  // Call it before clients are served, so that even the first read follows the conflict rules.
   void begin(core::Now now);
   // About once a second.
   void on_time(const views::Measurements& measured, core::Now now);
 
   using Answered = std::function<void(node::AdminResult)>;
   // `text`: a document, or the id of one. Answered by a sentence; `test` by JSON. By then
-  // documents() has what the order has changed.
+  // documents() reflects the action.
   void carry_out(policy::Action action, const std::string& text, core::Now now, Answered answered);
 
   // The lowest score of this node under any specification, 0 to 1. None: it follows none, or no
@@ -76,13 +76,13 @@ class FleetPolicy {
   Callbacks callbacks_;
   policy::Documents documents_;
   policy::Corrector corrector_{callbacks_.submit};
-  core::Now now_{};  // As last told.
+  core::Now now_{};  // The time last passed in.
   core::NodeId self_;
-  std::optional<std::uint64_t>
-      changes_read_;  // Status::document_changes when the documents was read.
+  std::optional<std::uint64_t> changes_read_;  // Status::document_changes at the last read.
   bool is_reading_ = false;
-  std::vector<std::function<void()>> after_reading_;  // Wait for a reading that has not begun.
-  std::optional<std::uint64_t> next_end_ms_;          // Of a precedent.
+  // Callbacks that wait for a read that has not begun.
+  std::vector<std::function<void()>> after_reading_;
+  std::optional<std::uint64_t> next_end_ms_;  // When the next precedent ends.
   core::Bytes published_;
   core::Instant published_at_{};
   std::vector<Trial> trials_;  // Asked for here, waiting for the members.

@@ -27,7 +27,7 @@ core::Result<void> renew_identity(ports::Store& store);
 // completeness is reset, and its membership interval in the roster notes the loss.
 core::Result<void> note_loss(ports::Store& store);
 
-// Block. A number that is not stored reads as zero.
+// Both functions block. A number that is not stored reads as zero.
 core::Result<std::uint64_t> read_number(const ports::Store& store, ports::Meta name);
 core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch);
 

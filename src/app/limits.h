@@ -9,7 +9,7 @@ namespace starling::app::limits {
 inline constexpr std::size_t vouchers_max = 4;
 
 // Blocks of the store that the loop reads from the kernel's page cache in one turn: some
-// milliseconds. Workers read the others, and all that are larger: filters, indexes, large values.
+// milliseconds. Workers read the others, and all blocks above store::limits::cached_read_bytes_max.
 inline constexpr std::size_t cached_reads_per_turn = 512;
 
 }

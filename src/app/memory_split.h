@@ -6,7 +6,7 @@
 //   clients   1/4   incomplete requests, and replies that clients have not read yet
 //   settling  1/3   at most: changes of the most recent cuts. Not part of the sum, because it is
 //                   nearly empty except under a load that also pauses clients
-//   rest      3/10  tree, sessions, links, rumours: each has its limit in core/limits.h
+//   rest      3/10  tree, sessions, links, rumours: each has its limit in a limits.h
 //
 // While clients or their calls use much, records and settling get less (Storage::limit_cache).
 

@@ -1,9 +1,9 @@
 #pragma once
-// What the web page and `starling top` show beyond the metrics of this moment: where members
-// differ, the newest lost writes, and the last 24 hours.
+// Collects what the web page and `starling top` show beyond the metrics of this moment: where
+// members differ, the newest lost writes, and the last 24 hours.
 //
-// While somebody looks, this compares the node with one member after the other that is known to
-// differ, as `starling diff` does. Otherwise it only takes a sample a minute.
+// While a live view is open, the monitor compares this node in turn with each member that is known
+// to differ, as `starling diff` does. Otherwise it only takes one sample a minute.
 
 #include <functional>
 #include <optional>
@@ -30,7 +30,7 @@ class Monitor {
   // About once a second.
   void on_time(const views::Measurements& measured, core::Now now);
 
-  // Call it when somebody looks: comparisons run only for some seconds after that.
+  // Call it for each request of a live view: comparisons run only for some seconds after that.
   std::string json(const views::Measurements& measured, core::Now now);
   const views::History& history() const { return history_; }
 

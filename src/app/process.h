@@ -1,5 +1,5 @@
 #pragma once
-// Queries and restarts this process, and tells systemd about it.
+// Queries and restarts this process, and reports its state to systemd.
 
 #include <cstddef>
 #include <cstdint>
@@ -14,14 +14,14 @@ std::uint64_t resident_bytes();
 void return_memory_when_idle();
 void return_memory_now();
 
-// How many file descriptors each part of the process may open. What the store needs is reserved:
-// if it cannot open a file, the process must end.
+// How many file descriptors each part of the process may open. The store's share is reserved: if it
+// cannot open a file, the process must end.
 struct DescriptorSplit {
   std::size_t store = 0;
   std::size_t peers = 0;
   std::size_t clients = 0;
 
-  // A quarter is left for clients that are told that there is no room for them.
+  // A quarter is reserved for sending an error to clients above the limit.
   std::size_t clients_served() const { return clients - clients / 4; }
 };
 DescriptorSplit split_descriptors(std::size_t limit);

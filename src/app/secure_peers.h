@@ -1,6 +1,6 @@
 #pragma once
-// What authenticates this node and its peers: its key, encrypted links and datagrams, invitations
-// to other hosts, and joining the cluster of another node.
+// Authenticates this node and its peers. Covers the node's key, encrypted links and datagrams,
+// invitations to other hosts, and joining the cluster of another node.
 
 #include <chrono>
 #include <functional>
@@ -79,7 +79,7 @@ class SecurePeers {
   transport::SealedChannels channels_;
   transport::Security security_;
   const node::Node* node_ = nullptr;
-  std::unique_ptr<Attempt> attempt_;  // To join another cluster.
+  std::unique_ptr<Attempt> attempt_;  // The running attempt to join another cluster.
   bool has_joined_ = false;           // The process is about to restart as a member of it.
 };
 

@@ -5,7 +5,7 @@
 
 namespace starling::config::limits {
 
-// Enough to tell about thirty differences.
+// Enough cells to decode about thirty differences.
 inline constexpr std::size_t sketch_cells_least = 64;
 
 // The range of the setting `links`.

@@ -18,7 +18,7 @@ namespace starling::config {
 struct Surroundings {
   std::vector<std::string> arguments;  // Without the program's name.
   std::map<std::string, std::string> environment;
-  std::string version;  // What --version prints.
+  std::string version;  // The text that --version prints.
 };
 
 // Takes what main() receives; `environment` ends with a null pointer.
@@ -38,7 +38,7 @@ struct StartOptions {
 // text for stderr.
 core::Result<StartOptions> load(const Surroundings& surroundings);
 
-// What has changed since the configuration was last read, as titles of settings.
+// The titles of the settings that have changed since the configuration was last read.
 struct Changes {
   std::vector<std::string> applied;
   std::vector<std::string> need_restart;

@@ -10,7 +10,7 @@ namespace {
 
 using core::Errc;
 
-// So many values of the largest size must fit into the setting `memory`. Measured: a node with
+// This many values of the largest size must fit into the setting `memory`. Measured: a node with
 // "32MiB" that read a value of 16 MiB took 69 MiB.
 constexpr std::size_t values_in_memory = 6;
 

@@ -13,14 +13,14 @@ enum class Shape : std::uint8_t {
   number,    // A whole number.
   fraction,  // Another number.
   boolean,
-  list,   // Of texts.
+  list,   // A list of texts.
   other,  // Anything that no setting accepts.
 };
 
 struct Written {
   Shape shape = Shape::other;
   std::string text;                // Without quotes; empty for a list.
-  std::vector<std::string> items;  // Of a list.
+  std::vector<std::string> items;  // Used for a list only.
 
   friend bool operator==(const Written&, const Written&) = default;
 };

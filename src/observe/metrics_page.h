@@ -9,8 +9,8 @@
 
 namespace starling::observe {
 
-// At most so many series of one metric have a `peer` label of their own, because a cluster may have
-// more than a thousand members. The members with the largest values are kept.
+// At most this many series of one metric have a `peer` label of their own, because a cluster may
+// have more than a thousand members. The members with the largest values are kept.
 inline constexpr std::size_t peers_labelled_max = 32;
 
 std::string metrics_page(const views::Measurements& from);
