@@ -19,10 +19,10 @@
 
 namespace starling::core {
 
-// What a node tells others about its clock reading.
+// The state of its clock that a node sends with each clock reading.
 struct ClockLead {
-  std::uint64_t ms = 0;  // So far is it ahead of the wall clock; 0: no more than clocks may differ.
-  bool is_common = false;  // So is the common clock of the members; others can follow it.
+  std::uint64_t ms = 0;    // The lead over the wall clock; 0 if within the allowed clock skew.
+  bool is_common = false;  // The members' common clock has this lead; others may follow it.
 
   friend bool operator==(const ClockLead&, const ClockLead&) = default;
 };
@@ -31,11 +31,11 @@ class CommonClock {
  public:
   // Never behind the wall clock.
   WallTime read(Now now);
-  // What it would read if the wall clock had not been set back since its newest reading. Members
-  // that were ahead together agree on this, whenever each of them was set right.
+  // The reading that this clock would have if the wall clock had not been set back since the newest
+  // reading. Members that were ahead together agree on it, whenever each of them was corrected.
   WallTime undisturbed(Now now) const;
-  // From now on it reads `reading` and more. If that is not ahead of the wall clock, it follows the
-  // wall clock again.
+  // Continues from `reading`. If that is not ahead of the wall clock, this clock follows the wall
+  // clock again.
   void go_on_from(WallTime reading, Now now);
   // A member's common clock reads a little more than ours: keeps up with it. This only makes up for
   // our own slowness: since go_on_from(), the clock never runs faster than real time. So no member
@@ -50,8 +50,8 @@ class CommonClock {
     Instant at;
   };
   struct Course {
-    Mark begun;  // By go_on_from().
-    Mark last;   // It has been running slowly since.
+    Mark begun;  // Set by go_on_from().
+    Mark last;   // The clock has been running slowly since this mark.
   };
   std::optional<Course> course_;  // None: it is the wall clock.
   Mark newest_{};

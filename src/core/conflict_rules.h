@@ -1,6 +1,7 @@
 #pragma once
-// What a key reads as while it holds writes that had not seen each other (siblings.h). Operators
-// choose a rule by key prefix; without one, the newest write wins and the journal keeps the others.
+// Conflict resolution: the value that a key returns while it holds concurrent writes (siblings.h).
+// Operators choose a rule by key prefix. Without a rule the last writer wins, and the journal keeps
+// the other writes.
 
 #include <cstdint>
 #include <functional>
@@ -35,16 +36,16 @@ std::string_view name_of(ConflictRule::Kind kind);
 std::optional<ConflictRule::Kind> conflict_rule_named(std::string_view name);
 
 struct ConflictRules {
-  // What these writes read as; the newest is first. None: absent. A pure function, so all nodes
-  // read the same. Deletes are left out: they have removed what they had seen, and a later purge of
-  // them must not change what is read.
+  // Combines `writes`, newest first, into the record that a read returns; none if the key is
+  // absent. The function is pure, so all nodes read the same. Deletes are left out: they have
+  // removed the writes that they had seen, and purging them later must not change the result.
   using Combine = std::function<std::optional<Record>(const ConflictRule& rule, Writes writes)>;
 
   std::map<Bytes, ConflictRule, std::less<>> by_prefix;  // See begin_of_user_keys.
   Combine combine;
 
-  // What a key with these survivors reads as at this HLC time. It lives as long as the
-  // longest-lived of them. `needs_value` false: the answer may lack its value.
+  // Returns the record that a key with these surviving writes has at `now_ms`. It expires with the
+  // longest-lived write. If `needs_value` is false, the record may lack its value.
   std::optional<Record> read(const ConflictRule& rule, Writes writes, std::uint64_t now_ms,
                              bool needs_value = true) const;
 

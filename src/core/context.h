@@ -1,6 +1,6 @@
 #pragma once
-// What the writer of a record had seen of its key. It tells an overwrite from a conflict: two
-// writes of which neither had seen the other.
+// Causal context (a version vector): the writes of a key that the writer of a record had seen. It
+// distinguishes an overwrite from a conflict, in which neither write had seen the other.
 //
 // A context is a version vector (Parker et al., "Detection of mutual inconsistency in distributed
 // systems", 1983) without the entries that no node needs: that of the writer itself, and those of
@@ -21,9 +21,9 @@ namespace starling::core {
 
 struct Record;
 
-// For some nodes the newest of their writes that this one has replaced, directly or through others.
-// Ordered by origin. At most limits::context_entries_max, or under a conflict rule
-// limits::ruled_context_entries_max.
+// Each entry is the newest write of one node that the record has replaced, directly or indirectly.
+// Entries are ordered by origin. There are at most limits::context_entries_max, or
+// limits::ruled_context_entries_max under a conflict rule.
 using Context = std::vector<Stamp>;
 
 // Keeps the newer one of `stamp` and the entry of its origin.

@@ -32,26 +32,26 @@ enum class Guard : std::uint8_t {
   loss_is_behind,       // A node that lost data is behind until that time is complete again.
   own_acknowledgement,  // A horizon that a member has not acknowledged itself proves a copy of it.
   // ---- membership
-  new_origin,        // A node whose store was restored from a backup continues under a new id.
-  late_interval,     // A member new to a history counts only above the reach of that history.
-  joiner_is_behind,  // The completeness that a joiner had in its former cluster does not count.
-  known_to_all,      // Of a forgotten member, only records that all current members hold count.
-  wait_for_others,   // A node that looks for its cluster, or expects a host, acknowledges nothing.
-  stamps_ahead,    // What a node stamped by a clock far ahead is set aside when the clock is right.
-  forgotten_stay,  // A node that takes a new id still knows which ids were forgotten.
-  newest_key,      // Whoever knows a newer key of a member refuses the older ones.
-  other_key_refused,     // A node that greets with another key than that of its id gets no link.
-  forgotten_refused,     // Nor does a forgotten node.
-  forgotten_unheard,     // Its datagrams and its clock do not count either.
-  expelled_invitees,     // Hosts that an expelled node lets in are forgotten with it.
-  overlap_is_copy,       // Two processes of one member that live at the same time use copies.
+  new_origin,         // A node whose store was restored from a backup continues under a new id.
+  late_interval,      // A member new to a history counts only above the reach of that history.
+  joiner_is_behind,   // The completeness that a joiner had in its former cluster does not count.
+  known_to_all,       // Of a forgotten member, only records that all current members hold count.
+  wait_for_others,    // A node that looks for its cluster, or expects a host, acknowledges nothing.
+  stamps_ahead,       // Records stamped far ahead are set aside when the clock is corrected.
+  forgotten_stay,     // A node that takes a new id still knows which ids were forgotten.
+  newest_key,         // A node that knows a newer key of a member refuses the older ones.
+  other_key_refused,  // A node that greets with another key than that of its id gets no link.
+  forgotten_refused,  // Nor does a forgotten node.
+  forgotten_unheard,  // Its datagrams and its clock do not count either.
+  expelled_invitees,  // Hosts that an expelled node lets in are forgotten with it.
+  overlap_is_copy,    // Two processes of one member that live at the same time use copies.
   only_overlap_is_copy,  // A process that follows another one is a restart.
   own_key_is_copy,       // Another process with the key of this node uses a copy.
-  ahead_alone,  // A node goes on from such stamps only if most members have stamped as far ahead.
+  ahead_alone,      // A node continues from stamps far ahead only if most members did the same.
   ahead_together,   // If they have, no member sets anything aside.
   unexpired_stays,  // The horizon passes no record that the wall clock has not expired.
   // ---- TTLs and counters
-  horizon_settles,  // The horizon waits for what was written without knowledge of what it passes.
+  horizon_settles,  // The horizon waits for writes concurrent with the records that it passes.
   // ---- within one node
   value_hash,  // A record whose value does not match its hash counts as missing.
   last_of_them,

@@ -55,8 +55,8 @@ class HybridClock {
   // The wall clock is so far behind our readings that peers would refuse new stamps as too far
   // ahead.
   bool must_refuse_writes(WallTime wall) const;
-  // The same, but no stamp needs these readings: the wall clock was ahead and has been set back,
-  // and nothing was written meanwhile. A new process would start at the right time.
+  // As must_refuse_writes(), but no stamp uses these readings: the wall clock was ahead and has
+  // been set back, and nothing was written meanwhile. A new process would start at the right time.
   bool was_ahead_in_vain(WallTime wall) const;
 
   // How far our readings are ahead of the wall clock, in milliseconds.

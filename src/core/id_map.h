@@ -17,9 +17,9 @@
 
 namespace starling::core {
 
-// As std::ranges::lower_bound, for an array in order of ids. Ids are random, so an id tells about
-// where it is (interpolation search: Peterson, "Addressing for Random-Access Storage", 1957). With
-// any other ids it takes twice as long as a binary search at most.
+// As std::ranges::lower_bound, for an array sorted by id. Ids are random, so an id predicts its
+// position (interpolation search: Peterson, "Addressing for Random-Access Storage", 1957). With ids
+// that are not random, it takes at most twice as long as a binary search.
 auto lower_bound_of(auto& entries, NodeId id, auto id_of) {
   const auto size = entries.size();
   if (size == 0) return entries.begin();

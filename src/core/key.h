@@ -4,9 +4,9 @@
 // 's'. This record is the base record of the key. The elements of a key (types/README.md) follow
 // its base record:
 //
-//   base record      'u' + database  user key, 0x00 as 0x00 0xFF  0x00 0x01  's'
-//   element   'u' + elements  base record  kind  sub-key, escaped likewise  0x00 0x01
-//   share     the key of its element, then 8 bytes for its node and 8 for its series
+//   base record  'u' + database  user key, 0x00 as 0x00 0xFF  0x00 0x01  's'
+//   element      'u' + elements  base record  kind  sub-key, escaped likewise  0x00 0x01
+//   share        the key of its element, then 8 bytes for its node and 8 for its series
 //
 // Within a space, encoded keys sort like user keys, so ranges, scans and diffs are in user-key
 // order.
@@ -40,7 +40,7 @@ inline constexpr char kind_string = 's';
 
 // Requires: `user_key` is at most limits::key_bytes_max long.
 Bytes encode_key(BytesView user_key, Space space = 0);
-// The same into `encoded`, whose memory is used again.
+// As above, but writes into `encoded` and reuses its memory.
 void encode_key(BytesView user_key, Space space, Bytes& encoded);
 
 // The key of a sibling: 'u' + siblings, the encoded key of its record, then 8 bytes for the node
@@ -48,23 +48,23 @@ void encode_key(BytesView user_key, Space space, Bytes& encoded);
 Bytes encode_sibling(BytesView encoded, NodeId origin);
 // The encoded key of the record. Requires that space_of(sibling) is `siblings`.
 BytesView record_of_sibling(BytesView sibling);
-// The encoded key under which users know a record: that of the record itself, of the one whose
-// sibling it is, or of its base record.
+// The encoded key under which users know a record. For a sibling or an element, that is the key of
+// its base record. For any other record, it is `encoded` itself.
 BytesView key_for_users(BytesView encoded);
 
 enum class Kind : char {
-  field = 'h',   // Of a hash.
+  field = 'h',   // A field of a hash.
   number = 'n',  // The key itself, as a counter. It has shares only, and an empty sub-key.
-  member = 's',  // Of a set.
+  member = 's',  // A member of a set.
   scored = 'z',  // A member of a sorted set.
 };
 
-// What the keys of all elements of a base record begin with; of those of one kind.
+// The common prefix of the keys of all elements of a base record, or of its elements of one kind.
 Bytes begin_of_elements(BytesView base);
 Bytes begin_of_elements(BytesView base, Kind kind);
 // Requires: `sub_key` is at most limits::sub_key_bytes_max long.
 Bytes encode_element(BytesView base, Kind kind, BytesView sub_key);
-inline constexpr std::size_t share_bytes = 16;  // What a share adds to the key of its element.
+inline constexpr std::size_t share_bytes = 16;  // The bytes that a share adds to its element's key.
 Bytes encode_share(BytesView element, NodeId origin, std::uint64_t series);
 
 // The parts of a key in the space `elements`. They refer to its bytes.
@@ -72,13 +72,14 @@ struct ElementKey {
   BytesView base;
   Kind kind;
   BytesView escaped;  // The sub-key as it is encoded: see unescape().
-  // The whole key, without what a share adds. But each share of a counter is an element by itself.
+  // The whole key without the suffix of a share. A share of a counter keeps the suffix, because it
+  // is an element by itself.
   BytesView element;
   bool is_share;
 };
 // Requires that is_encoded_key() holds for the key, and that it is in the space `elements`.
 ElementKey split_element(BytesView encoded);
-// The same, but faster, if the length of the base record is known.
+// A faster form for callers that know the length of the base record's key.
 ElementKey split_element(BytesView encoded, std::size_t base_bytes);
 Bytes unescape(BytesView escaped);
 
@@ -101,8 +102,8 @@ inline bool is_share(BytesView encoded) {
   return is_element(encoded) && split_element(encoded).is_share;
 }
 
-// A node derives some entries from its records, and stores them like records. They lie outside the
-// tree and never leave the node: the key metadata, and the orders of elements (types/README.md).
+// A node derives some entries from its records and stores them like records: key metadata, score
+// indexes and expiry indexes (types/README.md). They lie outside the tree and never leave the node.
 inline constexpr BytesView metadata_prefix = "sd";
 inline constexpr BytesView index_prefix = "sz";
 constexpr bool is_derived(BytesView bytes) {

@@ -13,8 +13,8 @@ using namespace std::chrono_literals;
 // ---- data -------------------------------------------------------------------------------------
 // Ranges and listings carry whole keys, so keys must be small.
 inline constexpr std::size_t key_bytes_max = 4 * 1024;
-// A longer name of a field or member stands in the value. Its sub-key has so many of its bytes, and
-// 16 of a hash.
+// A longer name of a field or member is stored in the value. Its sub-key then consists of this many
+// bytes of the name and a hash of 16 bytes.
 inline constexpr std::size_t short_name_bytes_max = 1024;
 inline constexpr std::size_t sub_key_bytes_max = short_name_bytes_max + 16;
 // Escaping doubles a key of zero bytes. The key of a share (core/key.h) has 24 more.
@@ -38,9 +38,9 @@ inline constexpr std::size_t run_rows = 128;
 // are no further ahead than this. Otherwise it sets aside what it stamped ahead, and goes on under
 // a new id. Peers hold records that are ahead for as long.
 inline constexpr std::uint64_t clock_wait_ms_max = 10'000;
-// After the clocks of all members were ahead, their common clock loses one second in so many: an
-// hour is made up in four days. Faster, and what a node heard from a member some seconds ago would
-// seem ahead.
+// After the clocks of all members were ahead, their common clock loses one second in this many, so
+// it makes up an hour in four days. If it lost time faster, a reading that a member sent some
+// seconds ago would seem to be ahead.
 inline constexpr std::int64_t common_clock_slowness = 100;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
@@ -64,7 +64,7 @@ inline constexpr std::uint64_t branch_fanout_mean = 32;
 inline constexpr int tree_levels = 6;
 
 // ---- the kept sketch --------------------------------------------------------------------------
-// 65,536 cells of 24 bytes can tell about 50,000 differences. Each change updates some 20 cells.
+// 65,536 cells of 24 bytes can decode about 50,000 differences. Each change updates some 20 cells.
 inline constexpr std::size_t sketch_cells_suggested = 64 * 1024;
 // Above this size walking the tree is cheaper than sending cells. The limit also bounds a peer's
 // answer.
@@ -75,7 +75,7 @@ inline constexpr std::size_t piece_cells_max = 4096;
 inline constexpr std::size_t cells_per_message_max = 2048;
 
 // ---- messages ---------------------------------------------------------------------------------
-// Tunnels swallow larger packets, often without a word. Every IPv6 network carries this size.
+// Tunnels often drop larger packets silently. Every IPv6 network carries this size.
 inline constexpr std::size_t packet_bytes_max = 1200;
 // One record of the largest size.
 inline constexpr std::size_t frame_bytes_max = value_bytes_max + 64 * 1024;
@@ -83,8 +83,8 @@ inline constexpr std::size_t frame_bytes_max = value_bytes_max + 64 * 1024;
 inline constexpr std::size_t batch_bytes_max = 256 * 1024;
 // Records in one batch of an exchange.
 inline constexpr std::size_t batch_records_max = 4096;
-inline constexpr std::size_t key_hash_bytes = 32;  // Of a node's key, in a roster.
-// Each takes a node some 700 bytes.
+inline constexpr std::size_t key_hash_bytes = 32;  // The hash of a node's key in a roster.
+// Each member costs a node about 700 bytes of memory.
 inline constexpr std::size_t roster_members_max = 5'120;
 // How often a node can change its key: five years if it does so every month. 16 bytes each.
 inline constexpr std::size_t key_changes_max = 64;
@@ -97,16 +97,18 @@ inline constexpr std::size_t entries_per_message_max = 64 * 1024;  // Fingerprin
 inline constexpr std::size_t listing_bytes_max = 64 * 1024;        // One chunk of a listing.
 
 // ---- membership -------------------------------------------------------------------------------
-// Membership updates in one datagram.
-inline constexpr std::size_t part_updates_max = 32;  // More than fit into the bytes above.
+// Membership updates in one datagram. This is more than membership_part_bytes_max
+// (membership/limits.h) has room for.
+inline constexpr std::size_t part_updates_max = 32;
 
 // ---- sessions ---------------------------------------------------------------------------------
-// Silence longer than this abandons the peer. A slow link that still carries data is not silent,
-// and one that is away is noticed before (link_silence_max): then the session waits for it.
+// A session ends if its peer is silent for this long. A slow link that still carries data is not
+// silent. A link that is down is noticed earlier (link_silence_max), and the session waits for it.
 inline constexpr auto session_timeout = 20s;
 
 // ---- questions about one key ------------------------------------------------------------------
-// Elements of one key that a node hashes for such a report: about a tenth of that time.
+// The elements that a node hashes for a report on one key. Hashing this many takes about a tenth of
+// key_report_timeout (node/limits.h).
 inline constexpr std::size_t key_report_elements_max = 100'000;
 
 // ---- links ------------------------------------------------------------------------------------
@@ -115,17 +117,18 @@ inline constexpr std::size_t hello_bytes_max = 24 * 1024;
 inline constexpr std::size_t welcome_bytes_max = 8 * 1024 * 1024;  // Contains a whole roster.
 // A head office has a link to every member.
 inline constexpr std::size_t links_max = roster_members_max;
-// A connection is closed if its handshake takes longer, so that strangers cannot hold places.
+// A connection is closed if its handshake takes longer, so that strangers cannot occupy slots.
 inline constexpr auto link_handshake_timeout = 5s;
 inline constexpr auto link_silence_max = 15s;  // After three unanswered pings the link is down.
-inline constexpr std::size_t link_urgent_bytes_max = 1024;  // A message that passes large ones.
+// A message up to this size may overtake large ones.
+inline constexpr std::size_t link_urgent_bytes_max = 1024;
 
 // ---- conflicts ----------------------------------------------------------------------------------
 // Entries of a context (core/context.h), 16 bytes each. With more writers of one key within a
 // minute, some overwrites count as conflicts.
 inline constexpr std::size_t context_entries_max = 16;
-// Of a write under a conflict rule, whose context decides what is kept. With more writers of one
-// key above the horizon, a write can replace one that its writer had not seen.
+// The same limit for a write under a conflict rule, whose context decides which writes are kept.
+// With more writers of one key above the horizon, a write can replace one that it had not seen.
 inline constexpr std::size_t ruled_context_entries_max = 255;
 
 // ---- messages of applications -------------------------------------------------------------------
@@ -149,7 +152,7 @@ inline constexpr auto sync_delay_max = 1s;
 inline constexpr std::size_t small_cluster_peers_max = 8;
 
 // ---- large clusters ---------------------------------------------------------------------------
-inline constexpr std::size_t site_bytes_max = 32;  // Also limits the release that a member tells.
+inline constexpr std::size_t site_bytes_max = 32;  // Also limits a member's release string.
 // Versions of one key that a survey shows, the newest ones. Only a key that is being written has
 // more.
 inline constexpr std::size_t survey_versions_max = 16;
@@ -160,7 +163,7 @@ inline constexpr std::size_t slice_keys = 1'000;
 // Memory that the node needs for each key of a call besides the bytes of the request: a call that
 // reads holds the records, one that writes also the changes of store and tree. Measured.
 inline constexpr std::size_t read_key_bytes = 500;
-// Requests with so few keys are not checked against the memory before they run.
+// Requests with at most this many keys are not checked against the memory before they run.
 inline constexpr std::size_t few_keys = 8;
 inline constexpr std::size_t scan_records_max = 4096;       // In one step, whatever COUNT says.
 inline constexpr std::size_t scan_bytes_max = 1024 * 1024;  // Keys and heads, of all running scans.

@@ -1,7 +1,7 @@
 #pragma once
-// A record is what a key holds: a value or a tombstone, and the stamp of the write that made it.
-// The head is everything but the value bytes. Merges, digests and listings use the head alone; its
-// value hash stands for the value.
+// A record is a last-writer-wins register: a value or a tombstone, and the stamp of the write that
+// made it. The head is everything but the value bytes. Merges, digests and listings use the head
+// alone; its value hash stands for the value.
 //
 // A command that changes only the TTL (EXPIRE, PERSIST, GETEX) amends this version: the
 // record keeps its stamp and gets a second one, `amended`. So it never takes back a write or delete
@@ -32,11 +32,11 @@ constexpr bool is_reserved(NodeId origin) {
 }
 
 struct RecordHead {
-  Stamp stamp{};                 // Of the write or delete.
+  Stamp stamp{};                 // Identifies the write or delete.
   std::uint64_t value_hash = 0;  // XXH3-64 of the value; 0 for a tombstone.
   bool tombstone = false;
   std::uint64_t expiry_ms = 0;  // Milliseconds since 1970; 0: never.
-  Stamp amended{};              // Of the last amendment, later than `stamp`; zero: none.
+  Stamp amended{};              // The last amendment, later than `stamp`; zero if there is none.
 
   // Merge order without the value bytes. Only `stamp` and `amended` matter, unless two different
   // records have the same stamps by mistake.
@@ -60,11 +60,11 @@ struct RecordHead {
 struct Record {
   RecordHead head;
   Bytes value{};
-  // The value was left out of a message: of a head alone, or of an amendment, because its receiver
-  // probably holds the value. Stores contain no such record.
+  // A message left the value out, because only the head was wanted, or because the record is an
+  // amendment whose receiver probably holds the value. Stores contain no bare record.
   bool is_bare = false;
-  // What the writer of the value or tombstone had seen. The stamp determines it, so neither the
-  // merge nor digests look at it.
+  // The writes that the writer of this record had seen. The stamp determines the context, so the
+  // merge and the digests ignore it.
   Context context{};
 
   friend bool operator==(const Record&, const Record&) = default;
@@ -90,7 +90,7 @@ const Record& merge(const Record& a, const Record& b);
 inline constexpr std::size_t record_header_bytes_max = 50;
 std::size_t encoded_size(const Context& context);
 Bytes encode_record(const Record& record);
-// The same into `encoded`, whose memory is used again.
+// As above, but writes into `encoded` and reuses its memory.
 void encode_record(const Record& record, Bytes& encoded);
 // Fails with `malformed` for bytes that encode_record cannot have made, with `format_unknown` for
 // an unknown format version.

@@ -1,5 +1,5 @@
 #pragma once
-// Concurrent writes of one key, kept until a later write has seen them all.
+// A multi-value register: concurrent writes of one key stay until a later write has seen them all.
 //
 // Under a conflict rule (conflict_rules.h) nothing is lost when two writes meet that had not seen
 // each other. The newest one is the record of its key, as always. The others stay beside it as its

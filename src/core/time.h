@@ -33,7 +33,7 @@ struct Now {
   WallTime wall;
 };
 
-// None: never.
+// Sets `earliest` to the earlier of the two moments. An empty optional means "never".
 template <typename Moment>
 void take_earlier(std::optional<Moment>& earliest, const std::optional<Moment>& other) {
   if (other && (!earliest || *other < *earliest)) earliest = other;

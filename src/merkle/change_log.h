@@ -1,5 +1,5 @@
 #pragma once
-// What changed during the last cuts, in order of arrival, and linked leaf by leaf:
+// The changes of the last cuts, in order of arrival, and linked leaf by leaf:
 //
 //   oldest ─▶ [k1] [m4] [k2] [m7] [k1] ◀─ latest          dropped from the left
 //              ◀─────────┴─────────┘                      leaf k: from its latest change back
@@ -48,7 +48,7 @@ class ChangeLog {
   void drop_oldest();
   // None if the change was dropped. The key is valid until then.
   std::optional<Change> find(Place place) const;
-  // False, and nothing happens, if `added` needs more room than the present one has.
+  // Returns false and changes nothing if `added` needs more room than the head that it replaces.
   bool replace_added(Place place, const core::RecordHead& added);
   // Leaves only the key and the cut.
   void clear(Place place);
@@ -103,7 +103,7 @@ class ChangeLog {
   Place append(Chain& chain, Place place);
   Place behind(Place place) const { return begin_of_next(place + entry(place).bytes()); }
 
-  std::deque<std::unique_ptr<char[]>> blocks_;  // From that of first_ on.
+  std::deque<std::unique_ptr<char[]>> blocks_;  // The first block contains first_.
   Place first_ = nowhere + 1;
   Place next_ = nowhere + 1;
   std::size_t size_ = 0;

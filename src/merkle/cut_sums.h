@@ -66,7 +66,7 @@ class CutSums {
 
   // The memory limit is exceeded, and nothing can be freed before the next cut.
   bool is_full() const { return exceeds(bytes_max_); }
-  // Gives up old cuts as if the limit were so much lower, until the next call.
+  // Lowers the memory limit by `bytes` until the next call, and drops old cuts to meet it.
   void lend(std::size_t bytes);
   // As is_full(), with that lower limit.
   bool is_tight() const { return exceeds(bytes_max_ - lent_); }

@@ -115,9 +115,9 @@ class Index {
   // `loser` lost the merge against the stored version. It may still be the newest version of some
   // cut.
   void on_loser(core::BytesView key, const core::RecordHead& stored, const core::RecordHead& loser);
-  // The stored record is gone or unreadable. Removes it from every cut. `ended_at`: the stamp of
-  // the delete that has removed it, if that is another record. Cuts before that keep the record, so
-  // they do not depend on when a node gets to remove it; unless that is late, or memory is short.
+  // Removes a record that is gone or unreadable from every cut. If another record deleted it,
+  // `ended_at` is the stamp of that delete. Earlier cuts then keep the record, so they do not
+  // depend on when a node removes it. They lose it if the removal is late or memory is short.
   void on_removed(core::BytesView key, const core::RecordHead& stored, core::Hlc ended_at = {});
 
   // ---- cuts -----------------------------------------------------------------------------------
@@ -137,9 +137,9 @@ class Index {
   core::Hlc largest_hlc() const;
   // The memory for cuts is used up: rumours are refused until the next cut.
   bool is_full() const;
-  // So much of the memory for cuts is needed elsewhere, until the next call. Old cuts are given up.
+  // Lends `bytes` of the memory for cuts to other uses until the next call. May drop old cuts.
   void lend(std::size_t bytes);
-  // What is not lent is used up: clients must pause until the next cut.
+  // Backpressure: the memory that is not lent is used up, so clients must pause until the next cut.
   bool is_tight() const;
   std::size_t settling_bytes() const;
   std::size_t settling_changes() const;
@@ -147,7 +147,7 @@ class Index {
   std::size_t leaves() const;
   // The leaf that holds `key`, with the summary of its newest records.
   std::pair<core::Range, Summary> leaf_at(core::BytesView key) const;
-  // The first boundary behind `begin` before which lie at least `records` of our records,
+  // The first boundary after `begin` before which lie at least `records` of our records,
   // tombstones included; keys_end if there is none.
   core::Bytes boundary_behind(core::BytesView begin, std::uint64_t records) const;
   // The number of records in the leaves before that of `key`, tombstones included.

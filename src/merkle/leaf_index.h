@@ -1,7 +1,7 @@
 #pragma once
-// The content-defined tree over the newest records, in memory. A leaf is a run of adjacent keys
-// between two boundary keys, a branch is a run of leaves, and each has a summary. The tree does not
-// contain records: a leaf takes about 120 bytes for 48 of them.
+// The content-defined Merkle tree over the newest records, in memory. A leaf is a run of adjacent
+// keys between two boundary keys, a branch is a run of leaves, and each has a summary. The tree
+// does not contain records: a leaf takes about 120 bytes for 48 of them.
 //
 //   height 5  [u ............................................. v)   the root node
 //   height 1  [u ................)[m .............)[q ....... v)    cut at boundaries of level >= 1
@@ -32,7 +32,7 @@ class LeafIndex {
   struct Run {
     core::Bytes begin;
     std::uint32_t boundary = 0;  // Low 32 bits of the key hash of `begin`.
-    std::int8_t level = 0;       // Of the boundary `begin`; no_boundary for the first run.
+    std::int8_t level = 0;       // The boundary level of `begin`; no_boundary for the first run.
     bool is_saved = false;       // For a leaf: the store holds this summary.
     Summary summary;
     // Its latest change; for a branch, an upper bound.
@@ -103,7 +103,7 @@ class LeafIndex {
   ChangeLog changes_;
   Summary total_;
   std::size_t leaves_ = 1;
-  std::size_t key_bytes_ = 0;  // Of the begins of all runs, outside of these.
+  std::size_t key_bytes_ = 0;  // Heap memory of the `begin` keys of all runs.
 };
 
 }

@@ -9,7 +9,7 @@ namespace starling::merkle::limits {
 // Changed keys to remember while a listing is running. If more keys change, the listing is
 // requested again.
 inline constexpr std::size_t watched_changes_max = 64 * 1024;
-// These constants belong to the digest version: changing one changes every tree in the cluster.
+// This constant belongs to the digest version: changing it changes every tree in the cluster.
 inline constexpr std::uint64_t leaf_records_mean = 48;
 
 }

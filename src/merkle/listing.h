@@ -1,5 +1,5 @@
 #pragma once
-// What the index requests from the store, and the form of the answer.
+// The listings that the index requests from the store, and the form of the answer.
 
 #include <cstdint>
 

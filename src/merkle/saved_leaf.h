@@ -1,5 +1,5 @@
 #pragma once
-// What the store keeps of a leaf. An entry is deleted as soon as its leaf changes. It contains the
+// The stored form of a leaf. An entry is deleted as soon as its leaf changes. It contains the
 // hash of the boundary that ends its leaf. If the next entry begins elsewhere, something has
 // changed in between, and that range is counted again.
 //

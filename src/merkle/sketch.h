@@ -1,11 +1,10 @@
 #pragma once
-// A sketch of a set of records: cells that hold sums over some of its keys. Subtracting two
-// sketches gives the sketch of the difference. From it the differing keys can be decoded
-// (reconcile/initiator/sketch_decoder) if it has about 1.25 times as many cells as there are such
-// keys.
+// A rateless IBLT (invertible Bloom lookup table), called a sketch here. Each cell holds sums over
+// some keys of a set of records. Subtracting two sketches gives the sketch of the difference.
+// reconcile/initiator/sketch_decoder decodes the differing keys from about 1.25 cells per key.
 //
 //   k   the key, as a keyed hash         of a cell:   S0 = sum of x      S0 S2 = S1²  when it is
-//   x   the reading of its record's made()            S1 = sum of k x    of one key, which then
+//   x   the reading of its record's made()          S1 = sum of k x    of one key, which then
 //       (none: 0)                                     S2 = sum of k² x   is S1 / S0
 //
 // In a difference, x is how far the peer's clock reading is ahead of ours. A record that both sides
@@ -34,7 +33,7 @@ struct SketchCell {
   Mod61 by_key;     // S1
   Mod61 by_square;  // S2
 
-  // What a key with this clock reading adds to each of its cells.
+  // The amount that a key with this clock reading adds to each of its cells.
   static constexpr SketchCell of(Mod61 key, Mod61 clock) {
     return {clock, key * clock, key * key * clock};
   }
@@ -61,8 +60,8 @@ struct SketchCell {
 // Zhang, 2004). They count modulo 256, which is enough for some hundred thousand differences.
 using SketchTallies = std::array<std::uint8_t, 128>;
 
-// What a sketch holds of a record; null: no record. An amendment keeps the stamp of its value, so
-// the reading of the stamp would hide it.
+// The clock reading that a sketch holds for a record; zero if `head` is null. It uses made(),
+// because an amendment does not change the stamp.
 constexpr core::Hlc sketched_reading(const core::RecordHead* head) {
   return head == nullptr ? core::Hlc{} : head->made().hlc;
 }

@@ -15,7 +15,7 @@ namespace {
 // the same time. A listing extends to the end of its leaf and covers the last boundaries first.
 constexpr std::size_t boundaries_per_flight_max = 128;
 constexpr std::size_t flights_max = 4;
-// Searching so many changes takes some microseconds; a listing takes tens.
+// Searching this many changes takes some microseconds; a listing takes tens.
 constexpr std::uint64_t known_records_max = 4 * limits::leaf_records_mean;
 
 }

@@ -1,6 +1,6 @@
 #pragma once
-// A rate for background work that does not slow clients down: as fast as possible while none is
-// served, and less as soon as the turns of the event loop, for which they wait, become long.
+// An adaptive rate limit for background work. The rate rises while no client is served. It falls
+// when the turns of the event loop become long, because clients wait for them.
 // Doubles and halves like the congestion window of TCP (slow start, then additive increase and
 // multiplicative decrease; Jacobson 1988).
 //
@@ -22,9 +22,9 @@ class AutoRate {
   AutoRate(std::uint64_t least, std::uint64_t start, std::uint64_t most)
       : least_{least}, most_{most}, per_second_{start} {}
 
-  // Call at regular intervals while there is work. `longest_turn`: of the event loop in the
-  // interval. A client may have waited that long. `has_clients`: some client was served in the
-  // interval.
+  // Call at regular intervals while there is work. `longest_turn` is the longest turn of the event
+  // loop in the interval; a client may have waited that long. `has_clients` is true if a client was
+  // served in the interval.
   void on_measured(core::Duration longest_turn, bool has_clients) {
     using namespace std::chrono_literals;
     if (!has_clients) {

@@ -1,5 +1,5 @@
 #pragma once
-// A rate with a burst. Tokens arrive at `per_second` up to `burst`, and every action costs tokens.
+// A token bucket. Tokens arrive at `per_second` up to `burst`, and every action costs tokens.
 // Integer arithmetic keeps the rate exact, whatever the pattern of calls.
 //
 // A cost above the burst is granted by a full bucket and leaves a debt. So one large record passes,

@@ -1,5 +1,5 @@
 #pragma once
-// What a replica needs of its disk. The calls form three groups, by who may make them:
+// The storage interface of a replica. The calls form three groups, by the thread that makes them:
 //   the loop: read and list_in_memory, write, snapshot; none of them blocks
 //   a worker: fetch, list, sync, write, write_patiently; all but `write` may wait for the disk
 //   at start: read_meta, count_rescued, read_leaves, count_purgeable
@@ -63,7 +63,7 @@ struct RecordChange {
   // index for the old entry, which blocks.
   bool is_before_unreadable = false;
   bool is_ours = false;  // Written by this node, not received from a peer. The store ignores it.
-  // The record deletes a key that had an entry in the key metadata. The store ignores this, too.
+  // The record deletes a key that had key metadata. The store ignores this, too.
   bool may_end_elements = false;
 };
 
@@ -95,7 +95,7 @@ enum class Meta : std::uint8_t {
   shared_origin,     // 8 bytes: a former node id of this store, which a copy may have used, too.
   acknowledged,      // 8 bytes: the largest acknowledgement given, under any id: stability.h.
   rejoin_addresses,  // Where to ask for admission under a new node id.
-  tree,              // What the saved leaves belong to: replica/jobs/leaf_saver.h.
+  tree,              // The tree that the saved leaves belong to: replica/jobs/leaf_saver.h.
   live_records,      // core/by_space.h: records that are not deleted, database 0 left out.
   stamped_up_to,     // 8 bytes: the next start sets aside what is stamped above: store/set_aside.h.
   introducers,       // membership/roster.h: members that a node with a new id accepts as peers.
@@ -154,7 +154,7 @@ struct Batch {
            rescues.empty() && conflicts.empty() && meta.empty() && !drops_all_leaves &&
            leaves.empty() && leaves_dropped.empty();
   }
-  // It only saves leaves. If power loss takes it, the next start counts these leaves again.
+  // The batch only saves leaves. If a power loss undoes it, the next start counts them again.
   bool may_be_lost() const {
     return removals.empty() && records.empty() && derived.empty() && rescues_dropped.empty() &&
            rescues.empty() && conflicts.empty() && !drops_all_leaves && leaves_dropped.empty() &&
@@ -172,7 +172,7 @@ struct ListOptions {
   std::size_t records_max;  // At least one record is listed, whatever the limits are.
   std::size_t bytes_max;
   core::Direction direction = core::Direction::forwards;  // From which end of the range.
-  bool fills_cache = false;  // Else a scan would evict what the loop reads.
+  bool fills_cache = false;  // Off by default, so that a scan does not evict the loop's data.
 };
 
 struct Listed {
