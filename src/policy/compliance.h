@@ -1,6 +1,6 @@
 #pragma once
-// How a node stands to a specification: every check with its evidence, and a score. Also for
-// another member, as far as this node can know.
+// Evaluates a node against a specification: the result and evidence of every check, and a score. It
+// also evaluates other members, as far as this node has the facts.
 
 #include <cstdint>
 #include <optional>
@@ -15,7 +15,7 @@ namespace starling::policy {
 
 enum class Result : std::uint8_t { pass, fail, unknown };
 
-// What the checks look at. Counters are those of the last hour.
+// The inputs of the checks. Counters are those of the last hour.
 struct Facts {
   const node::Status& node;
   core::WallTime now{};
@@ -36,19 +36,20 @@ struct CheckFinding {
 
 struct Compliance {
   std::vector<CheckFinding> findings;  // In the order of the rules.
-  // Weight of the passed checks by that of all that are known, per thousand. None: less than half
-  // of the weight is known.
+  // The weight of the passed checks divided by the weight of all known checks, in thousandths. None
+  // if less than half of the weight is known.
   std::optional<std::uint64_t> score;
 
   bool is_at_least(std::uint64_t threshold) const { return score && *score >= threshold; }
 };
 
-// By the bounds at which the node itself warns. `doctor`, `top` and the web page judge in this way.
+// Evaluates one check against the bound at which the node itself warns. `doctor`, `top` and the web
+// page show these results.
 CheckFinding judge(Check check, const Facts& facts);
 CheckFinding judge(Check check, const Facts& facts, const node::MemberStatus& member);
 
 Compliance judge(const Specification& specification, const Facts& facts);
-// From here, only some checks of another member are known.
+// Evaluates another member. This node knows the results of only some of its checks.
 Compliance judge(const Specification& specification, const Facts& facts,
                  const node::MemberStatus& member);
 

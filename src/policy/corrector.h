@@ -1,5 +1,5 @@
 #pragma once
-// Lets a Enforcer judge its node in every cycle, and turns the corrections into events for that
+// Lets an Enforcer judge its node in every cycle, and turns the corrections into events for that
 // node. The daemon and the simulator both run this.
 
 #include <functional>
@@ -15,15 +15,15 @@ namespace starling::policy {
 
 class Corrector {
  public:
-  // `submit` gives an event to the node, which must not answer after the end of this object.
+  // `submit` gives an event to the node, which must not answer after this object is destroyed.
   explicit Corrector(std::function<void(node::Event)> submit) : submit_{std::move(submit)} {}
   Corrector(const Corrector&) = delete;
 
   // The node tries the newest version of each document at the next on_time(). After a restart it
   // goes on with the versions that its own report in the documents names.
   void set_documents(const Documents& documents, core::NodeId self);
-  // At least once in a cycle. Adds the damage of the last hour to `facts`. Returns the corrections
-  // that it has begun; none: it was too early to judge again.
+  // Call at least once per cycle. Adds the damage of the last hour to `facts`. Returns the
+  // corrections that it has begun, or none if the next evaluation is not due yet.
   std::optional<std::vector<CorrectionEntry>> on_time(Facts& facts, core::Instant now);
 
   const Enforcer& enforcer() const { return enforcer_; }

@@ -27,7 +27,7 @@ namespace starling::policy {
 struct Document {
   Specification specification;
   std::string text;     // As its author wrote it.
-  core::Stamp written;  // On which member, and when.
+  core::Stamp written;  // The member that applied the document, and the time.
 };
 
 struct TrialResult {
@@ -46,7 +46,7 @@ struct Documents {
   std::vector<Decision> decisions;
 };
 
-// What an operator does to the documents.
+// An operator's action on the documents.
 enum class Action : std::uint8_t {
   test,     // Try a specification on all members.
   apply,    // Let all members follow it.

@@ -5,10 +5,10 @@
 //
 //   follows nothing ──document that the node can meet──▶ follows it ──newer one──▶ tries that first
 //
-// A newer version that the node would not meet is kept out: the node goes on under the old one and
-// says which checks would fail. So one bad document cannot stop a fleet. But a version that demands
-// no worse correction than the old one does at present is always followed. So no document can keep
-// out the version that corrects it.
+// The node refuses a newer version that it would not meet: it keeps the old version and reports
+// which checks would fail. So one bad document cannot stop a fleet. But the node always follows a
+// version that demands no worse correction than the old one does at present. So no document can
+// block the version that corrects it.
 
 #include <chrono>
 #include <cstdint>
@@ -27,7 +27,7 @@ namespace starling::policy {
 
 inline constexpr auto cycle = std::chrono::seconds{10};
 
-// What a node has done, or would have done, about a failed check.
+// A correction that a node made for a failed check, or would have made in a dry run.
 struct CorrectionEntry {
   core::WallTime at{};
   std::string specification;
@@ -35,7 +35,7 @@ struct CorrectionEntry {
   Correction correction{};
   bool is_dry_run = false;
   std::string before;   // The evidence that led to it.
-  std::string after;    // That of the next cycle; empty: not judged yet.
+  std::string after;    // The evidence of the next cycle; empty: not judged yet.
   core::NodeId peer{};  // For `exchange`.
 };
 
@@ -45,14 +45,14 @@ struct Violation {
   Check check{};
   core::WallTime from{};
   std::optional<core::WallTime> until{};  // None: it still fails.
-  std::string evidence;                   // That of the first cycle.
+  std::string evidence;                   // The evidence of the first cycle.
 };
 
 class Enforcer {
  public:
-  // The newest document of each id. One that is missing here is followed no more.
+  // Sets the newest document of each id. The node stops following ids that are not in the list.
   void set_specifications(std::vector<Specification> documents);
-  // What this node followed before it restarted.
+  // Restores a specification that this node followed before it restarted.
   void remember(Specification specification);
 
   struct FollowedDocument {
@@ -67,7 +67,7 @@ class Enforcer {
     Compliance compliance;
   };
 
-  // Every `cycle`. Returns the corrections to carry out now.
+  // Call once per `cycle`. Returns the corrections to carry out now.
   std::vector<CorrectionEntry> on_cycle(const Facts& facts, core::Instant now);
   // Whether this node would follow the document, which it has judged (`trial`).
   bool would_follow(const Specification& document, const Compliance& trial,
@@ -75,7 +75,7 @@ class Enforcer {
 
   const std::map<std::string, FollowedDocument>& standings() const { return standings_; }
   const std::map<std::string, RefusedDocument>& refusals() const { return refusals_; }
-  // The newest last. Both are limited, and begin with the process.
+  // Both lists have the newest entry last. They are bounded, and empty when the process starts.
   const std::deque<CorrectionEntry>& journal() const { return journal_; }
   const std::deque<Violation>& violations() const { return violations_; }
   // Conditions that corrections have set, for as long as their check fails.

@@ -1,7 +1,7 @@
 #pragma once
-// What a member tells all others about itself where there are specifications: a small text in a
-// record that expires when the member does not renew it. It changes only when something has
-// changed, so that a quiet cluster stays quiet.
+// The report that a member publishes about itself while specifications exist. It is a short text in
+// a record that expires unless the member renews it. The text changes only with the member's state,
+// so an idle cluster stays idle.
 
 #include <cstdint>
 #include <string>
@@ -14,7 +14,7 @@
 namespace starling::policy {
 
 struct MemberReport {
-  std::string program;  // Its version.
+  std::string program;  // The version of the member's program.
   struct Followed {
     std::string id;
     std::uint64_t version = 0;

@@ -22,34 +22,35 @@ struct Precedent {
   core::Bytes after{};           // The key whose conflict led to it; may be empty.
   std::uint64_t until_ms = 0;    // Milliseconds since 1970; 0: for ever.
   std::uint64_t revoked_ms = 0;  // 0: it was not revoked.
-  core::Stamp written{};         // On which member, and when.
+  core::Stamp written{};         // The member that wrote the precedent, and the time.
 
   bool is_in_force(std::uint64_t now_ms) const {
     return revoked_ms == 0 && (until_ms == 0 || now_ms < until_ms);
   }
 };
-// A node reads so many, and adopts no more.
+// A node reads at most this many precedents, and adopts no more.
 inline constexpr std::size_t precedents_max = 1000;
 using Precedents = std::map<std::string, Precedent>;  // By id.
 
 // Of two precedents for one prefix, the later one decides.
 core::ConflictRules rules_of(const Precedents& precedents, core::ConflictRules::Combine combine,
                              std::uint64_t now_ms);
-// When the next of them ends.
+// The time at which the next precedent ends, in milliseconds since 1970.
 std::optional<std::uint64_t> next_end(const Precedents& precedents, std::uint64_t now_ms);
 
-// The id of the one that decides for this prefix now, if it says the same as `proposed`.
+// The id of the precedent in force for the prefix of `proposed`, if both say the same.
 std::optional<std::string> same_in_force(const Precedents& precedents, const Precedent& proposed,
                                          std::uint64_t now_ms);
 
-// The id of the one that ended first; none if all are in force.
+// The id of the precedent that ended first; none if all are in force.
 std::optional<std::string> first_ended(const Precedents& precedents, std::uint64_t now_ms);
 
 // How an operator has decided one conflict.
 struct Decision {
   core::Space database = 0;
   core::Bytes key;
-  std::vector<std::string> rules;  // Those that would have given the same, as in `precedents add`.
+  // The rules that would have given the same result, written as for `precedents add`.
+  std::vector<std::string> rules;
 };
 
 inline constexpr std::size_t decisions_least = 30;
@@ -61,8 +62,8 @@ struct Advice {
   std::size_t hits = 0;
   std::size_t decisions = 0;
 };
-// For each prefix with enough decisions, the rule that would have given the most of them. A prefix
-// ends behind the last of ":", "/" and "." of a key. Nothing for prefixes that have a rule.
+// Returns, for each prefix with enough decisions, the rule that matches most of them. A prefix ends
+// after the last ":", "/" or "." of a key. Prefixes that have a rule are left out.
 std::vector<Advice> advise(const std::vector<Decision>& decisions, const Precedents& precedents,
                            std::uint64_t now_ms);
 

@@ -1,6 +1,6 @@
 #pragma once
-// A specification: what an operator calls "in order" for the fleet. A closed list of checks, each
-// with a bound, a weight, and what a node does when it fails. It is written as TOML
+// A specification is an operator's definition of a healthy fleet. It chooses from a fixed list of
+// checks, and gives each a bound, a weight and a correction. It is written as TOML
 // (config/specification) and replicated as a document (identity/signed_text).
 
 #include <cstdint>
@@ -18,7 +18,7 @@ enum class Check : std::uint8_t {
   corruption,  // Damaged records that were found in the last hour.
   scrub,       // Age of the last complete check of all stored records.
   horizon,     // How long a member has held back the purge of deletes.
-  encryption,  // Links to members that are in clear.
+  encryption,  // Links to members that are not encrypted.
   versions,    // Members that run another version of the program.
   memory,      // Resident memory, as a share of the budget.
   conflicts,   // Writes that were lost to concurrent writes in the last hour.
@@ -27,7 +27,7 @@ enum class Check : std::uint8_t {
   pairs,    // Members whose partner lacks writes of theirs.
 };
 
-// What a node does about a failed check, by itself. In order of severity.
+// A node's automatic response to a failed check. In order of severity.
 enum class Correction : std::uint8_t {
   none,
   exchange,       // Repair with the member that was equal to this node last.
@@ -43,7 +43,7 @@ struct CheckKind {
   std::string_view name;
   bool has_least;  // The bound is the least good value, not the largest one.
   Unit unit;
-  std::int64_t bound;  // If the document gives none.
+  std::int64_t bound;  // The default, used if the document gives no bound.
   std::string_view meaning;
 };
 // In the order of the enumeration.

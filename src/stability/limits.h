@@ -6,16 +6,17 @@
 
 namespace starling::stability::limits {
 
-// A database with a max_ttl keeps dead records this much longer than that. Clocks may differ by
-// twice clock_ahead_ms_default. It is no setting, because all members must purge at the same cut.
+// A database with a max_ttl keeps dead records for max_ttl plus this margin. Clocks may differ by
+// twice clock_ahead_ms_default (replica/limits.h). The margin is not configurable, because all
+// members must purge at the same cut.
 inline constexpr std::uint64_t max_ttl_margin_seconds = 1;
 // Such records leave in steps of about max_ttl. Like a step of the horizon, each one ends open
 // sessions and stops roots for two cuts. So steps must leave time for a repair, and be short.
 inline constexpr std::uint64_t max_ttl_step_seconds_min = 8;
 inline constexpr std::uint64_t max_ttl_step_seconds_max = 64;
 
-// The step of the horizon grows by its own length for each so many members. The sets of members
-// that a step needs then cost a node the same at every size.
+// The horizon's step is multiplied by the number of members divided by this. The member sets that a
+// step needs then cost a node the same at every cluster size.
 inline constexpr std::size_t members_per_horizon_step = 300;
 
 }

@@ -1,7 +1,7 @@
 #pragma once
 // The members of a cluster and the range of stamps for which the records of each count. Any node
 // can admit or forget members at any time. Histories that have diverged are combined when two nodes
-// meet (meeting.h). A forgotten id never becomes a member again.
+// meet (history_merge.h). A forgotten id never becomes a member again.
 
 #include <cstdint>
 #include <optional>
@@ -59,7 +59,7 @@ class MembershipHistory {
 
  private:
   std::vector<MembershipInterval> intervals_;  // In order of ids.
-  std::uint64_t sum_ = 0;                      // Of the hashes of all intervals.
+  std::uint64_t sum_ = 0;                      // The sum of the hashes of all intervals.
   core::NodeId id_;
 };
 
@@ -69,8 +69,9 @@ class MembershipHistory {
 bool starts_from_nothing(core::NodeId self, const MembershipHistory& former,
                          const MembershipHistory& next);
 
-// If `next` only adds members, or lets the intervals of members begin later: the reading above
-// which records of these newcomers have counted so far, or count now. None: more has changed.
+// Returns the reading above which the records of newcomers have counted so far, or count now. A
+// newcomer is a member that `next` adds, or whose interval begins later in `next`. Returns none if
+// anything else has changed.
 std::optional<core::Hlc> joined_since(const MembershipHistory& former,
                                       const MembershipHistory& next);
 

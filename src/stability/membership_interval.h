@@ -21,8 +21,8 @@ struct MembershipInterval {
   core::Hlc since{};
   core::Hlc until = still;
   core::Hlc lost{};  // It has lost data stamped up to this reading; 0: none.
-  // It was forgotten by `forget --expel`, and the history has all members that were known where
-  // that was done. No rule for records looks at this.
+  // The node was forgotten by `forget --expel`. The history then contains all members that the
+  // expelling node knew. The rules for records ignore this flag.
   bool is_expelled = false;
 
   constexpr bool is_member() const { return until == still; }

@@ -14,7 +14,7 @@ struct RepairTerms {
   core::Hlc horizon{};
   bool are_we_current = false;
   bool is_peer_current = false;
-  // Of the node; outlives all repairs.
+  // Owned by the node; outlives all repairs.
   const MembershipHistory* membership_history = nullptr;
   core::Hlc our_since{};
   core::Hlc peers_since{};
@@ -26,7 +26,7 @@ struct RepairTerms {
   bool may_take(const core::RecordHead& head, bool amends_ours) const {
     return amends_ours || may_move(fence_for(head, peers_since), head.stamp.hlc, is_peer_current);
   }
-  // What can be decided before the record itself is here.
+  // The part of may_take() that can be checked before the record has arrived.
   bool may_ask_for(core::Hlc stamped) const { return may_move(horizon, stamped, is_peer_current); }
   // We offer the records that we may not give, and the peer decides which of them leave our tree.
   bool may_drop() const { return !are_we_current && is_peer_current; }

@@ -43,7 +43,7 @@ constexpr bool may_move(core::Hlc fence, core::Hlc stamped, bool is_giver_curren
   return is_giver_current || core::meets(core::Guard::behind_gives_none, stamped > fence);
 }
 
-// What happens to a record of a member that is behind, if a current member lacks it or holds an
+// The fate of a record of a member that is behind, if a current member lacks it or holds an
 // older version.
 enum class Fate : std::uint8_t {
   stays,    // It is above the horizon, so it moves instead.

@@ -21,8 +21,8 @@ class Settling {
   // clocks that the members had when they said so. `collection`: see Stability::collection. Returns
   // the reading up to which the horizon may move.
   //
-  // After a join, `reached` is lower for a while, and what is pending waits. It lies at or below
-  // the newcomer's `since`, where the horizon might have been when the newcomer joined.
+  // After a join, `reached` is lower for a while, and the pending reading waits. That reading is at
+  // or below the newcomer's `since`, where the horizon might have been when the newcomer joined.
   core::Hlc on_reached(core::Hlc reached, core::Hlc now, std::uint64_t collection) {
     if (!core::holds(core::Guard::horizon_settles)) return reached;
     if (collection != collection_) *this = Settling{};

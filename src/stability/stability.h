@@ -1,7 +1,7 @@
 #pragma once
-// Tracks what every member of the roster is known to hold. After Golding's time-stamped
-// anti-entropy ("Weak-consistency group communication and membership", 1992). An acknowledgement
-// summarises an acknowledgement vector in one number for each member.
+// Causal stability: tracks which records every member of the roster is known to hold. After
+// Golding's time-stamped anti-entropy ("Weak-consistency group communication and membership",
+// 1992). An acknowledgement summarises an acknowledgement vector in one number for each member.
 //
 //   frontier F[o]    this node holds everything that o held as of its cut F[o], or newer versions
 //   acknowledgement  the least F over the roster; sent to all members with the hash of the roster
@@ -92,7 +92,8 @@ class Stability {
   bool is_current() const { return completeness_ >= must_be_complete_to(); }
   // This node and every current member hold all records stamped up to this reading.
   core::Hlc known_to_all() const;
-  // See meeting.h. `told` is the largest completeness that was ever sent, or is about to be.
+  // See Position::reach in history_merge.h. `told` is the largest completeness that was ever sent,
+  // or is about to be.
   core::Hlc reach(core::Hlc told) const;
   // The horizon moves in steps of this length, which grows with the roster.
   std::uint64_t step_seconds() const {
@@ -114,21 +115,21 @@ class Stability {
   std::vector<core::Cut> frontier() const;
   // None for a node that is no member.
   std::optional<core::Cut> frontier_of(core::NodeId id) const;
-  // What each member is known to have acknowledged, in roster order. Our own entry is limited to
-  // `at_most`. May be sent once it is durable.
+  // The known acknowledgement of each member, in roster order. Our own entry is limited to
+  // `at_most`. The list may be sent once it is durable.
   std::vector<core::Cut> acknowledgements(core::Cut at_most = {~std::uint64_t{0}}) const;
   // Every member of some roster with both nodes held all records stamped up to here, or newer ones.
-  // What the others held before a node joined does not count: that node may not have seen it.
+  // Records held before a node joined do not count: that node may not have seen them.
   core::Hlc held_by_all(core::NodeId one, core::NodeId other) const {
     return std::min(held_with(one), held_with(other));
   }
 
  private:
-  // The least of one cut of all other members. Cuts rise one by one, so the members are visited
-  // only when the last one has left the least cut.
+  // The minimum of the frontiers, or of the acknowledgements, of all other members. It is computed
+  // again only when the last member has risen above it.
   struct Least {
     core::Cut cut{~std::uint64_t{0}};
-    std::size_t members = 0;  // At this cut.
+    std::size_t members = 0;  // The number of members at this cut.
 
     void add(core::Cut one);
   };
@@ -160,7 +161,7 @@ class Stability {
   core::Cut own_cut_;
   bool is_waiting_for_others_ = false;
   MembershipHistory membership_history_;
-  MembershipInterval own_interval_{};  // Every turn asks for it. Zero if this node has none.
+  MembershipInterval own_interval_{};  // Cached for every turn. Zero if this node has none.
   std::uint64_t roster_hash_ = 0;
   std::vector<Member> members_;  // In order of ids.
   Least least_frontier_;
@@ -168,7 +169,7 @@ class Stability {
   core::Cut highest_frontier_;
   core::Cut acknowledgement_;
   core::Hlc held_;          // All members of this roster held everything up to here.
-  core::Hlc latest_since_;  // Of all intervals.
+  core::Hlc latest_since_;  // The largest `since` of all intervals.
   std::uint64_t collection_ = 0;
   std::uint64_t revision_ = 0;
 };

@@ -24,13 +24,14 @@ struct TtlLimit {
     return wanted_ms == 0 ? latest : std::min(wanted_ms, latest);
   }
 
-  // False for a value whose writer did not know the limit. No node that knows it accepts that.
+  // False if the value outlives the limit, because its writer did not know the limit. Nodes that
+  // know the limit refuse such a value.
   constexpr bool allows(const core::RecordHead& head) const {
     return head.tombstone || head.expiry_ms == expiry_for(head.stamp.hlc.ms(), head.expiry_ms);
   }
 
-  // What the holder of such a value stores instead. Every holder computes the same amendment. It
-  // directly follows the last change of the record, so it takes back no later EXPIRE.
+  // Returns the head to store instead of one that allows() rejects. Every node computes the same
+  // amendment. It directly follows the last change of the record, so it undoes no later EXPIRE.
   constexpr core::RecordHead shortened(core::RecordHead head) const {
     head.amended = {{head.made().hlc.value + 1}, core::origin_of_expiry};
     head.expiry_ms = expiry_for(head.stamp.hlc.ms(), head.expiry_ms);

@@ -165,7 +165,7 @@ std::optional<core::Bytes> sum_of(std::optional<core::BytesView> text, Decimal g
   return (*base + gain).text();
 }
 
-// ---- orders -------------------------------------------------------------------------------------
+// ---- indexes ------------------------------------------------------------------------------------
 
 core::Bytes begin_of_index(core::BytesView base, std::uint64_t generation, Kind kind) {
   core::Bytes begin;

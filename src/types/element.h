@@ -1,5 +1,5 @@
 #pragma once
-// Keys and values of elements, and what an element reads as together with its shares.
+// Keys and values of elements, and how an element and its shares combine into one value.
 //
 //   payload of a field            its value
 //              member of a set    nothing
@@ -49,9 +49,9 @@ ElementValue split_value(const core::ElementKey& key, core::BytesView value);
 // The name of the field or member. Of a long name whose value was left out, only the first KiB.
 core::Bytes name_of(const core::ElementKey& key, core::BytesView value);
 
-// Whether a node can have written this record of an element or share. It has its value.
+// Whether a node can have written this record of an element or share. It must not be bare.
 bool is_well_formed(const core::ElementKey& key, const core::Record& record);
-// Of two well-formed versions of a share that have the same stamp.
+// Merges two well-formed versions of a share that have the same stamp.
 core::Record join_shares(const core::ElementKey& key, const core::Record& a, const core::Record& b);
 
 // ---- an element with its shares -----------------------------------------------------------------
@@ -71,24 +71,25 @@ struct Reading {
   bool has_dead = false;        // Some part is at or below the floors.
   std::uint64_t expiry_ms = 0;  // When the last counted part ends; 0: never.
   core::Stamp newest{};         // The last write or increment of a counted part.
-  core::Stamp written{};        // Of the element's own record, if that is counted.
+  core::Stamp written{};        // The stamp of the element's own record, if that is counted.
   core::Hlc newest_share{};     // When the youngest counted share began.
   core::BytesView long_name{};
-  std::optional<core::BytesView> payload{};  // Of the element's own record, if that is live.
-  std::optional<Decimal> gain{};             // Of the live shares; none: there is none.
+  std::optional<core::BytesView> payload{};  // From the element's own record, if that is live.
+  std::optional<Decimal> gain{};             // The sum of the live shares, if there are any.
   double score = 0;
 
   // Takes the rows of one element in key order, so that all nodes add scores in the same order.
   void add(const core::ElementKey& key, const Row& row, const Floors& floors, std::uint64_t now_ms);
 };
 
-// The text of a string or field plus the gain of its shares. None: the text is no number, and reads
-// as it is.
+// Returns the number in a string or field plus the gain of its shares. Returns none if the text is
+// not a number; a read then returns the text unchanged.
 std::optional<core::Bytes> sum_of(std::optional<core::BytesView> text, Decimal gain);
 
-// ---- orders -------------------------------------------------------------------------------------
-// The key of an entry: core::index_prefix, base record, generation, kind, rank, sub-key. The rank
-// of a field is its expiry. The value is empty, or a long name.
+// ---- indexes ------------------------------------------------------------------------------------
+// An entry of a score index or expiry index has this key: core::index_prefix, key of the base
+// record, generation, kind, rank, sub-key. The rank of a field is its expiry. The value is empty,
+// or a long name.
 core::Bytes begin_of_index(core::BytesView base, std::uint64_t generation, core::Kind kind);
 // `begin`: from begin_of_index().
 core::Bytes index_key(core::BytesView begin, std::uint64_t rank, core::BytesView sub_key = {});
@@ -97,7 +98,7 @@ struct IndexEntry {
   core::BytesView name;
 };
 IndexEntry split_index_entry(core::BytesView begin, const Row& row);
-// Ranks are in the order of the scores, and none is the largest number.
+// Ranks sort like their scores. No score has the rank 2^64 - 1.
 std::uint64_t rank_of_score(double score);
 double score_of_rank(std::uint64_t rank);
 

@@ -1,7 +1,7 @@
 #pragma once
-// What the base record of a key means for its elements and shares.
+// Floors: the stamps up to which the base record of a key makes its elements and shares dead.
 //
-//   base record                                 dead elements          dead shares
+//   base record                          dead elements          dead shares
 //   SET or DEL at s                      stamped up to s        none: it has amended those it saw
 //   origin_without_floor                 none                   none
 //   origin_of_expiry, at s               stamped up to s        begun up to s
@@ -34,13 +34,13 @@ inline Floors higher(const Floors& a, const Floors& b) {
   return {std::max(a.elements, b.elements), std::max(a.shares, b.shares)};
 }
 
-// What reads as dead at this time. Another host may have prolonged the TTL, so these floors
-// can fall again.
+// The floors that apply to reads at `now_ms`. Another host may have extended the TTL, so these
+// floors can fall again.
 Floors floors_at(const core::RecordHead& base, std::uint64_t now_ms);
 
-// What is dead for good: it is removed, and not taken if it arrives. A share goes only when the
-// horizon has passed the base record. Until then a SET may replace the base record, and must find
-// the share.
+// The floors that never fall. Records at or below them are removed, and refused if they arrive. A
+// share is removed only when the horizon has passed the base record. Until then a SET may replace
+// the base record, and must find the share.
 Floors final_floors(const core::RecordHead& base, core::Hlc horizon);
 
 // The stamp of the base record that a change of the TTL amends. If it is not that of `base`, the

@@ -109,7 +109,7 @@ bool KeyMetadata::is_affected(const Floors& before, const Floors& after) const {
          (has_shares && after.shares > before.shares);
 }
 
-// What is being removed stays dead, even if another base record has come meanwhile.
+// Elements that are being removed stay dead, even if another base record has come meanwhile.
 void KeyMetadata::follow_final(const Floors& final) {
   is_removing |= is_affected(dead, final);
   dead = is_removing ? higher(dead, final) : final;

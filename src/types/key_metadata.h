@@ -1,7 +1,7 @@
 #pragma once
-// What a node knows of the elements of one key without reading them. The entry exists for as long
-// as the key has an element or a share other than a tombstone, dead ones included. It changes in
-// the batch that changes one of them, or the base record.
+// Key metadata: a local summary of the elements of one key. The entry exists as long as the key has
+// an element or a share other than a tombstone, dead ones included. It changes in the same batch as
+// the element, the share or the base record.
 
 #include <array>
 #include <cstdint>
@@ -21,23 +21,23 @@ struct KeyMetadata {
 
   // ---- what is counted
   std::array<OfType, 4> types{};  // The shares of a counter count as elements of `string`.
-  Decimal gain{};                 // Of these shares.
+  Decimal gain{};                 // The total gain of the counter's shares.
   Floors counted_above{};
   core::Stamp newest_element{};  // Upper bounds for the stamps of counted elements and shares.
   core::Hlc newest_share{};
   std::uint64_t expiring = 0;        // Counted fields with a TTL of their own.
-  std::uint64_t last_expiry_ms = 0;  // An upper bound for these.
+  std::uint64_t last_expiry_ms = 0;  // An upper bound for the expiries of those fields.
   core::Context writers{};           // The newest element of each of the last writers.
   core::Hlc removed_at{};            // When an element was removed last.
-  std::uint64_t generation = 0;      // Of the orders. A new one is empty at once.
+  std::uint64_t generation = 0;      // Names the indexes. Raising it empties them at once.
   std::uint64_t changes = 0;         // For WATCH.
 
   // ---- what may be stored
   bool has_elements = false;
   bool has_shares = false;
-  bool has_element_shares = false;  // Of fields or scores.
-  bool has_uncounted = false;       // At or below `counted_above`.
-  bool has_index = false;           // Of this generation.
+  bool has_element_shares = false;  // Shares of fields or scores.
+  bool has_uncounted = false;       // Records at or below `counted_above`.
+  bool has_index = false;           // Index entries of this generation.
 
   // ---- the base record
   bool has_string = false;  // Expired or not.
@@ -52,7 +52,7 @@ struct KeyMetadata {
   core::Bytes counted_to{};
   Floors dead{};                    // See final_floors().
   bool is_removing = false;         // Dead elements may still be stored.
-  bool has_old_indexes = false;     // Of earlier generations.
+  bool has_old_indexes = false;     // Index entries of earlier generations may remain.
   Type journaled_for = Type::none;  // The elements that this type hides are in the journal.
 
   OfType& of(Type type) { return types[static_cast<std::size_t>(type) - 1]; }
@@ -75,9 +75,9 @@ struct KeyMetadata {
   // The TTL of the base record as it was last seen, as the head of a base record without a floor.
   core::RecordHead remembered_base() const;
 
-  // Follows the base record: none if the key has none. May begin a new count or a removal.
+  // Updates the entry for the key's base record, if it has one. May begin a new count or a removal.
   void follow(const std::optional<core::RecordHead>& base, std::uint64_t now_ms, core::Hlc horizon);
-  // The floors under which the key reads.
+  // The floors that apply to reads of the key.
   Floors floors_under(const std::optional<core::RecordHead>& base, std::uint64_t now_ms) const;
   // Nothing above these floors is stored.
   void count_nothing(const Floors& floors);

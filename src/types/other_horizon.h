@@ -1,10 +1,10 @@
 #pragma once
-// Rumours whose writer had another horizon than their receiver. That happens at each of its steps.
+// Rules for rumours whose writer and receiver have different horizons, as at each horizon step.
 //
 // A SET or DEL has no floor for shares: it amends those that its node holds. But a node whose
 // horizon has passed an expired base record has removed the shares that it ended, and amends none
 // of them. On a node that has not heard of this horizon yet, that SET would let them count again.
-// So a SET or DEL tells in its context that it has amended the shares of an expired base record.
+// So a SET or DEL notes in its context that it has amended the shares of an expired base record.
 // Without that its rumour waits for the next horizon, as does one for which is_beyond() holds.
 
 #include <algorithm>

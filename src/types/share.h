@@ -1,7 +1,7 @@
 #pragma once
-// What one node has added to a number, and how much of it a replacement has taken. This is the
-// counter with an observed reset of Younes et al., "Compact Resettable Counters through Causal
-// Stability", 2017; the horizon gives the stability.
+// A resettable PN-counter (a CRDT). A share is the amount that one node has added to a number, and
+// the part of it that a replacement has reset. After Younes et al., "Compact Resettable Counters
+// through Causal Stability", 2017; the horizon provides the stability.
 //
 // The stamp of the record is that of the first increment. Every later change amends it.
 
@@ -17,11 +17,11 @@ namespace starling::types {
 struct Share {
   // Each of the three parts has a reading, and the later one wins. For a score, the sums hold the
   // bits of a double.
-  Decimal sum{};  // Of all increments so far. Only the node of the share changes it.
+  Decimal sum{};  // All increments so far. Only the node that owns the share changes it.
   core::Hlc added_at{};
   Decimal taken{};  // The sum as a replacement has seen it, and its `added_at`.
   core::Hlc taken_at{};
-  std::uint64_t expiry_ms = 0;  // Of the field that the share belongs to; 0: never.
+  std::uint64_t expiry_ms = 0;  // The expiry of the field that the share belongs to; 0: never.
   core::Hlc expiry_set_at{};
 
   bool has_gain() const { return added_at > taken_at; }
@@ -48,7 +48,7 @@ inline bool has_ttl(core::Space space, const core::RecordHead& head) {
   return head.expiry_ms > (space == core::elements ? Share::taken_expiry_ms : 0);
 }
 
-// Of two versions of one share. Commutative, associative, idempotent.
+// Merges two versions of one share. Commutative, associative, idempotent.
 Share join(Share a, const Share& b);
 
 }

@@ -193,7 +193,7 @@ TEST_CASE(
   CHECK(entry.dead.shares == expired_at);
 }
 
-TEST_CASE("key metadata survives encoding, and a cut one has its key counted again") {
+TEST_CASE("key metadata survives encoding, and a truncated entry has its key counted again") {
   KeyMetadata entry;
   entry.of(Type::zset) = {3, at(9)};
   entry.counted_above = {at(4), Hlc{5}};
