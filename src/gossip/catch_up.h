@@ -1,5 +1,5 @@
 #pragma once
-// Tells whether rumours that a network partition delayed are still arriving or leaving. Until they
+// Shows whether rumours that a network partition delayed are still arriving or leaving. Until they
 // have arrived, roots differ, and a repair session would only move records that are already on
 // their way.
 //

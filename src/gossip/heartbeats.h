@@ -17,7 +17,7 @@
 
 namespace starling::gossip {
 
-// What a received heartbeat says about the peer's data and ours.
+// The result of comparing a received heartbeat with our own root.
 enum class RootVerdict {
   equal,      // The same root at the same cut.
   differs,    // Another root at a cut that this node keeps.

@@ -17,7 +17,7 @@ inline constexpr std::size_t rumour_log_records_max = 32 * 1024;
 inline constexpr std::size_t value_resent_max = 128;
 // Memory that a message takes beside its records, while it waits to be forwarded.
 inline constexpr std::size_t rumour_overhead_bytes = 256;
-// Messages of one peer that are not acknowledged yet. Far more than the peer's window can hold.
+// Unacknowledged messages of one peer. Far more than the peer's window can hold.
 inline constexpr std::size_t rumour_receipts_max = 32 * 1024;
 // After a network outage delayed rumours arrive, and until then roots differ. Repair waits until no
 // such rumour was seen for this long.

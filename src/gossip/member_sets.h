@@ -5,7 +5,8 @@
 //   cuts:    a 61   b 95   c 92   d 64          step 30
 //   levels:  90: all but a, d     61: all       read as: a 61, b 90, c 90, d 61
 //
-// The short form says less than the list, never more. So it needs no rule of its own.
+// The short form may understate a member's cut but never overstates it, so it is always safe to
+// use.
 
 #include <cstddef>
 #include <cstdint>

@@ -27,7 +27,7 @@ struct Heartbeat {
   std::uint16_t digest_version = 0;
   bool frozen = false;          // The sender takes part in no repair.
   bool catching_up = false;     // Its root may differ because rumours are still on their way.
-  std::uint32_t keys_hash = 0;  // Of the keys of all members, as the sender knows them.
+  std::uint32_t keys_hash = 0;  // Covers the keys of all members, as the sender knows them.
   friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
 
@@ -36,8 +36,8 @@ struct Heartbeat {
 // names.
 struct FullHeartbeat {
   Heartbeat heartbeat;
-  std::vector<Level> frontier{};          // Of the sender, when it computed the root.
-  std::vector<Level> acknowledgements{};  // Of each member, as far as the sender knows.
+  std::vector<Level> frontier{};          // The sender's frontier when it computed the root.
+  std::vector<Level> acknowledgements{};  // Each member's, as far as the sender knows.
   bool wants_answer = false;              // The receiver answers with its own FullHeartbeat.
   // In a large cluster: some member needs the frontiers and acknowledgements of all until this cut.
   core::Cut needed_until{};
@@ -85,7 +85,7 @@ class SharedRecords {
   const std::vector<ports::KeyedRecord>* operator->() const { return held_.get(); }
   // Equal for all that share one list.
   const void* identity() const { return held_.get(); }
-  // These two only while no other SharedRecords holds the same list.
+  // Call these two only while no other SharedRecords holds the same list.
   void append(ports::KeyedRecord record) { held_->push_back(std::move(record)); }
   void replace(std::size_t place, ports::KeyedRecord record) {
     (*held_)[place] = std::move(record);

@@ -40,7 +40,7 @@ struct RumourCounts {
   std::uint64_t dropped = 0;   // Left the log before every peer had acknowledged them.
 };
 
-// About as many bytes as it takes in memory, and more than on the wire.
+// The approximate size of the message in memory, in bytes. It is smaller on the wire.
 std::size_t size_of(const Rumours& message);
 // The newest clock reading at which one of its records was made; zero if it has none.
 core::Hlc newest_of(const Rumours& message);
@@ -68,8 +68,8 @@ class RumourLog {
   // The next message for a linked peer, or none when everything is sent or the window is full. It
   // holds only records stamped below `bound`; this node may still lose records above it.
   std::optional<Rumours> take(core::NodeId peer, core::Hlc bound, core::Instant now);
-  // A message without records that asks for a sync of what is on its way; none: nothing is, or the
-  // peer is not linked now.
+  // Returns an empty message that asks the peer to sync the rumours in flight. Returns none if no
+  // rumour is in flight or the peer is not linked.
   std::optional<Rumours> hurry(core::NodeId peer) const;
   // Fails when `ack` covers rumours that were never sent.
   core::Result<void> on_ack(core::NodeId peer, const RumourAck& ack);
@@ -101,7 +101,7 @@ class RumourLog {
   // Consecutive records that one message carries. Records are added until it is closed.
   struct Chunk {
     std::uint64_t first;  // Sequence of its first record.
-    core::Hlc oldest;     // Of all records added, superseded ones included.
+    core::Hlc oldest;     // Covers all records added, superseded ones included.
     core::Hlc newest;
     SharedRecords records{};
     std::size_t bytes = 0;
@@ -127,7 +127,7 @@ class RumourLog {
     std::uint64_t told = 1;      // All below has been sent at least once.
     std::deque<OnItsWay> on_its_way;
     std::size_t bytes_on_its_way = 0;
-    core::Instant moved_at{};  // The link has carried data.
+    core::Instant moved_at{};  // When the link last carried data.
     core::Hlc held;
     core::Hlc newest_answered;  // Stamp of the newest acknowledged record.
     core::Hlc gap_begin;        // Range of dropped or refused records; zero: none.

@@ -29,7 +29,7 @@ Trees::Verdict Trees::on_message(const Arrival& arrival) {
   const bool is_new = mark > newest;
   newest = std::max(newest, mark);
   const bool is_detour = route == Route::detour || std::ranges::binary_search(declined, origin);
-  // An origin sends its own messages to all its neighbours, whatever they wish.
+  // An origin sends its own messages to all its neighbours, even to those that pruned it.
   if (from == origin || (is_new && !is_detour)) tree.parent = from;
   if (!is_new) {
     const bool is_needless = tree.parent && tree.parent != from;

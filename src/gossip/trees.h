@@ -1,14 +1,14 @@
 #pragma once
-// Decides to which neighbours a message is forwarded. The messages of each origin travel along a
-// tree of their own, so each node gets one copy. The first message goes over all links. A node
-// takes the neighbour from which it came first as its parent, and tells the others to stop. After
+// Plumtree: decides to which neighbours a message is forwarded. The messages of each origin travel
+// along a tree of their own, so each node gets one copy. The first message goes over all links. A
+// node takes the neighbour that delivered it first as its parent, and prunes the others. After
 // Leitão, Pereira, Rodrigues: "Epidemic broadcast trees" (2007), without announcements of single
-// messages: heartbeats show what is missing.
+// messages: heartbeats show which are missing.
 //
 //   no parent ──a new message──▶ parent ──the same from another neighbour──▶ TreeUpdate::prune
 //       ▲                          │
-//       └──────TreeUpdate::graft──────┘ the parent is lost or has none itself, or a repair was
-//       needed
+//       └────TreeUpdate::graft─────┘ the parent is lost or has no parent itself,
+//                                    or a repair was needed
 //
 // Invariant: parents form no cycle. A node takes a parent only with a message that has come from
 // its origin through parents alone; all other messages are marked as detours.
@@ -36,7 +36,7 @@ class Trees {
   };
   struct Verdict {
     bool is_new = false;
-    Route route = Route::tree;  // Of the copies.
+    Route route = Route::tree;  // The route to set in the forwarded copies.
     std::vector<core::NodeId> receivers{};
   };
   // The caller has checked that the origin is a member, and not this node.
@@ -45,16 +45,16 @@ class Trees {
   void on_missed(core::NodeId origin);
 
   void on_link_up(core::NodeId peer);
-  // The peer does not answer now. Its link may still go on, with all that was said on it.
+  // The peer does not answer now. Its link may resume, and then its grafts and prunes still apply.
   void on_peer_silent(core::NodeId peer);
   void on_link_ended(core::NodeId peer);
-  // Wishes for this peer may have been lost.
+  // Tree updates for this peer may have been lost.
   void on_frames_dropped(core::NodeId peer);
   // This node forwards nothing for now, so its children must look for other parents.
   void on_frozen();
   void on_update(core::NodeId peer, const TreeUpdate& update);
 
-  // To be sent now, in this order with the messages of each link.
+  // The updates to send now. The caller must keep them in order with the messages of each link.
   std::map<core::NodeId, TreeUpdate> take_updates();
 
  private:
@@ -65,8 +65,8 @@ class Trees {
   // Sorted. Smaller than std::set, since all members may be in it.
   using Origins = std::vector<core::NodeId>;
   struct Link {
-    Origins declined;  // By this node.
-    Origins pruned;    // By the peer.
+    Origins declined;  // This node has asked the peer not to forward these origins.
+    Origins pruned;    // The peer has asked this node not to forward these origins.
   };
 
   void lose_parent(core::NodeId origin, Tree& tree);

@@ -1,5 +1,5 @@
 #pragma once
-// What the membership asks the node to do, and what it reports.
+// The effects of Membership: its requests and reports to the node.
 
 #include <cstdint>
 #include <optional>

@@ -1,7 +1,7 @@
 #pragma once
-// The keys that a member has had, in order. A member that changes its key signs the next key with
-// the present one. Only the first key and the changes are kept, not the signatures: a member tells
-// others what it has checked itself.
+// Key rotation: the keys that a member has had, in order. A member that changes its key signs the
+// next key with the present one. Only the first key and the changes are kept, not the signatures: a
+// member passes on the changes that it has verified itself.
 //
 //   first key ──change, first seen at 8:15──▶ second key ──change, first seen at 9:30──▶ third key
 //
@@ -17,12 +17,12 @@
 
 namespace starling::membership {
 
-// Both are about the same member. Gives `ours` the key that counts, and the changes up to it.
+// Merges two contacts of the same member: `ours` gets the valid key and the changes that led to it.
 // Commutative and idempotent.
 void combine_keys(Contact& ours, const Contact& theirs);
 
-// The member has proved the last one of these keys. Each key has signed the one behind it. Keys
-// behind the one that is known here are new; they were seen now.
+// The member has proved that it holds the last of `keys`, and each key has signed the next. Records
+// the keys after the known one as first seen at `now`.
 void follow_keys(Contact& member, std::span<const core::Bytes> keys, core::Hlc now);
 
 }

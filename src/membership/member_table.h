@@ -1,5 +1,5 @@
 #pragma once
-// What this node believes about the other members: one row per member, without this node. The table
+// This node's view of the other members: one row per member, without this node. The table
 // only decides which of two claims about one member is valid.
 //
 //   alive ◀──▶ suspect ──▶ dead        a newer incarnation leads from any state back to alive;
@@ -30,7 +30,7 @@ struct Member {
   std::optional<core::Instant> reminded_at;  // Last time that may_remind was true.
   std::optional<core::Duration> rtt;  // Smoothed over direct probes; none until one was answered.
 
-  // Our incarnation that this member has heard from us; none since it has a new one itself.
+  // Our incarnation as this member has acknowledged it. Reset when its own incarnation changes.
   std::optional<std::uint64_t> told_incarnation;
 
   // The content of this row, as a claim to send to others.
@@ -59,7 +59,7 @@ bool overrules(const MemberUpdate& update, const Member& member);
 // Fails when no correct node can have sent `update`. Limits names and addresses.
 core::Result<void> check(const MemberUpdate& update);
 
-// Equal for two claims of which neither tells more about the member than the other.
+// Two claims that carry the same information about a member have the same hash.
 std::uint64_t hash_of(core::NodeId id, std::uint64_t incarnation, MemberState state,
                       Condition condition);
 
@@ -73,8 +73,8 @@ class MemberTable {
   // A packet came from the member, or it was heard by others at that time.
   void heard(core::NodeId id, core::Instant at);
   void reached_through(core::NodeId id, core::NodeId helper);
-  // Whether this member may be told now what it is accused of. True at most once per `pause`; a
-  // call that returns true starts the next pause.
+  // Whether this node may now send the member the accusation against it. True at most once per
+  // `pause`; a call that returns true starts the next pause.
   bool may_remind(core::NodeId id, core::Instant now, core::Duration pause);
   void measured(core::NodeId id, core::Duration rtt);
   // The member has answered a ping with our claim of this incarnation.
@@ -90,14 +90,13 @@ class MemberTable {
   // All members that are neither dead nor left, in order of ids. Suspects are included.
   std::vector<core::NodeId> alive() const;
   std::size_t alive_count() const { return alive_count_; }
-  // The largest of all members that are neither dead nor left; 0 if there is none.
+  // The largest sync delay of all members that are neither dead nor left; 0 if there is none.
   std::uint16_t sync_later_ms() const {
     return syncing_later_.empty() ? 0 : *syncing_later_.rbegin();
   }
-  // Of the claims in all rows.
+  // The hashes of the claims in all rows.
   const PartHashes& parts() const { return parts_; }
-  // When the member that was heard least recently was heard, of those neither dead nor left. There
-  // must be one.
+  // The oldest `heard_at` of the members that are neither dead nor left. Requires such a member.
   core::Instant heard_longest_ago() const;
   // The next dead or left member after `after` in order of ids, starting over at the end. None when
   // there is no such member.

@@ -1,8 +1,8 @@
 #pragma once
-// Tells which members are alive, by SWIM with Lifeguard. Each period one member is probed, and
-// other members are asked to probe it when it does not answer. What a node learns travels on the
-// same datagrams. A member is declared dead only after it had a chance to object. Not here: which
-// nodes are taken into the roster (node/ decides), and whose records count (roster.h).
+// The failure detector: SWIM with Lifeguard. Each period one member is probed, and other members
+// are asked to probe it when it does not answer. Updates are piggybacked on the same datagrams. A
+// member is declared dead only after it had a chance to object. Not here: which nodes are taken
+// into the roster (node/ decides), and whose records count (roster.h).
 //
 //   resting ──start──▶ running ──leave──▶ left
 //
@@ -60,7 +60,7 @@ class Membership {
   // Any other packet from a member also shows that it is alive, and so does one that other members
   // received at that time.
   void on_heard(core::NodeId id, core::Instant at) { table_.heard(id, at); }
-  // What a peer's Introduction says about members. An error changes nothing.
+  // Applies the claims of a peer's Introduction. An error changes nothing.
   core::Result<void> add(std::span<const MemberUpdate> updates, core::Instant now,
                          Effects& effects);
   core::Result<void> add(const MemberUpdate& update, core::Instant now, Effects& effects) {
@@ -71,16 +71,16 @@ class Membership {
   void forget(core::NodeId id);
   // Others reach this node at another address from now on.
   void move(const Address& address, Effects& effects);
-  // Tells other members that this node leaves. Afterwards it answers nothing.
+  // Announces to other members that this node leaves. Afterwards it answers nothing.
   void leave(Effects& effects);
 
   // ---- large clusters ---------------------------------------------------------------------------
-  // Probes only these members from now on; none: all again. Meanwhile datagrams carry no news: the
-  // caller takes them with take_news(), and sends them over all links.
+  // Probes only `neighbours` from now on, or all members again if none is passed. While neighbours
+  // are set, datagrams carry no news: the caller sends the result of take_news() over all links.
   void watch(std::optional<std::vector<core::NodeId>> neighbours);
   bool has_news() const { return spread_.size() > 0; }
   std::vector<MemberUpdate> take_news() { return spread_.take_all(); }
-  // Of all claims that this node holds, its own included.
+  // The hashes of all claims that this node holds, its own included.
   PartHashes parts() const;
   std::vector<MemberUpdate> claims_in(PartSet parts) const;
   // Suspects a member that cannot be probed. Does nothing if it is gone, or not known.
@@ -154,9 +154,10 @@ class Membership {
   std::uint32_t sequence_;
   core::NodeId gone_probed_;  // The dead or left member that was probed last.
   core::Instant next_period_;
-  std::int64_t poor_health_ = 0;               // 0 to health_multiplier_max - 1.
-  bool must_object_ = false;                   // The part being handled accuses this node.
-  std::optional<core::Instant> corrected_at_;  // A claim that this node has another address.
+  std::int64_t poor_health_ = 0;  // 0 to health_multiplier_max - 1.
+  bool must_object_ = false;      // The part being handled accuses this node.
+  // When this node last corrected a claim that it has another address.
+  std::optional<core::Instant> corrected_at_;
   std::set<core::NodeId> forgotten_;
   std::optional<std::vector<core::NodeId>> neighbours_;  // See watch().
   std::size_t neighbours_probed_ = 0;

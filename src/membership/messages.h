@@ -19,7 +19,7 @@
 namespace starling::membership {
 
 // Where a node can be reached, "host:port". The folders without I/O do not interpret the text. A
-// node that knows no address of its host tells its port alone, ":7381": others see from where it
+// node that knows no address of its host sends its port alone, ":7381": others see from where it
 // links.
 using Address = std::string;
 inline bool has_host(const Address& address) {
@@ -28,8 +28,8 @@ inline bool has_host(const Address& address) {
 
 enum class MemberState : std::uint8_t { alive, suspect, dead, left };
 
-// What is wrong with a member, as it says itself: a set of flags. Only members of large clusters
-// say it. In a small one, every node sees all others.
+// Flags for the problems that a member reports about itself. Only members of large clusters report
+// them. In a small cluster every node sees all others.
 using Condition = std::uint8_t;
 namespace condition {
 inline constexpr Condition refuses_writes = 1;
@@ -38,7 +38,8 @@ inline constexpr Condition disk_full = 4;
 inline constexpr Condition clock_off = 8;
 inline constexpr Condition frozen = 16;
 inline constexpr Condition behind = 32;
-inline constexpr Condition differs = 64;  // From most of its neighbours, for half a minute.
+// The member has differed from most of its neighbours for half a minute.
+inline constexpr Condition differs = 64;
 }
 
 // One claim about one member. Within one incarnation left > dead > suspect > alive. A newer
@@ -57,15 +58,16 @@ struct MemberUpdate {
   // them later. At most core::limits::sync_delay_max.
   std::uint16_t sync_later_ms = 0;
   Condition condition = 0;
-  std::string site{};     // The setting of that name; empty: none.
-  std::string release{};  // Of the member's program.
+  std::string site{};     // The member's `site` setting; may be empty.
+  std::string release{};  // The version of the member's program.
   friend bool operator==(const MemberUpdate&, const MemberUpdate&) = default;
 };
 
 // Claims over a link, as large clusters pass them on.
 struct Claims {
   std::vector<MemberUpdate> updates{};
-  // Not empty: of all claims that the sender holds. The receiver sends its own ones that differ.
+  // The hashes of all the sender's claims, or empty. The receiver answers with its own claims of
+  // the parts that differ.
   PartHashes parts{};
   friend bool operator==(const Claims&, const Claims&) = default;
 };
@@ -129,7 +131,7 @@ struct RosterEntry {
 // A roster as it is sent. Both lists are in order of ids.
 struct RosterContents {
   core::NodeId history_id{};
-  std::vector<RosterEntry> entries{};  // Of the members.
+  std::vector<RosterEntry> entries{};  // One entry for each member.
   std::vector<stability::MembershipInterval> forgotten{};
   friend bool operator==(const RosterContents&, const RosterContents&) = default;
 };
@@ -145,8 +147,9 @@ struct Introduction {
   bool wants_answer = false;
   // In an answer within a small cluster: all other members that the sender knows.
   std::vector<MemberUpdate> members{};
-  std::uint64_t uptime_ms = 0;  // Of the sender's process.
-  // Not empty: of the sender's whole roster. Then `roster` has only the entries of `parts_sent`.
+  std::uint64_t uptime_ms = 0;  // The time since the sender's process started.
+  // The hashes of the sender's whole roster, or empty. If they are set, `roster` has only the
+  // entries of `parts_sent`.
   PartHashes parts{};
   PartSet parts_sent = 0;
   friend bool operator==(const Introduction&, const Introduction&) = default;

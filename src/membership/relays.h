@@ -15,8 +15,8 @@ class Relays {
  public:
   struct Relay {
     core::NodeId asker;
-    Address address;             // Of the member that asked.
-    std::uint32_t sequence = 0;  // Of the PingRequest; the Ack to the asker carries it.
+    Address address;             // The asker's address.
+    std::uint32_t sequence = 0;  // From the PingRequest; the Ack to the asker carries it.
     core::Instant until;
   };
 

@@ -24,8 +24,8 @@ namespace starling::membership {
 // Name and id, for display.
 std::string called(const Contact& member);
 
-// An operator can forget so many members. Two sides of a cut that did so apart must still be able
-// to unite, so a roster holds twice as many.
+// An operator can forget this many members. Both sides of a partition may do so and must still be
+// able to unite, so a roster holds twice as many.
 inline constexpr std::size_t forgotten_max = limits::roster_forgotten_max;
 inline constexpr std::size_t forgotten_held_max = 2 * forgotten_max;
 
@@ -40,8 +40,9 @@ class Roster {
   // Fails on an id that is zero, repeated or out of order, on too many entries, and on a text that
   // is too long.
   static core::Result<Roster> from(RosterContents contents);
-  // What a node that takes a new id keeps of its roster: the forgotten ids. Those that are members
-  // in `there` are left out. None counts as expelled: that needs the members, too.
+  // Returns only the forgotten ids of `roster`, which a node keeps when it takes a new id. Ids that
+  // are members in `there` are left out. No id is marked as expelled, because that mark needs the
+  // list of members.
   static Roster of_forgotten(const Roster& roster, const Roster& there = {});
   // A list of the members and forgotten ids of both. To unite two clusters:
   // stability/history_merge.h.
@@ -59,7 +60,7 @@ class Roster {
   // The members with this name, id (in hexadecimal digits) or address. May be none or several; an
   // id gives at most one.
   std::vector<core::NodeId> called(std::string_view text) const;
-  // Those of all members but `id`.
+  // The addresses of all members but `id`.
   std::set<Address> addresses_without(core::NodeId id) const;
   // The members and forgotten ids of these parts.
   RosterContents contents(PartSet parts = all_parts) const;
@@ -106,13 +107,13 @@ class Roster {
   };
   Shared& to_change();
 
-  std::shared_ptr<Shared> shared_;  // With copies of this roster. Never null.
+  std::shared_ptr<Shared> shared_;  // Shared with copies of this roster. Never null.
 };
 
-// An expelled node is a member for all that have not heard of it yet. Meanwhile it can invite
-// hosts, or take a new id. These are the members of `unaware` that came in this way: `aware` does
-// not know them, and has expelled the node that let them in. Those that they have let in are among
-// them. In order of ids.
+// An expelled node remains a member for nodes that have not heard of the expulsion. Meanwhile it
+// can invite hosts or take a new id. Returns, in order of ids, the members of `unaware` that joined
+// this way: `aware` does not know them and has expelled their inviter. Hosts that these members
+// invited are included.
 std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware);
 
 }

@@ -8,7 +8,8 @@ namespace starling::reconcile::limits {
 
 using namespace std::chrono_literals;
 
-// A repair that expects more differences walks the tree. The suggested cells decode this many.
+// A repair that expects more differences walks the tree. A sketch with
+// core::limits::sketch_cells_suggested cells decodes this many.
 inline constexpr std::size_t sketch_differences_max = 48'000;
 // To get the cells of a cut, the event loop takes back each later change: some milliseconds for
 // this many. A node that is busier walks the tree.
@@ -24,9 +25,9 @@ inline constexpr std::size_t sessions_out_max = 3;
 inline constexpr std::size_t sessions_in_max = 3;
 inline constexpr std::size_t session_credit = 4;  // Batches in flight each way.
 // Scattered keys cost the answering node one listing each. 512 listings fit well into
-// `session_timeout`.
+// core::limits::session_timeout.
 inline constexpr std::size_t offer_heads_max = 512;
-inline constexpr auto session_deadline = 10min;  // Without a record that moves.
+inline constexpr auto session_deadline = 10min;  // A session ends if no record moves for this long.
 // The work that one question may cause on the answering node: one second, and this many chunks
 // beyond the ranges that it names. Chunks in which every record is newer than the cut count as
 // well.

@@ -1,10 +1,10 @@
 #pragma once
-// Finds and repairs differences between this node and its peers. This class is the interface of the
-// folder. It owns the sessions that this node opened, answers those of its peers, and decides when
-// to open one.
+// Anti-entropy: finds and repairs differences between this node and its peers. This class is the
+// interface of the folder. It owns the sessions that this node opened, answers those of its peers,
+// and decides when to open one.
 //
-//   root received ──▶ Opening ──jitter──▶ Session ◀──messages──▶ Answerer (at the peer)
-//   compare() ─────────cut applied──────▶ Session
+//   root received ──▶ RepairScheduler ──jitter──▶ Session ◀──messages──▶ Responder (at the peer)
+//   compare() ─────────cut applied──────────────▶ Session
 //
 // It never reads or writes the store: effects ask the node to. When on_message fails, the peer has
 // violated the protocol and nothing has changed. The caller then drops the link, which ends all
@@ -50,7 +50,7 @@ class Reconcile {
                      core::Instant now);
   // Opens a repair without waiting for a root, unless one is running or none may run now.
   void repair_now(core::NodeId peer, core::Instant now, Effects& effects);
-  // This node is about to send a peer so many records in another way, as rumours.
+  // This node is about to send a peer this many records as rumours.
   void on_giving(std::uint64_t records, core::Instant now) {
     if (local_state_.is_large && records > bulk_records) bulk_throttle_.begin_copy(now);
   }
@@ -74,7 +74,7 @@ class Reconcile {
   // The link carries data, so the peer is not silent.
   void on_link_moved(core::NodeId peer, core::Instant now);
 
-  // The node has carried out the request that had this function.
+  // Delivers the result of a request to its callback `done`.
   template <typename... Result>
   void on_done(const Done<Result...>& done, core::Instant now, Effects& effects, Result... result) {
     done(now, effects, std::move(result)...);
@@ -114,7 +114,8 @@ class Reconcile {
   BulkThrottle bulk_throttle_;
   Responder responder_;
   std::map<SessionId, std::unique_ptr<Session>> sessions_;
-  // For each peer, since the last repair that came to its end: Session::were_cells_in_vain.
+  // For each peer, the number of sessions with Session::were_cells_in_vain() since the last
+  // completed repair.
   std::map<core::NodeId, std::size_t> sessions_in_vain_;
   std::uint64_t compares_ = 0;
 };

@@ -23,7 +23,7 @@ namespace starling::reconcile {
 // Used instead of a level: list the records of the range, because it cannot be cut further.
 inline constexpr int list_level = -1;
 
-// Listing so few records costs no more than cutting the range once more.
+// Listing up to this many records costs no more than cutting the range once more.
 inline constexpr std::uint64_t small_piece_records = 64;
 
 // Identifies a key or boundary within a range on the wire.

@@ -1,7 +1,7 @@
 #pragma once
-// What sessions ask the node to do, and what they report. A request has the function that takes its
-// answer, which the node hands to Reconcile::on_done. Answers for sessions that have ended are
-// ignored.
+// The effects of sessions: their requests and reports to the node. Each request carries a callback,
+// which the node passes to Reconcile::on_done with the answer. Answers for sessions that have ended
+// are ignored.
 
 #include <cstdint>
 #include <functional>
@@ -30,7 +30,7 @@ using Effects = std::vector<Effect>;
 template <typename... Result>
 using Done = std::function<void(core::Instant now, Effects& effects, Result...)>;
 
-// A member of each object that may end before its requests are answered.
+// Guards callbacks. An object that may be destroyed before its requests are answered holds one.
 class Lifetime {
  public:
   Lifetime() = default;
@@ -109,7 +109,7 @@ enum class Outcome : std::uint8_t {
 };
 
 struct SessionStats {
-  core::Cut cut{};                 // Of the last comparison.
+  core::Cut cut{};                 // The cut of the last comparison.
   std::uint64_t round_trips = 0;   // On the longest chain of dependent questions.
   std::uint64_t descent_sent = 0;  // Estimated bytes (size.h): probes, divisions, lists, heads.
   std::uint64_t descent_received = 0;
@@ -117,7 +117,7 @@ struct SessionStats {
   std::uint64_t exchange_received = 0;
   std::uint64_t records_sent = 0;
   std::uint64_t records_received = 0;
-  std::uint64_t records_left = 0;  // That left our tree, as a current peer decided.
+  std::uint64_t records_left = 0;  // Records that left our tree, as a current peer decided.
   std::uint64_t ranges_compared = 0;
   std::uint64_t leaves_differ = 0;  // Listed ranges that contained a difference.
   std::uint64_t keys_differ = 0;

@@ -43,7 +43,7 @@ class Pulls {
   std::size_t in_flight() const { return questions_.size(); }
   std::size_t keys_waiting() const { return keys_waiting_; }
   bool is_done() const { return wishes_.empty() && questions_.empty(); }
-  // Of one answer.
+  // Sets the size limit of one answer.
   void set_batch_bytes(std::size_t bytes) { batch_bytes_ = bytes; }
   std::uint64_t rounds() const { return rounds_; }
 

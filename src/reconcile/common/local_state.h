@@ -19,7 +19,7 @@ struct LocalState {
   std::uint64_t roster_hash = 0;
   bool is_current = false;  // Holds all records at or below the horizon (stability/rules.h).
   core::NodeId self{};
-  // Of the roster; outlives this object.
+  // Owned by the roster; outlives this object.
   const stability::MembershipHistory* membership_history = nullptr;
   bool is_large = false;  // The cluster has ten members or more.
 

@@ -38,10 +38,10 @@ enum class Purpose : std::uint8_t {
   compare,  // Read-only, for `diff`. A frozen node answers it too.
 };
 
-// What a comparison is based on: fingerprints can be compared only under the same basis.
+// The cut and salt of a comparison: fingerprints can be compared only under the same basis.
 struct Basis {
   core::Cut cut{};
-  std::uint64_t salt = 0;  // Of every fingerprint in the session.
+  std::uint64_t salt = 0;  // Salts every fingerprint in the session.
   friend auto operator<=>(const Basis&, const Basis&) = default;
 };
 
@@ -95,9 +95,9 @@ struct Cells {
 // How the responder wants to use the sketches (planner.h), and their first cells.
 struct SketchOpening {
   std::uint32_t expected = 0;      // The estimated number of differences.
-  std::uint32_t sketch_cells = 0;  // Both sides keep at least so many.
-  std::uint8_t level = 0;          // Of the pieces.
-  bool needs_pieces = false;       // The whole store is too large to be searched for so few keys.
+  std::uint32_t sketch_cells = 0;  // Both sides keep at least this many cells.
+  std::uint8_t level = 0;          // The tree level of the pieces.
+  bool needs_pieces = false;       // Too few keys differ to justify searching the whole store.
   Cells cells{};
   friend bool operator==(const SketchOpening&, const SketchOpening&) = default;
 };
@@ -218,7 +218,7 @@ struct Pull {
   ports::Want want = ports::Want::values;  // Heads as of the cut, or the newest values.
   bool deletes_only = false;               // Leaves out all records but tombstones.
   std::vector<Wanted> wanted{};
-  std::uint32_t bytes_max = 0;  // Of the answer, unless one record is larger; zero: a full batch.
+  std::uint32_t bytes_max = 0;  // Limits the answer, unless one record is larger; 0: a full batch.
   friend bool operator==(const Pull&, const Pull&) = default;
 };
 

@@ -1,5 +1,6 @@
 #pragma once
-// Settings of this node for its sessions. Limits that protect it from peers are in core/limits.h.
+// Settings of this node for its sessions. The limits that protect it from peers are in
+// reconcile/limits.h and core/limits.h.
 
 #include <chrono>
 #include <cstddef>
@@ -14,8 +15,8 @@ namespace starling::reconcile {
 // takes records from no other peer, because it would get the same again. It still gives records to
 // peers that lack many.
 inline constexpr std::size_t bulk_records = 1024;
-// An estimate of the differences does not tell which side is ahead. So it makes a repair count as
-// bulk only for this time. By then the records that have come tell.
+// An estimate of the differences does not show which side is ahead. So it marks a repair as bulk
+// only for this long. Afterwards the number of received records decides.
 inline constexpr core::Duration estimate_counts_for = std::chrono::seconds{10};
 
 struct ReconcileOptions {

@@ -19,7 +19,7 @@ namespace starling::reconcile {
 struct OurRecord {
   core::Bytes key;
   core::RecordHead head;
-  std::uint64_t value_bytes = 0;  // Of the newest version.
+  std::uint64_t value_bytes = 0;  // The value length of the newest version.
   std::uint32_t hash = 0;         // Low 32 bits of the key hash.
   // Stored, but no longer in the tree (the horizon has passed it). It counts as a difference only
   // if the peer may hold an older version.

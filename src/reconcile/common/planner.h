@@ -25,12 +25,12 @@ bool may_use_sketch(const merkle::Index& index, const LocalState& local_state, c
 
 struct RepairSize {
   std::uint64_t differences = 0;  // Estimated.
-  std::uint64_t records = 0;      // Of the side that has more.
+  std::uint64_t records = 0;      // The larger record count of the two sides.
   std::uint64_t leaves = 0;
-  std::size_t sketch_cells = 0;  // Of the side that has fewer.
+  std::size_t sketch_cells = 0;  // The smaller sketch size of the two sides.
 };
 
-// About how many keys differ from those of the peer; none: there are no tallies to compare.
+// Estimates how many keys differ from the peer's. Returns none if there are no tallies to compare.
 std::optional<std::uint64_t> differences_from(const merkle::Index& index,
                                               const LocalState& local_state, const Probe& probe);
 
@@ -50,9 +50,9 @@ std::optional<SketchOpening> plan_for(const RepairSize& size);
 std::optional<SketchOpening> sketch_opening(const merkle::Index& index, const Probe& probe,
                                             std::uint64_t differences);
 
-// The cells that usually decode so many differences.
+// The number of cells that usually suffices to decode this many differences.
 std::size_t cells_for(std::uint64_t differences);
-// The cells of pieces that decode if the differences are dense.
+// The number of cells that suffices to decode the sketch of pieces if the differences are dense.
 std::size_t cells_to_tell_dense(const SketchOpening& plan);
 // Whether the differences lie so close together that walking these pieces costs less than cells.
 bool is_dense(const SketchOpening& plan, std::size_t pieces_that_differ);

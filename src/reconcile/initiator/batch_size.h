@@ -1,7 +1,7 @@
 #pragma once
-// How large the batches of one direction are: what the link carries in a second. So a slow link
-// brings some records in every short contact, and answers come often enough to show that the peer
-// is there.
+// Adapts the batch size of one direction to the bytes that the link carries in a second. So a slow
+// link delivers some records in every short contact, and answers come often enough to show that the
+// peer is alive.
 
 #include <algorithm>
 #include <chrono>

@@ -28,7 +28,7 @@ namespace starling::reconcile {
 struct Decoded {
   std::vector<SketchDecoder::Difference> keys;
   std::uint8_t level = 0;
-  std::vector<std::uint32_t> pieces;  // The boundaries of those that differ; empty: unknown.
+  std::vector<std::uint32_t> pieces;  // The boundaries of differing pieces; empty: unknown.
   std::vector<core::Range> ranges;    // They contain every key that differs.
 };
 
@@ -41,7 +41,7 @@ class Decoding {
   Decoding(const merkle::Index& index, SketchOpening opening, core::Cut cut);
 
   State state() const;
-  // In the state `peeling`: a millisecond or two of work.
+  // Does a millisecond or two of decoding. Requires the state `peeling`.
   void peel();
   // In the state `needs_cells`, with a cut that is kept. None: the decoding has failed.
   std::optional<MoreCells> take_question(core::Cut cut, std::uint32_t request);
@@ -56,7 +56,7 @@ class Decoding {
   // One of the two sketches.
   struct Part {
     SketchDecoder decoder;
-    // The cells of the open question: the difference up to `received`, and our own behind.
+    // The cells of the open question. The first `received` hold the difference, the rest are ours.
     std::vector<merkle::SketchCell> open;
     std::size_t received = 0;
 

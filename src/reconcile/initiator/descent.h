@@ -40,7 +40,8 @@ class Descent {
   // cut of `basis`, here and below.
   core::Result<void> on_opening_division(const std::vector<Division>& opening_division,
                                          const Basis& basis, std::uint64_t round = 1);
-  // Instead: walks these ranges, which consist of pieces of `level` and are known to differ.
+  // An alternative start: walks these ranges, which consist of pieces of `level` and are known to
+  // differ.
   void begin_at(std::vector<core::Range> ranges, int level, std::uint64_t round);
 
   // Returns the next question, or none. It asks for lists only if `may_list`.

@@ -24,8 +24,8 @@ class KeyLookup {
 
   // ---- our records ------------------------------------------------------------------------------
   void ask(Effects& effects, const Done<>& go_on) { search_.ask(effects, go_on); }
-  // Those of the next chunk; none while it is being read. Ahead::both: ours is amended, and the
-  // peer may hold a newer version.
+  // Returns our differing records of the next chunk, or none while it is being read. Ahead::both
+  // means that our record is amended and the peer may hold a newer version.
   std::optional<std::vector<Differing>> take_ours();
   bool is_reading() const { return !search_.is_done(); }
   std::uint64_t first_round() const { return first_round_; }

@@ -28,7 +28,7 @@ class Leaves {
 
   // The result of comparing one chunk of our records.
   struct ComparedChunk {
-    core::Range range;  // Of the leaf; if it is lost, what remains of it.
+    core::Range range;  // The leaf's range, or its remainder if `is_lost`.
     std::uint64_t round = 0;
     std::vector<Differing> differing{};  // Those of our records in this chunk that differ.
     bool is_lost = false;                // The cut is no longer kept: list the range again.

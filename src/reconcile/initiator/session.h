@@ -43,7 +43,7 @@ struct SessionOptions {
   SessionId id;
   core::NodeId peer;
   Purpose purpose = Purpose::repair;
-  core::Range range;           // What is compared; for a repair, everything.
+  core::Range range;           // The keys to compare; for a repair, everything.
   core::Cut cut;               // The session uses this cut or a later one.
   std::uint64_t compare = 0;   // The number of the comparison.
   bool offers_sketch = false;  // Only for a repair.
@@ -66,7 +66,7 @@ class Session {
   // An error leaves the session unchanged.
   core::Result<void> on_message(Message message, core::Instant now, Effects& effects);
   void on_link_down(core::Instant now, Effects& effects);
-  // While the link is down and may return, the peer cannot answer. Nothing that was said is lost.
+  // While the link is down and may return, the peer cannot answer. No message is lost.
   void pause() { is_paused_ = true; }
   bool is_paused() const { return is_paused_; }
   void go_on(core::Instant now);
@@ -76,13 +76,13 @@ class Session {
   std::optional<core::Instant> next_deadline() const;
   // Ends the session as failed.
   void give_up(std::string why, core::Instant now, Effects& effects);
-  // Ends the session as refused, without a complaint: other sessions will move its records.
+  // Ends the session as refused, without a warning: other sessions will move its records.
   void leave_to_others(core::Instant now, Effects& effects);
 
   // The session brings, or will bring, so many records that a second one would bring the same
   // again.
   bool is_bulk() const;
-  // In a large cluster: the same for the peer.
+  // In a large cluster: this session is a bulk repair for the peer.
   bool gives_bulk() const { return gives_bulk_ && state_ != State::finished; }
 
   State state() const { return state_; }
@@ -91,7 +91,7 @@ class Session {
   Outcome outcome() const { return outcome_; }
   core::Cut cut() const { return basis_.cut; }
   bool was_unreachable() const { return was_unreachable_; }
-  // It has failed after an answer with cells, and before any record moved.
+  // The session has failed after an answer with cells, and before any record moved.
   bool were_cells_in_vain() const {
     return outcome_ == Outcome::failed && method_ == Method::sketch && was_equal();
   }
@@ -184,7 +184,7 @@ class Session {
   State state_ = State::waiting;
   State after_wait_ = State::probing;
   Basis basis_;
-  core::Hlc probed_horizon_;               // Ours when the last probe left.
+  core::Hlc probed_horizon_;               // Our horizon when the last probe was sent.
   std::optional<core::Cut> peers_newest_;  // Set when the peer lacked a cut of ours.
   Method method_ = Method::none;
   bool has_offered_sketch_ = false;  // In the last probe.
@@ -192,7 +192,7 @@ class Session {
   stability::RepairTerms terms_;     // This and the next two: set by the first answer "differ".
   bool fetches_only_ = false;        // The peer asked for no records.
   bool gives_deletes_only_ = false;
-  std::uint64_t lacking_ = 0;    // The peer has so many records more than this node.
+  std::uint64_t lacking_ = 0;    // The peer has this many more records than this node.
   std::uint64_t estimated_ = 0;  // Records that will come, in a large cluster.
   bool gives_bulk_ = false;
   std::uint64_t kept_back_ = 0;  // Records that differ and may not move.
@@ -219,7 +219,7 @@ class Session {
   std::size_t awaited_ = 0;  // Questions that the peer has not answered yet.
   std::size_t probes_ = 0;
   core::Instant started_at_;
-  core::Instant moved_at_;  // The last record, or a part of it.
+  core::Instant moved_at_;  // When a record, or a part of one, last moved.
   bool is_paused_ = false;
   BatchSize pull_size_;
   BatchSize push_size_;

@@ -1,7 +1,8 @@
 #pragma once
-// Finds the keys in which two sets differ from the difference of their sketches, by peeling. A cell
-// that holds a single key reveals that key. The key is then removed from its other cells, some of
-// which now hold a single key too. Cells may be added in any number of portions.
+// The peeling decoder of the rateless IBLT: finds the keys in which two sets differ from the
+// difference of their sketches. A cell that holds a single key reveals that key. The key is then
+// removed from its other cells, some of which now hold a single key too. Cells may be added in any
+// number of portions.
 //
 //   more_cells ──all cells so far are empty──▶ decoded
 //     ▲   └──more keys than cells: not a valid sketch──▶ senseless
@@ -52,7 +53,7 @@ class SketchDecoder {
  private:
   struct Single {
     merkle::Mod61 key;
-    merkle::SketchCell part;        // What the key adds to each of its cells.
+    merkle::SketchCell part;        // The amount that the key adds to each of its cells.
     merkle::SketchMapping mapping;  // At the key's first cell that has not been added yet.
   };
 

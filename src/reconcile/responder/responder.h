@@ -71,7 +71,7 @@ class Responder {
     bool gives_only = false;     // As in ProbeReply.
     bool has_sketch = false;     // A probe was answered with cells, so both sides are current.
     std::size_t records = 0;     // Pushed by the peer, or expected to be.
-    core::Instant bulk_until{};  // Because of an estimate.
+    core::Instant bulk_until{};  // An estimate marks the session as bulk until then.
     bool is_paused = false;      // The link is down and may return.
   };
   // Answers one Push when its records are in the store.

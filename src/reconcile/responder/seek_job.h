@@ -50,7 +50,7 @@ class SeekJob {
   Search search_;
   Pushes found_;
   std::deque<Question> questions_;
-  core::Instant now_;  // Of the last call.
+  core::Instant now_;  // The time of the last call.
   // At this time the first question gets an answer, even an empty one, so that the peer keeps
   // waiting.
   core::Instant late_at_;

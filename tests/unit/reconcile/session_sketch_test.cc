@@ -52,7 +52,7 @@ struct Two {
   ProbeReply opening;
 };
 
-TEST_CASE("an opening beyond the limits, or against the responder's own wishes, is refused") {
+TEST_CASE("an opening beyond the limits, or against the responder's own flags, is refused") {
   Two two{10'000};
   auto wrong = two.opening;
   SUBCASE("level") { wrong.sketch->level = core::limits::tree_levels; }
