@@ -12,10 +12,10 @@ $Cxx.namespace("starling::schema");
 
 const protocolVersion :UInt16 = 10;
 const oldestProtocolVersion :UInt16 = 10;
-# A node speaks these and all between. The oldest is that of the release before, so that hosts can be
-# upgraded one after another. Two nodes use the newest version that both speak (see Hello), and it
-# stands at the head of every frame. The number changes when an older node would
-# misread a message. Fields that an older node may ignore are added without changing it.
+# A node speaks these two versions and all between. The oldest is that of the previous release, so
+# that hosts can be upgraded one at a time. Two nodes use the newest version that both speak (see
+# Hello), and every frame begins with it. The number changes when an older node would misread a
+# message. Fields that an older node may ignore are added without changing it.
 
 # Numbers that mean the same everywhere:
 #   node id        the first 8 bytes of the hash of the node's first key; 0 means no node
@@ -24,11 +24,11 @@ const oldestProtocolVersion :UInt16 = 10;
 #   cut            a whole second since 1970, at most (2^48 - 1) / 1000. It stands for all versions
 #                  whose hlc is at or below that second
 #   digest version how records are digested and where the tree is divided
-#   key            an encoded key: 'u', the user's key with 0x00 written as 0x00 0xFF, then
+#   key            an encoded key: 'u' + database, the user's key with 0x00 written as 0x00 0xFF, then
 #                  0x00 0x01 and one byte for the kind; the user's key is at most 4 KiB
 
 struct Range {
-  # A half-open, non-empty range of encoded keys, within the key space of users ["u", "v"). An end
+  # A half-open, non-empty range of encoded keys, within all key spaces, ["u", 0x88). An end
   # need not be the key of a record; it is at most one byte longer than the longest key.
   begin @0 :Data;
   end @1 :Data;

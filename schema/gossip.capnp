@@ -28,7 +28,7 @@ struct Heartbeat {
   frozen @8 :Bool;
   # The sender takes no part in repair: no node opens a session with it or pushes rumours to it.
   catchingUp @9 :Bool;
-  # Rumours that a cut has held back are on their way to or from the sender, so a different root is
+  # Rumours that a partition delayed are on their way to or from the sender, so a different root is
   # no reason for a session yet. True for 5 seconds at most.
   keysHash @10 :UInt32;
   # Covers the keys of all members, as the sender knows them. If the receiver knows others, the two
@@ -39,7 +39,7 @@ struct Level {
   # All members of a roster have reached this cut, except the missing ones.
   cut @0 :UInt64;
   missing @1 :Data;
-  # Bit i % 8 of byte i / 8 stands for member i, in order of ids. At most 256 bytes.
+  # Bit i % 8 of byte i / 8 stands for member i, in order of ids. At most 640 bytes.
 }
 
 struct FullHeartbeat {
@@ -70,7 +70,7 @@ enum Route {
   detour @2;
   # Over a link that is about to leave that tree. The receiver forwards a new one, but keeps its parent.
   repair @3;
-  # The sender had missed these records. The receiver forwards them if it had, too.
+  # The sender had missed these records. The receiver forwards them if it had missed them too.
 }
 
 struct TreeUpdate {
@@ -86,7 +86,8 @@ struct HeartbeatRequest {
   members @0 :List(UInt64);
   # At most 64.
   since @1 :UInt64;
-  # A cut. The receiver asks a member of which it has only older ones, so that it can answer next time.
+  # A cut. If the receiver has only older heartbeats of a member, it asks that member, so that it
+  # can answer next time.
 }
 
 struct HeartbeatReply {
@@ -107,7 +108,7 @@ struct Rumours {
   # link. The next heartbeats reveal what was lost on the way, so a full log drops rumours, never
   # records.
   firstSequence @0 :UInt64;
-  # Of the first record. Counts the records that the sender has accepted since its start, from 1,
+  # The first record's number. Counts the records the sender has accepted since its start, from 1,
   # below 2^63, without versions that were superseded before they could be sent. If a message does
   # not begin one above the end of the previous one on this link, rumours were dropped between them.
   records @1 :List(Common.KeyedRecord);

@@ -41,18 +41,18 @@ struct MemberUpdate {
   # they reach others later. All nodes apply a cut 1.5 s after its end, plus the largest such number
   # of the members that are neither dead nor left.
   condition @7 :UInt8;
-  # What is wrong with a member of a large cluster, as it says itself. 1: refuses writes, 2: disk tight,
+  # Problems that a member of a large cluster reports about itself. 1: refuses writes, 2: disk tight,
   # 4: disk full, 8: clock off, 16: frozen, 32: behind, 64: differs from most of its neighbours.
   site @8 :Text;
   # Free text, at most 32 bytes. Members with the same one prefer each other as neighbours.
   release @9 :Text;
-  # Of the member's program, at most 32 bytes.
+  # The version of the member's program, at most 32 bytes.
 }
 
 struct Claims {
   # In a large cluster claims travel over links: each new one once over every link. No answer.
   updates @0 :List(MemberUpdate);
-  # At most 2049.
+  # At most 5121.
   parts @1 :List(UInt64);
   # None or 64 hashes; part i covers the sender's claims about the ids that are i modulo 64. Sent when a
   # link comes up. The receiver sends its own claims of the parts that differ.
@@ -87,7 +87,7 @@ struct RosterEntry {
   inviter @6 :UInt64;
   # The member that vouched for this one when it joined. 0: none, or not known.
   keyChanges @7 :List(KeyChange);
-  # From the member's first key to the present one, at most 64. What a member says about its own key
+  # From the member's first key to the present one, at most 64. A member's claim about its own key
   # is ignored: the link proves it.
 }
 
@@ -108,7 +108,7 @@ struct MembershipInterval {
   # hlc: all members are known to hold its records up to this point.
   lost @3 :UInt64;
   isExpelled @4 :Bool;
-  # By "forget --expel". The sender then knows all members that were known where that was typed.
+  # Set by "forget --expel". The sender then knows all members that the expelling node knew.
 }
 
 struct Introduction {

@@ -23,12 +23,12 @@ struct Datagram {
   protocolVersion @0 :UInt16;
   question @1 :Membership.Question;
   sequence @2 :UInt32;
-  # Of the question; 0: none.
+  # The number of the question; 0: none.
   cluster @3 :UInt64;
   sender @4 :UInt64;
   # Node id, never 0.
   incarnation @5 :UInt64;
-  # Of the sender.
+  # The sender's incarnation.
   hlc @6 :UInt64;
   # The sender's clock reading.
   target @7 :UInt64;
@@ -68,8 +68,9 @@ struct Frame {
     whyRequest @11 :WhyRequest;
     whyReply @12 :WhyReply;
     datagram @15 :Datagram;
-    # What a datagram would carry, where none passes. Without sender, incarnation and clock reading: the
-    # link knows the sender. An answer goes the way that its question came.
+    # Carries a datagram over the link when datagrams do not get through. It omits sender,
+    # incarnation and clock reading, because the link identifies the sender. The answer also uses
+    # the link.
     heartbeatRequest @16 :Gossip.HeartbeatRequest;
     heartbeatReply @17 :Gossip.HeartbeatReply;
     publication @18 :Publication;
@@ -88,10 +89,10 @@ struct Frame {
   }
   ahead @13 :UInt64;
   # In milliseconds: how far `hlc` is ahead of the sender's wall clock, if that is more than clocks
-  # may differ; else 0. It is after the sender's clock was ahead and has been set right.
+  # may differ; else 0. This happens after the sender's clock ran ahead and was corrected.
   isAheadTogether @14 :Bool;
-  # The clocks of most members were. Then stamps go on above the newest ones until real time has caught
-  # up, and members whose clock was right follow.
+  # The clocks of most members ran ahead. Stamps then continue above the newest ones until real time
+  # has caught up, and members whose clock was right follow.
 }
 
 struct Publication {
@@ -117,7 +118,7 @@ struct Survey {
   number @1 :UInt64;
   # Larger in each survey of the asker. It ends the one before it of the same topic.
   heartbeat @2 :Gossip.Heartbeat;
-  # Of the asker. For other topics than the root, only the hash of the roster is set.
+  # The asker's heartbeat. For other topics than the root, only the hash of the roster is set.
   dialler @3 :UInt64;
   # Not 0: nothing is asked, but this member is to dial the asker, which cannot reach it.
   topic @4 :Topic;
@@ -134,7 +135,7 @@ enum Topic {
 }
 
 struct SurveyReply {
-  # What the sender and the nodes behind it have found so far. Sent again when that grows.
+  # The results so far of the sender and the nodes behind it. Sent again when they grow.
   asker @0 :UInt64;
   number @1 :UInt64;
   equal @2 :Data;
@@ -154,9 +155,9 @@ struct KeyVersion {
 }
 
 struct MemberMetrics {
-  # The largest number also stands for all larger ones.
+  # The values saturate at 2^32 - 1.
   place @0 :UInt32;
-  # Of the member in the asker's roster, from 0.
+  # The member's index in the asker's roster, from 0.
   keys @1 :UInt32;
   tombstones @2 :UInt32;
   conflictsLastHour @3 :UInt32;
@@ -168,7 +169,8 @@ struct MemberMetrics {
 
 struct PublicationAck {
   bytes @0 :UInt64;
-  # Of publications that the sender has taken since the link is up: channel, text, and 64 for each.
+  # The total size of the publications that the sender has received on this link: channel, text, and
+  # 64 bytes for each.
 }
 
 struct CompareRequest {
@@ -230,7 +232,7 @@ struct CompareSummary {
 }
 
 struct CompareReply {
-  # What was found since the previous reply. Sent at least every 2 seconds, empty if necessary: the
+  # The findings since the previous reply. Sent at least every 2 seconds, empty if necessary: the
   # requester ends the comparison after twenty seconds of silence.
   number @0 :UInt64;
   # `number` of the CompareRequest.
@@ -293,7 +295,7 @@ struct Hello {
   # version, but first the node that dialled answers with its own Hello: then both ends can tell their
   # operators why there is no link. At most 24 KiB.
   protocolVersion @0 :UInt16;
-  # The oldest that the sender speaks. The fields of a Hello mean the same in all versions.
+  # The oldest version that the sender speaks. The fields of a Hello mean the same in all versions.
   digestVersion @1 :UInt16;
   # Nodes with different digest versions stay linked: they exchange membership and rumours, but open
   # no sessions.
@@ -327,11 +329,11 @@ struct Hello {
   # Not 0: the number of an earlier link between the same two processes, whose stream was lost. If the
   # accepting node knows it too, it confirms with a frame `received`, and the link goes on.
   received @13 :UInt64;
-  # Of that link: how many frames have arrived at the sender.
+  # The number of frames that the sender has received on that earlier link.
   newerVersions @14 :UInt16;
   # How many versions after protocolVersion the sender speaks, too.
   release @15 :Text;
-  # Of the sender's program, such as "0.1.0". For people, as the name.
+  # The version of the sender's program, such as "0.1.0". For display, like `name`.
 }
 
 struct Welcome {
@@ -339,7 +341,7 @@ struct Welcome {
   refusal @0 :Text;
   # Not empty: the invitation is not accepted, for this reason. Then the other fields are empty.
   secret @1 :Data;
-  # Of the cluster, 32 bytes. It keys the hashes of the Merkle tree.
+  # The cluster's secret, 32 bytes. It keys the hashes of the Merkle tree.
   roster @2 :Data;
   # The members whose keys the new node accepts, encoded as in a store (src/membership/roster.h).
   voucher @3 :Data;

@@ -1,20 +1,21 @@
 @0xf1a51c56038cb29f;
-# A session finds the key ranges in which two nodes differ as of one cut, and moves the differing
-# records both ways. The initiator asks. Every request carries all that its answer needs, so it may
-# be lost, repeated or abandoned. Only a Seek may continue the one before.
+# Anti-entropy. A session finds the key ranges in which two nodes differ as of one cut, and moves
+# the differing records both ways. The initiator asks. Every request carries all that its answer
+# needs, so it may be lost, repeated or abandoned. Only a Seek may continue the one before.
 #
-#   Probe ──▶ ◀── ProbeReply        equal: done; else the answerer's first cells or upper fingerprints
+#   Probe ──▶ ◀── ProbeReply        equal: done; else the responder's first cells or upper fingerprints
 #   MoreCells ──▶ ◀── CellsReply    after cells: until the initiator can decode them
 #   Seek ──▶ ◀── SeekReply          after cells: records of which the initiator knows only a hash
 #   Descend ──▶ ◀── DescendReply    alternating, each list one level deeper than the one it answers
 #   Pull ──▶ ◀── PullReply          records that the initiator lacks
-#   Push ──▶ ◀── PushReply          records that the answerer lacks
+#   Push ──▶ ◀── PushReply          records that the responder lacks
 #   Offer ──▶ ◀── OfferReply        records that an initiator that is behind holds and may not push
 #   Probe ──▶ ◀── ProbeReply        the roots once more
 #
 # A node has at most 3 incoming and 3 outgoing sessions, one per peer. If two nodes open sessions
-# with each other at once, the session of the smaller node id stays. A session ends after ten
-# seconds of silence or ten minutes in all. At most 4 requests for records are open at a time.
+# with each other at once, the session of the smaller node id stays. A session ends after twenty
+# seconds of silence, or ten minutes in which no record moves. At most 4 requests for records are
+# open at a time.
 #
 # A tree is divided at boundaries: keys whose keyed hash is small. Between equal records both nodes
 # have the same boundaries, so the pieces between common boundaries can be compared, and the
@@ -23,8 +24,8 @@
 # in key order. If two keys share the same 32 bits, a question is repeated, but no record is merged
 # wrongly.
 #
-# A sketch is a list of cells (src/merkle/sketch.h). The initiator subtracts its own cells from the
-# answerer's and decodes what differs. If that fails, or if the roots still differ afterwards, it
+# A sketch is a rateless IBLT (src/merkle/sketch.h). The initiator subtracts its own cells from the
+# responder's and decodes what differs. If that fails, or if the roots still differ afterwards, it
 # walks the tree. A session uses two sketches:
 #   of keys     k: the keyed hash of a key. x: the clock reading of its record's last change.
 #   of pieces   The key space is divided at all boundaries of one level or above. k: the boundary at
@@ -65,7 +66,7 @@ struct Probe {
   current @10 :Bool;
   # The sender is current.
   tallies @11 :List(UInt8);
-  # Offers to use sketches: the 128 tallies of the sketch of keys at the cut, from which the answerer
+  # Offers to use sketches: the 128 tallies of the sketch of keys at the cut, from which the responder
   # estimates the number of differences. Only in a repair, and only from a node that is current.
   sketchCells @12 :UInt32;
   # With tallies: the number of cells that the sender keeps.
@@ -79,16 +80,16 @@ enum Verdict {
   gone @3;
   # The cut is no longer kept (the last 8 are): use a newer one.
   busy @4;
-  # The answerer has too many sessions.
+  # The responder has too many sessions.
   crossed @5;
-  # The answerer has a session open with the initiator, and its node id is the smaller.
+  # The responder has a session open with the initiator, and its node id is the smaller.
   frozen @6;
   starting @7;
-  # The answerer has no root yet.
+  # The responder has no root yet.
   foreign @8;
-  # The answerer has another digest version, roster or horizon.
+  # The responder has another digest version, roster or horizon.
   behind @9;
-  # The initiator is current and the answerer is not: the answerer will open a session itself.
+  # The initiator is current and the responder is not: the responder will open a session itself.
 }
 
 struct Division {
@@ -120,9 +121,9 @@ struct SketchOpening {
   expected @0 :UInt32;
   # The estimated number of differences, at most 48,000.
   sketchCells @1 :UInt32;
-  # Both nodes keep at least so many cells of the sketch of keys.
+  # Both nodes keep at least this many cells of the sketch of keys.
   level @2 :UInt8;
-  # Of the pieces. Below 6.
+  # The tree level of the pieces. Below 6.
   needsPieces @3 :Bool;
   # The store is too large to be searched for so few keys: decode the pieces, too.
   ofKeys @4 :List(SketchCell);
@@ -135,26 +136,26 @@ struct ProbeReply {
   session @0 :UInt64;
   verdict @1 :Verdict;
   newestCut @2 :UInt64;
-  # The newest cut of the answerer, whatever the verdict.
+  # The newest cut of the responder, whatever the verdict.
   count @3 :UInt64;
-  # Records of the answerer at the cut.
+  # Records of the responder at the cut.
   leaves @4 :UInt64;
   openingDivision @5 :List(Division);
-  # The opening division, sent when the roots differ: the answerer's upper boundaries with low
+  # The opening division, sent when the roots differ: the responder's upper boundaries with low
   # fingerprints, at most 1024 of these. Empty: list the whole range.
   horizon @6 :UInt64;
-  # This and the fields below describe the answerer, whatever the verdict.
+  # This and the fields below describe the responder, whatever the verdict.
   rosterHash @7 :UInt64;
   current @8 :Bool;
   givesOnly @9 :Bool;
-  # The answerer gives records, but asks not to be given any: another repair is bringing it many.
+  # The responder gives records, but asks not to be given any: another repair is bringing it many.
   takesDeletesOnly @10 :Bool;
-  # The answerer's disk is nearly full: give it tombstones, and no other records.
+  # The responder's disk is nearly full: give it tombstones, and no other records.
   sketch @11 :SketchOpening;
-  # Instead of the opening division, if the probe has offered it. The answerer is current, and sets
+  # Instead of the opening division, if the probe has offered it. The responder is current, and sets
   # neither givesOnly nor takesDeletesOnly.
   differences @12 :UInt32;
-  # About so many keys differ, as the tallies show; 0: not estimated. Set in large clusters only.
+  # About this many keys differ, as the tallies show; 0: not estimated. Set in large clusters only.
 }
 
 struct MoreCells {
@@ -181,14 +182,14 @@ struct CellsReply {
   session @0 :UInt64;
   request @1 :UInt32;
   gone @2 :Bool;
-  # The answerer does not have these cells at the cut. This is the only reply then.
+  # The responder does not have these cells at the cut. This is the only reply then.
   ofKeys @3 :List(SketchCell);
   # At most 2048.
   ofPieces @4 :List(SketchCell);
 }
 
 struct Seek {
-  # With keys: begins a search of the answerer's store, and asks for its first records. Without:
+  # With keys: begins a search of the responder's store, and asks for its first records. Without:
   # asks for the next records. Answered by SeekReply. A session has one search at a time, with at
   # most 4 open requests.
   session @0 :UInt64;
@@ -243,7 +244,7 @@ struct DescendReply {
   divisions @3 :List(Division);
   # Pieces that differ, one level deeper than in the request. Equal pieces are left out.
   lists @4 :List(ItemList);
-  # Pieces that differ and are leaves at the answerer, and the requested listings; about 64 KiB. At
+  # Pieces that differ and are leaves at the responder, and the requested listings; about 64 KiB. At
   # most 1024 divisions and 1024 lists, at most 65,536 fingerprints and 65,536 items.
 }
 
@@ -272,7 +273,8 @@ struct Pull {
   deletesOnly @6 :Bool;
   # Leave out all records but tombstones: the disk of the initiator is nearly full.
   bytesMax @7 :UInt32;
-  # Of the answer, unless it has a single larger record: what the link carries in a second. 0: 256 KiB.
+  # Limits the answer to the bytes that the link carries in a second, unless a single record is
+  # larger. 0: 256 KiB.
 }
 
 struct PullReply {
@@ -290,7 +292,7 @@ struct PullReply {
 }
 
 struct Push {
-  # Records that the answerer lacks or holds in an older version, about 256 KiB, at most 4096.
+  # Records that the responder lacks or holds in an older version, about 256 KiB, at most 4096.
   # Answered by PushReply. They are merged, so a late or repeated push does no harm.
   session @0 :UInt64;
   request @1 :UInt32;
@@ -298,7 +300,7 @@ struct Push {
 }
 
 struct PushReply {
-  # The pushed records are in the answerer's store.
+  # The pushed records are in the responder's store.
   session @0 :UInt64;
   request @1 :UInt32;
   taken @2 :UInt64;
@@ -312,7 +314,7 @@ struct KeyHead {
 }
 
 struct Offer {
-  # Sent by an initiator that is behind to an answerer that is current: the initiator's newest
+  # Sent by an initiator that is behind to a responder that is current: the initiator's newest
   # records at or below the horizon that differ. At most 4096, about 256 KiB. Answered by
   # OfferReply.
   session @0 :UInt64;
@@ -321,7 +323,7 @@ struct Offer {
 }
 
 struct OfferReply {
-  # Which of the offered records the answerer lacks or holds in an older version. They leave the
+  # Which of the offered records the responder lacks or holds in an older version. They leave the
   # initiator's tree. Records whose origin is in the roster are dropped, because every current
   # member has known them; others go to the rescue list.
   session @0 :UInt64;
@@ -329,8 +331,8 @@ struct OfferReply {
   leave @2 :List(UInt32);
   # Positions in the offer, counted from 0, ascending.
   unreadable @3 :List(UInt32);
-  # Likewise: records whose bytes the answerer cannot read. The initiator pushes them, and the
-  # answerer takes those that are the very versions it had.
+  # Likewise: records whose bytes the responder cannot read. The initiator pushes them, and the
+  # responder takes those that are the very versions it had.
 }
 
 struct Abort {
