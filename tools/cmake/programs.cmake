@@ -39,7 +39,7 @@ endfunction()
 # client(NAME FOLDER LIBRARY...): makes a program that uses no layers but these foreign libraries. Its main function is
 # in FOLDER/<name>_main.cc, its unit tests are in tests/unit/cli.
 function(client name folder)
-  file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.cc)
   file(GLOB tests CONFIGURE_DEPENDS tests/unit/cli/*.cc)
   list(FILTER sources EXCLUDE REGEX "_main\\.cc$")
   add_library(${name}_cli STATIC ${sources})

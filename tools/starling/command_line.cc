@@ -10,7 +10,7 @@
 #include <sstream>
 #include <utility>
 
-#include "tools/starling/redis_source.h"
+#include "tools/starling/client/redis_source.h"
 
 namespace starling::cli {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <variant>
 
-#include "tools/starling/invocation.h"
+#include "tools/starling/commands/invocation.h"
 
 namespace starling::cli {
 

@@ -1,4 +1,4 @@
-#include "tools/starling/address.h"
+#include "tools/starling/client/address.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/starling/conflict.h"
+#include "tools/starling/format/conflict.h"
 
 #include <doctest/doctest.h>
 

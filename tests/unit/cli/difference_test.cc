@@ -1,4 +1,4 @@
-#include "tools/starling/difference.h"
+#include "tools/starling/format/difference.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/starling/exported.h"
+#include "tools/starling/format/exported.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/starling/key_report.h"
+#include "tools/starling/format/key_report.h"
 
 #include <doctest/doctest.h>
 

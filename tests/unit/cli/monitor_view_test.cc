@@ -1,4 +1,4 @@
-#include "tools/starling/monitor_view.h"
+#include "tools/starling/format/monitor_view.h"
 
 #include <doctest/doctest.h>
 

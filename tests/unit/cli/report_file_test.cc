@@ -1,8 +1,8 @@
-#include "tools/starling/report_file.h"
+#include "tools/starling/format/report_file.h"
 
 #include <doctest/doctest.h>
 
-#include "tools/starling/fields.h"
+#include "tools/starling/format/fields.h"
 
 namespace starling::cli::report_file_test {
 namespace {

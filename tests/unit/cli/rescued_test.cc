@@ -1,4 +1,4 @@
-#include "tools/starling/rescued.h"
+#include "tools/starling/format/rescued.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/starling/roster.h"
+#include "tools/starling/client/roster.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "tools/starling/text.h"
+#include "tools/starling/format/text.h"
 
 #include <doctest/doctest.h>
 

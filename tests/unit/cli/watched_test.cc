@@ -1,4 +1,4 @@
-#include "tools/starling/watched.h"
+#include "tools/starling/format/watched.h"
 
 #include <doctest/doctest.h>
 

@@ -1,0 +1,31 @@
+#include "tools/starling/client/ask.h"
+
+#include <utility>
+
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+
+Outcome<Asked> ask_for_object(const Access& access, const std::vector<std::string>& words) {
+  auto client = Client::connect(access);
+  if (!client) return std::unexpected(client.error());
+  auto reply = client->ask(words);
+  if (!reply) return std::unexpected(reply.error());
+  auto object = Json::parse(reply->text, nullptr, false);
+  if (!object.is_object()) {
+    return cannot_parse("the node's reply to " + words[0] + " " + words[1]);
+  }
+  return Asked{*std::move(client), std::move(reply->text), std::move(object)};
+}
+
+std::vector<std::string> refused_peers(const Json& object) {
+  std::vector<std::string> lines;
+  for (const auto& peer : part(object, "refused_peers")) {
+    const auto name = text_field(peer, "name");
+    lines.push_back(escaped((name.empty() ? "" : name + " at ") + text_field(peer, "address") +
+                            ": " + text_field(peer, "reason")));
+  }
+  return lines;
+}
+
+}

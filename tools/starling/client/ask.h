@@ -1,0 +1,25 @@
+#pragma once
+// Asks a node for a JSON object. Include this in sources only: nlohmann's header is slow to
+// compile.
+
+#include <string>
+#include <vector>
+
+#include "tools/starling/client/client.h"
+#include "tools/starling/format/fields.h"
+
+namespace starling::cli {
+
+// "NAME at ADDRESS: REASON" for each peer that the object lists as refused, escaped.
+std::vector<std::string> refused_peers(const Json& object);
+
+struct Asked {
+  Client client;
+  std::string text;  // The node's line, unchanged.
+  Json object;
+};
+
+// `words`: STARLING and a subcommand, then its arguments.
+Outcome<Asked> ask_for_object(const Access& access, const std::vector<std::string>& words);
+
+}

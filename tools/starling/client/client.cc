@@ -1,0 +1,262 @@
+#include "tools/starling/client/client.h"
+
+#include <fcntl.h>
+#include <hiredis/hiredis.h>
+#include <hiredis/hiredis_ssl.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <fstream>
+
+#include "tools/starling/client/daemon.h"
+
+namespace starling::cli {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+constexpr Milliseconds breath{200};
+constexpr int keep_alive_seconds = 15;  // A silent connection is found broken after twice that.
+constexpr std::size_t password_bytes_max = 1024;
+// Requests without a reply must fit into the buffers of a socket: a server that waits for us to
+// read its replies may stop reading our requests.
+constexpr std::size_t unanswered_request_bytes_max = 32 << 10;
+constexpr std::size_t framing_bytes = 8;  // Of one word.
+
+redisContext* opened(void* context) { return static_cast<redisContext*>(context); }
+
+timeval timeval_of(Milliseconds time) {
+  timeval value{};
+  value.tv_sec = time.count() / 1000;
+  value.tv_usec = time.count() % 1000 * 1000;
+  return value;
+}
+
+Reply copied(const redisReply& from) {
+  switch (from.type) {
+    case REDIS_REPLY_STRING:
+    case REDIS_REPLY_STATUS:
+      return {Reply::Kind::text, {from.str, from.len}};
+    case REDIS_REPLY_ERROR:
+      return {Reply::Kind::error, {from.str, from.len}};
+    case REDIS_REPLY_INTEGER:
+      return {Reply::Kind::integer, {}, from.integer};
+    case REDIS_REPLY_ARRAY: {
+      Reply reply{Reply::Kind::array, {}};
+      reply.elements.reserve(from.elements);
+      for (std::size_t at = 0; at < from.elements; ++at) {
+        reply.elements.push_back(copied(*from.element[at]));
+      }
+      return reply;
+    }
+    default:
+      return {};
+  }
+}
+
+std::string remedy_of_connect(const Address& address, int error) {
+  if (error == EACCES)
+    return "ls -l " + address.socket + "   (shows which group may use the socket)";
+  const auto is_standard = address.socket == standard_address;
+  if (is_standard && is_unconfigured()) {
+    return "as root, starling init on the first host, or starling join INVITATION on any other";
+  }
+  return std::string{"check that starlingd runs there"} +
+         (is_standard ? ", or name another node: --addr PATH or --addr HOST:PORT" : "");
+}
+
+Outcome<std::string> read_password(const std::string& path) {
+  std::ifstream file{path, std::ios::binary};
+  std::string line;
+  if (!file || !std::getline(file, line)) {
+    return trouble("cannot read a password from " + path, "ls -l " + path);
+  }
+  if (line.ends_with('\r')) line.pop_back();
+  if (line.empty() || line.size() > password_bytes_max) {
+    return trouble(path + ": the first line is not a password of 1 to 1024 bytes");
+  }
+  return line;
+}
+
+// The certificate of the node must be in the file, or signed by one that is, and name this host.
+Outcome<void> secure(redisContext* context, const Access& access) {
+  const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> settings{SSL_CTX_new(TLS_client_method()),
+                                                                   SSL_CTX_free};
+  if (!settings || SSL_CTX_load_verify_file(settings.get(), access.certificate_file.c_str()) != 1) {
+    return trouble("cannot read a certificate from " + access.certificate_file,
+                   "ls -l " + access.certificate_file);
+  }
+  SSL_CTX_set_verify(settings.get(), SSL_VERIFY_PEER, nullptr);
+  std::unique_ptr<SSL, decltype(&SSL_free)> tls{SSL_new(settings.get()), SSL_free};
+  const auto* const host = access.address.host.c_str();
+  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls.get()), host) != 1) {
+    SSL_set1_host(tls.get(), host);
+    SSL_set_tlsext_host_name(tls.get(), host);
+  }
+  if (redisInitiateSSL(context, tls.get()) == REDIS_OK) {
+    static_cast<void>(tls.release());  // The context owns it now.
+    return {};
+  }
+  const auto verdict = SSL_get_verify_result(tls.get());
+  return trouble(
+      "no encrypted connection to " + access.address.to_text() + ": " +
+          (verdict == X509_V_OK ? context->errstr : X509_verify_cert_error_string(verdict)),
+      "check that --cacert names the node's clients.crt, and that it has [resp] tls");
+}
+
+}
+
+void Client::Close::operator()(void* context) const { redisFree(opened(context)); }
+
+Client::Client(void* context, Access access) : context_{context}, access_{std::move(access)} {}
+
+Outcome<Client> Client::connect(const Access& access) {
+  const auto& address = access.address;
+  const auto timeout = timeval_of(access.timeout);
+  redisOptions options{};
+  if (address.socket.empty()) {
+    REDIS_OPTIONS_SET_TCP(&options, address.host.c_str(), address.port);
+  } else {
+    REDIS_OPTIONS_SET_UNIX(&options, address.socket.c_str());
+  }
+  options.connect_timeout = &timeout;
+  options.command_timeout = &timeout;
+  errno = 0;
+  auto* const context = redisConnectWithOptions(&options);
+  const int error = errno;
+  if (context == nullptr) return trouble("out of memory while connecting");
+  Client client{context, access};
+  if (context->err != 0) {
+    return trouble("no node answers at " + address.to_text() + ": " + context->errstr,
+                   remedy_of_connect(address, error));
+  }
+  fcntl(context->fd, F_SETFD, FD_CLOEXEC);  // Not for the command of `watch`.
+  const bool is_tcp = address.socket.empty();
+  if (is_tcp) redisEnableKeepAliveWithInterval(context, keep_alive_seconds);
+  if (is_tcp && !access.certificate_file.empty()) {
+    if (auto secured = secure(context, access); !secured) return std::unexpected(secured.error());
+  }
+  if (!access.password_file.empty()) {
+    const auto password = read_password(access.password_file);
+    if (!password) return std::unexpected(password.error());
+    if (auto answer = client.ask({"AUTH", *password}); !answer) {
+      return std::unexpected(answer.error());
+    }
+  }
+  if (access.database.value_or(0) != 0) {
+    if (auto answer = client.ask({"SELECT", std::to_string(*access.database)}); !answer) {
+      return std::unexpected(answer.error());
+    }
+  }
+  return client;
+}
+
+Outcome<Reply> Client::ask(const std::vector<std::string>& words) {
+  if (auto sent = send(words); !sent) return std::unexpected(sent.error());
+  auto reply = receive();
+  if (reply && reply->kind == Reply::Kind::error) {
+    return std::unexpected(trouble_of_error(reply->text));
+  }
+  return reply;
+}
+
+Outcome<std::vector<Reply>> Client::ask_all(const std::vector<std::vector<std::string>>& commands) {
+  std::vector<Reply> replies;
+  while (replies.size() < commands.size()) {
+    auto end = replies.size();
+    for (std::size_t bytes = 0; end < commands.size(); ++end) {
+      for (const auto& word : commands[end]) bytes += word.size() + framing_bytes;
+      if (bytes > unanswered_request_bytes_max && end > replies.size()) break;
+      if (auto sent = send(commands[end]); !sent) return std::unexpected(sent.error());
+    }
+    while (replies.size() < end) {
+      auto reply = receive();
+      if (!reply) return std::unexpected(reply.error());
+      replies.push_back(*std::move(reply));
+    }
+  }
+  return replies;
+}
+
+Outcome<void> Client::send(const std::vector<std::string>& words) {
+  auto* const context = opened(context_.get());
+  // hiredis formats each length with sprintf, which slows down an import.
+  auto request = "*" + std::to_string(words.size()) + "\r\n";
+  for (const auto& word : words) {
+    request.append("$")
+        .append(std::to_string(word.size()))
+        .append("\r\n")
+        .append(word)
+        .append("\r\n");
+  }
+  if (redisAppendFormattedCommand(context, request.data(), request.size()) != REDIS_OK)
+    return broken();
+  return {};
+}
+
+Outcome<Reply> Client::receive(const std::function<void()>& while_waiting) {
+  auto reply = receive_within(access_.timeout, while_waiting);
+  if (!reply) return std::unexpected(reply.error());
+  if (*reply) return **std::move(reply);
+  return trouble(
+      "no answer from " + access_.address.to_text() + " within " + took_text(access_.timeout),
+      "wait longer: --timeout 60s");
+}
+
+Outcome<std::optional<Reply>> Client::receive_within(Milliseconds patience,
+                                                     const std::function<void()>& while_waiting) {
+  auto* const context = opened(context_.get());
+  for (int is_sent = 0; is_sent == 0;) {
+    if (redisBufferWrite(context, &is_sent) != REDIS_OK) return broken();
+  }
+  const auto deadline = Clock::now() + patience;
+  for (;;) {
+    void* raw = nullptr;
+    if (redisGetReplyFromReader(context, &raw) != REDIS_OK) return broken();
+    if (raw != nullptr) {
+      const std::unique_ptr<void, decltype(&freeReplyObject)> reply{raw, &freeReplyObject};
+      return copied(*static_cast<const redisReply*>(raw));
+    }
+    pollfd watched{context->fd, POLLIN, 0};
+    const int ready = poll(&watched, 1, static_cast<int>(std::min(breath, patience).count()));
+    if (ready < 0 && errno != EINTR) return trouble(std::string{"poll: "} + std::strerror(errno));
+    if (ready > 0 && redisBufferRead(context) != REDIS_OK) return broken();
+    while_waiting();
+    if (ready <= 0 && Clock::now() > deadline) return std::nullopt;
+  }
+}
+
+std::unexpected<Trouble> Client::broken() const {
+  const bool may_want_tls = access_.address.socket.empty() && access_.certificate_file.empty();
+  return trouble("the connection to " + access_.address.to_text() +
+                     " broke: " + opened(context_.get())->errstr,
+                 may_want_tls ? "--cacert FILE, if that address wants TLS"
+                              : "starling status   (shows whether the node still runs)");
+}
+
+Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words) {
+  auto client = Client::connect(access);
+  if (!client) return std::unexpected(client.error());
+  return client->ask(words);
+}
+
+Trouble trouble_of_error(const std::string& text) {
+  const auto starts = [&](std::string_view prefix) { return text.starts_with(prefix); };
+  if (starts("NOAUTH")) {
+    return {"the node requires a password",
+            "--password-file FILE, or connect to its unix socket: --addr PATH"};
+  }
+  if (starts("WRONGPASS"))
+    return {"the node refused the password", "check the file given by --password-file"};
+  if (starts("LOADING ")) return {"not ready: " + text.substr(8), "starling status"};
+  if (starts("ERR unknown command 'STARLING'") || starts("ERR unknown command 'starling'")) {
+    return {"the server at this address is not starlingd", "check --addr"};
+  }
+  return {"the node answered: " + (starts("ERR ") ? text.substr(4) : text), ""};
+}
+
+}

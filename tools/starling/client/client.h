@@ -1,0 +1,70 @@
+#pragma once
+// A connection to a node's Redis port. It waits for one reply at a time, at most for its timeout,
+// and calls the caller back while it waits.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/starling/client/address.h"
+#include "tools/starling/format/text.h"
+#include "tools/starling/format/trouble.h"
+
+namespace starling::cli {
+
+struct Reply {
+  enum class Kind : std::uint8_t { nothing, text, integer, array, error };
+  Kind kind = Kind::nothing;
+  std::string text;
+  std::int64_t integer = 0;
+  std::vector<Reply> elements{};
+};
+
+struct Access {
+  Address address;
+  std::string password_file;           // Empty: send no password; a unix socket needs none.
+  std::string certificate_file;        // Not empty: use TLS, and trust what this file contains.
+  std::optional<unsigned> database{};  // 0 to 15, for commands that name keys; none: 0.
+  Milliseconds timeout{20'000};
+};
+
+class Client {
+ public:
+  static Outcome<Client> connect(const Access& access);
+
+  // Sends one command and returns its reply. An error reply becomes a `Trouble`.
+  Outcome<Reply> ask(const std::vector<std::string>& words);
+  // Sends commands without waiting for each reply, and returns all replies, error replies included.
+  Outcome<std::vector<Reply>> ask_all(const std::vector<std::vector<std::string>>& commands);
+
+  // The command leaves with the next receive(), together with others that were sent before it.
+  Outcome<void> send(const std::vector<std::string>& words);
+  // Returns the next reply, also when it is an error reply. Calls `while_waiting` several times a
+  // second until then.
+  Outcome<Reply> receive(const std::function<void()>& while_waiting = [] {});
+  // The same, but none if nothing comes for so long.
+  Outcome<std::optional<Reply>> receive_within(
+      Milliseconds patience, const std::function<void()>& while_waiting = [] {});
+
+ private:
+  struct Close {
+    void operator()(void* context) const;
+  };
+
+  Client(void* context, Access access);
+  std::unexpected<Trouble> broken() const;
+
+  std::unique_ptr<void, Close> context_;
+  Access access_;
+};
+
+// Connects for one command only.
+Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words);
+
+// Translates an error reply into a message for the user.
+Trouble trouble_of_error(const std::string& text);
+
+}

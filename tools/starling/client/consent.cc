@@ -1,0 +1,22 @@
+#include "tools/starling/client/consent.h"
+
+#include <unistd.h>
+
+#include <cstdio>
+#include <iostream>
+
+namespace starling::cli {
+
+Outcome<bool> agreed(bool has_yes, const std::string& question, const std::string& command) {
+  if (has_yes) return true;
+  if (isatty(STDIN_FILENO) == 0 || isatty(STDERR_FILENO) == 0) {
+    return trouble("this needs confirmation and there is no terminal to ask on: pass --yes",
+                   command + " --yes");
+  }
+  std::fflush(stdout);
+  std::fprintf(stderr, "%s Type yes to continue: ", question.c_str());
+  std::string answer;
+  return std::getline(std::cin, answer) && answer == "yes";
+}
+
+}

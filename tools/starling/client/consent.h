@@ -1,0 +1,14 @@
+#pragma once
+// Confirmation of commands that destroy data: a question on a terminal, --yes in scripts.
+
+#include <string>
+
+#include "tools/starling/format/trouble.h"
+
+namespace starling::cli {
+
+// True at once if `has_yes`. On a terminal, asks on stderr and returns whether the answer was
+// "yes". Without a terminal, fails with a message that shows `command` with --yes.
+Outcome<bool> agreed(bool has_yes, const std::string& question, const std::string& command);
+
+}

@@ -1,0 +1,53 @@
+#pragma once
+// Reads hashes, sets and sorted sets in parts, from a node or a Redis server. Small keys share
+// their round trips. An element that is there during the whole reading comes once or more often.
+
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "tools/starling/client/client.h"
+#include "tools/starling/format/elements.h"
+
+namespace starling::cli {
+
+class ElementReader {
+ public:
+  struct Takers {
+    // The parts of one key follow each other, and none is empty.
+    std::function<Outcome<void>(KeyPart)> part;
+    // The key could not be read to its end. `error`: the server's reply. It begins with WRONGTYPE
+    // if the key has another type by now, and is empty if the key does not exist any more.
+    std::function<Outcome<void>(const std::string& key, const std::string& error)> miss;
+  };
+
+  // `client` outlives this, and has no reply on its way while this reads.
+  ElementReader(Client& client, LifeTimes life_times) : client_{client}, life_times_{life_times} {}
+
+  // `keys`: parts that have only key and type.
+  Outcome<void> read(std::vector<KeyPart> keys, const Takers& takers);
+
+ private:
+  // A key, and what the last step of its scan has brought.
+  struct Page {
+    KeyPart part;
+    std::string cursor = "0";
+    std::optional<std::string> miss{};
+  };
+
+  Outcome<void> scan(std::span<Page> pages);
+  Outcome<void> ask_life_times_of_fields(std::span<Page> pages);
+  Outcome<void> read_to_end(Page& page, const Takers& takers);
+
+  Client& client_;
+  const LifeTimes life_times_;
+};
+
+// All elements of a key in their order, with life times as ends. None: the key does not exist, or
+// is no hash, set or sorted set. `refusal` gets the reply if the server cannot read this key.
+Outcome<std::optional<KeyPart>> read_collection(Client& client, const std::string& key,
+                                                std::string& refusal);
+
+}

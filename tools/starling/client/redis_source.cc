@@ -1,0 +1,346 @@
+#include "tools/starling/client/redis_source.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdio>
+#include <ranges>
+#include <utility>
+
+#include "tools/starling/client/element_reader.h"
+
+namespace starling::cli {
+namespace {
+
+// Their strings are read in one transaction. Other clients of the server wait meanwhile, and their
+// values are in the memory of both sides.
+constexpr std::size_t keys_at_once = 100;
+// With more changed keys than this, the scan waits until they are read.
+constexpr std::size_t changed_keys_max = 200'000;
+constexpr int reads_of_a_key_max = 20;
+
+bool read_number(std::string_view digits, unsigned& number, int base) {
+  const auto [end, error] = std::from_chars(digits.begin(), digits.end(), number, base);
+  return error == std::errc{} && end == digits.end();
+}
+
+std::string percent_decoded(std::string_view text) {
+  std::string decoded;
+  while (!text.empty()) {
+    unsigned byte = 0;
+    const bool is_escape =
+        text.size() >= 3 && text[0] == '%' && read_number(text.substr(1, 2), byte, 16);
+    decoded += is_escape ? static_cast<char>(byte) : text[0];
+    text.remove_prefix(is_escape ? 3 : 1);
+  }
+  return decoded;
+}
+
+std::unexpected<Trouble> server_is_lost(const Trouble& why) {
+  return trouble(why.what, "check the Redis server, then the same command with --overwrite");
+}
+std::unexpected<Trouble> server_is_odd() {
+  return trouble("the server does not answer as Redis does");
+}
+
+std::unexpected<Trouble> refusal_of(const std::string& command, const std::string& error) {
+  const bool is_login = error.starts_with("NOAUTH") || command == "AUTH";
+  return trouble("the Redis server has refused " + command + ": " + shortened(error, 200),
+                 is_login ? "REDISCLI_AUTH=PASSWORD starling import redis://[USER@]HOST:PORT"
+                          : "check that it is Redis 6 or newer, and that this user may read all "
+                            "keys and use INFO, PING, MULTI, SUBSCRIBE and CLIENT");
+}
+
+// Sends commands together. Fails if the server refuses one.
+Outcome<std::vector<Reply>> ask_server_all(Client& client,
+                                           const std::vector<std::vector<std::string>>& commands) {
+  auto replies = client.ask_all(commands);
+  if (!replies) return server_is_lost(replies.error());
+  for (const auto& [words, reply] : std::views::zip(commands, *replies)) {
+    if (reply.kind == Reply::Kind::error) return refusal_of(words[0], reply.text);
+  }
+  return replies;
+}
+
+// The same; returns the reply to the last command.
+Outcome<Reply> ask_server(Client& client, const std::vector<std::vector<std::string>>& commands) {
+  auto replies = ask_server_all(client, commands);
+  if (!replies) return std::unexpected(replies.error());
+  return std::move(replies->back());
+}
+
+// One step of SCAN. Advances `cursor`.
+Outcome<std::vector<std::string>> scan_server(Client& client, unsigned database,
+                                              std::string& cursor) {
+  auto page =
+      ask_server(client, {{"SELECT", std::to_string(database)}, {"SCAN", cursor, "COUNT", "1000"}});
+  if (!page) return std::unexpected(page.error());
+  if (page->elements.size() != 2) return server_is_odd();
+  cursor = page->elements[0].text;
+  std::vector<std::string> keys;
+  for (auto& key : page->elements[1].elements) keys.push_back(std::move(key.text));
+  return keys;
+}
+
+Outcome<Client> log_in(const RedisUrl& url, const Access& access) {
+  auto client = Client::connect(access);
+  if (!client)
+    return trouble(client.error().what,
+                   "check the address of the Redis server; with rediss://, also --source-cacert");
+  if (url.password.empty()) return client;
+  const auto done =
+      ask_server(*client, {{"AUTH", url.user.empty() ? "default" : url.user, url.password}});
+  if (!done) return std::unexpected(done.error());
+  return client;
+}
+
+}
+
+bool is_redis_url(std::string_view text) {
+  return text.starts_with("redis://") || text.starts_with("rediss://");
+}
+
+Outcome<RedisUrl> parse_redis_url(std::string_view text) {
+  const auto wrong = trouble("this is no address of a Redis server",
+                             "starling import redis://[USER@]HOST[:PORT][/DATABASE]");
+  RedisUrl url{.has_tls = text.starts_with("rediss")};
+  text.remove_prefix(text.find("//") + 2);
+  if (const auto at = text.rfind('@'); at != text.npos) {
+    const auto colon = std::min(text.find(':'), at);
+    url.user = percent_decoded(text.substr(0, colon));
+    if (colon < at) url.password = percent_decoded(text.substr(colon + 1, at - colon - 1));
+    text.remove_prefix(at + 1);
+  }
+  std::string host{text.substr(0, text.find('/'))};
+  if (host.size() + 1 < text.size() &&
+      !read_number(text.substr(host.size() + 1), url.database.emplace(), 10))
+    return wrong;
+  if (!host.contains(':') || host.ends_with(']')) host += ":6379";
+  const auto address = parse_address(host);
+  if (!address) return wrong;
+  url.address = *address;
+  return url;
+}
+
+Outcome<RedisSource> RedisSource::connect(const RedisUrl& url, const std::string& certificate_file,
+                                          Milliseconds timeout) {
+  const Access access{url.address, "", url.has_tls ? certificate_file : "", {}, timeout};
+  auto reader = log_in(url, access);
+  if (!reader) return std::unexpected(reader.error());
+  auto listener = log_in(url, access);
+  if (!listener) return std::unexpected(listener.error());
+  RedisSource source{*std::move(reader), *std::move(listener), url.database};
+  if (auto begun = source.begin_tracking(); !begun) return std::unexpected(begun.error());
+  if (auto seen = source.look_at_databases(); !seen) return std::unexpected(seen.error());
+  return source;
+}
+
+Outcome<void> RedisSource::begin_tracking() {
+  const auto info = ask_server(reader_, {{"INFO"}});
+  if (!info) return std::unexpected(info.error());
+  if (info->text.contains("cluster_enabled:1")) {
+    return trouble("this server is a part of a Redis Cluster, and holds only some of the keys",
+                   "start a redis-server without cluster on the RDB file of each part, and import "
+                   "these with --overwrite");
+  }
+  if (info->text.contains("master_link_status:down")) {
+    return trouble(
+        "this server is a replica without a link to its master, so it may lack keys",
+        "import from the master; if that is gone, send REPLICAOF NO ONE to this one first");
+  }
+  const auto id = ask_server(listener_, {{"CLIENT", "ID"}});
+  if (!id) return std::unexpected(id.error());
+  auto done = ask_server(listener_, {{"SUBSCRIBE", "__redis__:invalidate"}});
+  if (done)
+    done = ask_server(
+        reader_, {{"CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", std::to_string(id->integer)}});
+  if (!done) return std::unexpected(done.error());
+  return {};
+}
+
+Outcome<void> RedisSource::look_at_databases() {
+  const auto info = ask_server(reader_, {{"INFO", "keyspace"}});
+  if (!info) return std::unexpected(info.error());
+  keys_ = 0;
+  for (const auto piece : std::views::split(info->text, '\n')) {
+    const std::string line{std::string_view{piece}};
+    unsigned database = 0;
+    unsigned long long keys = 0;
+    if (std::sscanf(line.c_str(), "db%u:keys=%llu", &database, &keys) != 2 ||
+        only_.value_or(database) != database)
+      continue;
+    databases_.insert(database);
+    keys_ += keys;
+  }
+  return {};
+}
+
+// Changes the selected database of `reader_`.
+Outcome<void> RedisSource::hear_changes() {
+  if (auto heard = hear_messages(); !heard) return heard;
+  while (since_flush_) {
+    const auto flushes = flushes_;
+    for (const auto database : read_from_) {
+      const auto has_key = has_key_from_before_flush(database);
+      if (!has_key) return std::unexpected(has_key.error());
+      if (*has_key) continue;
+      return trouble(
+          "database " + std::to_string(database) + " of the Redis server was emptied meanwhile",
+          "delete the imported keys, and import again");
+    }
+    if (flushes == flushes_) since_flush_.reset();
+  }
+  return {};
+}
+
+Outcome<bool> RedisSource::has_key_from_before_flush(unsigned database) {
+  std::string cursor = "0";
+  do {
+    const auto keys = scan_server(reader_, database, cursor);
+    if (!keys) return std::unexpected(keys.error());
+    if (auto heard = hear_messages(); !heard) return std::unexpected(heard.error());
+    const auto is_older = [this](const std::string& key) { return !since_flush_->contains(key); };
+    if (std::ranges::any_of(*keys, is_older)) return true;
+  } while (cursor != "0");
+  return false;
+}
+
+// The server tells of a change before it answers the client that made it. So the answer to this
+// PING follows all changes that were answered so far.
+Outcome<void> RedisSource::hear_messages() {
+  if (auto sent = listener_.send({"PING"}); !sent) return server_is_lost(sent.error());
+  for (;;) {
+    auto message = listener_.receive();
+    if (!message) return server_is_lost(message.error());
+    if (message->kind == Reply::Kind::error) return refusal_of("PING", message->text);
+    if (message->elements.empty()) return server_is_odd();
+    if (message->elements.front().text == "pong") return {};
+    auto& keys = message->elements.back();
+    if (keys.kind == Reply::Kind::nothing) {
+      since_flush_.emplace();
+      ++flushes_;
+    }
+    for (auto& key : keys.elements) {
+      if (since_flush_) since_flush_->insert(key.text);
+      changed_.insert_or_assign(std::move(key.text), std::nullopt);
+    }
+  }
+}
+
+// The server tells of a key that changes its type while it is read. But this may be the last round.
+Outcome<void> RedisSource::read(unsigned database, std::vector<std::string> keys,
+                                const Take& take) {
+  for (int tries = 0; tries < reads_of_a_key_max && !keys.empty(); ++tries) {
+    if (auto done = read_once(database, keys, take); !done) return done;
+    keys = std::exchange(retyped_, {});
+  }
+  return {};
+}
+
+Outcome<void> RedisSource::read_once(unsigned database, const std::vector<std::string>& keys,
+                                     const Take& take) {
+  for (const auto some : keys | std::views::chunk(keys_at_once)) {
+    std::vector<std::vector<std::string>> commands{{"SELECT", std::to_string(database)}};
+    for (const auto& key : some) commands.push_back({"TYPE", key});
+    const auto types = ask_server_all(reader_, commands);
+    if (!types) return std::unexpected(types.error());
+    std::vector<std::string> strings;
+    std::vector<KeyPart> collections;
+    for (std::size_t at = 1; const auto& key : some) {
+      const auto& name = (*types)[at++].text;
+      if (name != "none") read_from_.insert(database);
+      if (name == "string") {
+        strings.push_back(key);
+      } else if (const auto* type = collection_type(name)) {
+        collections.push_back({key, type});
+      } else if (auto taken = take({database, key, name}); !taken) {
+        return taken;
+      }
+    }
+    if (auto done = read_strings(database, std::move(strings), take); !done) return done;
+    if (auto done = read_collections(database, std::move(collections), take); !done) return done;
+    // A server disconnects a listener that leaves too much unread.
+    if (auto heard = hear_changes(); !heard) return heard;
+  }
+  return {};
+}
+
+Outcome<void> RedisSource::read_strings(unsigned database, std::vector<std::string> keys,
+                                        const Take& take) {
+  if (keys.empty()) return {};
+  std::vector<std::vector<std::string>> commands{{"MULTI"}, {"MGET"}};
+  for (const auto& key : keys) {
+    commands[1].push_back(key);
+    commands.push_back({"PTTL", key});
+  }
+  commands.push_back({"EXEC"});
+  auto reply = ask_server(reader_, commands);
+  if (!reply) return std::unexpected(reply.error());
+  auto& replies = reply->elements;
+  if (replies.size() != 1 + keys.size() || replies[0].elements.size() != keys.size())
+    return server_is_odd();
+  for (std::size_t at = 0; at < keys.size(); ++at) {
+    auto& value = replies[0].elements[at];
+    if (value.kind != Reply::Kind::text) {
+      retyped_.push_back(std::move(keys[at]));
+      continue;
+    }
+    SourceKey found{database, std::move(keys[at]), "string", std::move(value.text)};
+    if (const auto ms = replies[1 + at].integer; ms >= 0) found.life_time = Milliseconds{ms};
+    if (auto taken = take(std::move(found)); !taken) return taken;
+  }
+  return {};
+}
+
+Outcome<void> RedisSource::read_collections(unsigned database, std::vector<KeyPart> keys,
+                                            const Take& take) {
+  const auto on_part = [&](KeyPart part) -> Outcome<void> {
+    // Reading a large key takes long, and the server's messages must not pile up meanwhile.
+    if (auto heard = part.is_first ? Outcome<void>{} : hear_messages(); !heard) return heard;
+    return take({database, part.key, std::string{part.type->name}, {}, {}, std::move(part)});
+  };
+  const auto on_miss = [&](const std::string& key, const std::string& error) -> Outcome<void> {
+    if (error.empty()) return take({database, key, "none"});
+    if (error.starts_with("WRONGTYPE")) {
+      retyped_.push_back(key);
+      return {};
+    }
+    return trouble(
+        "the Redis server has refused to read " + escaped(key) + ": " + shortened(error, 200),
+        "check that this user may read all keys");
+  };
+  return ElementReader{reader_, LifeTimes::as_durations}.read(std::move(keys), {on_part, on_miss});
+}
+
+Outcome<void> RedisSource::read_all(const Take& take) {
+  for (const auto database : std::set{databases_}) {
+    std::string cursor = "0";
+    do {
+      const auto keys = scan_server(reader_, database, cursor);
+      if (!keys) return std::unexpected(keys.error());
+      for (const auto& key : *keys) {
+        if (const auto found = changed_.find(key); found != changed_.end())
+          found->second = database;
+      }
+      if (auto done = read(database, *keys, take); !done) return done;
+      if (changed_.size() <= changed_keys_max) continue;
+      if (auto done = read_changed(take); !done) return std::unexpected(done.error());
+    } while (cursor != "0");
+  }
+  return {};
+}
+
+Outcome<std::size_t> RedisSource::read_changed(const Take& take) {
+  if (auto heard = hear_changes(); !heard) return std::unexpected(heard.error());
+  if (auto seen = look_at_databases(); !seen) return std::unexpected(seen.error());
+  const auto changed = std::exchange(changed_, {});
+  for (const auto database : databases_) {
+    std::vector<std::string> keys;
+    for (const auto& [key, read_in] : changed) {
+      if (read_in != database) keys.push_back(key);
+    }
+    if (auto done = read(database, keys, take); !done) return std::unexpected(done.error());
+  }
+  return changed.size();
+}
+
+}

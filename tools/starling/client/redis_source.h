@@ -1,0 +1,92 @@
+#pragma once
+// Reads the keys of a Redis or Valkey server that others go on using: first all of them, then those
+// that have changed meanwhile. The server names these itself (CLIENT TRACKING with BCAST, since
+// Redis 6), so none of its settings or keys is changed.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "tools/starling/client/client.h"
+#include "tools/starling/format/elements.h"
+
+namespace starling::cli {
+
+// redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS.
+struct RedisUrl {
+  Address address{};
+  bool has_tls = false;
+  std::string user{};
+  std::string password{};
+  std::optional<unsigned> database{};  // None: all.
+};
+bool is_redis_url(std::string_view text);
+// The error does not repeat the text, which may contain a password.
+Outcome<RedisUrl> parse_redis_url(std::string_view text);
+
+// A key as the server held it at one moment, or a part of a hash, set or sorted set. If a key
+// changes between its parts, it comes again.
+struct SourceKey {
+  unsigned database = 0;
+  std::string key;
+  std::string type;  // As TYPE says it; "none": there is no such key. Only a "string" has a value.
+  std::string value{};
+  std::optional<Milliseconds> life_time{};  // What was left of it.
+  std::optional<KeyPart> part{};            // With life times as durations.
+};
+
+class RedisSource {
+ public:
+  using Take = std::function<Outcome<void>(SourceKey)>;
+
+  // `certificate_file`: what to trust with TLS.
+  static Outcome<RedisSource> connect(const RedisUrl& url, const std::string& certificate_file,
+                                      Milliseconds timeout);
+
+  // Those that have had keys since connect().
+  const std::set<unsigned>& databases() const { return databases_; }
+  // How many keys there were at the last look.
+  std::uint64_t keys() const { return keys_; }
+
+  // Each key comes once or more often.
+  Outcome<void> read_all(const Take& take);
+  // Reads all keys that have changed since they were read, up to this call, and returns how many.
+  // The server does not say in which database a key has changed, so it is read in all of them.
+  Outcome<std::size_t> read_changed(const Take& take);
+
+ private:
+  RedisSource(Client reader, Client listener, std::optional<unsigned> only)
+      : reader_{std::move(reader)}, listener_{std::move(listener)}, only_{only} {}
+
+  Outcome<void> begin_tracking();
+  Outcome<void> look_at_databases();
+  Outcome<void> hear_changes();
+  Outcome<void> hear_messages();
+  Outcome<bool> has_key_from_before_flush(unsigned database);
+  Outcome<void> read_strings(unsigned database, std::vector<std::string> keys, const Take& take);
+  Outcome<void> read_collections(unsigned database, std::vector<KeyPart> keys, const Take& take);
+  Outcome<void> read(unsigned database, std::vector<std::string> keys, const Take& take);
+  Outcome<void> read_once(unsigned database, const std::vector<std::string>& keys,
+                          const Take& take);
+
+  Client reader_;
+  Client listener_;
+  std::optional<unsigned> only_;
+  std::set<unsigned> databases_;
+  std::uint64_t keys_ = 0;
+  // With the database in which the scan has read the key after that change, if it has.
+  std::unordered_map<std::string, std::optional<unsigned>> changed_;
+  std::vector<std::string> retyped_;  // Keys that had another type when their values were read.
+  std::set<unsigned> read_from_;      // Databases in which a key was found.
+  // The server has told of FLUSHDB or FLUSHALL, but never tells of which database. While that is
+  // being found out: the keys that have changed since.
+  std::optional<std::unordered_set<std::string>> since_flush_;
+  std::uint64_t flushes_ = 0;
+};
+
+}

@@ -1,0 +1,82 @@
+#pragma once
+// The members of the cluster as a node lists them, and whether they hold the same data.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/starling/client/client.h"
+#include "tools/starling/format/trouble.h"
+
+namespace starling::cli {
+
+struct Member {
+  std::string id;
+  std::string name;
+  std::string address{};  // HOST:PORT at which it listens for peers.
+  std::string state{};    // alive, suspect, dead, left.
+  bool is_self = false;
+  bool is_in_roster = true;
+  bool is_linked = false;
+  std::string reached_through{};  // The name of a member, if there is no way to this one.
+  bool is_udp_blocked = false;
+  bool is_tcp_blocked = false;
+  bool is_frozen = false;
+  std::string protection{};  // "X25519MLKEM768, ML-DSA-65"; empty: no link.
+  std::string inviter{};     // The id of the member that invited it.
+  bool differs = false;
+  std::optional<std::uint64_t> heard_ago_ms{};
+  std::optional<std::uint64_t> equal_at{};  // A cut, in seconds since the epoch.
+  std::uint64_t clock_lead_ms = 0;          // How far cuts are ahead of the wall clock.
+  std::optional<std::int64_t> offset_ms{};
+  std::string release{};  // Of its program; empty without a link.
+  std::string site{};
+  bool is_distant = false;              // In a large cluster: no neighbour, so it needs no link.
+  std::vector<std::string> problems{};  // As the member itself says.
+
+  bool is_called(std::string_view text) const {
+    return text == name || text == id || text == address;
+  }
+};
+
+struct Roster {
+  std::uint64_t cut = 0;
+  std::vector<Member> members;
+
+  const Member* self() const;
+  const Member* find(std::string_view text) const;
+};
+
+// The command that lists the keys in which the member differs. Two nodes must be linked to be
+// compared, so a third one may have to do it.
+std::string diff_command(const Member& member);
+
+Outcome<Roster> parse_roster(const std::string& json);
+Outcome<Roster> ask_roster(Client& client);
+
+// ---- whether all are equal ----------------------------------------------------------------------
+struct Verdict {
+  struct Doubt {
+    std::string name;
+    std::string why;
+    std::string next{};  // The command that says more.
+  };
+  std::size_t members = 0;             // Members that were checked, including this node.
+  std::size_t equal = 0;               // Including this node.
+  std::optional<std::uint64_t> cut{};  // The oldest of the cuts at which members were last equal.
+  std::vector<Doubt> doubts;           // Checked, and not known to be equal. The worst first.
+  std::vector<Doubt> ignored;          // Not alive, and `is_whole_roster` was false.
+
+  bool is_equal() const { return doubts.empty(); }
+};
+
+// A member is equal if it is alive and its root matched ours at `cut` or later. Members that have
+// left are not checked.
+Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster);
+
+// The first cut that contains every record stamped up to `ms`.
+std::uint64_t cut_after(std::uint64_t ms);
+
+}

@@ -1,0 +1,207 @@
+// check: waits until every checked member was equal to this node at a cut after the call.
+// upgrade --check: the same for all members, and whether their releases allow another one.
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <map>
+#include <ranges>
+#include <thread>
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/client/roster.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+constexpr Milliseconds between_looks{200};
+constexpr std::size_t doubts_shown_max = 20;
+
+Json doubts_of(const std::vector<Verdict::Doubt>& doubts) {
+  auto list = Json::array();
+  for (const auto& doubt : doubts) list.push_back({{"name", doubt.name}, {"why", doubt.why}});
+  return list;
+}
+
+void report_json(const Verdict& verdict, Milliseconds took, Output& output) {
+  Json object{{"type", "check"},
+              {"equal", verdict.is_equal()},
+              {"members", verdict.members},
+              {"members_equal", verdict.equal},
+              {"cut", verdict.cut ? Json(*verdict.cut) : Json()},
+              {"took_ms", took.count()},
+              {"unequal", doubts_of(verdict.doubts)},
+              {"ignored", doubts_of(verdict.ignored)}};
+  output.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
+}
+
+void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, Output& output) {
+  const auto more = [](std::size_t count) {
+    return "and " + grouped(count - doubts_shown_max) + " more: --json lists all";
+  };
+  for (const auto& absent : verdict.ignored | std::views::take(doubts_shown_max)) {
+    output.note(escaped(absent.name) + " was not checked: " + absent.why +
+                "; include it with --all");
+  }
+  if (verdict.ignored.size() > doubts_shown_max) output.note(more(verdict.ignored.size()));
+  const auto of_all = " of " + plural(verdict.members, "member", "members");
+  if (verdict.is_equal()) {
+    output.line(output.painted(Paint::good, "equal") + ": " + grouped(verdict.equal) + of_all +
+                " at cut " + clock_text(verdict.cut.value_or(asked_cut) * 1000, false) +
+                ", after " + took_text(took));
+    return;
+  }
+  output.line(output.painted(Paint::bad, "not equal") + ": " + grouped(verdict.doubts.size()) +
+              of_all + " did not match this node within " + took_text(took));
+  for (const auto& doubt : verdict.doubts | std::views::take(doubts_shown_max)) {
+    output.line(" !  " + escaped(doubt.name) + "   " + doubt.why);
+  }
+  if (verdict.doubts.size() > doubts_shown_max) output.line("    " + more(verdict.doubts.size()));
+  output.next(verdict.doubts.front().next);
+}
+
+struct Checked {
+  Roster roster;
+  Verdict verdict;
+  std::uint64_t cut;
+  Milliseconds took;
+  std::string release;  // Of this node.
+};
+
+Outcome<Checked> await_equality(const Check& command, Context context) {
+  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
+  if (!asked) return std::unexpected(asked.error());
+  // By the node's clock, not by ours: the two may differ.
+  const auto now = milliseconds_of_stamp(text_field(asked->object, "hlc"));
+  if (!now) {
+    return trouble("the node's reply to STARLING STATUS has no clock reading",
+                   "starling version   (the daemon must have the same version)");
+  }
+  const auto cut = cut_after(*now);
+
+  const auto start = Clock::now();
+  for (;;) {
+    // While somebody asks, the node asks the others for their roots.
+    if (const auto told = asked->client.ask({"STARLING", "CHECK"}); !told) {
+      return std::unexpected(told.error());
+    }
+    const auto roster = ask_roster(asked->client);
+    if (!roster) return std::unexpected(roster.error());
+    const auto verdict = judge(*roster, cut, command.is_whole_roster);
+    const auto took = std::chrono::duration_cast<Milliseconds>(Clock::now() - start);
+    if (verdict.is_equal() || took >= command.within) {
+      context.output.end_progress();
+      return Checked{*roster, verdict, cut, took, text_field(asked->object, "version")};
+    }
+    context.output.progress("equal with " + grouped(verdict.equal) + " of " +
+                            plural(verdict.members, "member", "members") + ", " + took_text(took) +
+                            "; waiting for " + escaped(verdict.doubts.front().name) + ": " +
+                            verdict.doubts.front().why);
+    // The list of a thousand members takes the node some milliseconds.
+    const auto pause = std::max(between_looks, Milliseconds{roster->members.size() / 2});
+    std::this_thread::sleep_for(std::min(pause, command.within - took));
+  }
+}
+
+// The number of members by their release. "": those without a link to this node.
+using Releases = std::map<std::string, std::uint64_t>;
+
+Releases releases_of(const Checked& checked) {
+  Releases releases;
+  for (const auto& member : checked.roster.members) {
+    if (member.is_in_roster) ++releases[member.is_self ? checked.release : member.release];
+  }
+  return releases;
+}
+
+// Whether a release lies between the two. Those that differ in the third number count as one.
+bool skips_a_release(const std::string& from, const std::string& to) {
+  const auto numbers = [](const std::string& release) {
+    std::pair<unsigned, unsigned> read;
+    std::sscanf(release.c_str(), "%u.%u", &read.first, &read.second);
+    return read;
+  };
+  const auto [older, newer] = std::minmax({numbers(from), numbers(to)});
+  return newer > std::pair{older.first, older.second + 1} &&
+         newer != std::pair{older.first + 1, 0U};
+}
+
+// A release speaks with the one before it. So a cluster must never have three.
+std::vector<Verdict::Doubt> obstacles_to(const Upgrade& command, const Checked& checked) {
+  auto obstacles = checked.verdict.doubts;
+  for (const auto& member : checked.roster.members) {
+    if (!member.is_in_roster ||
+        std::ranges::contains(obstacles, member.name, &Verdict::Doubt::name))
+      continue;
+    if (member.is_frozen)
+      obstacles.push_back({member.name, "it is frozen", "starling thaw, on that host"});
+    if (member.state == "left")
+      obstacles.push_back(
+          {member.name, "it is stopped", "systemctl start starlingd, on that host"});
+  }
+  auto others = releases_of(checked);
+  others.erase("");
+  others.erase(command.to);
+  if (others.size() > 1) {
+    obstacles.push_back({"the cluster", "an earlier upgrade is not finished",
+                         "starling upgrade --check --to RELEASE, with the newest one above, and "
+                         "finish that upgrade"});
+  } else if (!others.empty() && !command.to.empty() &&
+             skips_a_release(others.begin()->first, command.to)) {
+    obstacles.push_back(
+        {"the cluster", "it would skip a release",
+         "starling upgrade --check --to RELEASE, with the next one in CHANGELOG.md"});
+  }
+  return obstacles;
+}
+
+}
+
+Outcome<Exit> run(const Check& command, Context context) {
+  const auto checked = await_equality(command, context);
+  if (!checked) return std::unexpected(checked.error());
+  if (context.output.is_json()) {
+    report_json(checked->verdict, checked->took, context.output);
+  } else {
+    report(checked->verdict, checked->cut, checked->took, context.output);
+  }
+  return checked->verdict.is_equal() ? Exit::yes : Exit::no;
+}
+
+Outcome<Exit> run(const Upgrade& command, Context context) {
+  if (unsigned last = 0;
+      !command.to.empty() && std::sscanf(command.to.c_str(), "%*u.%*u.%u", &last) != 1) {
+    return trouble(escaped(command.to) + " is no release", "starling upgrade --check --to 0.2.0");
+  }
+  const auto checked = await_equality({.is_whole_roster = true, .within = command.within}, context);
+  if (!checked) return std::unexpected(checked.error());
+  auto& output = context.output;
+  const auto obstacles = obstacles_to(command, *checked);
+  const auto exit = obstacles.empty() ? Exit::yes : Exit::no;
+  if (output.is_json()) {
+    const Json object{{"type", "upgrade"},
+                      {"allowed", obstacles.empty()},
+                      {"releases", releases_of(*checked)},
+                      {"obstacles", doubts_of(obstacles)}};
+    output.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
+    return exit;
+  }
+  for (const auto& [release, members] : releases_of(*checked)) {
+    output.line((release.empty() ? "release not known, for lack of a link"
+                                 : "release " + escaped(release)) +
+                ": " + plural(members, "member", "members"));
+  }
+  output.line(obstacles.empty() ? output.painted(Paint::good, "a host may be upgraded now") +
+                                      ": all members are alive and equal"
+                                : output.painted(Paint::bad, "do not upgrade now"));
+  for (const auto& obstacle : obstacles)
+    output.line(" !  " + escaped(obstacle.name) + "   " + obstacle.why);
+  output.next(obstacles.empty() ? "apt install ./starling_*.deb on one host, then this check again"
+                                : obstacles.front().next);
+  return exit;
+}
+
+}

@@ -1,0 +1,187 @@
+// conflicts: lists lost writes, shows their values, or writes one again.
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+
+#include "tools/starling/format/conflict.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t shown_to_people = 20;
+
+// Without a limit the journal is read page by page.
+constexpr std::size_t shown_at_once = 1000;
+
+struct Page {
+  std::vector<std::string> texts;  // JSON, as the node wrote it.
+  std::vector<Conflict> conflicts;
+  ConflictTotals totals;
+  std::string next;  // Empty: the journal ends here.
+};
+
+Outcome<Page> page_of(const Reply& reply) {
+  Page page;
+  for (const auto& element : reply.elements) {
+    if (page.totals.is_there) {
+      page.next = element.text;
+      break;
+    }
+    auto item = parse_conflict_item(element.text);
+    if (!item) return std::unexpected(item.error());
+    if (item->conflict) page.conflicts.push_back(*std::move(item->conflict));
+    if (item->totals) page.totals = *item->totals;
+    page.texts.push_back(element.text);
+  }
+  return page;
+}
+
+std::vector<std::string> words_of(const Conflicts& command, std::size_t count,
+                                  const std::string& after) {
+  std::vector<std::string> words{"STARLING", "CONFLICTS"};
+  if (command.action != Conflicts::Action::list) {
+    const bool shows = command.action == Conflicts::Action::show;
+    words.insert(words.end(), {shows ? "SHOW" : "RESTORE", command.key});
+    if (command.element) words.insert(words.end(), {"ELEMENT", *command.element});
+    if (command.value) words.insert(words.end(), {"VALUE", *command.value});
+  } else {
+    words.insert(words.end(), {"LIST", "COUNT", std::to_string(count)});
+    if (!command.prefix.empty()) words.insert(words.end(), {"PREFIX", command.prefix});
+    if (command.since) {
+      const auto from = std::chrono::system_clock::now() - *command.since;
+      const auto ms = std::chrono::duration_cast<Milliseconds>(from.time_since_epoch()).count();
+      words.insert(words.end(), {"SINCE", std::to_string(ms)});
+    }
+  }
+  if (!after.empty()) words.insert(words.end(), {"AFTER", after});
+  return words;
+}
+
+// Reads page after page, and passes on each conflict with the JSON that the node wrote.
+using Take = std::function<void(const std::string& json, Conflict conflict)>;
+Outcome<ConflictTotals> read_journal(const Conflicts& command, Client& client, std::size_t wanted,
+                                     const Take& take) {
+  ConflictTotals totals;
+  std::string next;
+  do {
+    const auto left = wanted - totals.shown;
+    const auto reply = client.ask(words_of(command, std::min(left, shown_at_once), next));
+    if (!reply) return std::unexpected(reply.error());
+    auto page = page_of(*reply);
+    if (!page) return std::unexpected(page.error());
+    // The node may send a few more than it was asked for.
+    const auto count = std::min(page->conflicts.size(), left);
+    for (std::size_t i = 0; i < count; ++i) take(page->texts[i], std::move(page->conflicts[i]));
+    const auto shown = totals.shown + count;
+    totals = std::move(page->totals);
+    totals.has_more |= count < page->conflicts.size();
+    totals.shown = shown;
+    next = std::move(page->next);
+  } while (!next.empty() && totals.shown < wanted && command.action != Conflicts::Action::restore);
+  return totals;
+}
+
+void show_value(const Conflict& conflict, Output& output) {
+  output.line(conflict.element.behind(escaped(conflict.key)) + "   lost: " + row_of(conflict)[2] +
+              "   won: " + row_of(conflict)[3]);
+  if (conflict.lost.is_tombstone) return output.line("  a delete");
+  if (!conflict.value) return output.line("  the value could not be read when it was lost");
+  if (conflict.element.type == set_type.name) return output.line("  it was added to the set");
+  output.line("  " + escaped(*conflict.value));
+}
+
+// The command that does `act` with the key of this one.
+std::string command_for(const std::string& act, const Conflicts& command, const Access& access) {
+  const auto database = access.database ? "--db " + std::to_string(*access.database) + " " : "";
+  return "starling " + database + "conflicts " + act + " " + shell_word(command.key) +
+         (command.element ? " " + shell_word(*command.element) : "");
+}
+
+void tell_people(const Conflicts& command, const std::vector<Conflict>& conflicts,
+                 const ConflictTotals& totals, Context& context) {
+  auto& output = context.output;
+  const bool is_list = command.action == Conflicts::Action::list;
+  if (conflicts.empty()) {
+    return output.line(is_list ? "no conflicts: this node knows of no write that was lost"
+                               : escaped(command.key) + " is not in this node's conflict journal");
+  }
+  if (command.action == Conflicts::Action::restore) {
+    const auto& element = conflicts.front().element;
+    return output.line(element.behind(escaped(command.key)) +
+                       (command.value                         ? " has this value now"
+                        : !element.share_of.empty()           ? " is added again"
+                        : conflicts.front().lost.is_tombstone ? " is deleted again"
+                                                              : " has its lost value again") +
+                       "; the other members get this like any write");
+  }
+  if (is_list) {
+    std::vector<std::vector<std::string>> rows;
+    for (const auto& conflict : conflicts) rows.push_back(row_of(conflict));
+    output.table({"KEY", "LOST", "WRITTEN", "WON", "FOUND"}, rows);
+  } else {
+    for (const auto& conflict : conflicts) show_value(conflict, output);
+  }
+  if (totals.has_more) output.line("there are more; --limit N shows N of them");
+  output.next(is_list ? "starling conflicts show KEY        starling conflicts restore KEY"
+                      : command_for("restore", command, context.access));
+}
+
+// Adopts the first rule that would have given the restored value.
+Outcome<Exit> keep_decision(const Conflicts& command, const std::vector<std::string>& rules,
+                            Context context) {
+  if (rules.empty()) {
+    return trouble(
+        "the value is written, but no rule gives it: it is neither of the two writes, nor what "
+        "both make together",
+        "starling precedents add --help");
+  }
+  const auto& rule = rules.front();
+  Precedents precedent{.action = Precedents::Action::add,
+                       .word = rule.substr(0, rule.find(' ')),
+                       .prefix = command.prefix,
+                       .after = command.key};
+  if (rule.contains(' ')) precedent.preferred = {rule.substr(rule.find(' ') + 1)};
+  return adopt_precedent(precedent, context);
+}
+
+}
+
+Outcome<Exit> run(const Conflicts& command, Context context) {
+  auto& output = context.output;
+  const bool is_for_people = output.shape() == Shape::people;
+  auto client = Client::connect(context.access);
+  if (!client) return std::unexpected(client.error());
+  std::vector<Conflict> conflicts;  // For people only.
+  bool is_element = false;          // The last one.
+  const auto totals = read_journal(
+      command, *client, command.keys_max.value_or(is_for_people ? shown_to_people : SIZE_MAX),
+      [&](const std::string& json, Conflict conflict) {
+        is_element = !conflict.element.is_of_key();
+        if (output.is_json()) output.line(json);
+        if (output.is_plain()) output.table({}, {plain_row(conflict)});
+        if (is_for_people) conflicts.push_back(std::move(conflict));
+      });
+  if (!totals) return std::unexpected(totals.error());
+  if (output.is_json()) output.line(to_json(*totals));
+  if (!totals->trouble.empty()) {
+    return trouble("cannot restore " + escaped(command.key) + ": " + totals->trouble,
+                   command_for("show", command, context.access));
+  }
+  if (is_for_people) tell_people(command, conflicts, *totals, context);
+  if (command.is_for_all && totals->is_restored) {
+    if (is_element) {
+      return trouble(
+          "the write is restored, but no rule was added: conflict rules are for strings only, not "
+          "for hashes, sets, sorted sets or increments",
+          "starling conflicts restore KEY, without --always");
+    }
+    return keep_decision(command, totals->rules, context);
+  }
+  const bool is_found = command.action == Conflicts::Action::list || totals->shown > 0;
+  return is_found ? Exit::yes : Exit::no;
+}
+
+}

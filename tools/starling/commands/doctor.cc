@@ -1,0 +1,238 @@
+// doctor: checks the configuration, this host and the node, and says what helps. Changes nothing,
+// and works while the node does not.
+
+#include <arpa/inet.h>
+#include <pwd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+
+#include "tools/starling/client/daemon.h"
+#include "tools/starling/format/fields.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+namespace fs = std::filesystem;
+constexpr Milliseconds doctor_patience{3'000};
+
+struct Line {
+  std::string level;  // "ok", "warning" or "failure", as the node says it.
+  std::string topic;
+  std::string text;
+  std::string fix{};
+};
+using Lines = std::vector<Line>;
+
+std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
+
+Line configuration(const std::string& config, Settings& settings) {
+  if (access(config.c_str(), F_OK) != 0) {
+    return {"warning", "config", "there is no " + config,
+            "starling init, or name the file: starling doctor --config FILE"};
+  }
+  if (access(config.c_str(), R_OK) != 0) {
+    return {"warning", "config", config + " cannot be read by this user", "sudo starling doctor"};
+  }
+  const auto checked = run_program({daemon_program(), "--config", config, "check-config"});
+  if (checked.exit_code == 127) {
+    return {"failure", "config", "starlingd is not installed", "apt install ./starling_*.deb"};
+  }
+  if (checked.exit_code != 0) {
+    auto why = first_line(checked.output);
+    if (why.starts_with("starlingd: ")) why = why.substr(11);
+    return {"failure", "config", why, "edit " + config};
+  }
+  settings = settings_in(config);
+  const auto warning = checked.output.find("warning: ");
+  if (warning != std::string::npos) {
+    return {"warning", "config", first_line(checked.output.substr(warning + 9)), "edit " + config};
+  }
+  return {"ok", "config", config + " is valid"};
+}
+
+// ---- while no node answers: why it may not run --------------------------------------------------
+
+// Whether another program has this port. Only for IPv4 addresses; others count as free.
+bool is_taken(const std::string& address) {
+  const auto colon = address.rfind(':');
+  sockaddr_in wanted{};
+  wanted.sin_family = AF_INET;
+  wanted.sin_port = htons(static_cast<std::uint16_t>(std::atoi(address.c_str() + colon + 1)));
+  if (inet_pton(AF_INET, address.substr(0, colon).c_str(), &wanted.sin_addr) != 1) return false;
+  const int probe = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const int on = 1;
+  setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  const bool is_refused =
+      bind(probe, reinterpret_cast<const sockaddr*>(&wanted), sizeof wanted) != 0;
+  const int why = errno;
+  close(probe);
+  return is_refused && why == EADDRINUSE;
+}
+
+Lines ports(const Settings& settings) {
+  Lines taken;
+  for (const auto* const name : {"resp.listen", "admin.listen", "peers.listen"}) {
+    const auto listen = settings.find(name);
+    if (listen == settings.end()) continue;
+    for (const auto& address : addresses_in(listen->second)) {
+      if (!is_taken(address)) continue;
+      const auto port = address.substr(address.rfind(':') + 1);
+      taken.push_back({"failure", "port", address + " is used by another program",
+                       "ss -ltnp 'sport = :" + port +
+                           "' names it; or change the address in the configuration"});
+    }
+  }
+  if (taken.empty()) taken.push_back({"ok", "port", "the ports of the configuration are free"});
+  return taken;
+}
+
+// Who owns the data directory, and whether there is room. `service`: the user of the unit file.
+Line data_directory(const Settings& settings) {
+  const auto found = settings.find("data_dir");
+  if (found == settings.end()) return {"ok", "data", "not checked without a configuration"};
+  const auto& folder = found->second;
+  struct stat status{};
+  if (stat(folder.c_str(), &status) != 0) {
+    return {"failure", "data", folder + ": " + std::strerror(errno),
+            "install -d -o starling -g starling -m 0700 " + shell_word(folder)};
+  }
+  const auto* const service = getpwnam("starling");
+  const bool is_service_folder = service != nullptr && folder.starts_with("/var/lib/");
+  if (is_service_folder && status.st_uid != service->pw_uid) {
+    return {"failure", "data", folder + " does not belong to the user starling",
+            "chown -R starling: " + shell_word(folder)};
+  }
+  if (access(folder.c_str(), W_OK) != 0) {
+    return {"failure", "data", folder + " cannot be written by this user",
+            "if the node runs as another user: sudo starling doctor"};
+  }
+  struct statvfs disk{};
+  // Only a running node knows what its store needs. No store of a usual disk needs less than this.
+  constexpr std::uint64_t free_bytes_least = 16 * 1024 * 1024;
+  if (statvfs(folder.c_str(), &disk) == 0 && disk.f_blocks > 0 &&
+      disk.f_bavail * disk.f_frsize < free_bytes_least) {
+    return {"failure", "disk", "less than 16 MiB of the disk of " + folder + " are free",
+            "free space: df -h " + shell_word(folder)};
+  }
+  return {"ok", "data", folder + " can be used"};
+}
+
+// A board without a battery for its clock boots in 1970, or when its image was made.
+Line host_clock(const Settings& settings) {
+  std::error_code error;
+  const auto found = settings.find("data_dir");
+  const auto written = found == settings.end() ? fs::file_time_type::min()
+                                               : fs::last_write_time(found->second, error);
+  if (!error && written > fs::file_time_type::clock::now() + std::chrono::minutes{1}) {
+    return {"failure", "clock", "the clock is behind the last write of the node",
+            "set it: timedatectl status, chronyc tracking"};
+  }
+  return {"ok", "clock", "the clock is after the last write of the node"};
+}
+
+Lines from_node(Outcome<Client> client) {
+  Lines lines;
+  if (!client) {
+    lines.push_back({"failure", "node", client.error().what,
+                     "systemctl status starlingd; journalctl -u starlingd -n 20"});
+    return lines;
+  }
+  const auto reply = client->ask({"STARLING", "MONITOR"});
+  const auto monitor = reply ? Json::parse(reply->text, nullptr, false) : Json{};
+  const auto findings = monitor.is_object() ? monitor.find("findings") : monitor.end();
+  if (!reply || findings == monitor.end() || !findings->is_array()) {
+    lines.push_back({"failure", "node",
+                     reply ? "the node's reply cannot be read" : reply.error().what,
+                     reply ? "starling version; starlingd --version" : reply.error().remedy});
+    return lines;
+  }
+  for (const auto& finding : *findings) {
+    lines.push_back({text_field(finding, "level"), text_field(finding, "topic"),
+                     text_field(finding, "text"), text_field(finding, "fix")});
+  }
+  return lines;
+}
+
+std::string shown(const Output& output, const std::string& level) {
+  if (level == "ok") return output.painted(Paint::good, "ok");
+  return output.painted(Paint::bad, level == "warning" ? "warn" : "fail");
+}
+
+// Prints all lines and the verdict.
+Outcome<Exit> told(const Lines& lines, Output& output) {
+  const auto failures = std::ranges::count(lines, "failure", &Line::level);
+  const auto warnings = std::ranges::count(lines, "warning", &Line::level);
+  const auto exit = failures > 0 ? Exit::no : Exit::yes;
+  if (output.is_json()) {
+    auto findings = Json::array();
+    for (const auto& [level, topic, text, fix] : lines) {
+      findings.push_back({{"topic", topic}, {"level", level}, {"text", text}, {"fix", fix}});
+    }
+    output.line(Json{{"type", "doctor"},
+                     {"failures", failures},
+                     {"warnings", warnings},
+                     {"findings", std::move(findings)}}
+                    .dump(-1, ' ', false, Json::error_handler_t::replace));
+    return exit;
+  }
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& [level, topic, text, fix] : lines) {
+    if (output.is_plain()) {
+      rows.push_back({level, topic, escaped(text), escaped(fix)});
+    } else {
+      output.line(shown(output, level) + std::string(level == "ok" ? 4 : 2, ' ') + topic +
+                  std::string(13 - std::min<std::size_t>(topic.size(), 12), ' ') + escaped(text));
+      if (!fix.empty()) output.line(std::string(19, ' ') + "fix: " + escaped(fix));
+    }
+  }
+  if (output.is_plain()) {
+    output.table({}, rows);
+    return exit;
+  }
+  output.line(failures + warnings == 0
+                  ? "no problem found"
+                  : plural(static_cast<std::uint64_t>(failures), "failure", "failures") + ", " +
+                        plural(static_cast<std::uint64_t>(warnings), "warning", "warnings"));
+  return exit;
+}
+
+}
+
+Outcome<Exit> run(const Doctor& command, Context context) {
+  Settings settings;
+  Lines lines{configuration(command.config, settings)};
+  auto access_to_node = context.access;
+  access_to_node.timeout = std::min(access_to_node.timeout, doctor_patience);
+  // Without --addr, the node of this configuration is meant.
+  if (access_to_node.address.socket == standard_address && !settings["resp.socket"].empty()) {
+    access_to_node.address.socket = settings["resp.socket"];
+  }
+  const auto& socket = access_to_node.address.socket;
+  if (!socket.empty() && access(socket.c_str(), W_OK) != 0 && errno == EACCES) {
+    lines.push_back({"failure", "node", "this user may not use " + socket, "sudo starling doctor"});
+    return told(lines, context.output);
+  }
+  auto client = Client::connect(access_to_node);
+  const bool is_down = !client;
+  std::ranges::move(from_node(std::move(client)), std::back_inserter(lines));
+  if (is_down && !settings.empty()) {
+    std::ranges::move(ports(settings), std::back_inserter(lines));
+    lines.push_back(data_directory(settings));
+    lines.push_back(host_clock(settings));
+  }
+  return told(lines, context.output);
+}
+
+}

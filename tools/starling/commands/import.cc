@@ -1,0 +1,458 @@
+// import: writes the keys of a file that export has written, or of a running Redis server. Many
+// writes are on their way at once, and each one that is counted is safe on the node's disk.
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <csignal>
+#include <cstdlib>
+#include <cstring>
+#include <deque>
+#include <iterator>
+#include <map>
+#include <thread>
+#include <unordered_set>
+#include <utility>
+
+#include "tools/starling/format/exported.h"
+#include "tools/starling/format/fields.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/client/redis_source.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+// Writes without a reply. One sync of the node's disk can make all of them safe.
+constexpr std::size_t unanswered_keys_max = 2000;
+constexpr std::size_t unanswered_bytes_max = 4 << 20;
+constexpr std::size_t left_out_shown_max = 20;  // For people; --json and --plain show all.
+
+// Runs commands unless the key exists. Each command in ARGV follows the number of its words.
+constexpr const char* unless_it_exists =
+    "if redis.call('EXISTS', KEYS[1]) == 1 then return false end "
+    "local at = 1 "
+    "while at <= #ARGV do "
+    "local last = at + tonumber(ARGV[at]) "
+    "redis.call(unpack(ARGV, at + 1, last)) "
+    "at = last + 1 "
+    "end "
+    "return 1";
+
+Outcome<int> open_file(const std::string& path) {
+  if (path == "-") return STDIN_FILENO;
+  // A URL may contain a password, so the error must not repeat it.
+  if (path.contains("://"))
+    return trouble("this kind of URL is not known", "starling import redis://HOST:PORT");
+  const int file = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (file < 0) {
+    return trouble("cannot open " + path + ": " + std::strerror(errno), "ls -l " + path);
+  }
+  return file;
+}
+
+Outcome<std::size_t> read_some(int file, std::span<char> buffer) {
+  for (;;) {
+    const auto size = read(file, buffer.data(), buffer.size());
+    if (size >= 0) return static_cast<std::size_t>(size);
+    if (errno != EINTR) return trouble(std::string{"cannot read: "} + std::strerror(errno));
+  }
+}
+
+std::uint64_t now_ms() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(std::chrono::duration_cast<Milliseconds>(now).count());
+}
+
+class Importer {
+ public:
+  struct Totals {
+    std::uint64_t written = 0;
+    std::uint64_t bytes = 0;  // Of the keys and values written.
+    std::uint64_t deleted = 0;
+    std::uint64_t kept = 0;
+    std::uint64_t expired = 0;
+    std::uint64_t left_out = 0;  // The node takes no such key or value.
+  };
+
+  Importer(bool overwrites, Client client, Output& output)
+      : overwrites_{overwrites}, client_{std::move(client)}, output_{output} {}
+
+  // Counts the writes that are on their way, also after an error.
+  Outcome<void> finish(const Outcome<void>& copied) {
+    const auto answered = receive_until(0);
+    return copied || refusal_ ? answered : copied;
+  }
+
+  const Totals& totals() const { return totals_; }
+
+  Outcome<void> copy(ExportReader& reader) {
+    for (;;) {
+      auto item = reader.next();
+      if (!item) return std::unexpected(item.error());
+      if (std::holds_alternative<ExportEnd>(*item)) return {};
+      const auto* const database = std::get_if<ExportedDatabase>(&*item);
+      const auto* const part = std::get_if<KeyPart>(&*item);
+      auto done = database != nullptr ? select(*database)
+                  : part != nullptr   ? write(*part)
+                                      : write(std::get<ExportedKey>(std::move(*item)));
+      if (!done) return done;
+    }
+  }
+
+  Outcome<void> select(ExportedDatabase database) {
+    if (auto answered = receive_until(0); !answered) return answered;
+    const auto number = std::to_string(database.number);
+    database_ = database.number;
+    const auto selected = client_.ask({"SELECT", number});
+    if (selected) return {};
+    return trouble("cannot select database " + number + ": " + selected.error().what,
+                   "starling status");
+  }
+
+  Outcome<void> write(ExportedKey item) {
+    if (item.expiry_ms && *item.expiry_ms <= now_ms()) {
+      ++totals_.expired;
+      return {};
+    }
+    const auto bytes = item.key.size() + item.value.size();
+    std::vector<std::string> words{"SET", item.key, std::move(item.value)};
+    if (item.expiry_ms) words.insert(words.end(), {"PXAT", std::to_string(*item.expiry_ms)});
+    if (!overwrites_) words.emplace_back("NX");
+    return send(words, {std::move(item.key), bytes});
+  }
+
+  Outcome<void> write(const KeyPart& part) {
+    if (part.is_first) {
+      large_key_ = {.is_expired = part.life_time && *part.life_time <= now_ms()};
+      totals_.expired += large_key_.is_expired;
+    }
+    if (large_key_.is_expired) return {};
+    if (overwrites_) return write_part(part, LifeTimes::as_ends, part.is_first);
+    large_key_.elements += part.elements.size();
+    return part.is_first ? create(part) : extend(part);
+  }
+
+  // `replaces`: the key is deleted first.
+  Outcome<void> write_part(const KeyPart& part, LifeTimes life_times, bool replaces) {
+    if (replaces) {
+      if (auto sent = send({"DEL", part.key}, {part.key, 0, Counts::nothing}); !sent) return sent;
+    }
+    Sent sent{part.key, part.bytes(), part.is_first ? Counts::key : Counts::bytes};
+    for (const auto& words : commands_of(part, life_times)) {
+      if (auto done = send(words, sent); !done) return done;
+      sent = {part.key, 0, Counts::nothing};
+    }
+    return {};
+  }
+
+  // The clocks of two hosts may differ, so this names no end, but a duration.
+  Outcome<void> write_for(std::optional<Milliseconds> life_time, std::string key,
+                          std::string value) {
+    const auto bytes = key.size() + value.size();
+    std::vector<std::string> words{"SET", key, std::move(value)};
+    if (life_time) words.insert(words.end(), {"PX", std::to_string(life_time->count())});
+    return send(words, {std::move(key), bytes});
+  }
+
+  Outcome<void> erase(const std::string& key) {
+    return send({"DEL", key}, {key, key.size(), Counts::deletion});
+  }
+
+  // Of the selected database. No write may be on its way.
+  Outcome<Reply> count_keys() { return client_.ask({"DBSIZE"}); }
+  void expect(std::uint64_t keys) { expected_ = " of about " + grouped(keys); }
+
+  // Names each key once.
+  void leave_out(std::uint64_t database, const std::string& key, const std::string& why) {
+    if (!left_out_.insert(std::hash<std::string>{}(key) + database).second) return;
+    ++totals_.left_out;
+    if (output_.is_json()) {
+      Json object{{"type", "left_out"}, {"database", database}, {"why", why}};
+      put_bytes(object, "key", key);
+      output_.line(object.dump());
+    } else if (output_.is_plain() || totals_.left_out <= left_out_shown_max) {
+      output_.line("left out " + escaped(key) +
+                   (database == 0 ? "" : " of database " + std::to_string(database)) + ": " + why);
+    }
+  }
+
+ private:
+  enum class Counts : std::uint8_t { key, bytes, deletion, nothing };
+  struct Sent {
+    std::string key;
+    std::size_t bytes = 0;
+    Counts counts = Counts::key;  // What a success adds to the totals.
+  };
+  // The key of a file whose parts are being read.
+  struct LargeKey {
+    bool is_expired = false;
+    std::uint64_t elements = 0;        // In its parts so far.
+    bool is_answered = false;          // Its first part.
+    std::optional<Reply> kept_size{};  // The key existed; the node's reply on its size.
+  };
+
+  Outcome<void> create(const KeyPart& first) {
+    std::vector<std::string> words{"EVAL", unless_it_exists, "1", first.key};
+    for (auto& command : commands_of(first, LifeTimes::as_ends)) {
+      words.push_back(std::to_string(command.size()));
+      std::ranges::move(command, std::back_inserter(words));
+    }
+    return send(words, {first.key, first.bytes()});
+  }
+
+  // Writes a further part, unless the key has existed before the first one.
+  Outcome<void> extend(const KeyPart& part) {
+    if (!std::exchange(large_key_.is_answered, true)) {
+      if (auto answered = receive_until(0); !answered) return answered;
+      if (!was_last_written_) {
+        const auto size = client_.ask_all({{std::string{part.type->counts}, part.key}});
+        if (!size) return std::unexpected(size.error());
+        large_key_.kept_size = size->front();
+      }
+    }
+    const auto& size = large_key_.kept_size;
+    if (!size) return write_part(part, LifeTimes::as_ends, false);
+    if (size->kind == Reply::Kind::integer && std::cmp_less(size->integer, large_key_.elements)) {
+      leave_out(database_, part.key,
+                "it exists with fewer elements than in the file. If an interrupted import has left "
+                "it so, delete it and import again");
+    }
+    return {};
+  }
+
+  Outcome<void> send(const std::vector<std::string>& words, Sent what) {
+    if (auto sent = client_.send(words); !sent) return sent;
+    unanswered_bytes_ += what.bytes;
+    unanswered_.push_back(std::move(what));
+    const bool is_enough =
+        unanswered_.size() >= unanswered_keys_max || unanswered_bytes_ >= unanswered_bytes_max;
+    // Most writes stay on their way, so that the node works while this program reads its source.
+    return is_enough ? receive_until(unanswered_.size() * 7 / 8) : Outcome<void>{};
+  }
+
+  // Receives replies until at most `left` are missing. Fails if the node has refused a write, now
+  // or earlier.
+  Outcome<void> receive_until(std::size_t left) {
+    while (unanswered_.size() > left) {
+      const auto reply = client_.receive();
+      if (!reply) {
+        unanswered_.clear();  // No reply will come any more.
+        return std::unexpected(reply.error());
+      }
+      const auto sent = std::move(unanswered_.front());
+      unanswered_.pop_front();
+      unanswered_bytes_ -= sent.bytes;
+      was_last_written_ = reply->kind != Reply::Kind::error && reply->kind != Reply::Kind::nothing;
+      if (reply->kind == Reply::Kind::error) {
+        if (concerns_this_key(reply->text)) {
+          leave_out(database_, sent.key, trouble_of_error(reply->text).what);
+        } else if (!refusal_) {
+          refusal_ = refusal_of(sent.key, reply->text);
+        }
+      } else if (reply->kind == Reply::Kind::nothing) {
+        ++totals_.kept;
+      } else if (sent.counts == Counts::deletion) {
+        totals_.deleted += static_cast<std::uint64_t>(reply->integer);
+      } else {
+        totals_.written += sent.counts == Counts::key;
+        totals_.bytes += sent.bytes;
+      }
+    }
+    output_.progress(plural(totals_.written, "key", "keys") + expected_ + " written, " +
+                     size_text(totals_.bytes));
+    if (refusal_) return std::unexpected(*refusal_);
+    return {};
+  }
+
+  // Whether the node would refuse this write again, and may accept all others.
+  static bool concerns_this_key(const std::string& error) {
+    return error.contains("exceeds maximum allowed size") ||
+           error.contains("invalid expire time") || error.starts_with("ERR the stored record ") ||
+           error.starts_with("WRONGTYPE");
+  }
+
+  static Trouble refusal_of(const std::string& key, const std::string& error) {
+    return {"cannot write " + escaped(key) + ": " + trouble_of_error(error).what,
+            "starling status, then the same command again: it can be repeated safely (from a "
+            "server: with --overwrite)"};
+  }
+
+  const bool overwrites_;
+  Client client_;
+  Output& output_;
+  std::deque<Sent> unanswered_;
+  std::size_t unanswered_bytes_ = 0;
+  std::optional<Trouble> refusal_;  // The first one.
+  bool was_last_written_ = false;   // By the last reply.
+  LargeKey large_key_;
+  std::uint64_t database_ = 0;
+  std::string expected_;
+  std::unordered_set<std::size_t> left_out_;  // Hashes of keys.
+  Totals totals_;
+};
+
+// Makes the databases of the node hold what those of a server hold.
+class Mirror {
+ public:
+  Mirror(Importer& importer, bool overwrites) : importer_{importer}, overwrites_{overwrites} {}
+
+  // Fails at a database that has keys of its own, unless these may be replaced.
+  Outcome<void> enter(unsigned database) {
+    if (database == database_ || database > database_max) return {};
+    if (auto done = importer_.select({database}); !done) return done;
+    database_ = database;
+    if (!written_.try_emplace(database).second) return {};
+    const auto keys = importer_.count_keys();
+    if (!keys) return std::unexpected(keys.error());
+    if (keys->integer == 0 || overwrites_) return {};
+    return trouble(
+        "database " + std::to_string(database) + " of this node has keys already",
+        "the same command with --overwrite: keys of the server replace those with the same name");
+  }
+
+  Outcome<void> take(SourceKey found) {
+    const bool has_place = found.database <= database_max;
+    const bool is_known = found.type == "string" || found.part;
+    if (found.type != "none" && (!is_known || !has_place)) {
+      importer_.leave_out(found.database, found.key,
+                          has_place ? "Starling has no keys of the type " + escaped(found.type)
+                                    : "Starling has the databases 0 to 15");
+    }
+    if (!has_place) return {};
+    if (auto done = enter(found.database); !done) return done;
+    auto& written = written_[found.database];
+    const auto hash = std::hash<std::string>{}(found.key);
+    if (!is_known || found.life_time == Milliseconds{0}) {
+      return written.erase(hash) > 0 ? importer_.erase(found.key) : Outcome<void>{};
+    }
+    const bool may_exist = !written.insert(hash).second || overwrites_;
+    if (const auto& part = found.part) {
+      return importer_.write_part(*part, LifeTimes::as_durations, part->is_first && may_exist);
+    }
+    return importer_.write_for(found.life_time, std::move(found.key), std::move(found.value));
+  }
+
+ private:
+  static constexpr unsigned database_max = 15;
+
+  Importer& importer_;
+  const bool overwrites_;
+  std::optional<unsigned> database_;
+  // By database: hashes of the keys that this import has written. It deletes no others.
+  std::map<unsigned, std::unordered_set<std::size_t>> written_;
+};
+
+volatile std::sig_atomic_t is_told_to_end = 0;
+
+// Reads the changes until none are left, or until they do not become fewer.
+Outcome<void> catch_up(RedisSource& source, const RedisSource::Take& take) {
+  for (auto before = SIZE_MAX;;) {
+    const auto changed = source.read_changed(take);
+    if (!changed) return std::unexpected(changed.error());
+    if (*changed == 0 || *changed >= before) return {};
+    before = *changed;
+  }
+}
+
+Outcome<void> follow(RedisSource& source, const RedisSource::Take& take, Importer& importer,
+                     Output& output) {
+  struct sigaction once{};
+  once.sa_handler = [](int) { is_told_to_end = 1; };
+  once.sa_flags = static_cast<int>(SA_RESTART | SA_RESETHAND);
+  for (const int signal : {SIGINT, SIGTERM}) sigaction(signal, &once, nullptr);
+  output.end_progress();
+  output.note(
+      "all keys are read, and changes follow: stop the writers of the server, then press Ctrl-C");
+  while (is_told_to_end == 0) {
+    if (auto changed = source.read_changed(take); !changed) return std::unexpected(changed.error());
+    if (auto answered = importer.finish({}); !answered) return answered;
+    output.flush();
+    std::this_thread::sleep_for(Milliseconds{100});
+  }
+  return {};
+}
+
+Outcome<void> copy_server(const Import& command, Importer& importer, Context context) {
+  auto url = parse_redis_url(command.file);
+  if (!url) return std::unexpected(url.error());
+  const char* const password = std::getenv("REDISCLI_AUTH");
+  if (url->password.empty() && password != nullptr) url->password = password;
+  auto source = RedisSource::connect(*url, command.certificate_file, context.access.timeout);
+  if (!source) return std::unexpected(source.error());
+  importer.expect(source->keys());
+  Mirror mirror{importer, command.overwrites};
+  for (const auto database : source->databases()) {
+    if (auto done = mirror.enter(database); !done) return done;
+  }
+  const auto take = std::bind_front(&Mirror::take, &mirror);
+  if (auto done = source->read_all(take); !done) return done;
+  if (command.follows) {
+    if (auto done = follow(*source, take, importer, context.output); !done) return done;
+  }
+  if (auto done = catch_up(*source, take); !done) return done;
+  context.output.end_progress();
+  if (!command.follows)
+    context.output.note("what the server gets from now on is not imported; --follow would go on");
+  return {};
+}
+
+std::string json_of(const Importer::Totals& totals, bool is_complete) {
+  return Json{{"type", "import"},
+              {"complete", is_complete},
+              {"written", totals.written},
+              {"bytes", totals.bytes},
+              {"kept", totals.kept},
+              {"expired", totals.expired},
+              {"left_out", totals.left_out},
+              {"deleted", totals.deleted}}
+      .dump();
+}
+
+std::string text_of(const Importer::Totals& totals) {
+  auto text =
+      plural(totals.written, "key", "keys") + " written durably, " + size_text(totals.bytes);
+  if (totals.kept > 0) {
+    text += "; " + plural(totals.kept, "key exists", "keys exist") + " and kept their values";
+  }
+  if (totals.deleted > 0)
+    text += "; " + grouped(totals.deleted) + " deleted again, as on the server";
+  if (totals.expired > 0) text += "; " + grouped(totals.expired) + " skipped, as they have expired";
+  if (totals.left_out > 0) text += "; " + grouped(totals.left_out) + " left out, see above";
+  if (totals.left_out > left_out_shown_max) text += " (--plain and --json name all)";
+  return text;
+}
+
+}
+
+Outcome<Exit> run(const Import& command, Context context) {
+  auto& output = context.output;
+  const bool is_server = is_redis_url(command.file);
+  const auto file = is_server ? Outcome<int>{-1} : open_file(command.file);
+  if (!file) return std::unexpected(file.error());
+  auto client = Client::connect(context.access);
+  if (!client) return std::unexpected(client.error());
+  if (auto set = client->ask({"STARLING", "ACK", "durable"}); !set) {
+    return std::unexpected(set.error());
+  }
+  ExportReader reader{[&](std::span<char> buffer) { return read_some(*file, buffer); }};
+  Importer importer{command.overwrites, *std::move(client), output};
+  const auto done =
+      importer.finish(is_server ? copy_server(command, importer, context) : importer.copy(reader));
+  output.line(output.is_json() ? json_of(importer.totals(), done.has_value())
+                               : text_of(importer.totals()));
+  output.flush();
+  if (!done) {
+    const auto name = is_server             ? "the server's keys"
+                      : command.file == "-" ? "standard input"
+                                            : escaped(command.file);
+    return trouble("import of " + name + " stopped: " + done.error().what, done.error().remedy);
+  }
+  output.next("starling check --within 30s");
+  return importer.totals().left_out == 0 ? Exit::yes : Exit::no;
+}
+
+}

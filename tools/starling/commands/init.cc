@@ -1,0 +1,157 @@
+// init: creates a configuration and a data directory for a node. It checks everything before it
+// writes, and never touches existing files. The daemon makes the node's key at its first start.
+
+#include <pwd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+
+#include "tools/starling/client/daemon.h"
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/files.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+namespace fs = std::filesystem;
+constexpr std::size_t name_bytes_max = 64;
+
+struct Places {
+  fs::path folder;
+  fs::path config = folder / "starling.toml";
+  fs::path data = folder / "data";
+  fs::path socket = folder / "resp.sock";
+  bool is_service = false;  // The service creates its directories itself.
+};
+
+// Where the service of the Debian package expects everything.
+Outcome<Places> places_of_service() {
+  if (getpwnam("starling") == nullptr) {
+    return trouble("there is no user starling, so the package is not installed on this host",
+                   "starling init DIR --name NAME, for a node that needs no installation");
+  }
+  return Places{.folder = "/etc/starling",
+                .data = "/var/lib/starling",
+                .socket = "/run/starling/resp.sock",
+                .is_service = true};
+}
+
+bool is_name(const std::string& name) {
+  return !name.empty() && name.size() <= name_bytes_max && is_utf8(name) && escaped(name) == name &&
+         !name.contains('"') && !name.contains(' ');
+}
+
+// A TOML string. JSON quoting is valid TOML here: names and paths contain no control characters.
+std::string quoted(const std::string& text) { return Json(text).dump(); }
+
+std::string configuration(const Init& command, const Places& places) {
+  return "# " + command.name +
+         ", a Starling node. All settings: starlingd --help\n"
+         "name = " +
+         quoted(command.name) +
+         "\n"
+         "data_dir = " +
+         quoted(places.data) +
+         "\n\n"
+         "[resp]                                # for applications\n"
+         "socket = " +
+         quoted(places.socket) +
+         "\n"
+         "listen = [\"127.0.0.1:7379\"]\n\n"
+         "[admin]\n"
+         "listen = \"127.0.0.1:7380\"             # HTTP, read-only\n\n"
+         "[peers]                               # encrypted; only members are accepted\n"
+         "# listen = \"10.0.0.1:7381\"           # UDP and TCP; default: port 7381 of all "
+         "addresses\n"
+         "# advertise = \"edge-a.example:7381\"  # where peers reach this node, if they cannot "
+         "tell\n";
+}
+
+Outcome<void> write_all(const Init& command, const Places& places) {
+  std::error_code error;
+  fs::create_directories(places.folder, error);
+  if (error) return trouble("cannot create " + places.folder.string() + ": " + error.message());
+  if (!places.is_service && mkdir(places.data.c_str(), 0700) != 0) {
+    return trouble("cannot create " + places.data.string() + ": " + std::strerror(errno));
+  }
+  return write_new(places.config, configuration(command, places), 0644);
+}
+
+Outcome<Places> places_of(const Init& command) {
+  if (!is_name(command.name)) {
+    return trouble(
+        "--name " + escaped(command.name) + ": a name has 1 to 64 bytes, without spaces and quotes",
+        "starling init " + escaped(command.folder) + " --name edge-a");
+  }
+  std::error_code error;
+  if (command.folder.empty()) return places_of_service();
+  auto folder = fs::absolute(command.folder, error).lexically_normal();
+  if (!folder.has_filename()) folder = folder.parent_path();
+  if (error || !is_utf8(folder.native()) || escaped(folder.native()) != folder.native()) {
+    return trouble("the path is not printable UTF-8: " + escaped(command.folder));
+  }
+  const Places places{.folder = folder};
+  if (const auto address = parse_address(places.socket.native()); !address) {
+    return trouble(
+        folder.string() + " is too long: the path of the socket in it would exceed 107 bytes",
+        "a shorter path");
+  }
+  return places;
+}
+
+// False: this node was created before, so a configuration tool may repeat the command.
+Outcome<bool> create(const Init& command, const Places& places) {
+  std::error_code error;
+  const bool has_config = fs::exists(fs::symlink_status(places.config, error));
+  if (has_config && settings_in(places.config)["name"] == command.name) return false;
+  if (has_config || (!places.is_service && fs::exists(fs::symlink_status(places.data, error)))) {
+    return trouble((has_config ? places.config : places.data).string() +
+                       " exists, and init never overwrites files",
+                   "starling init ANOTHER_DIR --name " + command.name);
+  }
+  if (auto written = write_all(command, places); !written) return std::unexpected(written.error());
+  return true;
+}
+
+}
+
+Outcome<Exit> run(const Init& command, Context context) {
+  const auto places = places_of(command);
+  if (!places) return std::unexpected(places.error());
+  const auto is_new = create(command, *places);
+  if (!is_new) return std::unexpected(is_new.error());
+
+  if (context.output.is_json()) {
+    context.output.line(Json{
+        {"type", "init"},
+        {"name", command.name},
+        {"config", places->config.native()},
+        {"data_dir", places->data.native()},
+        {"socket", places->socket.native()},
+        {"changed",
+         *is_new}}.dump());
+    return Exit::yes;
+  }
+  if (!*is_new) {
+    context.output.line(places->config.string() + " is the configuration of " + command.name +
+                        " already; nothing has changed");
+    return Exit::yes;
+  }
+  context.output.line("created " + places->config.string() +
+                      "; data directory: " + places->data.string());
+  if (places->is_service) {
+    context.output.next("systemctl enable --now starlingd");
+    context.output.next("starling status");
+    return Exit::yes;
+  }
+  context.output.next("starlingd --config " + places->config.string());
+  context.output.next("starling --addr " + places->socket.string() + " status");
+  return Exit::yes;
+}
+
+}

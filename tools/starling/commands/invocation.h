@@ -1,0 +1,252 @@
+#pragma once
+// The commands of this program: one struct for each, filled by the command line, and its `run`.
+
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "tools/starling/client/client.h"
+#include "tools/starling/client/daemon.h"
+#include "tools/starling/format/output.h"
+#include "tools/starling/format/report_file.h"
+
+namespace starling::cli {
+
+struct Init {
+  std::string folder;
+  std::string name;
+};
+
+struct Status {};
+struct Figures {
+  std::string word;  // Only figures whose name contains it.
+};
+struct Members {
+  bool lists_all = false;  // Otherwise a large cluster shows only the members with a problem.
+  std::string state{};     // This and the next two: empty for any.
+  std::string site{};
+  std::string name{};  // A pattern, as in a shell.
+};
+struct Survey {};
+struct Health {
+  std::optional<std::string> specification;  // Judge by this one; empty: by the first.
+};
+struct Spec {
+  enum class Action { list, checks, show, history, diff, test, apply, remove };
+  Action action = Action::list;
+  std::string name;  // An id; for test and apply: a file.
+  std::optional<std::uint64_t> version;
+  bool is_sure = false;
+};
+struct Report {
+  enum class Action { make, show, verify };
+  Action action = Action::make;
+  std::string file;  // For show and verify.
+  ReportFormat format = ReportFormat::text;
+  Milliseconds period{std::chrono::hours{24}};
+};
+struct Top {
+  bool is_once = false;
+  Milliseconds every{1'000};
+};
+struct Doctor {
+  std::string config = standard_config;
+};
+struct Expose {
+  std::string address = "0.0.0.0:7379";
+  std::string config = standard_config;
+  bool has_yes = false;
+};
+struct Version {};
+
+struct Get {
+  std::string key;
+};
+struct Set {
+  std::string key;
+  std::string value;
+  bool is_from_stdin = false;
+  std::optional<Milliseconds> lifetime;
+};
+struct Del {
+  std::vector<std::string> keys;
+};
+struct Scan {
+  std::string prefix;
+  std::optional<std::size_t> keys_max;
+  std::string type{};  // Empty: any.
+};
+
+struct Export {
+  std::string file;  // "-": standard output.
+  std::string prefix;
+};
+struct Import {
+  std::string file;  // "-": standard input. Or the URL of a Redis server.
+  bool overwrites = false;
+  bool follows = false;  // This and the next are for a server.
+  std::string certificate_file = "/etc/ssl/certs/ca-certificates.crt";
+};
+
+struct Watch {
+  std::string prefix;
+  std::string program;     // Run by the shell after changes; empty: print them.
+  std::string state_file;  // Empty: none.
+  bool is_initial = false;
+};
+
+struct Check {
+  bool is_whole_roster = false;
+  Milliseconds within{15'000};
+};
+struct Upgrade {
+  std::string to;  // A release; empty: any that is new.
+  Milliseconds within{15'000};
+};
+struct Diff {
+  std::vector<std::string> sides;  // One member: compare this node with it. Two: A and B.
+  bool is_with_all = false;
+  bool is_stat = false;
+  bool has_values = false;
+  std::string prefix;
+  std::optional<std::size_t> keys_max;
+};
+struct Why {
+  std::string key;
+  std::optional<std::string> element{};  // A field or member of the key.
+  std::string type{};                    // Of the key; empty: as on this node.
+};
+struct Conflicts {
+  enum class Action { list, show, restore };
+  Action action = Action::list;
+  std::string key;                       // For show and restore.
+  std::optional<std::string> element{};  // Only this field or member of it.
+  std::optional<std::string> value;      // To restore instead of the lost one.
+  bool is_for_all = false;               // Keep the decision as a rule for the prefix.
+  std::string prefix;
+  std::optional<Milliseconds> since;  // The rest is for list.
+  std::optional<std::size_t> keys_max;
+};
+struct Precedents {
+  enum class Action { list, add, revoke, test };
+  Action action = Action::list;
+  std::string word;  // The rule to add or test, or the id to revoke.
+  std::optional<std::string> prefix;
+  std::vector<std::string> preferred{};  // Members.
+  std::string after{};                   // The key whose conflict led to it.
+  std::uint64_t until_ms = 0;            // Since 1970; 0: for ever.
+};
+struct Rescue {
+  enum class Action { list, apply, discard };
+  Action action = Action::list;
+  std::vector<std::string> keys;
+  bool is_all = false;
+  bool has_yes = false;
+  bool is_dry_run = false;
+  std::optional<std::size_t> keys_max;  // At most this many are shown.
+};
+struct LifeMax {
+  std::string typed;  // The time; empty: only show the limits.
+  std::chrono::milliseconds life{};
+  bool has_yes = false;
+};
+struct Adopt {
+  bool has_yes = false;
+};
+struct Verify {
+  std::string prefix;
+  bool repairs = false;
+};
+struct Freeze {
+  bool is_on = true;  // False: thaw.
+};
+
+struct Forget {
+  std::string member;
+  bool is_sure = false;
+  bool is_expulsion = false;  // Also if the member is alive.
+};
+struct Invite {
+  unsigned uses = 1;
+  Milliseconds valid_for{std::chrono::hours{1}};
+};
+struct Join {
+  std::string invitation;
+  bool keeps_data = false;
+};
+struct RotateKey {};
+struct Reunite {
+  std::string address;
+  bool is_sure = false;
+};
+struct Backup {
+  std::string folder;
+};
+struct Restore {
+  std::string folder;
+  std::string data_dir;
+  std::string config;
+};
+
+using Command =
+    std::variant<Init, Status, Figures, Members, Survey, Health, Spec, Report, Top, Doctor, Version,
+                 Get, Set, Del, Scan, Export, Import, Watch, Check, Diff, Why, Conflicts,
+                 Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite, Join, RotateKey,
+                 Reunite, Backup, Restore, Expose, Upgrade, LifeMax>;
+
+struct Invocation {
+  Access access;
+  Output::Options look;
+  Command command;
+};
+
+struct Context {
+  const Access& access;
+  Output& output;
+};
+
+Outcome<Exit> run(const Init& command, Context context);
+Outcome<Exit> run(const Status& command, Context context);
+Outcome<Exit> run(const Figures& command, Context context);
+Outcome<Exit> run(const Members& command, Context context);
+Outcome<Exit> run(const Survey& command, Context context);
+Outcome<Exit> run(const Health& command, Context context);
+Outcome<Exit> run(const Spec& command, Context context);
+Outcome<Exit> run(const Report& command, Context context);
+Outcome<Exit> run(const Top& command, Context context);
+Outcome<Exit> run(const Doctor& command, Context context);
+Outcome<Exit> run(const Version& command, Context context);
+Outcome<Exit> run(const Get& command, Context context);
+Outcome<Exit> run(const Set& command, Context context);
+Outcome<Exit> run(const Del& command, Context context);
+Outcome<Exit> run(const Scan& command, Context context);
+Outcome<Exit> run(const Export& command, Context context);
+Outcome<Exit> run(const Import& command, Context context);
+Outcome<Exit> run(const Watch& command, Context context);
+Outcome<Exit> run(const Check& command, Context context);
+Outcome<Exit> run(const Diff& command, Context context);
+Outcome<Exit> run(const Why& command, Context context);
+Outcome<Exit> run(const Conflicts& command, Context context);
+Outcome<Exit> run(const Precedents& command, Context context);
+Outcome<Exit> run(const Rescue& command, Context context);
+Outcome<Exit> run(const LifeMax& command, Context context);
+Outcome<Exit> run(const Adopt& command, Context context);
+Outcome<Exit> run(const Verify& command, Context context);
+Outcome<Exit> run(const Freeze& command, Context context);
+Outcome<Exit> run(const Forget& command, Context context);
+Outcome<Exit> run(const Invite& command, Context context);
+Outcome<Exit> run(const Join& command, Context context);
+Outcome<Exit> run(const RotateKey& command, Context context);
+Outcome<Exit> run(const Reunite& command, Context context);
+Outcome<Exit> run(const Backup& command, Context context);
+Outcome<Exit> run(const Restore& command, Context context);
+Outcome<Exit> run(const Expose& command, Context context);
+Outcome<Exit> run(const Upgrade& command, Context context);
+
+// precedents.cc
+Outcome<Exit> adopt_precedent(const Precedents& command, Context context);
+// spec.cc: `starling health --spec`.
+Outcome<Exit> health_by_rules(const std::string& id, Context context);
+
+}

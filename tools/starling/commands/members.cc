@@ -1,0 +1,185 @@
+// members: the members of the cluster. Of a large one: counts, and the members with a problem.
+
+#include <fnmatch.h>
+
+#include <algorithm>
+#include <map>
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/client/roster.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+// More rows do not fit on a screen.
+constexpr std::size_t members_listed_max = 30;
+
+// For scripts: numbers without units, times in milliseconds, empty fields for unknown values.
+std::vector<std::string> plain_row_of(const Member& member) {
+  const auto number_of = [](const auto& value) { return value ? std::to_string(*value) : ""; };
+  return {escaped(member.name),
+          member.id,
+          escaped(member.state),
+          escaped(member.address),
+          member.is_self      ? "self"
+          : member.is_linked  ? "up"
+          : member.is_distant ? "none"
+                              : "down",
+          member.is_frozen ? "frozen" : "repairs",
+          member.differs    ? "differs"
+          : member.equal_at ? "equal"
+                            : "",
+          number_of(member.equal_at),
+          number_of(member.heard_ago_ms),
+          number_of(member.offset_ms),
+          escaped(member.protection),
+          member.inviter,
+          escaped(member.site)};
+}
+
+// The name of the member that has invited this one, while it is a member itself.
+std::string inviter_of(const Member& member, const Roster& roster) {
+  if (member.inviter.empty()) return "–";
+  const auto* const inviter = roster.find(member.inviter);
+  return inviter == nullptr ? member.inviter : escaped(inviter->name);
+}
+
+std::string link_of(const Member& member) {
+  if (member.is_self) return "–";
+  if (member.is_linked) return member.is_udp_blocked ? "up, UDP blocked" : "up";
+  if (member.is_tcp_blocked) return "down, TCP blocked";
+  if (member.is_distant) return "no neighbour";
+  if (!member.reached_through.empty()) return "through " + escaped(member.reached_through);
+  return "down";
+}
+
+std::vector<std::string> row_of(const Member& member, const Roster& roster) {
+  const auto shown = [](const auto& value, auto&& text_of) {
+    return value ? text_of(*value) : std::string{"–"};
+  };
+  auto state = escaped(member.state) + (member.is_frozen ? ", frozen" : "");
+  for (const auto& problem : member.problems) {
+    // These two have their own places in the row.
+    if (problem != "frozen" && !problem.starts_with("differs")) state += ", " + escaped(problem);
+  }
+  return {
+      escaped(member.name) + (member.is_self ? " (this node)" : ""),
+      state + (member.is_in_roster ? "" : ", not in the roster"),
+      escaped(member.address),
+      link_of(member),
+      shown(member.heard_ago_ms,
+            [](std::uint64_t ms) { return age_text(Milliseconds{ms}) + " ago"; }),
+      member.is_self   ? "–"
+      : member.differs ? "differs"
+      : member.equal_at
+          ? "equal at " + clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false)
+      : member.is_distant && member.state == "alive" ? "as its neighbours"
+                                                     : "?",
+      shown(member.offset_ms, [](std::int64_t ms) { return std::to_string(ms) + " ms"; }),
+      member.protection.empty() ? (member.is_linked ? "none" : "–") : escaped(member.protection),
+      inviter_of(member, roster)};
+}
+
+bool is_meant(const Member& member, const Members& command) {
+  return (command.state.empty() || member.state == command.state) &&
+         (command.site.empty() || member.site == command.site) &&
+         (command.name.empty() || fnmatch(command.name.c_str(), member.name.c_str(), 0) == 0);
+}
+
+enum class Urgency { dead, suspect, differs, has_problem, left, none };
+Urgency urgency_of(const Member* member) {
+  if (member->state == "dead") return Urgency::dead;
+  if (member->state == "suspect") return Urgency::suspect;
+  if (member->state == "left") return Urgency::left;
+  if (member->differs) return Urgency::differs;
+  const bool is_fine = member->problems.empty() && !member->is_frozen && !member->is_tcp_blocked &&
+                       member->is_in_roster;
+  return is_fine ? Urgency::none : Urgency::has_problem;
+}
+
+// "1,250 members: 1,246 alive, 4 dead; 1 differs; 6 are linked with this node"
+std::string summary_of(const Roster& roster) {
+  const auto count = [&](auto is_counted) {
+    return static_cast<std::uint64_t>(std::ranges::count_if(roster.members, is_counted));
+  };
+  std::string states;
+  for (const auto* state : {"alive", "suspect", "dead", "left"}) {
+    const auto number = count([&](const Member& member) { return member.state == state; });
+    if (number > 0) states += (states.empty() ? "" : ", ") + grouped(number) + " " + state;
+  }
+  const auto different =
+      count([](const Member& member) { return urgency_of(&member) == Urgency::differs; });
+  return plural(roster.members.size(), "member", "members") + ": " + states + "; " +
+         (different > 0 ? plural(different, "differs", "differ") + "; " : "") +
+         plural(count(&Member::is_linked), "is", "are") + " linked with this node";
+}
+
+void print_table(const std::vector<const Member*>& members, const Roster& roster, Output& output) {
+  std::map<std::string_view, int> namesakes;
+  for (const auto& member : roster.members) ++namesakes[member.name];
+  std::vector<std::vector<std::string>> rows;
+  for (const auto* member : members) {
+    rows.push_back(output.is_plain() ? plain_row_of(*member) : row_of(*member, roster));
+    // Members with the same name can only be told apart, and forgotten, by id.
+    if (namesakes[member->name] > 1 && !output.is_plain())
+      rows.back().front() += "  " + escaped(member->id);
+  }
+  if (rows.empty()) return;
+  output.table({"NAME", "STATE", "PEER ADDRESS", "LINK", "HEARD", "ROOT", "CLOCK", "PROTECTION",
+                "INVITED BY"},
+               rows);
+}
+
+void print_problems(std::vector<const Member*> members, const Roster& roster, Output& output) {
+  output.line(summary_of(roster));
+  std::erase_if(members, [](const Member* member) { return urgency_of(member) == Urgency::none; });
+  std::ranges::stable_sort(members, {}, urgency_of);
+  const auto all = members.size();
+  members.resize(std::min(all, members_listed_max));
+  print_table(members, roster, output);
+  output.line((all == 0               ? "No member has a problem"
+               : all > members.size() ? grouped(all - members.size()) + " more have a problem"
+                                      : "The others have no problem") +
+              ". To list them: --all, --state, --site, --name");
+}
+
+}
+
+Outcome<Exit> run(const Members& command, Context context) {
+  auto asked = ask_for_object(context.access, {"STARLING", "MEMBERS"});
+  if (!asked) return std::unexpected(asked.error());
+  const auto roster = parse_roster(asked->text);
+  if (!roster) return std::unexpected(roster.error());
+  auto& output = context.output;
+  std::vector<const Member*> members;
+  for (const auto& member : roster->members) {
+    if (is_meant(member, command)) members.push_back(&member);
+  }
+  const bool has_filter = !(command.state + command.site + command.name).empty();
+  const auto exit = members.empty() && has_filter ? Exit::no : Exit::yes;
+  if (output.is_json() && !has_filter) {
+    output.line(asked->text);
+    return exit;
+  }
+  if (output.is_json()) {
+    auto& rows = asked->object["members"].get_ref<Json::array_t&>();
+    std::erase_if(rows, [&](const Json& row) {
+      return !std::ranges::contains(members, text_field(row, "id"), &Member::id);
+    });
+    output.line(asked->object.dump(-1, ' ', false, Json::error_handler_t::replace));
+    return exit;
+  }
+  const bool lists_all =
+      command.lists_all || has_filter || output.is_plain() || members.size() <= members_listed_max;
+  lists_all ? print_table(members, *roster, output) : print_problems(members, *roster, output);
+  if (exit == Exit::no)
+    output.note("none of " + plural(roster->members.size(), "member", "members") + " matches");
+  for (const auto& peer : refused_peers(asked->object)) output.note("no link to " + peer);
+  const auto different = std::ranges::find_if(members, &Member::differs);
+  if (different != members.end()) output.next(diff_command(**different));
+  return exit;
+}
+
+}

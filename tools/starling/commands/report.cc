@@ -1,0 +1,52 @@
+// report: what a node has seen, signed by it, and readable without it.
+
+#include <string>
+
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/files.h"
+#include "tools/starling/commands/invocation.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t file_bytes_max = 64 * 1024 * 1024;
+
+Outcome<Exit> verify(const std::string& file, Output& output) {
+  const auto signer = verify_report(file);
+  if (output.is_json()) {
+    Json json{{"type", "report_verification"}, {"valid", signer.has_value()}};
+    json["signer"] = signer ? Json(*signer) : Json();
+    json["reason"] = signer ? "" : signer.error().what;
+    output.line(json.dump());
+  } else if (signer) {
+    output.line("the report is whole; its signer's key has the SHA-256 " + *signer);
+  } else {
+    output.line("do not trust this report: " + signer.error().what);
+    if (!signer.error().remedy.empty()) output.next(signer.error().remedy);
+  }
+  return signer ? Exit::yes : Exit::no;
+}
+
+}
+
+Outcome<Exit> run(const Report& command, Context context) {
+  const auto format = context.output.is_json() ? ReportFormat::json : command.format;
+  if (command.action != Report::Action::make) {
+    const auto file = read_whole(command.file, file_bytes_max);
+    if (!file) return std::unexpected(file.error());
+    if (command.action == Report::Action::verify) return verify(*file, context.output);
+    const auto report = find_report(*file);
+    if (!report) return std::unexpected(report.error());
+    context.output.bytes(report_file(*report, format));
+    return Exit::yes;
+  }
+  const auto minutes = std::chrono::ceil<std::chrono::minutes>(command.period).count();
+  const auto reply = ask(context.access, {"STARLING", "REPORT", std::to_string(minutes)});
+  if (!reply) return std::unexpected(reply.error());
+  const auto report = find_report(reply->text);
+  if (!report) return std::unexpected(report.error());
+  context.output.bytes(report_file(*report, format));
+  return Exit::yes;
+}
+
+}

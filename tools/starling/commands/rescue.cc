@@ -1,0 +1,247 @@
+// rescue and adopt: the two commands that can bring back deleted keys. Both explain the
+// consequences and ask before they act.
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/client/consent.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/rescued.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t shown_to_people = 20;
+constexpr std::size_t asked_at_once = 256;
+
+class Round {
+ public:
+  Round(const Rescue& command, Context context, Client client)
+      : command_{command}, context_{context}, client_{std::move(client)} {
+    const bool is_for_people = context_.output.shape() == Shape::people;
+    shown_max_ = command.keys_max.value_or(is_for_people ? shown_to_people : SIZE_MAX);
+  }
+
+  // Reads the rescue list page by page, or only the keys that were named.
+  Outcome<RescueTotals> list() {
+    std::vector<std::string> words{"STARLING", "RESCUE", "LIST"};
+    if (!command_.keys.empty()) {
+      words.push_back("KEYS");
+      words.insert(words.end(), command_.keys.begin(), command_.keys.end());
+    }
+    RescueTotals all;
+    for (std::optional<std::string> after; all.shown == 0 || after;) {
+      auto page = words;
+      if (command_.keys.empty()) {
+        page.insert(page.end(), {"COUNT", std::to_string(asked_at_once)});
+        if (after) page.insert(page.end(), {"AFTER", *after});
+      }
+      const auto reply = client_.ask(page);
+      if (!reply) return std::unexpected(reply.error());
+      RescueTotals totals;
+      for (const auto& element : reply->elements) {
+        if (auto taken = take(element.text, totals); !taken) return std::unexpected(taken.error());
+      }
+      all.shown += totals.shown;
+      all.newer_here += totals.newer_here;
+      all.kept += totals.kept;
+      all.not_listed += totals.not_listed;
+      all.left = totals.left;
+      after = shown_ < shown_max_ || command_.action != Rescue::Action::list ? totals.next
+                                                                             : std::nullopt;
+      if (!after) break;
+      show_progress(all.left);
+    }
+    context_.output.end_progress();
+    return all;
+  }
+
+  // Applies or discards records. The node sends one reply for each record, then the totals.
+  Outcome<RescueTotals> change(std::uint64_t expected) {
+    if (auto on = client_.ask({"STARLING", "STREAM", "ON"}); !on) {
+      return std::unexpected(on.error());
+    }
+    const bool is_apply = command_.action == Rescue::Action::apply;
+    std::vector<std::string> words{"STARLING", "RESCUE", is_apply ? "APPLY" : "DISCARD"};
+    words.insert(words.end(), command_.keys.begin(), command_.keys.end());
+    if (command_.is_all) words.emplace_back("ALL");
+    if (auto sent = client_.send(words); !sent) return std::unexpected(sent.error());
+    for (RescueTotals totals;;) {
+      const auto reply = client_.receive([&] { show_progress(expected); });
+      if (!reply) return std::unexpected(reply.error());
+      if (reply->kind == Reply::Kind::error) return std::unexpected(trouble_of_error(reply->text));
+      const auto is_last = take(reply->text, totals);
+      if (!is_last) return std::unexpected(is_last.error());
+      if (!*is_last) continue;
+      context_.output.end_progress();
+      return totals;
+    }
+  }
+
+  void show_kept() {
+    if (kept_.empty()) return;
+    context_.output.table({"KEY", "STAMP", "ORIGIN", "BYTES", "HELD NOW"}, kept_);
+  }
+  std::uint64_t seen() const { return seen_; }
+
+ private:
+  // Returns true for the last item.
+  Outcome<bool> take(const std::string& json, RescueTotals& totals) {
+    const auto item = parse_rescue_item(json);
+    if (!item) return std::unexpected(item.error());
+    if (item->totals) {
+      totals = *item->totals;
+      return true;
+    }
+    ++seen_;
+    if (shown_ >= shown_max_) return false;
+    ++shown_;
+    if (context_.output.is_json()) {
+      context_.output.line(json);
+    } else if (context_.output.is_plain()) {
+      context_.output.table({}, {plain_row(*item->rescued)});
+    } else {
+      kept_.push_back(row_of(*item->rescued));
+    }
+    return false;
+  }
+
+  void show_progress(std::uint64_t expected) {
+    context_.output.progress(grouped(seen_) + " of " + plural(expected, "record", "records"));
+  }
+
+  const Rescue& command_;
+  Context context_;
+  Client client_;
+  std::size_t shown_max_ = 0;
+  std::size_t shown_ = 0;
+  std::uint64_t seen_ = 0;
+  std::vector<std::vector<std::string>> kept_;
+};
+
+std::string command_of(const Rescue& command) {
+  std::string text =
+      command.action == Rescue::Action::apply ? "starling rescue apply" : "starling rescue discard";
+  if (command.is_all) return text + " --all";
+  for (const auto& key : command.keys) text += " " + escaped(key);
+  return text;
+}
+
+std::string question_of(const Rescue& command, std::uint64_t waiting) {
+  const auto count = command.is_all ? waiting : command.keys.size();
+  const auto records = command.is_all ? plural(count, "record", "records")
+                                      : "The records of " + plural(count, "key", "keys");
+  if (command.action == Rescue::Action::apply) {
+    return records + " will be written again, here and then on every member, except where this " +
+           "node holds a newer record. Keys that were deleted and purged meanwhile come back.";
+  }
+  return records + " will be deleted for good. No other member may have them.";
+}
+
+void say_next(const Rescue& command, const RescueTotals& totals, Output& output) {
+  if (totals.left == 0) return;
+  if (command.action == Rescue::Action::list || command.is_dry_run) {
+    output.next(
+        "starling why KEY        starling rescue apply KEY… (or --all)        "
+        "starling rescue discard KEY…");
+  } else {
+    output.next("starling rescue list");
+  }
+}
+
+// "12:04:00", or "none" for the zero stamp.
+std::string instant_text(const std::string& stamp) {
+  const auto ms = milliseconds_of_stamp(stamp).value_or(0);
+  return ms == 0 ? "none" : clock_text(ms, false);
+}
+
+std::string warning_of(const Json& status) {
+  const auto name = escaped(text_field(status, "name"));
+  return name + " is behind (complete up to: " + instant_text(text_field(status, "completeness")) +
+         "; horizon: " + instant_text(text_field(status, "horizon")) +
+         ").\n"
+         "adopt declares that this node holds all the data that is left. From then on it\n"
+         "sends its old records to the other members:\n"
+         "  - A key that others deleted while this node was away comes back on every member,\n"
+         "    if they have purged its tombstone and this node still holds the key.\n"
+         "  - Writes of other members that never reached this node are given up as lost.\n"
+         "Do this only if no current member is left and none will return. Otherwise wait:\n"
+         "once this node has caught up with all members, it becomes current by itself.";
+}
+
+}
+
+Outcome<Exit> run(const Rescue& command, Context context) {
+  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
+  if (!asked) return std::unexpected(asked.error());
+  const bool is_list = command.action == Rescue::Action::list || command.is_dry_run;
+  const auto waiting = number_field(asked->object, "rescued_records");
+  if (!is_list && waiting > 0) {
+    const auto meant = agreed(command.has_yes, question_of(command, waiting), command_of(command));
+    if (!meant) return std::unexpected(meant.error());
+    if (!*meant) return Exit::no;
+  }
+  Round round{command, context, std::move(asked->client)};
+  const auto totals =
+      is_list ? round.list() : round.change(command.is_all ? waiting : command.keys.size());
+  if (!totals) return std::unexpected(totals.error());
+  if (context.output.is_json()) {
+    context.output.line(Json{
+        {"type", "summary"},
+        {"dry_run", command.is_dry_run},
+        {"shown", totals->shown},
+        {"written", totals->written},
+        {"discarded", totals->discarded},
+        {"newer_here", totals->newer_here},
+        {"kept", totals->kept},
+        {"not_listed", totals->not_listed},
+        {"left", totals->left},
+        {"trouble",
+         totals->trouble}}.dump());
+  } else if (context.output.shape() == Shape::people) {
+    round.show_kept();
+    if (is_list) {
+      context.output.line(totals->left == 0 ? "the rescue list is empty"
+                                            : plural(totals->left, "record waits", "records wait") +
+                                                  " for your decision");
+    } else {
+      context.output.line(totals_text(*totals));
+    }
+    say_next(command, *totals, context.output);
+  }
+  if (!totals->trouble.empty()) {
+    context.output.flush();
+    return trouble("stopped before the end: " + totals->trouble, "the same command again");
+  }
+  if (totals->not_listed > 0) return Exit::no;
+  return is_list || totals->newer_here + totals->kept == 0 ? Exit::yes : Exit::no;
+}
+
+Outcome<Exit> run(const Adopt& command, Context context) {
+  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
+  if (!asked) return std::unexpected(asked.error());
+  const auto& status = asked->object;
+  auto& output = context.output;
+  bool was_behind = false;
+  if (!is_true(status, "current")) {
+    output.note(warning_of(status));
+    const auto meant = agreed(command.has_yes, "That cannot be undone.", "starling adopt");
+    if (!meant) return std::unexpected(meant.error());
+    if (!*meant) return Exit::no;
+    const auto adopted = asked->client.ask({"STARLING", "ADOPT", "YES"});
+    if (!adopted) return std::unexpected(adopted.error());
+    const auto said = Json::parse(adopted->text, nullptr, false);
+    was_behind = said.is_object() && is_true(said, "adopted");
+  }
+  const auto name = text_field(status, "name");
+  if (output.is_json()) {
+    output.line(Json{{"type", "adopt"}, {"name", name}, {"adopted", was_behind}}.dump());
+  } else if (was_behind) {
+    output.line(escaped(name) + " is current from now on: its data counts as complete");
+    output.next("starling check --all --within 30s");
+  } else {
+    output.line("nothing to do: " + escaped(name) + " is current");
+  }
+  return Exit::yes;
+}
+
+}

@@ -1,0 +1,313 @@
+// spec, and health --spec: the specifications of the fleet, and how its members stand to them.
+
+#include <algorithm>
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/client/consent.h"
+#include "tools/starling/format/files.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t document_bytes_max = 64 * 1024;
+
+std::string list_of(const Json& words) {
+  std::string list;
+  for (const auto& word : words) {
+    if (word.is_string()) list += (list.empty() ? "" : "; ") + escaped(word.get<std::string>());
+  }
+  return list;
+}
+
+const Json* find_specification(const Json& rules, const std::string& id) {
+  const auto& all = part(rules, "specifications");
+  const auto found = std::ranges::find_if(
+      all, [&](const Json& one) { return id.empty() || text_field(one, "id") == id; });
+  return found == all.end() ? nullptr : &*found;
+}
+
+std::string number_text(const Json& number) { return number.is_number() ? number.dump() : "–"; }
+
+std::string standing_text(const Json& member) {
+  if (part(member, "refuses").is_number()) {
+    return "keeps version " + number_text(part(member, "refuses")) +
+           " out: " + list_of(part(member, "failing"));
+  }
+  const auto result = text_field(member, "result");
+  const auto seen = list_of(part(member, "seen_failing"));
+  const auto from_here = seen.empty() ? "" : "; seen from here, it violates: " + seen;
+  if (result == "pass") return "complies" + from_here;
+  return (result == "fail" ? "violates: " + list_of(part(member, "failing")) : "?") + from_here;
+}
+
+void show_members(const Json& specification, Output& output) {
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& member : part(specification, "members")) {
+    rows.push_back({escaped(text_field(member, "name")), number_text(part(member, "version")),
+                    standing_text(member)});
+  }
+  output.table({"MEMBER", "FOLLOWS", "STATE"}, rows);
+}
+
+void show_checks(const Json& checks, Output& output) {
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& check : checks) {
+    const auto since = part(check, "since_ms");
+    rows.push_back({text_field(check, "name"), text_field(check, "result"),
+                    escaped(text_field(check, "evidence")),
+                    since.is_number() ? age_text(Milliseconds{since.get<std::int64_t>()}) : "–"});
+  }
+  output.table({"CHECK", "RESULT", "EVIDENCE", "FOR"}, rows);
+}
+
+Outcome<Exit> list_specifications(Context context) {
+  const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
+  if (!rules) return std::unexpected(rules.error());
+  if (context.output.is_json()) {
+    context.output.line(rules->text);
+    return Exit::yes;
+  }
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& one : part(rules->object, "specifications")) {
+    const auto& members = part(one, "members");
+    const auto good = std::ranges::count_if(
+        members, [](const Json& member) { return text_field(member, "result") == "pass"; });
+    rows.push_back({escaped(text_field(one, "id")), number_text(part(one, "newest")),
+                    number_text(part(part(one, "here"), "version")),
+                    share_text(part(part(one, "here"), "score")),
+                    std::to_string(good) + " of " + std::to_string(members.size())});
+  }
+  if (rows.empty()) {
+    context.output.note(
+        "there are no specifications; samples are in /usr/share/doc/starling/specs");
+    return Exit::yes;
+  }
+  context.output.table({"SPECIFICATION", "NEWEST", "FOLLOWED HERE", "SCORE", "MEMBERS THAT COMPLY"},
+                       rows);
+  context.output.next("starling spec show " + rows.front().front());
+  return Exit::yes;
+}
+
+Outcome<Exit> checks(Context context) {
+  const auto reply = ask_for_object(context.access, {"STARLING", "SPEC", "CHECKS"});
+  if (!reply) return std::unexpected(reply.error());
+  if (context.output.is_json()) {
+    context.output.line(reply->text);
+    return Exit::yes;
+  }
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& check : part(reply->object, "checks")) {
+    rows.push_back({"[check." + text_field(check, "name") + "]",
+                    text_field(check, "bound") + " = " + text_field(check, "standard"),
+                    text_field(check, "meaning")});
+  }
+  context.output.table({"CHECK", "IF THE DOCUMENT SAYS NOTHING", "MEANING"}, rows);
+  if (!context.output.is_plain()) {
+    context.output.line("correct = one of: " + list_of(part(reply->object, "corrections")));
+  }
+  return Exit::yes;
+}
+
+Outcome<Exit> show(const Spec& command, Context context) {
+  const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
+  if (!rules) return std::unexpected(rules.error());
+  const auto* const found = find_specification(rules->object, command.name);
+  if (found == nullptr) {
+    context.output.note("there is no specification " + escaped(command.name));
+    return Exit::no;
+  }
+  if (context.output.is_json()) {
+    context.output.line(found->dump());
+    return Exit::yes;
+  }
+  const auto& versions = part(*found, "versions");
+  if (command.action == Spec::Action::history) {
+    std::vector<std::vector<std::string>> rows;
+    for (const auto& version : versions) {
+      const auto written = number_field(version, "written_ms");
+      rows.push_back({number_text(part(version, "version")),
+                      stamp_text(std::to_string(written) + "+0", Milliseconds{1LL << 40}),
+                      escaped(text_field(version, "by"))});
+    }
+    context.output.table({"VERSION", "APPLIED", "ON"}, rows);
+    return Exit::yes;
+  }
+  for (const auto& version : versions) {
+    const bool is_wanted = command.version ? number_field(version, "version") == *command.version
+                                           : &version == &versions.back();
+    if (is_wanted) context.output.line(text_field(version, "text"));
+  }
+  show_members(*found, context.output);
+  return Exit::yes;
+}
+
+std::string text_of_version(const Json& specification, std::uint64_t wanted) {
+  for (const auto& version : part(specification, "versions")) {
+    if (number_field(version, "version") == wanted) return text_field(version, "text");
+  }
+  return "";
+}
+
+// A file against the newest version, or a version against the one before it.
+Outcome<Exit> diff(const Spec& command, Context context) {
+  const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
+  if (!rules) return std::unexpected(rules.error());
+  std::string before;
+  std::string after;
+  if (const auto* const known = find_specification(rules->object, command.name)) {
+    const auto newer = command.version.value_or(number_field(*known, "newest"));
+    after = text_of_version(*known, newer);
+    for (auto older = newer; before.empty() && older > 1;) {
+      before = text_of_version(*known, --older);
+    }
+  } else {
+    const auto text = read_whole(command.name, document_bytes_max);
+    if (!text) return std::unexpected(text.error());
+    after = *text;
+    // The node finds the id, and says whether it can read the document.
+    const auto trial = ask_for_object(context.access, {"STARLING", "SPECIFY", "TEST", *text});
+    if (!trial) return std::unexpected(trial.error());
+    const auto* const same = find_specification(rules->object, text_field(trial->object, "id"));
+    if (same != nullptr) before = text_of_version(*same, number_field(*same, "newest"));
+  }
+  const auto lines = line_diff(before, after);
+  if (context.output.is_json()) {
+    context.output.line(Json{{"type", "diff"}, {"lines", lines}}.dump());
+  } else {
+    for (const auto& line : lines) context.output.line(escaped(line));
+  }
+  return lines.empty() ? Exit::yes : Exit::no;
+}
+
+// Shows what every member says, and returns whether all comply.
+bool show_trial(const Json& trial, Output& output) {
+  std::vector<std::vector<std::string>> rows;
+  bool do_all_comply = true;
+  for (const auto& member : part(trial, "members")) {
+    const bool complies = is_true(member, "complies");
+    do_all_comply = do_all_comply && complies;
+    rows.push_back({escaped(text_field(member, "name")), share_text(part(member, "score")),
+                    !is_true(member, "answered") ? "no answer"
+                    : complies                   ? "would follow it"
+                               : "would keep it out: " + list_of(part(member, "failing"))});
+  }
+  output.table({"MEMBER", "SCORE", "RESULT"}, rows);
+  return do_all_comply;
+}
+
+Outcome<Exit> apply(const Spec& command, Context context) {
+  const auto text = read_whole(command.name, document_bytes_max);
+  if (!text) return std::unexpected(text.error());
+  const auto trial = ask_for_object(context.access, {"STARLING", "SPECIFY", "TEST", *text});
+  if (!trial) {
+    auto why = trial.error();
+    if (why.remedy.empty()) why.remedy = "starling spec checks";
+    return std::unexpected(std::move(why));
+  }
+  const bool is_test = command.action == Spec::Action::test;
+  if (is_test && context.output.is_json()) {
+    context.output.line(trial->text);
+  }
+  const bool do_all_comply =
+      context.output.is_json()
+          ? std::ranges::all_of(part(trial->object, "members"),
+                                [](const Json& member) { return is_true(member, "complies"); })
+          : show_trial(trial->object, context.output);
+  if (is_test) return do_all_comply ? Exit::yes : Exit::no;
+  if (!do_all_comply) {
+    const auto is_agreed =
+        agreed(command.is_sure,
+               "Not every member would follow this document; the others go on as "
+               "before.",
+               "starling spec apply " + shell_word(command.name));
+    if (!is_agreed) return std::unexpected(is_agreed.error());
+    if (!*is_agreed) return Exit::no;
+  }
+  const auto reply = ask(context.access, {"STARLING", "SPECIFY", "APPLY", *text});
+  if (!reply) return std::unexpected(reply.error());
+  if (context.output.is_json()) {
+    context.output.line(
+        Json{{"type", "apply"}, {"text", reply->text}, {"trial", trial->object}}.dump());
+    return Exit::yes;
+  }
+  context.output.line(escaped(reply->text));
+  context.output.next("starling health --spec");
+  return Exit::yes;
+}
+
+Outcome<Exit> remove(const Spec& command, Context context) {
+  const auto is_agreed =
+      agreed(command.is_sure, "This removes all versions of " + escaped(command.name) + ".",
+             "starling spec remove " + shell_word(command.name));
+  if (!is_agreed) return std::unexpected(is_agreed.error());
+  if (!*is_agreed) return Exit::no;
+  const auto reply = ask(context.access, {"STARLING", "SPECIFY", "REMOVE", command.name});
+  if (!reply) return std::unexpected(reply.error());
+  context.output.line(context.output.is_json()
+                          ? Json{{"type", "remove"}, {"text", reply->text}}.dump()
+                          : escaped(reply->text));
+  return Exit::yes;
+}
+
+}
+
+Outcome<Exit> run(const Spec& command, Context context) {
+  switch (command.action) {
+    case Spec::Action::list:
+      return list_specifications(context);
+    case Spec::Action::checks:
+      return checks(context);
+    case Spec::Action::show:
+    case Spec::Action::history:
+      return show(command, context);
+    case Spec::Action::diff:
+      return diff(command, context);
+    case Spec::Action::test:
+    case Spec::Action::apply:
+      return apply(command, context);
+    case Spec::Action::remove:
+      return remove(command, context);
+  }
+  return Exit::trouble;
+}
+
+// 0: this node complies with what it follows. 1: it does not. 2: not known, or no answer.
+Outcome<Exit> health_by_rules(const std::string& id, Context context) {
+  const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
+  if (!rules) return std::unexpected(rules.error());
+  const auto* const found = find_specification(rules->object, id);
+  const auto& here = found == nullptr ? Json{} : part(*found, "here");
+  if (!here.is_object()) {
+    return trouble(
+        found == nullptr
+            ? "there is no specification" + (id.empty() ? "" : " " + escaped(id))
+            : "this node follows no version of " + escaped(text_field(*found, "id")) + " yet",
+        "starling spec list");
+  }
+  const auto& score = part(here, "score");
+  const bool complies =
+      score.is_number() && score.get<double>() >= part(here, "threshold").get<double>();
+  if (context.output.is_json()) {
+    context.output.line(here.dump());
+  } else {
+    context.output.line(escaped(text_field(here, "id")) + " version " +
+                        number_text(part(here, "version")) + ": score " + share_text(score) +
+                        ", at least " + share_text(part(here, "threshold")) + "; last hour " +
+                        share_text(part(here, "hour")));
+    show_checks(part(here, "checks"), context.output);
+    for (const auto& act : part(here, "corrections")) {
+      context.output.line(clock_text(number_field(act, "at_ms"), false) + " " +
+                          text_field(act, "check") + ": " + text_field(act, "action") +
+                          (is_true(act, "dry_run") ? " (dry run)" : "") +
+                          "; before: " + escaped(text_field(act, "before")) +
+                          "; after: " + escaped(text_field(act, "after")));
+    }
+    if (!complies && score.is_number()) context.output.next("starling doctor");
+  }
+  if (!score.is_number()) return Exit::trouble;
+  return complies ? Exit::yes : Exit::no;
+}
+
+}

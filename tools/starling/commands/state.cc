@@ -1,0 +1,225 @@
+// status, health, freeze, thaw, version: show and change the state of one node.
+
+#include <algorithm>
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/client/roster.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+std::string text(const Json& object, const char* name) { return escaped(text_field(object, name)); }
+
+std::string root_text(const Json& status) {
+  const auto& root = part(status, "root");
+  if (!root.is_object()) return "unknown until the first complete cut";
+  return text(root, "digest").substr(0, 16) + "… over " +
+         plural(number_field(root, "count"), "record", "records") + " at cut " +
+         clock_text(number_field(status, "cut") * 1000, false);
+}
+
+std::string members_text(const Json& status) {
+  const auto all = number_field(status, "roster_members");
+  const auto others = all == 0 ? 0 : all - 1;
+  return grouped(number_field(status, "members_alive")) + " of " + grouped(all) +
+         " alive; equal with " + grouped(number_field(status, "members_equal")) + " of " +
+         plural(others, "other", "others");
+}
+
+std::string age_of(std::uint64_t ms) { return age_text(Milliseconds{ms}); }
+
+// "12:04:00, held back 9 s by edge-e (311 tombstones wait)   fix: …"
+std::string horizon_text(const Json& status, const Output& output) {
+  const auto ms = milliseconds_of_stamp(text(status, "horizon")).value_or(0);
+  auto shown = ms == 0 ? std::string{"has not moved yet"} : clock_text(ms, false);
+  const auto& held = part(status, "horizon_held_by");
+  if (held.is_object()) {
+    const auto name = text(held, "name");
+    shown += ", " + output.painted(Paint::bad, "held back") + " " +
+             age_of(number_field(held, "held_ms")) + " by " + name + " (" +
+             plural(number_field(status, "tombstones"), "tombstone waits", "tombstones wait") + ")";
+    const auto advice = text(held, "advice");
+    return advice.empty() ? shown : shown + "   fix: " + advice;
+  }
+  const auto& homes = part(status, "rejoin_addresses");
+  if (homes.is_array() && !homes.empty() && homes.front().is_string()) {
+    return shown + ", and cannot move before this node has found its cluster, for instance at " +
+           escaped(homes.front().get<std::string>()) +
+           "   fix: start that node; if it has another address now: starling reunite ADDRESS";
+  }
+  if (ms != 0) shown += ", " + age_of(number_field(status, "horizon_age_ms")) + " old";
+  return shown;
+}
+
+std::string currency_text(const Json& status, const Output& output) {
+  if (is_true(status, "current")) return "current: it holds every record below the horizon";
+  const auto ms = milliseconds_of_stamp(text(status, "completeness")).value_or(0);
+  return output.painted(Paint::bad, "behind") + ", complete up to " +
+         (ms == 0 ? std::string{"no point yet"} : clock_text(ms, false)) +
+         ": it receives records, but sends none from below the horizon until it has caught up with "
+         "all members   fix, only if no current member is left: starling adopt";
+}
+
+// Rows for conditions that need attention; none if there are none.
+void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& status,
+                    const Output& output) {
+  for (const auto& peer : refused_peers(status)) {
+    rows.push_back({"no link", output.painted(Paint::bad, "refused") + ": " + peer});
+  }
+  if (const auto lead = number_field(status, "clock_lead_ms"); lead > 0) {
+    rows.push_back(
+        {"clock", "the clocks of the members were ahead: stamps, cuts and horizon stay " +
+                      age_of(lead) + " ahead until real time has caught up"});
+  }
+  if (const auto rescued = number_field(status, "rescued_records"); rescued > 0) {
+    rows.push_back({"rescued", output.painted(Paint::bad, plural(rescued, "record", "records")) +
+                                   " set aside until you decide   fix: starling rescue list"});
+  }
+  if (const auto former = text(status, "former_id"); !former.empty()) {
+    rows.push_back({"former", "this store had the id " + former +
+                                  ", which is still a member   fix, if no other host runs under "
+                                  "that id: starling forget " +
+                                  former});
+  }
+  if (const auto lost = number_field(part(status, "counters"), "lost_below_horizon"); lost > 0) {
+    rows.push_back(
+        {"lost",
+         output.painted(Paint::bad, plural(lost, "record", "records")) +
+             " below the horizon were missing here and came back from peers: data was lost"});
+  }
+}
+
+std::vector<std::vector<std::string>> rows_of(const Json& status, const Output& output) {
+  const auto refusal = text(status, "refuses_writes");
+  const bool is_ready = is_true(status, "ready");
+  const auto state = is_ready
+                         ? output.painted(Paint::good, "ready")
+                         : output.painted(Paint::bad, "not ready") + ", " +
+                               plural(number_field(status, "records_loaded"), "record", "records") +
+                               " loaded so far";
+  const auto elements = number_field(status, "elements");
+  std::vector<std::vector<std::string>> rows{
+      {"node", text(status, "name") + "   id " + text(status, "id")},
+      {"state", state + ", up " + age_text(Milliseconds{number_field(status, "uptime_ms")})},
+      {"keys", grouped(number_field(status, "keys")) + " live, " +
+                   (elements == 0 ? "" : plural(elements, "element", "elements") + ", ") +
+                   plural(number_field(status, "tombstones"), "tombstone", "tombstones") + ", in " +
+                   plural(number_field(status, "leaves"), "leaf", "leaves")},
+      {"root", root_text(status)},
+      {"members", members_text(status)},
+      {"repair",
+       is_true(status, "frozen")
+           ? output.painted(Paint::bad, "frozen") + ": no repair, no rumours"
+           : plural(number_field(status, "sessions_open"), "session", "sessions") + " open"},
+      {"writes",
+       refusal.empty() ? "accepted" : output.painted(Paint::bad, "refused") + ": " + refusal},
+      {"horizon", horizon_text(status, output)},
+      {"standing", currency_text(status, output)},
+  };
+  add_exceptions(rows, status, output);
+  return rows;
+}
+
+}
+
+Outcome<Exit> run(const Status&, Context context) {
+  const auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
+  if (!asked) return std::unexpected(asked.error());
+  if (context.output.is_json()) {
+    context.output.line(asked->text);
+    return Exit::yes;
+  }
+  const auto rows = rows_of(asked->object, context.output);
+  if (context.output.is_plain()) {
+    context.output.table({}, rows);
+    return Exit::yes;
+  }
+  for (const auto& row : rows) {
+    context.output.line(row[0] + std::string(10 - row[0].size(), ' ') + row[1]);
+  }
+  context.output.next(is_true(asked->object, "frozen") ? "starling thaw" : "starling members");
+  return Exit::yes;
+}
+
+Outcome<Exit> run(const Figures& command, Context context) {
+  const auto asked = ask_for_object(context.access, {"STARLING", "FIGURES"});
+  if (!asked) return std::unexpected(asked.error());
+  std::vector<std::vector<std::string>> rows;
+  Json chosen = Json::array();
+  for (const auto& figure : part(asked->object, "figures")) {
+    const auto name = text(figure, "name");
+    if (!figure.contains("value") || !name.contains(command.word)) continue;
+    const auto& value = figure["value"];
+    const auto shown =
+        value.is_null() ? std::string{context.output.is_plain() ? "" : "–"} : value.dump();
+    const auto label = text(figure, "label");
+    rows.push_back({name, shown, text(figure, "help") + (label.empty() ? "" : " " + label)});
+    chosen.push_back(figure);
+  }
+  if (context.output.is_json()) {
+    context.output.line(Json{{"type", "figures"}, {"figures", std::move(chosen)}}.dump());
+  } else if (!rows.empty()) {
+    context.output.table({"NAME", "VALUE", "MEANING"}, rows);
+  }
+  if (!rows.empty()) return Exit::yes;
+  context.output.note("no figure has \"" + escaped(command.word) + "\" in its name");
+  return Exit::no;
+}
+
+// For supervisors: prints nothing on stdout, and the reason for exit code 1 on stderr.
+Outcome<Exit> run(const Health& command, Context context) {
+  if (command.specification) return health_by_rules(*command.specification, context);
+  const auto asked = ask_for_object(context.access, {"STARLING", "MONITOR"});
+  if (!asked) return std::unexpected(asked.error());
+  const bool is_ready = is_true(part(asked->object, "node"), "ready");
+  auto reasons = Json::array();
+  for (const auto& finding : part(asked->object, "findings")) {
+    if (text_field(finding, "level") == "ok") continue;
+    reasons.push_back(finding);
+    context.output.note(escaped(text_field(finding, "text")) + "; " +
+                        escaped(text_field(finding, "fix")));
+  }
+  if (context.output.is_json()) {
+    context.output.line(Json{{"type", "health"}, {"ready", is_ready}, {"findings", reasons}}.dump(
+        -1, ' ', false, Json::error_handler_t::replace));
+  }
+  return is_ready ? Exit::yes : Exit::no;
+}
+
+Outcome<Exit> run(const Freeze& command, Context context) {
+  auto client = Client::connect(context.access);
+  if (!client) return std::unexpected(client.error());
+  const auto reply = client->ask({"STARLING", command.is_on ? "FREEZE" : "THAW"});
+  if (!reply) return std::unexpected(reply.error());
+  const auto roster = ask_roster(*client);
+  if (!roster) return std::unexpected(roster.error());
+  const auto* const self = roster->self();
+  const auto name = self != nullptr ? escaped(self->name) : "this node";
+  if (context.output.is_json()) {
+    context.output.line(Json{
+        {"type", command.is_on ? "freeze" : "thaw"},
+        {"name", self != nullptr ? self->name : ""},
+        {"frozen",
+         command.is_on}}.dump());
+  } else if (command.is_on) {
+    context.output.line(name +
+                        " is frozen, also after a restart: no repair, no rumours; reads, "
+                        "writes and diff still work");
+    context.output.next("starling thaw");
+  } else {
+    context.output.line(name + " takes part in replication again");
+    context.output.next("starling check --all --within 30s");
+  }
+  return Exit::yes;
+}
+
+Outcome<Exit> run(const Version&, Context context) {
+  context.output.line(context.output.is_json()
+                          ? Json{{"type", "version"}, {"version", STARLING_VERSION}}.dump()
+                          : std::string{"starling "} + STARLING_VERSION);
+  return Exit::yes;
+}
+
+}

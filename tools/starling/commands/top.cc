@@ -1,0 +1,196 @@
+// top: the live view of a node and its cluster in a terminal.
+
+#include <langinfo.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <clocale>
+#include <condition_variable>
+#include <cstdlib>
+#include <deque>
+#include <ftxui/component/component.hpp>
+#include <ftxui/component/screen_interactive.hpp>
+#include <ftxui/screen/terminal.hpp>
+#include <mutex>
+#include <string_view>
+#include <thread>
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/monitor_view.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr int standard_columns = 100;
+constexpr int columns_min = 40;
+constexpr std::size_t refreshes_kept = 60;
+constexpr Milliseconds patience{2'000};
+
+Outcome<Asked> ask_monitor(const Access& access) {
+  return ask_for_object(access, {"STARLING", "MONITOR"});
+}
+
+bool knows_utf8() {
+  std::setlocale(LC_CTYPE, "");
+  return std::string_view{nl_langinfo(CODESET)} == "UTF-8";
+}
+
+int columns_wanted() {
+  if (isatty(STDOUT_FILENO) != 0) return std::max(ftxui::Terminal::Size().dimx, columns_min);
+  const char* const said = std::getenv("COLUMNS");
+  const int columns = said == nullptr ? 0 : std::atoi(said);
+  return columns >= columns_min && columns <= 400 ? columns : standard_columns;
+}
+
+// Asks the node at regular times, in a thread of its own, because the terminal has the main one.
+class Refresher {
+ public:
+  Refresher(const Access& access, Milliseconds every, Json first, std::function<void()> on_news)
+      : access_{access}, every_{every}, on_news_{std::move(on_news)} {
+    take(std::move(first));
+    thread_ = std::thread{[this] { run(); }};
+  }
+  ~Refresher() {
+    {
+      const std::lock_guard lock{mutex_};
+      is_over_ = true;
+    }
+    wake_.notify_all();
+    thread_.join();
+  }
+
+  // The view, while nobody changes it.
+  template <typename Use>
+  auto with(Use use) {
+    const std::lock_guard lock{mutex_};
+    return use(view_);
+  }
+
+ private:
+  void run() {
+    std::unique_lock lock{mutex_};
+    while (!wake_.wait_for(lock, every_, [this] { return is_over_; })) {
+      if (view_.is_paused) continue;
+      lock.unlock();
+      auto asked = ask_monitor(access_);
+      lock.lock();
+      if (asked) {
+        take(std::move(asked->object));
+      } else {
+        view_.trouble = asked.error().what;
+      }
+      on_news_();
+    }
+  }
+
+  void take(Json reply) {
+    differing_.push_back(static_cast<int>(number_field(part(reply, "difference"), "keys")));
+    if (differing_.size() > refreshes_kept) differing_.pop_front();
+    view_.differing.assign(differing_.begin(), differing_.end());
+    view_.rates = rates_between(view_.reply, reply);
+    view_.reply = std::move(reply);
+    view_.trouble.clear();
+    const auto members = members_shown(view_);
+    if (view_.selected >= members) view_.selected = members == 0 ? 0 : members - 1;
+  }
+
+  static std::vector<std::string> rates_between(const Json& before, const Json& after) {
+    if (!before.is_object()) return {};
+    const auto passed_ms = number_field(after, "time_ms") - number_field(before, "time_ms");
+    const auto rate = [&](const char* name) -> std::string {
+      const auto from = number_field(part(before, "counters"), name);
+      const auto to = number_field(part(after, "counters"), name);
+      return to < from || passed_ms == 0 ? "?" : size_text((to - from) * 1000 / passed_ms) + "/s";
+    };
+    return {"Peers, in / out\t" + rate("peer_bytes_in") + " / " + rate("peer_bytes_out")};
+  }
+
+  const Access& access_;
+  const Milliseconds every_;
+  std::function<void()> on_news_;
+  std::mutex mutex_;
+  std::condition_variable wake_;
+  bool is_over_ = false;
+  View view_;
+  std::deque<int> differing_;
+  std::thread thread_;
+};
+
+// Whether the key means something here.
+bool press(View& view, const ftxui::Event& event) {
+  const auto toggle = [&](Panel panel) {
+    view.panel = view.panel == panel ? Panel::members : panel;
+    return true;
+  };
+  if (event == ftxui::Event::ArrowDown || event == ftxui::Event::Character('j')) {
+    if (view.selected + 1 < members_shown(view)) ++view.selected;
+    return true;
+  }
+  if (event == ftxui::Event::ArrowUp || event == ftxui::Event::Character('k')) {
+    if (view.selected > 0) --view.selected;
+    return true;
+  }
+  if (event == ftxui::Event::Character('p')) {
+    view.is_paused = !view.is_paused;
+    return true;
+  }
+  if (event == ftxui::Event::Escape) return toggle(view.panel);
+  if (event == ftxui::Event::Character('d') || event == ftxui::Event::Return) {
+    return toggle(Panel::difference);
+  }
+  if (event == ftxui::Event::Character('c')) return toggle(Panel::conflicts);
+  if (event == ftxui::Event::Character('h')) return toggle(Panel::health);
+  if (event == ftxui::Event::Character('?')) return toggle(Panel::help);
+  return false;
+}
+
+void show(const Access& access, Milliseconds every, Json first) {
+  const bool is_ascii = !knows_utf8();
+  auto screen = ftxui::ScreenInteractive::Fullscreen();
+  screen.TrackMouse(false);  // So that a command on the screen can be selected.
+  Refresher refresher{access, every, std::move(first),
+                      [&] { screen.PostEvent(ftxui::Event::Custom); }};
+  const auto drawn = ftxui::Renderer([&] {
+    auto element =
+        refresher.with([&](const View& view) { return draw(view, screen.dimx(), screen.dimy()); });
+    return is_ascii ? in_ascii(std::move(element)) : element;
+  });
+  screen.Loop(ftxui::CatchEvent(drawn, [&](const ftxui::Event& event) {
+    if (event == ftxui::Event::Character('q')) {
+      screen.Exit();
+      return true;
+    }
+    return refresher.with([&](View& view) { return press(view, event); });
+  }));
+}
+
+}
+
+Outcome<Exit> run(const Top& command, Context context) {
+  // A node that hangs must not hold up the keys.
+  auto access = context.access;
+  access.timeout = std::min(access.timeout, patience);
+  const bool is_live = !command.is_once && (context.output.is_json() || isatty(STDOUT_FILENO) != 0);
+  auto asked = ask_monitor(access);
+  while (asked && context.output.is_json()) {
+    context.output.line(asked->text);
+    context.output.flush();
+    if (!is_live) return Exit::yes;
+    std::this_thread::sleep_for(command.every);
+    asked = ask_monitor(access);
+  }
+  if (!asked) return std::unexpected(asked.error());
+  if (is_live) {
+    if (!context.output.has_color()) {
+      ftxui::Terminal::SetColorSupport(ftxui::Terminal::Color::Palette1);
+    }
+    show(access, command.every, std::move(asked->object));
+  } else {
+    context.output.bytes(
+        plain_frame({.reply = std::move(asked->object)}, columns_wanted(), !knows_utf8()));
+  }
+  return Exit::yes;
+}
+
+}

@@ -1,0 +1,105 @@
+// verify: lets the node check its stored records and its Merkle tree, one range at a time, and adds
+// up the results.
+
+#include <chrono>
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+struct Findings {
+  std::uint64_t leaves = 0;
+  std::uint64_t leaves_wrong = 0;
+  std::uint64_t records = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t corrupt = 0;
+  std::uint64_t counts = 0;  // Keys whose elements were counted.
+  std::uint64_t counts_wrong = 0;
+
+  bool is_sound() const { return leaves_wrong == 0 && corrupt == 0 && counts_wrong == 0; }
+};
+
+Outcome<Findings> verify(const Verify& command, Client& client, std::uint64_t leaves,
+                         Output& output) {
+  Findings all;
+  std::string cursor = "0";
+  do {
+    std::vector<std::string> words{"STARLING", "VERIFY", cursor};
+    if (!command.prefix.empty()) words.insert(words.end(), {"PREFIX", command.prefix});
+    if (command.repairs) words.emplace_back("REPAIR");
+    const auto reply = client.ask(words);
+    if (!reply) return std::unexpected(reply.error());
+    const auto piece = Json::parse(reply->text, nullptr, false);
+    if (!piece.is_object()) return trouble("cannot parse the node's reply to STARLING VERIFY");
+    all.leaves += number_field(piece, "leaves");
+    all.leaves_wrong += number_field(piece, "leaves_wrong");
+    all.records += number_field(piece, "records");
+    all.bytes += number_field(piece, "bytes");
+    all.corrupt += number_field(piece, "corrupt");
+    all.counts += number_field(piece, "counts");
+    all.counts_wrong += number_field(piece, "counts_wrong");
+    cursor = text_field(piece, "cursor");
+    const auto of_all = command.prefix.empty() ? " of " + grouped(leaves) : std::string{};
+    output.progress(grouped(all.leaves) + of_all + " leaves, " + size_text(all.bytes));
+  } while (!cursor.empty() && cursor != "0");
+  output.end_progress();
+  return all;
+}
+
+void report(const Findings& all, const Verify& command, Milliseconds took, Output& output) {
+  output.line(output.painted(all.is_sound() ? Paint::good : Paint::bad,
+                             all.is_sound() ? "sound" : "not sound") +
+              ": " + plural(all.records, "record", "records") + " in " +
+              plural(all.leaves, "leaf", "leaves") + ", " + size_text(all.bytes) + ", " +
+              took_text(took));
+  if (all.corrupt > 0) {
+    output.line(" !  " + plural(all.corrupt, "record", "records") +
+                " corrupt, missing until a peer sends a correct copy");
+  }
+  if (all.leaves_wrong > 0) {
+    output.line(" !  " + plural(all.leaves_wrong, "leaf", "leaves") + " did not match the records" +
+                (command.repairs ? "; recomputed" : ""));
+  }
+  if (all.counts_wrong > 0) {
+    output.line(" !  " + plural(all.counts_wrong, "key", "keys") +
+                " had a wrong number of elements" + (command.repairs ? "; counted again" : ""));
+  }
+  if (all.corrupt > 0) output.next("starling check --within 30s");
+  if (all.leaves_wrong + all.counts_wrong > 0 && !command.repairs)
+    output.next("starling verify --repair");
+}
+
+}
+
+Outcome<Exit> run(const Verify& command, Context context) {
+  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
+  if (!asked) return std::unexpected(asked.error());
+  const auto leaves = number_field(asked->object, "leaves");
+  const auto start = std::chrono::steady_clock::now();
+  const auto all = verify(command, asked->client, leaves, context.output);
+  if (!all) return std::unexpected(all.error());
+  const auto took =
+      std::chrono::duration_cast<Milliseconds>(std::chrono::steady_clock::now() - start);
+  if (context.output.is_json()) {
+    context.output.line(Json{
+        {"type", "verify"},
+        {"sound", all->is_sound()},
+        {"leaves", all->leaves},
+        {"leaves_wrong", all->leaves_wrong},
+        {"records", all->records},
+        {"bytes", all->bytes},
+        {"corrupt", all->corrupt},
+        {"counts", all->counts},
+        {"counts_wrong", all->counts_wrong},
+        {"took_ms",
+         took.count()}}.dump());
+  } else {
+    report(*all, command, took, context.output);
+  }
+  return all->is_sound() ? Exit::yes : Exit::no;
+}
+
+}

@@ -1,0 +1,512 @@
+// watch: tells of changes of keys as they come, or runs a command after them.
+
+#include <fcntl.h>
+#include <spawn.h>
+#include <sys/file.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <condition_variable>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <map>
+#include <mutex>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "tools/starling/client/element_reader.h"
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/files.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/text.h"
+#include "tools/starling/format/watched.h"
+
+namespace starling::cli {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+using namespace std::chrono_literals;
+
+constexpr const char* page_of_keys = "1000";
+constexpr std::size_t state_bytes_max = 256 << 20;
+// The server may hold the values of so many keys in memory for us.
+constexpr std::size_t asked_at_once_max = 64;
+// A burst ends when nothing has changed for this long; but a command waits no longer than the
+// second.
+constexpr auto quiet = 100ms;
+constexpr auto burst_max = 1s;
+constexpr auto retry_least = 1s;
+constexpr auto filling_max = 30s;
+constexpr auto retry_most = 60s;
+constexpr auto long_run = 60s;  // After this time a running command is mentioned.
+constexpr std::string_view events_of_same_value[] = {"new", "expire", "persist", "hexpire",
+                                                     "hpersist"};
+
+// ---- the running command ------------------------------------------------------------------------
+// It must end before this program does. Otherwise the next one could start a second command beside
+// it, and the old one might write last.
+
+volatile std::sig_atomic_t running_group = 0;  // Its process group; zero: none runs.
+volatile std::sig_atomic_t signal_received = 0;
+constexpr int ending_signals[] = {SIGINT, SIGTERM, SIGHUP};
+
+void end_by(int signal) {
+  std::signal(signal, SIG_DFL);
+  std::raise(signal);
+  // The first process of a container ignores it.
+  if (getpid() == 1) _exit(128 + signal);
+}
+
+void on_signal(int signal) {
+  if (running_group == 0) return end_by(signal);
+  signal_received = signal;
+  kill(-static_cast<pid_t>(running_group), SIGTERM);
+  // The kernel stops a command that asks something on the terminal.
+  kill(-static_cast<pid_t>(running_group), SIGCONT);
+}
+
+void handle_signals() {
+  for (const int signal : ending_signals) {
+    // nohup has asked to ignore it.
+    if (std::signal(signal, on_signal) == SIG_IGN) std::signal(signal, SIG_IGN);
+  }
+  std::signal(SIGCHLD, SIG_DFL);  // If the parent ignores it, no exit code can be read.
+}
+
+// What the command asks with `starling`, it asks the same node, also from another directory.
+void hand_on(const Access& access) {
+  const auto whole = [](const std::string& path) {
+    std::error_code ignored;
+    return path.empty() ? path : std::filesystem::absolute(path, ignored).string();
+  };
+  const auto set = [](const char* name, const std::string& value) {
+    if (!value.empty()) setenv(name, value.c_str(), 1);
+  };
+  const auto& socket = access.address.socket;
+  set("STARLING_ADDR", socket.empty() ? access.address.to_text() : whole(socket));
+  set("STARLING_DB", access.database ? std::to_string(*access.database) : "");
+  set("STARLING_PASSWORD_FILE", whole(access.password_file));
+  set("STARLING_CACERT", whole(access.certificate_file));
+}
+
+// Returns its process, or -1.
+pid_t start_shell(const std::string& program) {
+  sigset_t mine;
+  sigset_t before;
+  sigemptyset(&mine);
+  for (const int signal : ending_signals) sigaddset(&mine, signal);
+  pthread_sigmask(SIG_BLOCK, &mine, &before);  // Until its group is known.
+  posix_spawnattr_t how;
+  posix_spawnattr_init(&how);
+  posix_spawnattr_setflags(&how, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
+  posix_spawnattr_setsigmask(&how, &before);
+  posix_spawn_file_actions_t files;
+  posix_spawn_file_actions_init(&files);
+  // In a group of its own it may not read from the terminal.
+  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  std::string shell = "sh";
+  std::string option = "-c";
+  std::string text = program;
+  char* const words[] = {shell.data(), option.data(), text.data(), nullptr};
+  pid_t child = -1;
+  const bool is_started = posix_spawn(&child, "/bin/sh", &files, &how, words, environ) == 0;
+  posix_spawn_file_actions_destroy(&files);
+  posix_spawnattr_destroy(&how);
+  if (is_started) running_group = child;
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  return is_started ? child : -1;
+}
+
+class Watcher {
+ public:
+  Watcher(const Watch& command, Context context)
+      : command_{command}, access_{context.access}, output_{context.output} {}
+
+  Outcome<Exit> run() {
+    if (auto claimed = claim_state_file(); !claimed) return std::unexpected(claimed.error());
+    if (auto loaded = load(); !loaded) return std::unexpected(loaded.error());
+    while (true) {
+      const auto broken = follow();
+      // A wrong address or password is told at once.
+      if (!has_begun_) return std::unexpected(broken);
+      // The node may be away for long.
+      if (!is_away_) output_.note(broken.what + "; trying again until the node is back");
+      is_away_ = true;
+      if (Clock::now() >= retry_at_) handle_changes();  // What is known needs no node.
+      std::this_thread::sleep_for(retry_least);
+    }
+  }
+
+ private:
+  // Returns only when the connection is broken.
+  Trouble follow() {
+    auto events = Client::connect(access_);
+    if (!events) return events.error();
+    auto data = Client::connect(access_);
+    if (!data) return data.error();
+    const auto channel = "__keyspace@" + std::to_string(access_.database.value_or(0)) + "__:";
+    if (auto done = events->ask({"PSUBSCRIBE", channel + pattern_of_prefix(command_.prefix)});
+        !done) {
+      return done.error();
+    }
+    // From here on, every later change is an event. What changed before is found by comparing.
+    if (auto compared = compare(*data); !compared) return compared.error();
+    has_begun_ = true;
+    if (std::exchange(is_away_, false)) output_.note("the node is back");
+    must_run_ |= is_run_in_doubt_;
+    handle_changes();
+    while (true) {
+      auto keys = next_burst(*events, channel.size());
+      if (!keys) return keys.error();
+      const auto before = watched_.version();
+      if (auto read = read_keys(*data, *keys); !read) return read.error();
+      if (watched_.version() != before) retry_at_ = {};  // The news may be what was wrong.
+      if (Clock::now() >= retry_at_) handle_changes();
+    }
+  }
+
+  // Keys, and how often each has got another value or none. Empty: it is time to try a command
+  // again.
+  using Burst = std::map<std::string, std::size_t>;
+  Outcome<Burst> next_burst(Client& events, std::size_t prefix) {
+    // The node answers this PING after the events of all changes that the last run could read.
+    const auto mark = std::to_string(++bursts_);
+    if (auto sent = events.send({"PING", mark}); !sent) return std::unexpected(sent.error());
+    Burst keys;
+    const bool must_retry = watched_.has_changes() || must_run_;
+    auto begin = Clock::now();
+    while (keys.empty() || Clock::now() < begin + burst_max) {
+      const auto left = std::chrono::ceil<Milliseconds>(retry_at_ - Clock::now());
+      const auto longest = !keys.empty() ? Milliseconds{quiet}
+                           : must_retry  ? std::max(left, Milliseconds{1})
+                                         : Milliseconds{1h};
+      auto message = events.receive_within(longest);
+      if (!message) return std::unexpected(message.error());
+      if (!*message) {
+        if (!keys.empty() || must_retry) break;
+        continue;
+      }
+      // "pmessage", pattern, channel, event.
+      const auto& words = (*message)->elements;
+      if (words.size() == 2 && words[1].text == mark && keys.empty()) is_run_in_doubt_ = false;
+      if (words.size() != 4) continue;
+      if (keys.empty()) begin = Clock::now();
+      const auto& event = words[3].text;
+      keys[words[2].text.substr(prefix)] += !std::ranges::contains(events_of_same_value, event);
+    }
+    return keys;
+  }
+
+  Outcome<void> compare(Client& data) {
+    auto present = look(data);
+    const auto node = id_of(data);
+    bool is_filled = true;
+    if (present && may_lack_keys(*present)) {
+      is_filled = wait_for_filling(data, !watched_.node.empty() && watched_.node != node);
+      present = look(data);
+    }
+    if (!present) return std::unexpected(present.error());
+    watched_.node = node;
+    for (const auto& key : is_filled ? watched_.missing(*present) : std::set<std::string>{}) {
+      // The state may be of a run with another prefix.
+      key.starts_with(command_.prefix) ? see(key, std::nullopt)
+                                       : watched_.accept(key, std::nullopt);
+    }
+    is_first_look_ = false;
+    return {};
+  }
+
+  bool may_lack_keys(const std::set<std::string>& present) const {
+    return (command_.is_initial && is_first_look_ && present.empty()) ||
+           !watched_.missing(present).empty();
+  }
+
+  // A node with a new disk gets its keys from the others first. Until then, that a key is not there
+  // does not show that it was deleted. A node with another id has a new disk, and may not even have
+  // joined yet. False: it is alone, so it may still be so.
+  bool wait_for_filling(Client& data, bool has_other_id) const {
+    const auto patience_ends = Clock::now() + filling_max;
+    bool is_told = false;
+    while (!has_caught_up(data, has_other_id)) {
+      if (Clock::now() > patience_ends) {
+        if (!has_other_id) return true;
+        if (is_alone(data)) return false;
+        if (!std::exchange(is_told, true)) {
+          output_.note(
+              "the node has got another id, and lacks keys that were here before: waiting until it "
+              "holds what another member holds");
+        }
+      }
+      std::this_thread::sleep_for(retry_least);
+    }
+    return true;
+  }
+
+  static Json ask_for_json(Client& data, const std::vector<std::string>& words) {
+    const auto reply = data.ask(words);
+    return Json::parse(reply ? reply->text : "", nullptr, false);
+  }
+
+  static std::string id_of(Client& data) {
+    const auto status = ask_for_json(data, {"STARLING", "STATUS"});
+    return status.is_object() ? status.value("id", "") : "";
+  }
+
+  static bool is_alone(Client& data) {
+    const auto check = ask_for_json(data, {"STARLING", "CHECK", "ANY"});
+    return check.is_object() && check.value("others", std::size_t{0}) == 0;
+  }
+
+  // Another member holds the same, or there is none. If the connection is broken, the next request
+  // shows it.
+  static bool has_caught_up(Client& data, bool needs_others) {
+    const auto check = ask_for_json(data, {"STARLING", "CHECK", "ANY"});
+    if (!check.is_object()) return true;
+    const auto others = check.value("others", std::size_t{0});
+    if (others == 0) return !needs_others;
+    return check.value("unequal", Json::array()).size() < others;
+  }
+
+  // Returns the keys that are there.
+  Outcome<std::set<std::string>> look(Client& data) {
+    std::set<std::string> present;
+    std::string cursor = "0";
+    do {
+      const auto reply = data.ask(
+          {"SCAN", cursor, "MATCH", pattern_of_prefix(command_.prefix), "COUNT", page_of_keys});
+      if (!reply) return std::unexpected(reply.error());
+      if (reply->elements.size() != 2) return trouble("cannot parse the node's reply to SCAN");
+      Burst keys;
+      for (const auto& key : reply->elements[1].elements) {
+        if (present.insert(key.text).second) keys.emplace(key.text, 0);
+      }
+      if (auto read = read_keys(data, keys); !read) return std::unexpected(read.error());
+      cursor = reply->elements[0].text;
+    } while (cursor != "0");
+    return present;
+  }
+
+  Outcome<void> read_keys(Client& data, const Burst& keys) {
+    for (auto begin = keys.begin(); begin != keys.end();) {
+      auto end = begin;
+      for (std::size_t asked = 0; end != keys.end() && asked < asked_at_once_max; ++end, ++asked) {
+        if (auto sent = data.send({"GET", end->first}); !sent) return sent;
+      }
+      Burst collections;
+      for (; begin != end; ++begin) {
+        const auto& [key, changes] = *begin;
+        auto reply = data.receive();
+        if (!reply) return std::unexpected(reply.error());
+        if (reply->kind != Reply::Kind::error) {
+          const bool is_there = reply->kind == Reply::Kind::text;
+          see(key, is_there ? Watched::Value{std::move(reply->text)} : std::nullopt, changes > 1);
+        } else if (reply->text.starts_with("WRONGTYPE")) {
+          collections.insert(*begin);
+        } else if (auto noted = note_refusal(key, reply->text); !noted) {
+          return noted;
+        }
+      }
+      if (auto read = read_collections(data, collections); !read) return read;
+    }
+    return {};
+  }
+
+  // A key that has become a string meanwhile counts as deleted until its event is handled.
+  Outcome<void> read_collections(Client& data, const Burst& keys) {
+    for (const auto& [key, changes] : keys) {
+      std::string refusal;
+      const auto whole = read_collection(data, key, refusal);
+      if (!whole) return std::unexpected(whole.error());
+      if (refusal.empty()) {
+        see(key, Watched::Value{*whole}, changes > 1);
+      } else if (auto noted = note_refusal(key, refusal); !noted) {
+        return noted;
+      }
+    }
+    return {};
+  }
+
+  // One value that the node cannot return must not hide the changes of all others.
+  Outcome<void> note_refusal(const std::string& key, const std::string& error) {
+    const auto why = trouble_of_error(error);
+    if (!error.starts_with("ERR ")) return std::unexpected(why);
+    output_.note(escaped(key) + ": " + why.what);
+    return {};
+  }
+
+  void see(const std::string& key, const Watched::Value& value, bool was_changed_back = false) {
+    const bool is_baseline = is_first_look_ && !command_.is_initial && !has_state_;
+    // Only a command may have read what was there in between.
+    was_changed_back &= !command_.program.empty();
+    is_baseline ? watched_.accept(key, value) : watched_.see(key, value, was_changed_back);
+  }
+
+  void handle_changes() {
+    if (!watched_.has_changes() && !must_run_) return save();
+    save();  // If this process ends now, the next one handles the changes again.
+    if (command_.program.empty()) {
+      show();
+    } else if (!run_program()) {
+      retry_after_ =
+          std::clamp(2 * retry_after_, Milliseconds{retry_least}, Milliseconds{retry_most});
+      retry_at_ = Clock::now() + retry_after_;
+      return output_.note("the command failed (" + ended_ + "); it runs again after " +
+                          took_text(retry_after_));
+    }
+    retry_after_ = {};
+    retry_at_ = {};
+    must_run_ = false;
+    is_run_in_doubt_ = !command_.program.empty();
+    watched_.forget_changes();
+    save();
+  }
+
+  void show() {
+    if (output_.is_json()) {
+      output_.bytes(watched_.changes_as_json());
+      return output_.flush();
+    }
+    for (const auto& [key, value] : watched_.changes()) {
+      const auto shown = !value               ? output_.painted(Paint::dim, "(deleted)")
+                         : output_.is_plain() ? escaped(value->bytes)
+                                              : shortened(value->bytes, 100);
+      output_.line(escaped(key) + (output_.is_plain() ? "\t" : "  ") + shown);
+    }
+    if (watched_.has_more()) {
+      output_.note("more than 1 MiB has changed at once: starling scan --prefix " +
+                   shell_word(command_.prefix) + " lists the keys");
+    }
+    output_.flush();
+  }
+
+  // Whether it has succeeded.
+  bool run_program() {
+    std::error_code ignored;
+    auto path =
+        (std::filesystem::temp_directory_path(ignored) / "starling-changes.XXXXXX").string();
+    const int file = mkostemp(path.data(), O_CLOEXEC);  // Mode 0600.
+    if (file < 0) {
+      ended_ = "cannot create " + path + ": " + std::strerror(errno);
+      return false;
+    }
+    const auto changes = watched_.changes_as_json();
+    std::size_t written = 0;
+    while (written < changes.size()) {
+      const auto count = write(file, changes.data() + written, changes.size() - written);
+      if (count < 0 && errno != EINTR) break;
+      written += static_cast<std::size_t>(std::max<ssize_t>(count, 0));
+    }
+    close(file);
+    setenv("STARLING_CHANGES", path.c_str(), 1);
+    const int status = written < changes.size() ? -1 : run_shell();
+    ended_ = status == -1          ? "cannot start it, or write " + path
+             : WIFSIGNALED(status) ? "signal " + std::to_string(WTERMSIG(status))
+                                   : "exit code " + std::to_string(WEXITSTATUS(status));
+    std::filesystem::remove(path, ignored);  // The command may have removed it.
+    if (signal_received != 0) end_by(signal_received);
+    return status == 0;
+  }
+
+  // Changes wait until the command has ended, so people should learn that it still runs.
+  int run_shell() const {
+    const auto child = start_shell(command_.program);
+    if (child < 0) return -1;
+    const std::jthread reminder{[this](const std::stop_token& has_ended) {
+      std::mutex mutex;
+      std::unique_lock lock{mutex};
+      std::condition_variable_any{}.wait_for(lock, has_ended, long_run, [] { return false; });
+      if (has_ended.stop_requested()) return;
+      output_.note("the command has run for " + took_text(Milliseconds{long_run}) +
+                   "; later changes wait until it ends");
+    }};
+    int status = -1;
+    while (waitpid(child, &status, 0) < 0 && errno == EINTR) {
+    }
+    running_group = 0;
+    return status;
+  }
+
+  // Two watchers with one file would each miss what the other one has seen.
+  Outcome<void> claim_state_file() const {
+    if (command_.state_file.empty()) return {};
+    const auto path = command_.state_file + ".lock";
+    const int file = open(path.c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600);
+    if (file < 0) return trouble("cannot write " + path + ": " + std::strerror(errno));
+    // Held until this process ends.
+    if (flock(file, LOCK_EX | LOCK_NB) == 0) return {};
+    return trouble("another starling watch uses " + command_.state_file,
+                   "give each of them a file of its own");
+  }
+
+  Outcome<void> load() {
+    must_run_ = command_.is_initial && !command_.program.empty();
+    if (command_.state_file.empty() || !std::filesystem::exists(command_.state_file)) return {};
+    const auto text = read_whole(command_.state_file, state_bytes_max);
+    if (!text) return std::unexpected(text.error());
+    has_state_ = true;
+    auto watched = Watched::from_text(*text);
+    if (watched) {
+      watched_ = *std::move(watched);
+    } else {
+      output_.note(command_.state_file + " is damaged, so all keys count as changed");
+      must_run_ = !command_.program.empty();
+    }
+    return {};
+  }
+
+  void save() {
+    const std::pair state{watched_.version(), watched_.has_changes()};
+    if (command_.state_file.empty() || saved_ == state) return;
+    const auto partial = command_.state_file + ".new";
+    std::ofstream file{partial, std::ios::binary | std::ios::trunc};
+    std::error_code error;
+    // Short values can be guessed from their fingerprints.
+    std::filesystem::permissions(partial, std::filesystem::perms{0600}, error);
+    file << watched_.to_text();
+    file.close();
+    if (file) std::filesystem::rename(partial, command_.state_file, error);
+    if (!file || error) {
+      output_.note("cannot write " + command_.state_file +
+                   ": after a restart, the command runs again for changes that it has seen");
+    } else {
+      saved_ = state;
+    }
+    has_state_ = true;
+  }
+
+  const Watch& command_;
+  const Access& access_;
+  Output& output_;
+  Watched watched_;
+  bool has_state_ = false;  // There is something to compare the first look with.
+  bool is_first_look_ = true;
+  bool has_begun_ = false;
+  bool is_away_ = false;   // The node, after has_begun_.
+  bool must_run_ = false;  // The command, even without a change.
+  std::string ended_;      // How the last run of the command ended.
+  // The last run may have read a value that was changed back. Only events can show that.
+  bool is_run_in_doubt_ = false;
+  std::uint64_t bursts_ = 0;
+  // In the state file: the version, and whether there were changes.
+  std::optional<std::pair<std::uint64_t, bool>> saved_;
+  Milliseconds retry_after_{};
+  Clock::time_point retry_at_{};
+};
+
+}
+
+Outcome<Exit> run(const Watch& command, Context context) {
+  handle_signals();
+  hand_on(context.access);
+  return Watcher{command, context}.run();
+}
+
+}

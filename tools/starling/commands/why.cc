@@ -1,0 +1,90 @@
+// why: shows what every member holds for one key, which record wins, and by which rule.
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "tools/starling/format/elements.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/key_report.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+Outcome<Reply> ask_why(const Why& command, const Access& access) {
+  if (!command.element) return ask(access, {"STARLING", "WHY", command.key});
+  auto type = command.type;
+  if (type.empty()) {
+    const auto here = ask(access, {"TYPE", command.key});
+    if (!here) return here;
+    type = here->text;
+  }
+  if (collection_type(type) == nullptr) {
+    return trouble(escaped(command.key) + " is no hash, set or sorted set on this node",
+                   "the same command with --type hash, --type set or --type zset");
+  }
+  return ask(access, {"STARLING", "WHY", command.key, type, *command.element});
+}
+
+// In a large cluster most rows differ only in their names. Leaves the first few of each kind, and a
+// row with the number of the others.
+void fold(std::vector<std::vector<std::string>>& rows) {
+  constexpr std::size_t rows_max = 9;
+  constexpr std::size_t alike_max = 3;
+  if (rows.size() <= rows_max) return;
+  std::vector<std::vector<std::vector<std::string>>> kinds;
+  for (auto& row : std::exchange(rows, {})) {
+    auto kind = std::ranges::find_if(kinds, [&](const auto& alike) {
+      return std::ranges::equal(std::views::drop(alike.front(), 1), std::views::drop(row, 1));
+    });
+    (kind == kinds.end() ? kinds.emplace_back() : *kind).push_back(std::move(row));
+  }
+  for (auto& alike : kinds) {
+    if (alike.size() > alike_max + 1) {
+      alike[alike_max].front() = "and " + grouped(alike.size() - alike_max) + " more";
+      alike.resize(alike_max + 1);
+    }
+    rows.insert(rows.end(), alike.begin(), alike.end());
+  }
+}
+
+void show_holders(const KeyReport& key_report, Output& output) {
+  std::vector<std::string> header{"NODE", "STAMP", "ORIGIN", "BYTES", "HASH", ""};
+  if (key_report.has_elements) header.insert(header.begin() + 1, "ELEMENTS");
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& holder : key_report.holders) {
+    auto& row = rows.emplace_back(output.is_plain() ? plain_row(holder) : row_of(holder));
+    if (!key_report.has_elements) continue;
+    if (output.is_plain()) {
+      row.insert(row.end(), {std::to_string(holder.elements), escaped(holder.elements_hash)});
+      continue;
+    }
+    if (holder.verdict == "agrees") row.back().clear();  // Such a key needs no record of its own.
+    row.insert(row.begin() + 1, elements_cell(holder));
+  }
+  if (!output.is_plain()) fold(rows);
+  output.table(header, rows);
+}
+
+}
+
+Outcome<Exit> run(const Why& command, Context context) {
+  const auto reply = ask_why(command, context.access);
+  if (!reply) return std::unexpected(reply.error());
+  const auto key_report = parse_key_report(reply->text);
+  if (!key_report) return std::unexpected(key_report.error());
+  auto& output = context.output;
+  if (output.is_json()) {
+    output.line(reply->text);
+  } else {
+    show_holders(*key_report, output);
+  }
+  if (output.shape() == Shape::people) {
+    for (const auto& line : verdict_lines(*key_report)) output.line(line);
+    if (const auto next = next_step(*key_report); !next.empty()) output.next(next);
+  }
+  return key_report->is_equal ? Exit::yes : Exit::no;
+}
+
+}

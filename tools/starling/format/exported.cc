@@ -1,0 +1,258 @@
+#include "tools/starling/format/exported.h"
+
+#include <algorithm>
+#include <charconv>
+#include <initializer_list>
+#include <vector>
+
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t piece_bytes = 64 << 10;
+// The largest value that a node can be configured to accept.
+constexpr std::uint64_t word_bytes_max = 16 << 20;
+// Of one command: a key, and one element with the longest name and value.
+constexpr std::uint64_t command_bytes_max = 2 * word_bytes_max + part_bytes_max;
+
+// 0: no export has this command.
+std::size_t words_max(std::string_view name) {
+  for (const auto* type : collection_types) {
+    if (name == type->adds) return 2 + 2 * part_elements_max;
+  }
+  constexpr std::string_view others[] = {"SET", "SELECT", "ECHO",      "MULTI",
+                                         "DEL", "EXEC",   "PEXPIREAT", "HPEXPIREAT"};
+  return std::ranges::contains(others, name) ? 6 : 0;
+}
+
+template <typename Words = std::initializer_list<std::string_view>>
+std::string command_of_words(const Words& words) {
+  std::string command = "*" + std::to_string(words.size()) + "\r\n";
+  for (const auto& word : words) {
+    command.append("$").append(std::to_string(word.size())).append("\r\n");
+    command.append(word).append("\r\n");
+  }
+  return command;
+}
+
+std::string text_of_end(std::uint64_t keys) {
+  return "end of export: " + std::to_string(keys) + " keys";
+}
+
+std::optional<std::uint64_t> number_of(std::string_view text) {
+  std::uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
+  return number;
+}
+
+// False: `words` are no HSET, SADD or ZADD.
+bool read_elements(std::span<std::string> words, KeyPart& part) {
+  for (const auto* type : collection_types) {
+    if (words[0] == type->adds) part.type = type;
+  }
+  if (part.type == nullptr) return false;
+  const std::size_t step = part.type == &set_type ? 1 : 2;
+  if (words.size() == 2 || words.size() % step != 0) return false;
+  for (std::size_t at = 2; at < words.size(); at += step) {
+    Element element{std::move(words[at]), step == 2 ? std::move(words[at + 1]) : ""};
+    if (part.type == &zset_type) std::swap(element.name, element.value);
+    part.elements.push_back(std::move(element));
+  }
+  return true;
+}
+
+// False: `words` set no life time of the key or of one of these fields.
+bool read_life_time(std::span<const std::string> words, KeyPart& part) {
+  const auto end = words.size() > 2 ? number_of(words[2]) : std::nullopt;
+  if (!end) return false;
+  if (words[0] == "PEXPIREAT" && words.size() == 3) {
+    part.life_time = end;
+    return true;
+  }
+  if (words[0] != "HPEXPIREAT" || words.size() != 6 || words[3] != "FIELDS" || words[4] != "1") {
+    return false;
+  }
+  const auto field = std::ranges::find(part.elements, words[5], &Element::name);
+  if (part.type != &hash_type || field == part.elements.end()) return false;
+  field->life_time = end;
+  return true;
+}
+
+}
+
+std::string command_of(const ExportedDatabase& database) {
+  return command_of_words({"SELECT", std::to_string(database.number)});
+}
+
+std::string command_of(const ExportedKey& key) {
+  if (!key.expiry_ms) return command_of_words({"SET", key.key, key.value});
+  return command_of_words({"SET", key.key, key.value, "PXAT", std::to_string(*key.expiry_ms)});
+}
+
+std::string command_of(const KeyPart& part) {
+  auto text = command_of_words({"MULTI"});
+  if (part.is_first) text += command_of_words({"DEL", part.key});
+  for (const auto& words : commands_of(part, LifeTimes::as_ends)) text += command_of_words(words);
+  return text + command_of_words({"EXEC"});
+}
+
+std::string end_mark(std::uint64_t keys) { return command_of_words({"ECHO", text_of_end(keys)}); }
+
+Outcome<ExportedItem> ExportReader::next() {
+  auto words = take_command();
+  if (!words) return std::unexpected(words.error());
+  if (words->size() == 1 && words->front() == "MULTI") return take_part();
+  open_key_.reset();
+  return item_of(*words);
+}
+
+Outcome<std::vector<std::string>> ExportReader::take_command() {
+  begin_ = position();
+  const auto count = take_number('*');
+  if (!count) return std::unexpected(count.error());
+  std::vector<std::string> words;
+  while (words.size() < *count) {
+    auto word = take_word();
+    if (!word) return std::unexpected(word.error());
+    words.push_back(*std::move(word));
+    if (*count > words_max(words.front()) || position() - begin_ > command_bytes_max) {
+      return refused(words);
+    }
+  }
+  return words;
+}
+
+Outcome<ExportedItem> ExportReader::take_part() {
+  KeyPart part{.key = open_key_.value_or(""), .is_first = false};
+  for (;;) {
+    auto taken = take_command();
+    if (!taken) return std::unexpected(taken.error());
+    auto& words = *taken;
+    const bool has_elements = part.type != nullptr;
+    if (has_elements && words.size() == 1 && words[0] == "EXEC") break;
+    if (!has_elements && !part.is_first && words.size() == 2 && words[0] == "DEL") {
+      open_key_ = part.key = words[1];
+      part.is_first = true;
+      continue;
+    }
+    const bool fits = words.size() >= 2 && words[1] == open_key_ &&
+                      (has_elements ? read_life_time(words, part) : read_elements(words, part));
+    if (!fits) return refused(words);
+  }
+  if (part.is_first) ++keys_;
+  return part;
+}
+
+Outcome<ExportedItem> ExportReader::item_of(std::span<std::string> words) {
+  const auto name = words.empty() ? std::string{} : words[0];
+  if (name == "SELECT" && words.size() == 2) {
+    if (const auto number = number_of(words[1])) return ExportedDatabase{*number};
+  }
+  if (name == "SET" && (words.size() == 3 || (words.size() == 5 && words[3] == "PXAT"))) {
+    const auto expiry = words.size() == 5 ? number_of(words[4]) : std::nullopt;
+    if (expiry || words.size() == 3) {
+      ++keys_;
+      return ExportedKey{std::move(words[1]), std::move(words[2]), expiry};
+    }
+  }
+  if (name == "ECHO" && words.size() == 2) return end_of(words[1]);
+  return refused(words);
+}
+
+std::unexpected<Trouble> ExportReader::refused(std::span<const std::string> words) const {
+  return damaged("the command \"" + shortened(words.empty() ? "" : words[0], key_columns_max) +
+                 "\" with these arguments is refused here: an export has only SELECT, SET, "
+                 "transactions that write a hash, set or sorted set, and its end mark");
+}
+
+Outcome<ExportedItem> ExportReader::end_of(const std::string& mark) {
+  if (mark != text_of_end(keys_)) {
+    return damaged("the end mark is \"" + shortened(mark, key_columns_max) + "\", but " +
+                   plural(keys_, "key precedes", "keys precede") + " it");
+  }
+  begin_ = position();
+  const auto has_more = fill();
+  if (!has_more) return std::unexpected(has_more.error());
+  if (*has_more) return damaged("the file goes on after its end mark");
+  return ExportEnd{};
+}
+
+Outcome<bool> ExportReader::fill() {
+  if (at_ < held_.size()) return true;
+  before_ += held_.size();
+  at_ = 0;
+  held_.resize(piece_bytes);
+  const auto size = source_(held_);
+  held_.resize(size.value_or(0));
+  if (!size) return std::unexpected(size.error());
+  return *size > 0;
+}
+
+Outcome<char> ExportReader::take() {
+  const auto has_more = fill();
+  if (!has_more) return std::unexpected(has_more.error());
+  if (!*has_more) return ended_early();
+  return held_[at_++];
+}
+
+Outcome<void> ExportReader::expect(char expected) {
+  const auto found = take();
+  if (!found) return std::unexpected(found.error());
+  if (*found == expected) return {};
+  return damaged("this is no command of an export: found \"" + escaped({&*found, 1}) +
+                 "\" instead of \"" + escaped({&expected, 1}) + "\" at byte " +
+                 std::to_string(position() - 1));
+}
+
+Outcome<std::uint64_t> ExportReader::take_number(char kind) {
+  if (auto is_there = expect(kind); !is_there) return std::unexpected(is_there.error());
+  std::string digits;
+  for (;;) {
+    const auto byte = take();
+    if (!byte) return std::unexpected(byte.error());
+    if (*byte == '\r') break;
+    digits += *byte;
+    if (!number_of(digits)) return damaged("\"" + escaped(digits) + "\" is no length");
+  }
+  if (auto is_there = expect('\n'); !is_there) return std::unexpected(is_there.error());
+  const auto number = number_of(digits);
+  if (!number) return damaged("a length is missing");
+  return *number;
+}
+
+Outcome<std::string> ExportReader::take_word() {
+  const auto size = take_number('$');
+  if (!size) return std::unexpected(size.error());
+  if (*size > word_bytes_max) {
+    return damaged("an argument of " + std::to_string(*size) +
+                   " bytes is refused: nodes accept values of 16 MiB at most");
+  }
+  std::string word;
+  while (word.size() < *size) {
+    const auto has_more = fill();
+    if (!has_more) return std::unexpected(has_more.error());
+    if (!*has_more) return ended_early();
+    const auto piece = std::string_view{held_}.substr(at_, *size - word.size());
+    word += piece;
+    at_ += piece.size();
+  }
+  for (const char byte : {'\r', '\n'}) {
+    if (auto is_there = expect(byte); !is_there) return std::unexpected(is_there.error());
+  }
+  return word;
+}
+
+std::unexpected<Trouble> ExportReader::ended_early() const {
+  return trouble("the file is incomplete: it ends after " + plural(keys_, "key", "keys") +
+                     ", at byte " + std::to_string(position()) + ", without the end mark",
+                 "export or copy it again, then import it: keys that exist are kept");
+}
+
+std::unexpected<Trouble> ExportReader::damaged(const std::string& what) const {
+  return trouble("command at byte " + std::to_string(begin_) + ": " + what,
+                 "import a file that starling export has written");
+}
+
+}

@@ -1,0 +1,80 @@
+#include "tools/starling/format/fields.h"
+
+#include <algorithm>
+
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+
+const Json& part(const Json& object, const char* name) {
+  static const Json nothing;
+  const auto found = object.is_object() ? object.find(name) : object.end();
+  return found == object.end() ? nothing : *found;
+}
+
+std::string text_field(const Json& object, const char* name) {
+  const auto found = object.find(name);
+  return found != object.end() && found->is_string() ? found->get<std::string>() : std::string{};
+}
+
+std::uint64_t number_field(const Json& object, const char* name) {
+  const auto found = object.find(name);
+  return found != object.end() && found->is_number_unsigned() ? found->get<std::uint64_t>() : 0;
+}
+
+bool is_true(const Json& object, const char* name) {
+  const auto found = object.find(name);
+  return found != object.end() && found->is_boolean() && found->get<bool>();
+}
+
+std::string share_text(const Json& share) {
+  if (!share.is_number()) return "?";
+  const auto per_thousand =
+      static_cast<int>(std::clamp(share.get<double>(), 0.0, 1.0) * 1000 + 0.5);
+  return std::to_string(per_thousand / 10) + "." + std::to_string(per_thousand % 10) + " %";
+}
+
+void put_bytes(Json& object, const std::string& name, std::string_view bytes) {
+  if (is_utf8(bytes)) {
+    object[name] = bytes;
+  } else {
+    object[name + "_b64"] = to_base64(bytes);
+  }
+}
+
+std::optional<std::string> bytes_field(const Json& object, const std::string& name) {
+  if (object.contains(name)) return text_field(object, name.c_str());
+  const auto encoded = name + "_b64";
+  if (!object.contains(encoded)) return std::nullopt;
+  return from_base64(text_field(object, encoded.c_str()));
+}
+
+std::optional<std::string> key_field(const Json& object) { return bytes_field(object, "key"); }
+
+std::string space_field(const Json& object) { return text_field(object, "space"); }
+
+ElementName element_field(const Json& object) {
+  return {text_field(object, "key_type"), bytes_field(object, "element"),
+          text_field(object, "share_of")};
+}
+
+void put_element(Json& object, const ElementName& element) {
+  if (element.is_of_key()) return;
+  object["key_type"] = element.type;
+  if (element.name) put_bytes(object, "element", *element.name);
+  if (!element.share_of.empty()) object["share_of"] = element.share_of;
+}
+
+std::optional<Side> side_field(const Json& object, const char* name) {
+  const auto found = object.find(name);
+  if (found == object.end() || !found->is_object()) return std::nullopt;
+  return Side{.hlc = text_field(*found, "hlc"),
+              .origin = text_field(*found, "origin"),
+              .age_ms = number_field(*found, "age_ms"),
+              .bytes = number_field(*found, "bytes"),
+              .is_tombstone = is_true(*found, "tombstone"),
+              .expiry_ms = number_field(*found, "expiry"),
+              .is_life_time = is_true(*found, "life_time_only")};
+}
+
+}

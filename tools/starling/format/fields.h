@@ -1,0 +1,37 @@
+#pragma once
+// Reads fields of a node's JSON. A field that is missing or of another type counts as empty.
+// Include this in sources only: nlohmann's header is slow to compile.
+
+#include <cstdint>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "tools/starling/format/difference.h"
+
+namespace starling::cli {
+
+using Json = nlohmann::ordered_json;
+
+// Null if it is missing, or `object` is none.
+const Json& part(const Json& object, const char* name);
+std::string text_field(const Json& object, const char* name);
+std::uint64_t number_field(const Json& object, const char* name);
+bool is_true(const Json& object, const char* name);
+// 0.99 → "99.0 %"; "?" for what is no number.
+std::string share_text(const Json& share);
+// Sets `name`, or `<name>_b64` if `bytes` are not UTF-8.
+void put_bytes(Json& object, const std::string& name, std::string_view bytes);
+// The bytes that put_bytes has set; none if they are missing or the base64 is invalid.
+std::optional<std::string> bytes_field(const Json& object, const std::string& name);
+std::optional<std::string> key_field(const Json& object);
+// Where this key is, if not in database 0: "db1", or "documents" of the system.
+std::string space_field(const Json& object);
+// The element or share that a report is about.
+ElementName element_field(const Json& object);
+void put_element(Json& object, const ElementName& element);
+// One side of a difference, or one version of a rescued record.
+std::optional<Side> side_field(const Json& object, const char* name);
+
+}

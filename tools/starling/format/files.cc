@@ -1,0 +1,97 @@
+#include "tools/starling/format/files.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <fstream>
+#include <iostream>
+#include <system_error>
+
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+namespace fs = std::filesystem;
+
+std::error_code sync(const fs::path& path) {
+  const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const bool is_synced = descriptor >= 0 && ::fsync(descriptor) == 0;
+  const std::error_code error{is_synced ? 0 : errno, std::generic_category()};
+  if (descriptor >= 0) ::close(descriptor);
+  return error;
+}
+
+std::error_code copy_entries(const fs::path& from, const fs::path& to, const std::string& last) {
+  std::error_code error;
+  fs::create_directory(to, error);
+  if (!error) fs::permissions(to, fs::perms::owner_all, error);
+  const auto copy = [&](const fs::path& entry) {
+    const auto target = to / entry.filename();
+    if (fs::is_directory(entry, error)) {
+      error = copy_entries(entry, target, last);
+    } else if (!error && fs::copy_file(entry, target, error)) {
+      error = sync(target);
+    }
+  };
+  bool has_last = false;
+  for (fs::directory_iterator entry{from, error}, end; !error && entry != end;
+       entry.increment(error)) {
+    if (entry->path().filename() == last) {
+      has_last = true;
+    } else {
+      copy(entry->path());
+    }
+  }
+  if (!error) error = sync(to);
+  if (error || !has_last) return error;
+  copy(from / last);
+  return error ? error : sync(to);
+}
+
+}
+
+Outcome<void> copy_directory(const fs::path& from, const fs::path& to, const std::string& last) {
+  std::error_code error;
+  if (fs::exists(to, error)) return trouble(escaped(to.string()) + " exists already");
+  error = copy_entries(from, to, last);
+  if (!error) error = sync(to.parent_path());
+  if (!error) return {};
+  std::error_code ignored;
+  fs::remove_all(to, ignored);
+  return trouble("cannot copy to " + escaped(to.string()) + ": " + error.message(),
+                 "ls -ld " + shell_word(to.parent_path().string()));
+}
+
+Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max) {
+  std::ifstream file;
+  if (path != "-") file.open(path, std::ios::binary);
+  std::istream& from = path == "-" ? std::cin : file;
+  std::string text;
+  std::array<char, 64 * 1024> piece{};
+  while (from && text.size() <= bytes_max) {
+    from.read(piece.data(), piece.size());
+    text.append(piece.data(), static_cast<std::size_t>(from.gcount()));
+  }
+  if (from.bad() || (path != "-" && !file.is_open())) {
+    return trouble("cannot read " + escaped(path), "ls -l " + shell_word(path));
+  }
+  if (text.size() <= bytes_max) return text;
+  return trouble(escaped(path) + " has more than " + size_text(bytes_max));
+}
+
+Outcome<void> write_new(const fs::path& path, std::string_view text, unsigned mode) {
+  const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+  if (file < 0) return trouble("cannot create " + path.string() + ": " + std::strerror(errno));
+  const bool is_whole = write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  const bool is_kept = fsync(file) == 0;
+  const int error = errno;
+  close(file);
+  if (is_whole && is_kept) return {};
+  return trouble("cannot write " + path.string() + ": " + std::strerror(error));
+}
+
+}

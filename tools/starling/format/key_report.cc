@@ -1,0 +1,258 @@
+#include "tools/starling/format/key_report.h"
+
+#include <algorithm>
+
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t hash_digits_shown = 8;
+
+Holder holder_of(const Json& row) {
+  return {.name = text_field(row, "name"),
+          .is_self = is_true(row, "self"),
+          .answer = text_field(row, "answer"),
+          .verdict = text_field(row, "verdict"),
+          .because = text_field(row, "because"),
+          .hlc = text_field(row, "hlc"),
+          .origin = text_field(row, "origin"),
+          .hash = text_field(row, "hash"),
+          .age_ms = number_field(row, "age_ms"),
+          .bytes = number_field(row, "bytes"),
+          .expiry_ms = number_field(row, "expiry"),
+          .is_tombstone = is_true(row, "tombstone"),
+          .is_expired = is_true(row, "expired"),
+          .is_rescued = is_true(row, "rescued"),
+          .is_frozen = is_true(row, "frozen"),
+          .is_behind = is_true(row, "behind"),
+          .is_life_time = is_true(row, "life_time_only"),
+          .elements = number_field(row, "elements"),
+          .elements_hash = text_field(row, "elements_hash")};
+}
+
+std::string why_unknown(const Holder& holder) {
+  if (holder.answer == "unlinked") return "no link to it";
+  if (holder.answer == "silent") return "no answer in time";
+  if (holder.answer == "omitted") return "its version is not among the newest ones";
+  if (holder.answer == "loading") return "opening its store";
+  return holder.answer == "busy" ? "it is overloaded" : holder.answer;
+}
+
+std::string why_it_loses(const std::string& rule) {
+  if (rule == "hlc") return "older";
+  if (rule == "origin") return "same hlc, smaller origin";
+  if (rule == "amended") return "older life time";
+  if (rule == "value_hash") return "same stamp, different bytes: corruption";
+  return "same stamp, different flags: corruption";
+}
+
+std::string fate_of(const Holder& holder) {
+  if (holder.verdict == "wins") return "wins";
+  if (holder.verdict == "loses") return "loses (" + why_it_loses(holder.because) + ")";
+  if (holder.verdict == "lacks") return "has none";
+  if (holder.verdict == "agrees") return "has none, which is correct";
+  if (holder.verdict == "corrupt") return "corrupt: counts as missing";
+  return "?  " + why_unknown(holder);
+}
+
+std::string fate_with_state(const Holder& holder) {
+  auto fate = fate_of(holder);
+  if (holder.is_expired) fate += ", expired";
+  if (holder.is_frozen) fate += ", frozen";
+  if (holder.is_behind) fate += ", behind";
+  if (holder.is_rescued) fate += ", another version rescued";
+  return fate;
+}
+
+// "edge-a, edge-b and 3 more"
+std::string names_of(const std::vector<const Holder*>& holders) {
+  constexpr std::size_t shown = 3;
+  std::string text;
+  for (std::size_t at = 0; at < std::min(shown, holders.size()); ++at) {
+    if (at > 0) text += at + 1 == holders.size() ? " and " : ", ";
+    text += escaped(holders[at]->name);
+  }
+  if (holders.size() > shown) text += " and " + grouped(holders.size() - shown) + " more";
+  return text;
+}
+
+template <typename Predicate>
+std::vector<const Holder*> those(const KeyReport& key_report, Predicate is_meant) {
+  std::vector<const Holder*> meant;
+  for (const auto& holder : key_report.holders) {
+    if (is_meant(holder)) meant.push_back(&holder);
+  }
+  return meant;
+}
+
+bool must_take(const Holder& holder) {
+  return holder.verdict == "loses" || holder.verdict == "lacks" || holder.verdict == "corrupt";
+}
+
+std::string s_of(const std::vector<const Holder*>& subjects, const char* one, const char* many) {
+  return names_of(subjects) + (subjects.size() == 1 ? one : many);
+}
+
+const Holder* winner_of(const KeyReport& key_report) {
+  const auto found = std::ranges::find(key_report.holders, "wins", &Holder::verdict);
+  return found == key_report.holders.end() ? nullptr : &*found;
+}
+
+std::string headline(const KeyReport& key_report) {
+  const auto* winner = winner_of(key_report);
+  if (key_report.has_elements && (winner == nullptr || winner->is_tombstone)) {
+    return winner == nullptr ? "rule: the key consists of its elements and increments."
+           : winner->is_life_time
+               ? "rule: the latest change of the life time wins."
+               : "rule: the latest delete wins, and ends all elements that are older.";
+  }
+  if (winner == nullptr) {
+    return key_report.is_element ? "rule: no member holds a record of this element."
+                                 : "rule: no member holds this key.";
+  }
+  if (key_report.rule == "value_hash" || key_report.rule == "flags") {
+    return "rule: different records have the same stamp: corruption. "
+           "The larger (hash, flags, expiry) wins.";
+  }
+  if (key_report.is_equal) {
+    const auto what = winner->is_life_time   ? "life time set "
+                      : winner->is_tombstone ? "deleted "
+                                             : "written ";
+    return "rule: all agree; " + (what + age_text(Milliseconds{winner->age_ms})) + " ago by " +
+           escaped(winner->origin) + ".";
+  }
+  if (key_report.rule == "amended") {
+    return "rule: all hold the same value; the latest change of its life time wins.";
+  }
+  return "rule: the larger (hlc, origin, value hash) wins.";
+}
+
+// A node that is behind sends no records from below the horizon. True if only such nodes hold the
+// winning record.
+bool is_stuck_below_horizon(const KeyReport& key_report) {
+  const auto winners = those(key_report, [](const Holder& one) { return one.verdict == "wins"; });
+  return key_report.is_below_horizon && !winners.empty() &&
+         std::ranges::all_of(winners, &Holder::is_behind);
+}
+
+}
+
+Outcome<KeyReport> parse_key_report(const std::string& json) {
+  const auto object = Json::parse(json, nullptr, false);
+  const bool is_why = object.is_object() && text_field(object, "type") == "why" &&
+                      object.contains("members") && object["members"].is_array();
+  const auto key = is_why ? key_field(object) : std::nullopt;
+  if (!key) {
+    return cannot_parse("the node's reply to STARLING WHY");
+  }
+  KeyReport key_report{
+      .key = *key,
+      .is_equal = is_true(object, "equal"),
+      .rule = text_field(object, "rule"),
+      .is_below_horizon = is_true(object, "below_horizon"),
+      .horizon = text_field(object, "horizon"),
+      .holders = {},
+      .has_elements = object.contains("elements_equal"),
+      .are_elements_equal = !object.contains("elements_equal") || is_true(object, "elements_equal"),
+      .are_elements_partial = is_true(object, "elements_partial"),
+      .is_element = object.contains("key_type")};
+  for (const auto& row : object["members"]) {
+    if (row.is_object()) key_report.holders.push_back(holder_of(row));
+  }
+  return key_report;
+}
+
+std::vector<std::string> row_of(const Holder& holder) {
+  const bool has_record = !holder.hlc.empty();
+  const auto bytes = holder.is_life_time   ? "life time"
+                     : holder.is_tombstone ? "deleted"
+                                           : grouped(holder.bytes);
+  return {escaped(holder.name),
+          has_record ? stamp_text(holder.hlc, Milliseconds{holder.age_ms}) : "–",
+          has_record ? shortened(holder.origin, origin_columns_max) : "–",
+          has_record ? bytes : "–",
+          has_record && !holder.is_tombstone
+              ? escaped(holder.hash.substr(0, hash_digits_shown)) + "…"
+              : "–",
+          fate_with_state(holder)};
+}
+
+std::vector<std::string> plain_row(const Holder& holder) {
+  return {escaped(holder.name),
+          escaped(holder.answer),
+          escaped(holder.verdict),
+          escaped(holder.because),
+          escaped(holder.hlc),
+          escaped(holder.origin),
+          holder.hlc.empty() ? "" : std::to_string(holder.bytes),
+          escaped(holder.hash),
+          holder.is_tombstone ? "tombstone" : "",
+          holder.expiry_ms == 0 ? "" : std::to_string(holder.expiry_ms)};
+}
+
+std::string elements_cell(const Holder& holder) {
+  if (holder.elements == 0) return "–";
+  return grouped(holder.elements) + "  " +
+         escaped(holder.elements_hash.substr(0, hash_digits_shown)) + "…";
+}
+
+std::vector<std::string> verdict_lines(const KeyReport& key_report) {
+  std::vector<std::string> lines{headline(key_report)};
+  const auto takers =
+      those(key_report, [](const Holder& one) { return must_take(one) && !one.is_frozen; });
+  const auto frozen =
+      those(key_report, [](const Holder& one) { return must_take(one) && one.is_frozen; });
+  const auto unknown =
+      those(key_report, [](const Holder& one) { return one.verdict == "unknown"; });
+  const auto rescued = those(key_report, [](const Holder& one) { return one.is_rescued; });
+  const bool has_winner = winner_of(key_report) != nullptr;
+  if (is_stuck_below_horizon(key_report) && !key_report.is_equal) {
+    lines.push_back(
+        "It is below the horizon, and all members that hold it are behind: they do not send it.");
+  } else if (has_winner && !takers.empty()) {
+    lines.front() +=
+        " " + s_of(takers, " gets it in its next session.", " get it in their next sessions.");
+  }
+  if (has_winner && !frozen.empty()) {
+    lines.push_back(s_of(frozen, " is frozen and gets no records until `starling thaw`.",
+                         " are frozen and get no records until `starling thaw`."));
+  }
+  if (key_report.has_elements) {
+    lines.push_back(
+        !key_report.are_elements_equal
+            ? "The members hold different elements or increments. Each of these merges by itself."
+        : key_report.are_elements_partial
+            ? "The first elements are equal. The key has more, which starling diff compares."
+            : "All members that answered hold the same elements and increments.");
+  }
+  if (!unknown.empty()) {
+    lines.push_back(
+        s_of(unknown, " is not known to agree: ", " are not known to agree; the first: ") +
+        why_unknown(*unknown.front()) + ".");
+  }
+  if (!rescued.empty()) {
+    lines.push_back("Another version is on the rescue list of " + names_of(rescued) + ".");
+  }
+  return lines;
+}
+
+std::string next_step(const KeyReport& key_report) {
+  if (std::ranges::any_of(key_report.holders, &Holder::is_rescued)) return "starling rescue list";
+  const auto* differs = [&]() -> const Holder* {
+    for (const auto& holder : key_report.holders) {
+      if (!holder.is_self && holder.verdict != "wins" && holder.verdict != "agrees") return &holder;
+    }
+    return nullptr;
+  }();
+  if (key_report.is_equal) return "";
+  if (!key_report.are_elements_equal) {
+    return "starling diff --all --prefix " + shell_word(key_report.key);
+  }
+  if (differs == nullptr) return "starling check --all --within 30s";  // This node differs.
+  if (differs->verdict == "unknown") return "starling members";
+  return "starling check --all --within 30s        starling diff " + escaped(differs->name);
+}
+
+}

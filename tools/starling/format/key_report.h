@@ -1,0 +1,65 @@
+#pragma once
+// What every member holds for one key: parsed from the reply to STARLING WHY, and formatted. Pure.
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "tools/starling/format/trouble.h"
+
+namespace starling::cli {
+
+struct Holder {
+  std::string name;
+  bool is_self = false;
+  std::string answer;   // found absent corrupt loading busy unlinked silent omitted
+  std::string verdict;  // wins loses lacks agrees corrupt unknown
+  std::string because;  // Why its record loses: as KeyReport::rule.
+  std::string hlc;      // "<milliseconds>+<logical>"; empty: no record.
+  std::string origin;
+  std::string hash;
+  std::uint64_t age_ms = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t expiry_ms = 0;
+  bool is_tombstone = false;
+  bool is_expired = false;
+  bool is_rescued = false;
+  bool is_frozen = false;
+  bool is_behind = false;
+  bool is_life_time = false;  // See Side.
+  // The live elements and shares of the key.
+  std::uint64_t elements = 0;
+  std::string elements_hash{};
+};
+
+struct KeyReport {
+  std::string key;
+  bool is_equal = false;
+  // What decided between the records: hlc origin amended value_hash flags. "only": there is one
+  // version.
+  // "nobody": no member has a record.
+  std::string rule;
+  bool is_below_horizon = false;
+  std::string horizon;
+  std::vector<Holder> holders;
+  bool has_elements = false;  // Some member holds elements or shares.
+  bool are_elements_equal = true;
+  bool are_elements_partial = false;  // There are too many, and only the first were compared.
+  bool is_element = false;            // The report is about one of them.
+};
+
+Outcome<KeyReport> parse_key_report(const std::string& json);
+
+// Node, stamp, origin, bytes, hash, and the verdict in words.
+std::vector<std::string> row_of(const Holder& holder);
+// Name, answer, verdict, because, stamp, origin, bytes, hash, tombstone, expiry.
+std::vector<std::string> plain_row(const Holder& holder);
+// Number and hash of the elements, for people.
+std::string elements_cell(const Holder& holder);
+// "rule: …": the rule that decided, and which members will take the winning record.
+std::vector<std::string> verdict_lines(const KeyReport& key_report);
+// The command to type next; empty if there is nothing to do.
+std::string next_step(const KeyReport& key_report);
+
+}

@@ -1,0 +1,65 @@
+#pragma once
+// The output of a command: data on stdout, notes and progress on stderr.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/starling/format/trouble.h"
+
+namespace starling::cli {
+
+enum class Shape : std::uint8_t { people, plain, json };
+enum class Paint : std::uint8_t { none, good, bad, dim, strong };
+
+class Output {
+ public:
+  struct Options {
+    Shape shape = Shape::people;
+    bool has_color = false;
+    bool is_quiet = false;
+  };
+
+  explicit Output(Options options) : options_{options} {}
+
+  Shape shape() const { return options_.shape; }
+  bool is_json() const { return options_.shape == Shape::json; }
+  bool is_plain() const { return options_.shape == Shape::plain; }
+
+  std::string painted(Paint paint, std::string_view text) const;
+  bool has_color() const { return options_.has_color; }
+
+  // Ends the process if stdout cannot be written, for example because the pipe was closed.
+  void bytes(std::string_view data);
+  void line(std::string_view text);
+  // Writes a value byte for byte. On a terminal and with --plain: escaped, with a newline.
+  void value(std::string_view bytes);
+  void flush();
+  // Aligned columns under a header; with --plain, tabs and no header. The caller has escaped the
+  // cells.
+  void table(const std::vector<std::string>& header,
+             const std::vector<std::vector<std::string>>& rows);
+
+  // A line on stderr; nothing with --quiet.
+  void note(std::string_view text) const;
+  // Suggests the next command: "next: …". Nothing with --json, --plain or --quiet.
+  void next(std::string_view text);
+
+  // A status line on stderr that replaces itself and is erased before other output. Nothing if
+  // stderr is not a terminal.
+  void progress(std::string_view text);
+  void end_progress();
+
+ private:
+  Options options_;
+  bool has_progress_ = false;
+};
+
+// `choice` is auto, always or never. With auto, NO_COLOR decides, then CLICOLOR_FORCE, then whether
+// stdout is a terminal.
+bool wants_color(std::string_view choice);
+// Prints an error and its remedy on stderr.
+void complain(const Trouble& trouble);
+
+}

@@ -1,0 +1,378 @@
+#include "tools/starling/format/report_file.h"
+
+#include <algorithm>
+#include <cmath>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/signature.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::string_view data_begin = R"({"type":"report",)";
+constexpr std::string_view signature_begin = R"({"type":"signature",)";
+constexpr std::string_view signed_for = "starling/report/v1";
+constexpr std::uint64_t minute_ms = 60'000;
+
+using Row = std::vector<std::string>;
+
+struct Table {
+  std::string title;
+  Row header;
+  std::vector<Row> rows;
+  std::string instead;  // If there are no rows.
+};
+
+struct Sheet {
+  std::string title;
+  std::vector<std::string> facts;
+  std::vector<Table> tables;
+};
+
+std::string words(const Json& object, const char* name) {
+  return escaped(text_field(object, name));
+}
+
+std::string when(const Json& object, const char* name) {
+  const auto ms = number_field(object, name);
+  return ms == 0 ? "–" : date_text(ms) + " " + clock_text(ms, false);
+}
+
+// ---- figures of each minute ---------------------------------------------------------------------
+
+class Minutes {
+ public:
+  explicit Minutes(const Json& history)
+      : series_{part(history, "series")},
+        count_{list("resident_bytes").size()},
+        last_{number_field(history, "end_s") / 60} {}
+
+  std::size_t count() const { return count_; }
+  std::uint64_t ms_of(std::size_t at) const {
+    const auto before = count_ - 1 - at;
+    return last_ < before ? 0 : (last_ - before) * minute_ms;
+  }
+  bool is_known(std::size_t at) const { return list("resident_bytes")[at].is_number(); }
+  std::size_t end_of_hour(std::size_t at) const {
+    const auto passed = ms_of(at) / minute_ms % 60;
+    return std::min(count_, at + 60 - static_cast<std::size_t>(passed));
+  }
+
+  using Fold = std::function<double(double, double)>;
+  using TextOf = std::function<std::string(double)>;
+  // "?" if nothing is known.
+  std::string over(const char* name, std::size_t begin, std::size_t end, const Fold& fold,
+                   const TextOf& text_of) const {
+    const auto& values = list(name);
+    std::optional<double> result;
+    for (auto at = begin; at < std::min(end, values.size()); ++at) {
+      if (!values[at].is_number()) continue;
+      const auto value = values[at].get<double>();
+      result = result ? fold(*result, value) : value;
+    }
+    return result ? text_of(*result) : "?";
+  }
+
+ private:
+  const Json& list(const char* name) const {
+    static const Json nothing = Json::array();
+    const auto& values = part(series_, name);
+    return values.is_array() ? values : nothing;
+  }
+
+  const Json& series_;
+  std::size_t count_;
+  std::uint64_t last_;  // In minutes since 1970.
+};
+
+std::uint64_t whole(double value) {
+  constexpr double most = 1e15;
+  return static_cast<std::uint64_t>(std::llround(std::clamp(value, 0.0, most)));
+}
+
+Table hours(const Minutes& minutes) {
+  const auto least = [](double a, double b) { return std::min(a, b); };
+  const auto most = [](double a, double b) { return std::max(a, b); };
+  const auto sum = [](double a, double b) { return a + b; };
+  const auto number = [](double value) { return grouped(whole(value)); };
+  const auto time = [](double ms) {
+    return took_text(Milliseconds{static_cast<std::int64_t>(whole(ms))});
+  };
+  const auto per_minute = [](double per_second) { return grouped(whole(per_second * 60)); };
+  const auto size_per_minute = [](double per_second) { return size_text(whole(per_second * 60)); };
+  Table table{"Hour by hour (UTC): the worst minute; lost writes and traffic in total",
+              {"FROM", "SCORE", "ALIVE", "EQUAL", "LAG P99", "CLOCK OFF", "LOST WRITES", "SENT"},
+              {},
+              "no figures"};
+  for (std::size_t at = 0; at < minutes.count();) {
+    const auto end = minutes.end_of_hour(at);
+    const auto ms = minutes.ms_of(at);
+    table.rows.push_back(
+        {date_text(ms) + " " + clock_text(ms, false).substr(0, 5),
+         minutes.over("score", at, end, least, [](double score) { return share_text(score); }),
+         minutes.over("members_alive", at, end, least, number),
+         minutes.over("members_equal", at, end, least, number),
+         minutes.over("record_lag_p99_ms", at, end, most, time),
+         minutes.over("clock_offset_max_ms", at, end, most, time),
+         minutes.over("conflicts", at, end, sum, per_minute),
+         minutes.over("peer_bytes_out", at, end, sum, size_per_minute)});
+    at = end;
+  }
+  return table;
+}
+
+// What this report cannot say.
+Table gaps(const Json& report, const Minutes& minutes) {
+  Table table{"Gaps", {"FROM", "UNTIL", "NOT KNOWN"}, {}, "none"};
+  const auto begin = number_field(report, "begin_ms");
+  const auto started = number_field(part(report, "node"), "started_ms");
+  const auto add = [&](std::uint64_t from, std::uint64_t until, const char* what) {
+    table.rows.push_back({date_text(from) + " " + clock_text(from, false),
+                          date_text(until) + " " + clock_text(until, false), what});
+  };
+  if (started > begin) add(begin, started, "violations and corrections before the daemon started");
+  const auto first = minutes.count() == 0 ? number_field(report, "end_ms") : minutes.ms_of(0);
+  if (first > begin + minute_ms) add(begin, first, "figures before the daemon started");
+  for (std::size_t at = 0; at < minutes.count();) {
+    auto end = at;
+    while (end < minutes.count() && !minutes.is_known(end)) ++end;
+    if (end > at)
+      add(minutes.ms_of(at), minutes.ms_of(end - 1) + minute_ms, "figures: none were taken");
+    at = end + 1;
+  }
+  return table;
+}
+
+// ---- rules and members --------------------------------------------------------------------------
+
+Table specifications(const Json& report) {
+  Table table{
+      "Specifications",
+      {"SPECIFICATION", "VERSION", "STATE HERE", "SCORE", "LAST HOUR", "SHA-256 OF THE DOCUMENT"},
+      {},
+      "this fleet has none"};
+  for (const auto& one : part(report, "specifications")) {
+    const auto& here = part(one, "here");
+    const auto& refused = part(part(one, "refused"), "version");
+    for (const auto& version : part(one, "versions")) {
+      const auto& number = part(version, "version");
+      const bool is_followed = number.is_number() && number == part(here, "version");
+      const bool is_refused = number.is_number() && number == refused;
+      if (!is_followed && !is_refused) continue;
+      table.rows.push_back({words(one, "id"), number.dump(), is_followed ? "followed" : "kept out",
+                            is_followed ? share_text(part(here, "score")) : "–",
+                            is_followed ? share_text(part(here, "hour")) : "–",
+                            hash_text(text_field(version, "text"))});
+    }
+  }
+  return table;
+}
+
+Table violations(const Json& report) {
+  Table table{"Violations", {"FROM", "UNTIL", "SPECIFICATION", "CHECK", "EVIDENCE"}, {}, "none"};
+  for (const auto& one : part(report, "violations")) {
+    table.rows.push_back(
+        {when(one, "from_ms"), part(one, "until_ms").is_number() ? when(one, "until_ms") : "still",
+         words(one, "specification"), words(one, "check"), words(one, "evidence")});
+  }
+  return table;
+}
+
+Table corrections(const Json& report) {
+  Table table{
+      "Corrections", {"AT", "SPECIFICATION", "CHECK", "ACTION", "BEFORE", "AFTER"}, {}, "none"};
+  for (const auto& one : part(report, "specifications")) {
+    for (const auto& act : part(part(one, "here"), "corrections")) {
+      if (number_field(act, "at_ms") < number_field(report, "begin_ms")) continue;
+      table.rows.push_back({when(act, "at_ms"), words(one, "id"), words(act, "check"),
+                            words(act, "action") + (is_true(act, "dry_run") ? " (dry run)" : ""),
+                            words(act, "before"), words(act, "after")});
+    }
+  }
+  return table;
+}
+
+Table members(const Json& report) {
+  Table table{"Members", {"NAME", "ID", "STATE", "DATA", "VERSION", "LINK"}, {}, "none"};
+  for (const auto& member : part(report, "members")) {
+    const bool is_self = is_true(member, "self");
+    const auto version = words(member, "version");
+    const auto link = words(member, "key_exchange");
+    table.rows.push_back({words(member, "name"), words(member, "id"), words(member, "state"),
+                          is_self                                ? "this node"
+                          : is_true(member, "differs")           ? "differs"
+                          : part(member, "equal_at").is_number() ? "equal"
+                                                                 : "not compared",
+                          version.empty() ? "?" : version,
+                          is_self                      ? "–"
+                          : !is_true(member, "linked") ? "none"
+                                                       : link + ", " + words(member, "signature")});
+  }
+  return table;
+}
+
+Sheet sheet_of(const Json& report) {
+  const auto& node = part(report, "node");
+  const Minutes minutes{part(report, "history")};
+  return {"Report of " + words(node, "name") + ", " + when(report, "begin_ms") + " to " +
+              when(report, "end_ms") + " UTC",
+          {"Node " + words(node, "id") + " runs starling " + words(node, "version") + " since " +
+           when(node, "started_ms") + "."},
+          {specifications(report), violations(report), corrections(report), members(report),
+           hours(minutes), gaps(report, minutes)}};
+}
+
+// ---- formats ------------------------------------------------------------------------------------
+
+std::string as_text(const Sheet& sheet) {
+  auto text = sheet.title + "\n";
+  for (const auto& fact : sheet.facts) text += fact + "\n";
+  for (const auto& [title, header, rows, instead] : sheet.tables) {
+    text += "\n" + title + "\n";
+    if (rows.empty()) {
+      text += "  " + instead + "\n";
+      continue;
+    }
+    for (const auto& line : aligned(header, rows)) text += "  " + line + "\n";
+  }
+  return text;
+}
+
+std::string html_of(std::string_view text) {
+  std::string html;
+  for (const char letter : text) {
+    if (letter == '<') {
+      html += "&lt;";
+    } else if (letter == '&') {
+      html += "&amp;";
+    } else {
+      html += letter;
+    }
+  }
+  return html;
+}
+
+std::string html_row(const Row& row, const char* cell) {
+  std::string html = "<tr>";
+  for (const auto& text : row) {
+    html.append("<")
+        .append(cell)
+        .append(">")
+        .append(html_of(text))
+        .append("</")
+        .append(cell)
+        .append(">");
+  }
+  return html + "</tr>\n";
+}
+
+constexpr auto page_style = R"(
+  :root { color-scheme: light dark; font: 15px/1.45 system-ui, sans-serif; }
+  body { max-width: 75rem; margin: 2rem auto; padding: 0 1rem; }
+  h1 { font-size: 1.3rem; } h2 { font-size: 1.05rem; margin-top: 2rem; }
+  div { overflow-x: auto; }
+  table { border-collapse: collapse; font-variant-numeric: tabular-nums; }
+  th, td { text-align: left; padding: .25rem 1rem .25rem 0; border-bottom: 1px solid #8884; vertical-align: top; }
+  td:last-child { overflow-wrap: anywhere; }
+  @page { size: A4 landscape; margin: 12mm; }
+  @media print {
+    :root { font-size: 9pt; color-scheme: light; } body { margin: 0; max-width: none; }
+    h2 { break-after: avoid; } tr { break-inside: avoid; } thead { display: table-header-group; }
+  }
+)";
+
+std::string as_html(const Sheet& sheet) {
+  const auto title = html_of(sheet.title);
+  auto html =
+      "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
+      "<meta name=\"viewport\" content=\"width=device-width\">\n<title>" +
+      title + "</title>\n<style>" + page_style + "</style>\n<h1>" + title + "</h1>\n";
+  for (const auto& fact : sheet.facts) html += "<p>" + html_of(fact) + "</p>\n";
+  for (const auto& [heading, header, rows, instead] : sheet.tables) {
+    html += "<h2>" + html_of(heading) + "</h2>\n";
+    if (rows.empty()) {
+      html += "<p>" + html_of(instead) + "</p>\n";
+      continue;
+    }
+    html += "<div><table>\n<thead>" + html_row(header, "th") + "</thead>\n";
+    for (const auto& row : rows) html += html_row(row, "td");
+    html += "</table></div>\n";
+  }
+  return html;
+}
+
+// The line that begins at `at`.
+std::string line_at(std::string_view text, std::size_t at) {
+  return std::string{text.substr(at, std::min(text.find('\n', at), text.size()) - at)};
+}
+
+// The hash of the key that has signed the report.
+Outcome<std::string> signer_of(const SignedReport& report) {
+  if (report.signature.empty()) {
+    return trouble("its signature is missing: the end of the file was cut off");
+  }
+  const auto signature = Json::parse(report.signature, nullptr, false);
+  const auto public_key = from_base64(text_field(signature, "public_key"));
+  const auto bytes = from_base64(text_field(signature, "signature"));
+  if (!public_key || !bytes || !is_signed_by(*public_key, report.data, signed_for, *bytes)) {
+    return trouble("its data or its signature was changed: they do not belong together");
+  }
+  // The line could say the same in other words.
+  const Json again{{"type", "signature"},
+                   {"algorithm", "ML-DSA-65"},
+                   {"use", signed_for},
+                   {"public_key", to_base64(*public_key)},
+                   {"signature", to_base64(*bytes)}};
+  if (again.dump() != report.signature) return trouble("the line with its signature was changed");
+  return hash_text(*public_key);
+}
+
+}
+
+Outcome<SignedReport> find_report(std::string_view text) {
+  for (std::size_t at = 0; at < text.size();
+       at = std::min(text.find('\n', at), text.size() - 1) + 1) {
+    if (!text.substr(at).starts_with(data_begin)) continue;
+    SignedReport report{line_at(text, at), ""};
+    const auto next = at + report.data.size() + 1;
+    if (next < text.size() && text.substr(next).starts_with(signature_begin)) {
+      report.signature = line_at(text, next);
+    }
+    return report;
+  }
+  return trouble("there is no report of a node in it", "starling report > report.txt");
+}
+
+std::string report_file(const SignedReport& report, ReportFormat format) {
+  const auto lines = report.data + "\n" + (report.signature.empty() ? "" : report.signature + "\n");
+  if (format == ReportFormat::json) return lines;
+  const auto sheet = sheet_of(Json::parse(report.data, nullptr, false));
+  if (format == ReportFormat::html) {
+    return as_html(sheet) + "<script type=\"application/json\">\n" + lines + "</script>\n";
+  }
+  return as_text(sheet) +
+         "\nThe rest is what the node has signed. To check this file: starling report verify "
+         "FILE\n" +
+         lines;
+}
+
+Outcome<std::string> verify_report(std::string_view file) {
+  const auto report = find_report(file);
+  if (!report) return std::unexpected(report.error());
+  auto signer = signer_of(*report);
+  if (!signer) return signer;
+  const auto format = file.starts_with(data_begin) ? ReportFormat::json
+                      : file.starts_with("<")      ? ReportFormat::html
+                                                   : ReportFormat::text;
+  if (report_file(*report, format) == file) return signer;
+  return trouble(
+      "the text around the signed data is not what the data says: it was changed, or another "
+      "version of starling wrote it",
+      "starling report show FILE   (makes the text again, from the signed data)");
+}
+
+}

@@ -1,0 +1,50 @@
+#pragma once
+// Records on the rescue list: parsed from the reply to STARLING RESCUE, and formatted. Pure.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/starling/format/difference.h"
+#include "tools/starling/format/trouble.h"
+
+namespace starling::cli {
+
+struct Rescued {
+  std::string space{};  // See space_field.
+  std::string key;
+  ElementName element{};
+  std::string outcome;  // waits newer_here ahead misfit corrupt written discarded not_listed
+  std::optional<Side> rescued;
+  std::optional<Side> present;
+};
+
+struct RescueTotals {
+  std::uint64_t shown = 0;
+  std::uint64_t written = 0;
+  std::uint64_t discarded = 0;
+  std::uint64_t newer_here = 0;
+  std::uint64_t kept = 0;
+  std::uint64_t not_listed = 0;
+  std::uint64_t left = 0;
+  std::optional<std::string> next{};  // For AFTER: where the next page of the list begins.
+  std::string trouble{};
+};
+
+struct RescueItem {
+  std::optional<Rescued> rescued;
+  std::optional<RescueTotals> totals;  // In the last item of the stream.
+};
+
+Outcome<RescueItem> parse_rescue_item(const std::string& json);
+
+// Key, stamp, origin, bytes, and the record that the node holds now.
+std::vector<std::string> row_of(const Rescued& rescued);
+// Key, outcome, stamp, origin, bytes, and stamp and origin of the record that the node holds now.
+// For an element, see ElementName::added_to.
+std::vector<std::string> plain_row(const Rescued& rescued);
+// "312 applied, 4 not on the list; 4 left on the list"
+std::string totals_text(const RescueTotals& totals);
+
+}
