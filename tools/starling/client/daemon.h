@@ -2,6 +2,7 @@
 // The daemon of this host: its program, its configuration, and the service of the package.
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,8 @@ struct Ran {
   std::string output;  // Of stdout and stderr.
 };
 Ran run_program(const std::vector<std::string>& words);
+// Runs a program without capturing its output. None: it could not run, or was killed.
+std::optional<int> exit_code_of(const std::vector<std::string>& words);
 
 // "data_dir", "resp.listen" and so on, as starlingd --print-config shows them.
 using Settings = std::map<std::string, std::string>;

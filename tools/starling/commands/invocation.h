@@ -244,6 +244,12 @@ Outcome<Exit> run(const Restore& command, Context context);
 Outcome<Exit> run(const Expose& command, Context context);
 Outcome<Exit> run(const Upgrade& command, Context context);
 
+// membership.cc: prints what was done. `type` and `argument` are fields of the JSON output.
+Exit tell(Context context, const std::string& text, const char* type, const std::string& argument,
+          const char* next);
+// membership.cc: sends a command and prints the reply, a sentence. The default of `argument` is the last word.
+Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, const char* type,
+                        const char* next, const std::optional<std::string>& argument = {});
 // precedents.cc
 Outcome<Exit> adopt_precedent(const Precedents& command, Context context);
 // spec.cc: `starling health --spec`.

@@ -1,33 +1,15 @@
-// invite, join, forget, reunite, backup, restore: change the members of the cluster, save and
-// restore a store.
+// forget, rotate-key and reunite: change the roster, the key of this node, or its links.
 
-#include <spawn.h>
-#include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <array>
-#include <chrono>
-#include <filesystem>
 #include <iostream>
-#include <optional>
-#include <thread>
 
-#include "tools/starling/client/daemon.h"
-#include "tools/starling/format/fields.h"
-#include "tools/starling/format/files.h"
 #include "tools/starling/commands/invocation.h"
-#include "tools/starling/client/roster.h"
+#include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
-
-constexpr Milliseconds backup_patience{10 * 60 * 1000};
-constexpr Milliseconds member_patience{30'000};
-constexpr Milliseconds data_patience{10'000};
-constexpr Milliseconds try_again_after{100};
 
 // Asks on a terminal; a script must pass --yes.
 Outcome<void> ask_first(bool is_sure, const std::string& what, const std::string& again) {
@@ -40,7 +22,8 @@ Outcome<void> ask_first(bool is_sure, const std::string& what, const std::string
   return trouble("not confirmed; nothing was changed", again + " --yes");
 }
 
-// Prints what was done.
+}
+
 Exit tell(Context context, const std::string& text, const char* type, const std::string& argument,
           const char* next) {
   if (context.output.is_json()) {
@@ -53,74 +36,15 @@ Exit tell(Context context, const std::string& text, const char* type, const std:
   return Exit::yes;
 }
 
-// Sends a command and prints the node's reply, a sentence.
 Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, const char* type,
-                        const char* next, const std::string& argument) {
+                        const char* next, const std::optional<std::string>& argument) {
   const auto reply = ask(context.access, words);
   if (!reply) {
     auto why = reply.error();
     if (why.remedy.empty()) why.remedy = next;
     return std::unexpected(std::move(why));
   }
-  return tell(context, reply->text, type, argument, next);
-}
-Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, const char* type,
-                        const char* next) {
-  return carry_out(context, words, type, next, words.back());
-}
-
-// The exit code of the program; none if it could not run.
-std::optional<int> exit_code_of(const std::vector<std::string>& words) {
-  std::vector<char*> arguments;
-  for (const auto& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
-  arguments.push_back(nullptr);
-  pid_t child = 0;
-  const int error = posix_spawnp(&child, arguments[0], nullptr, nullptr, arguments.data(), environ);
-  int status = 0;
-  if (error != 0 || waitpid(child, &status, 0) != child || !WIFEXITED(status)) return std::nullopt;
-  return WEXITSTATUS(status);
-}
-
-// The state of the node as soon as `holds` accepts it. The node may be starting.
-template <typename Holds>
-Outcome<Json> await_status(const Access& access, Milliseconds patience, const char* otherwise,
-                           Holds holds) {
-  const auto deadline = std::chrono::steady_clock::now() + patience;
-  while (std::chrono::steady_clock::now() < deadline) {
-    if (auto client = Client::connect(access)) {
-      const auto reply = client->ask({"STARLING", "STATUS"});
-      auto status = reply ? Json::parse(reply->text, nullptr, false) : Json{};
-      if (status.is_object() && holds(status)) return status;
-    }
-    std::this_thread::sleep_for(try_again_after);
-  }
-  return trouble(otherwise, "starling status, and the log of starlingd");
-}
-
-bool has_equal_member(const Access& access, std::uint64_t cut) {
-  auto client = Client::connect(access);
-  // While somebody asks, the node asks the others for their roots.
-  if (!client || !client->ask({"STARLING", "CHECK", "ANY"})) return false;
-  const auto roster = ask_roster(*client);
-  return roster && judge(*roster, cut, false).equal > 1;
-}
-
-Outcome<void> start_service(Context context) {
-  std::array<char, 65> host{};
-  if (gethostname(host.data(), host.size() - 1) != 0) return trouble("this host has no name");
-  Output quiet{{.is_quiet = true}};
-  if (auto made = run(Init{.folder = "", .name = host.data()}, {context.access, quiet}); !made) {
-    return std::unexpected(made.error());
-  }
-  if (exit_code_of({"systemctl", "enable", "--now", "starlingd"}) != 0) {
-    return trouble("the service starlingd does not start", "journalctl -u starlingd");
-  }
-  auto ready = await_status(context.access, member_patience, "the new node is not ready after 30 s",
-                            [](const Json& status) { return is_true(status, "ready"); });
-  if (!ready) return std::unexpected(ready.error());
-  return {};
-}
-
+  return tell(context, reply->text, type, argument.value_or(words.back()), next);
 }
 
 Outcome<Exit> run(const Forget& command, Context context) {
@@ -132,80 +56,6 @@ Outcome<Exit> run(const Forget& command, Context context) {
   std::vector<std::string> words{"STARLING", "FORGET", command.member};
   if (command.is_expulsion) words.emplace_back("EXPEL");
   return carry_out(context, words, "forget", "starling members", command.member);
-}
-
-Outcome<Exit> run(const Invite& command, Context context) {
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(command.valid_for).count();
-  const auto reply =
-      ask(context.access, {"STARLING", "INVITE", "USES", std::to_string(command.uses), "SECONDS",
-                           std::to_string(seconds)});
-  if (!reply) return std::unexpected(reply.error());
-  if (context.output.is_json()) {
-    context.output.line(Json{{"type", "invite"}, {"invitation", reply->text}}.dump());
-    return Exit::yes;
-  }
-  context.output.line(escaped(reply->text));
-  if (reply->text.contains("@127.")) {
-    context.output.note("other hosts cannot reach that address: set [peers] advertise");
-  }
-  context.output.note("type on the new host: starling join " + escaped(reply->text));
-  return Exit::yes;
-}
-
-Outcome<Exit> run(const Join& command, Context context) {
-  if (context.access.address.socket == standard_address && geteuid() == 0 && is_unconfigured()) {
-    const auto checked = run_program(
-        {daemon_program(), "check-config", "--name=new", "--peers-join=" + command.invitation});
-    if (checked.exit_code != 0 || command.invitation.empty()) {
-      return trouble("this is no complete invitation; nothing has changed",
-                     "starling invite on a member, and copy the whole line");
-    }
-    if (auto started = start_service(context); !started) return std::unexpected(started.error());
-  }
-  std::vector<std::string> words{"STARLING", "JOIN", command.invitation};
-  if (command.keeps_data) words.emplace_back("KEEPDATA");
-  const auto reply = ask(context.access, words);
-  if (!reply) return std::unexpected(reply.error());
-  const bool was_member = reply->text.ends_with("already");
-  if (was_member && !context.output.is_json()) {
-    context.output.line(escaped(reply->text) + "; nothing has changed");
-    context.output.next("starling status");
-    return Exit::yes;
-  }
-  const auto status =
-      await_status(context.access, member_patience, "this node has not become a member within 30 s",
-                   [](const Json& now) {
-                     return is_true(now, "ready") && number_field(now, "roster_members") > 1;
-                   });
-  if (!status) return std::unexpected(status.error());
-  const auto others = number_field(*status, "roster_members") - 1;
-  // Roots of an earlier cut do not show what was written just before.
-  const auto cut = cut_after(milliseconds_of_stamp(text_field(*status, "hlc")).value_or(0));
-  const auto after = await_status(context.access, data_patience, "", [&](const Json&) {
-    return has_equal_member(context.access, cut);
-  });
-  const bool has_data = after.has_value();
-  const auto rescued = has_data ? number_field(*after, "rescued_records") : 0;
-  if (context.output.is_json()) {
-    Json result{{"type", "join"}, {"id", (*status)["id"]}, {"others", others}};
-    result["equal"] = has_data;
-    result["set_aside"] = rescued;
-    result["changed"] = !was_member;
-    context.output.line(result.dump());
-    return Exit::yes;
-  }
-  context.output.line(escaped(text_field(*status, "name")) + " is a member, with " +
-                      plural(others, "other node", "other nodes") +
-                      (has_data ? ", and holds the same data" : "; their data is on its way"));
-  if (rescued > 0) {
-    context.output.line(plural(rescued, "key", "keys") +
-                        " of this node were set aside, because the other members may have deleted "
-                        "them; to take them into the cluster: starling rescue apply --all");
-  }
-  context.output.next(rescued > 0 ? "starling rescue list"
-                      : has_data  ? "starling members"
-                                  : "starling check --within 10m");
-  return Exit::yes;
 }
 
 Outcome<Exit> run(const RotateKey&, Context context) {
@@ -222,49 +72,6 @@ Outcome<Exit> run(const Reunite& command, Context context) {
   }
   return carry_out(context, {"STARLING", "REUNITE", command.address}, "reunite",
                    "starling members");
-}
-
-// The daemon may write to its own directories only, and may see another /tmp. So it makes the
-// backup there, and this program copies it with the rights of its user. On another host, the daemon
-// writes to the directory itself.
-Outcome<Exit> run(const Backup& command, Context context) {
-  namespace fs = std::filesystem;
-  const auto next = "starling restore DIR --data-dir D   (on the host that needs the data)";
-  std::error_code error;
-  const auto folder = fs::absolute(command.folder, error).lexically_normal();
-  if (error) return trouble(escaped(command.folder) + ": " + error.message());
-  auto access = context.access;
-  access.timeout = std::max(access.timeout, backup_patience);
-  const auto& socket = access.address.socket;
-  if (socket.empty()) {
-    return carry_out({access, context.output}, {"STARLING", "BACKUP", folder.string()}, "backup",
-                     next);
-  }
-  struct stat daemon{};
-  if (geteuid() != 0 && stat(socket.c_str(), &daemon) == 0 && daemon.st_uid != geteuid()) {
-    return trouble("only root and the user that runs starlingd may read its data",
-                   "sudo starling backup " + shell_word(command.folder));
-  }
-  if (fs::exists(folder, error)) return trouble(escaped(folder.string()) + " exists already");
-  const auto made = ask(access, {"STARLING", "BACKUP"});
-  if (!made) return std::unexpected(made.error());
-  const auto copied = copy_directory(made->text, folder, "manifest");
-  fs::remove_all(made->text, error);
-  if (!copied) return std::unexpected(copied.error());
-  return tell(context, "backed up into " + folder.string(), "backup", folder.string(), next);
-}
-
-// Only `starlingd` can open a store, so it does the work.
-Outcome<Exit> run(const Restore& command, Context context) {
-  std::vector<std::string> words{daemon_program(), "restore", command.folder};
-  if (!command.data_dir.empty()) words.insert(words.end(), {"--data-dir", command.data_dir});
-  if (!command.config.empty()) words.insert(words.end(), {"--config", command.config});
-  context.output.flush();
-  if (exit_code_of(words) != 0) {
-    return trouble("nothing was restored",
-                   "starling restore DIR --data-dir D, with an empty directory D");
-  }
-  return Exit::yes;
 }
 
 }

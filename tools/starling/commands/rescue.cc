@@ -1,5 +1,4 @@
-// rescue and adopt: the two commands that can bring back deleted keys. Both explain the
-// consequences and ask before they act.
+// rescue: lists, applies or discards the records on the rescue list. Applying can bring back deleted keys, so it asks first.
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
@@ -148,26 +147,6 @@ void say_next(const Rescue& command, const RescueTotals& totals, Output& output)
   }
 }
 
-// "12:04:00", or "none" for the zero stamp.
-std::string instant_text(const std::string& stamp) {
-  const auto ms = milliseconds_of_stamp(stamp).value_or(0);
-  return ms == 0 ? "none" : clock_text(ms, false);
-}
-
-std::string warning_of(const Json& status) {
-  const auto name = escaped(text_field(status, "name"));
-  return name + " is behind (complete up to: " + instant_text(text_field(status, "completeness")) +
-         "; horizon: " + instant_text(text_field(status, "horizon")) +
-         ").\n"
-         "adopt declares that this node holds all the data that is left. From then on it\n"
-         "sends its old records to the other members:\n"
-         "  - A key that others deleted while this node was away comes back on every member,\n"
-         "    if they have purged its tombstone and this node still holds the key.\n"
-         "  - Writes of other members that never reached this node are given up as lost.\n"
-         "Do this only if no current member is left and none will return. Otherwise wait:\n"
-         "once this node has caught up with all members, it becomes current by itself.";
-}
-
 }
 
 Outcome<Exit> run(const Rescue& command, Context context) {
@@ -214,34 +193,6 @@ Outcome<Exit> run(const Rescue& command, Context context) {
   }
   if (totals->not_listed > 0) return Exit::no;
   return is_list || totals->newer_here + totals->kept == 0 ? Exit::yes : Exit::no;
-}
-
-Outcome<Exit> run(const Adopt& command, Context context) {
-  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
-  const auto& status = asked->object;
-  auto& output = context.output;
-  bool was_behind = false;
-  if (!is_true(status, "current")) {
-    output.note(warning_of(status));
-    const auto meant = agreed(command.has_yes, "That cannot be undone.", "starling adopt");
-    if (!meant) return std::unexpected(meant.error());
-    if (!*meant) return Exit::no;
-    const auto adopted = asked->client.ask({"STARLING", "ADOPT", "YES"});
-    if (!adopted) return std::unexpected(adopted.error());
-    const auto said = Json::parse(adopted->text, nullptr, false);
-    was_behind = said.is_object() && is_true(said, "adopted");
-  }
-  const auto name = text_field(status, "name");
-  if (output.is_json()) {
-    output.line(Json{{"type", "adopt"}, {"name", name}, {"adopted", was_behind}}.dump());
-  } else if (was_behind) {
-    output.line(escaped(name) + " is current from now on: its data counts as complete");
-    output.next("starling check --all --within 30s");
-  } else {
-    output.line("nothing to do: " + escaped(name) + " is current");
-  }
-  return Exit::yes;
 }
 
 }

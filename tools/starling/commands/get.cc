@@ -1,9 +1,7 @@
-// get, set, del, scan: read and write keys.
+// get: prints a key of any type.
 
 #include <algorithm>
 #include <cctype>
-#include <iostream>
-#include <iterator>
 
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/format/fields.h"
@@ -12,24 +10,6 @@
 
 namespace starling::cli {
 namespace {
-
-constexpr std::size_t value_bytes_max =
-    16 << 20;  // The largest limit that a node can be configured to accept.
-constexpr const char* page_keys = "1000";
-
-Outcome<std::string> read_stdin() {
-  std::string value{std::istreambuf_iterator<char>{std::cin}, {}};
-  if (value.size() > value_bytes_max)
-    return trouble("the value on standard input is larger than 16 MiB");
-  return value;
-}
-
-void show_key(const std::string& key, Output& output) {
-  if (!output.is_json()) return output.line(escaped(key));
-  Json object{{"type", "key"}};
-  put_bytes(object, "key", key);
-  output.line(object.dump());
-}
 
 std::string heading_of(std::string_view word) {
   std::string heading{word};
@@ -101,56 +81,6 @@ Outcome<Exit> run(const Get& command, Context context) {
     context.output.note("no such key: " + escaped(command.key));
   }
   return is_there ? Exit::yes : Exit::no;
-}
-
-Outcome<Exit> run(const Set& command, Context context) {
-  auto value = command.is_from_stdin ? read_stdin() : Outcome<std::string>{command.value};
-  if (!value) return std::unexpected(value.error());
-  std::vector<std::string> words{"SET", command.key, *std::move(value)};
-  if (command.lifetime) {
-    words.push_back("PX");
-    words.push_back(std::to_string(command.lifetime->count()));
-  }
-  const auto reply = ask(context.access, words);
-  if (!reply) return std::unexpected(reply.error());
-  if (context.output.is_json()) context.output.line(R"({"type":"set","ok":true})");
-  return Exit::yes;
-}
-
-Outcome<Exit> run(const Del& command, Context context) {
-  std::vector<std::string> words{"DEL"};
-  words.insert(words.end(), command.keys.begin(), command.keys.end());
-  const auto reply = ask(context.access, words);
-  if (!reply) return std::unexpected(reply.error());
-  const auto deleted = static_cast<std::uint64_t>(reply->integer);
-  if (context.output.is_json()) {
-    context.output.line(Json{{"type", "del"}, {"deleted", deleted}}.dump());
-  } else {
-    context.output.note(plural(deleted, "key", "keys") + " deleted");
-  }
-  return deleted > 0 ? Exit::yes : Exit::no;
-}
-
-Outcome<Exit> run(const Scan& command, Context context) {
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
-  std::size_t left = command.keys_max.value_or(SIZE_MAX);
-  std::string cursor = "0";
-  do {
-    std::vector<std::string> words{"SCAN",  cursor,   "MATCH", pattern_of_prefix(command.prefix),
-                                   "COUNT", page_keys};
-    if (!command.type.empty()) words.insert(words.end(), {"TYPE", command.type});
-    const auto reply = client->ask(words);
-    if (!reply) return std::unexpected(reply.error());
-    if (reply->elements.size() != 2) return trouble("cannot parse the node's reply to SCAN");
-    for (const auto& key : reply->elements[1].elements) {
-      if (left == 0) return Exit::yes;
-      --left;
-      show_key(key.text, context.output);
-    }
-    cursor = reply->elements[0].text;
-  } while (cursor != "0" && left > 0);
-  return Exit::yes;
 }
 
 }

@@ -1,10 +1,9 @@
-// status, health, freeze, thaw, version: show and change the state of one node.
+// status and version: show the state of one node, and the version of this program.
 
 #include <algorithm>
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/invocation.h"
-#include "tools/starling/client/roster.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -140,78 +139,6 @@ Outcome<Exit> run(const Status&, Context context) {
     context.output.line(row[0] + std::string(10 - row[0].size(), ' ') + row[1]);
   }
   context.output.next(is_true(asked->object, "frozen") ? "starling thaw" : "starling members");
-  return Exit::yes;
-}
-
-Outcome<Exit> run(const Figures& command, Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "FIGURES"});
-  if (!asked) return std::unexpected(asked.error());
-  std::vector<std::vector<std::string>> rows;
-  Json chosen = Json::array();
-  for (const auto& figure : part(asked->object, "figures")) {
-    const auto name = text(figure, "name");
-    if (!figure.contains("value") || !name.contains(command.word)) continue;
-    const auto& value = figure["value"];
-    const auto shown =
-        value.is_null() ? std::string{context.output.is_plain() ? "" : "–"} : value.dump();
-    const auto label = text(figure, "label");
-    rows.push_back({name, shown, text(figure, "help") + (label.empty() ? "" : " " + label)});
-    chosen.push_back(figure);
-  }
-  if (context.output.is_json()) {
-    context.output.line(Json{{"type", "figures"}, {"figures", std::move(chosen)}}.dump());
-  } else if (!rows.empty()) {
-    context.output.table({"NAME", "VALUE", "MEANING"}, rows);
-  }
-  if (!rows.empty()) return Exit::yes;
-  context.output.note("no figure has \"" + escaped(command.word) + "\" in its name");
-  return Exit::no;
-}
-
-// For supervisors: prints nothing on stdout, and the reason for exit code 1 on stderr.
-Outcome<Exit> run(const Health& command, Context context) {
-  if (command.specification) return health_by_rules(*command.specification, context);
-  const auto asked = ask_for_object(context.access, {"STARLING", "MONITOR"});
-  if (!asked) return std::unexpected(asked.error());
-  const bool is_ready = is_true(part(asked->object, "node"), "ready");
-  auto reasons = Json::array();
-  for (const auto& finding : part(asked->object, "findings")) {
-    if (text_field(finding, "level") == "ok") continue;
-    reasons.push_back(finding);
-    context.output.note(escaped(text_field(finding, "text")) + "; " +
-                        escaped(text_field(finding, "fix")));
-  }
-  if (context.output.is_json()) {
-    context.output.line(Json{{"type", "health"}, {"ready", is_ready}, {"findings", reasons}}.dump(
-        -1, ' ', false, Json::error_handler_t::replace));
-  }
-  return is_ready ? Exit::yes : Exit::no;
-}
-
-Outcome<Exit> run(const Freeze& command, Context context) {
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
-  const auto reply = client->ask({"STARLING", command.is_on ? "FREEZE" : "THAW"});
-  if (!reply) return std::unexpected(reply.error());
-  const auto roster = ask_roster(*client);
-  if (!roster) return std::unexpected(roster.error());
-  const auto* const self = roster->self();
-  const auto name = self != nullptr ? escaped(self->name) : "this node";
-  if (context.output.is_json()) {
-    context.output.line(Json{
-        {"type", command.is_on ? "freeze" : "thaw"},
-        {"name", self != nullptr ? self->name : ""},
-        {"frozen",
-         command.is_on}}.dump());
-  } else if (command.is_on) {
-    context.output.line(name +
-                        " is frozen, also after a restart: no repair, no rumours; reads, "
-                        "writes and diff still work");
-    context.output.next("starling thaw");
-  } else {
-    context.output.line(name + " takes part in replication again");
-    context.output.next("starling check --all --within 30s");
-  }
   return Exit::yes;
 }
 

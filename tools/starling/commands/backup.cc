@@ -1,0 +1,64 @@
+// backup and restore: copy the store of a running node, and fill a data directory from a copy.
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "tools/starling/client/daemon.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/files.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr Milliseconds backup_patience{10 * 60 * 1000};
+
+}
+
+// The daemon may write to its own directories only, and may see another /tmp. So it makes the
+// backup there, and this program copies it with the rights of its user. On another host, the daemon
+// writes to the directory itself.
+Outcome<Exit> run(const Backup& command, Context context) {
+  namespace fs = std::filesystem;
+  const auto next = "starling restore DIR --data-dir D   (on the host that needs the data)";
+  std::error_code error;
+  const auto folder = fs::absolute(command.folder, error).lexically_normal();
+  if (error) return trouble(escaped(command.folder) + ": " + error.message());
+  auto access = context.access;
+  access.timeout = std::max(access.timeout, backup_patience);
+  const auto& socket = access.address.socket;
+  if (socket.empty()) {
+    return carry_out({access, context.output}, {"STARLING", "BACKUP", folder.string()}, "backup",
+                     next);
+  }
+  struct stat daemon{};
+  if (geteuid() != 0 && stat(socket.c_str(), &daemon) == 0 && daemon.st_uid != geteuid()) {
+    return trouble("only root and the user that runs starlingd may read its data",
+                   "sudo starling backup " + shell_word(command.folder));
+  }
+  if (fs::exists(folder, error)) return trouble(escaped(folder.string()) + " exists already");
+  const auto made = ask(access, {"STARLING", "BACKUP"});
+  if (!made) return std::unexpected(made.error());
+  const auto copied = copy_directory(made->text, folder, "manifest");
+  fs::remove_all(made->text, error);
+  if (!copied) return std::unexpected(copied.error());
+  return tell(context, "backed up into " + folder.string(), "backup", folder.string(), next);
+}
+
+// Only `starlingd` can open a store, so it does the work.
+Outcome<Exit> run(const Restore& command, Context context) {
+  std::vector<std::string> words{daemon_program(), "restore", command.folder};
+  if (!command.data_dir.empty()) words.insert(words.end(), {"--data-dir", command.data_dir});
+  if (!command.config.empty()) words.insert(words.end(), {"--config", command.config});
+  context.output.flush();
+  if (exit_code_of(words) != 0) {
+    return trouble("nothing was restored",
+                   "starling restore DIR --data-dir D, with an empty directory D");
+  }
+  return Exit::yes;
+}
+
+}

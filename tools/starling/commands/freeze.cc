@@ -1,0 +1,37 @@
+// freeze and thaw: stop and resume replication on one node.
+
+#include "tools/starling/client/roster.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+
+Outcome<Exit> run(const Freeze& command, Context context) {
+  auto client = Client::connect(context.access);
+  if (!client) return std::unexpected(client.error());
+  const auto reply = client->ask({"STARLING", command.is_on ? "FREEZE" : "THAW"});
+  if (!reply) return std::unexpected(reply.error());
+  const auto roster = ask_roster(*client);
+  if (!roster) return std::unexpected(roster.error());
+  const auto* const self = roster->self();
+  const auto name = self != nullptr ? escaped(self->name) : "this node";
+  if (context.output.is_json()) {
+    context.output.line(Json{
+        {"type", command.is_on ? "freeze" : "thaw"},
+        {"name", self != nullptr ? self->name : ""},
+        {"frozen",
+         command.is_on}}.dump());
+  } else if (command.is_on) {
+    context.output.line(name +
+                        " is frozen, also after a restart: no repair, no rumours; reads, "
+                        "writes and diff still work");
+    context.output.next("starling thaw");
+  } else {
+    context.output.line(name + " takes part in replication again");
+    context.output.next("starling check --all --within 30s");
+  }
+  return Exit::yes;
+}
+
+}

@@ -1,0 +1,138 @@
+// invite and join: add a host to a cluster.
+
+#include <unistd.h>
+
+#include <array>
+#include <chrono>
+#include <thread>
+
+#include "tools/starling/client/daemon.h"
+#include "tools/starling/client/roster.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr Milliseconds member_patience{30'000};
+constexpr Milliseconds data_patience{10'000};
+constexpr Milliseconds try_again_after{100};
+
+// The state of the node as soon as `holds` accepts it. The node may be starting.
+template <typename Holds>
+Outcome<Json> await_status(const Access& access, Milliseconds patience, const char* otherwise,
+                           Holds holds) {
+  const auto deadline = std::chrono::steady_clock::now() + patience;
+  while (std::chrono::steady_clock::now() < deadline) {
+    if (auto client = Client::connect(access)) {
+      const auto reply = client->ask({"STARLING", "STATUS"});
+      auto status = reply ? Json::parse(reply->text, nullptr, false) : Json{};
+      if (status.is_object() && holds(status)) return status;
+    }
+    std::this_thread::sleep_for(try_again_after);
+  }
+  return trouble(otherwise, "starling status, and the log of starlingd");
+}
+
+bool has_equal_member(const Access& access, std::uint64_t cut) {
+  auto client = Client::connect(access);
+  // While somebody asks, the node asks the others for their roots.
+  if (!client || !client->ask({"STARLING", "CHECK", "ANY"})) return false;
+  const auto roster = ask_roster(*client);
+  return roster && judge(*roster, cut, false).equal > 1;
+}
+
+Outcome<void> start_service(Context context) {
+  std::array<char, 65> host{};
+  if (gethostname(host.data(), host.size() - 1) != 0) return trouble("this host has no name");
+  Output quiet{{.is_quiet = true}};
+  if (auto made = run(Init{.folder = "", .name = host.data()}, {context.access, quiet}); !made) {
+    return std::unexpected(made.error());
+  }
+  if (exit_code_of({"systemctl", "enable", "--now", "starlingd"}) != 0) {
+    return trouble("the service starlingd does not start", "journalctl -u starlingd");
+  }
+  auto ready = await_status(context.access, member_patience, "the new node is not ready after 30 s",
+                            [](const Json& status) { return is_true(status, "ready"); });
+  if (!ready) return std::unexpected(ready.error());
+  return {};
+}
+
+}
+
+Outcome<Exit> run(const Invite& command, Context context) {
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(command.valid_for).count();
+  const auto reply =
+      ask(context.access, {"STARLING", "INVITE", "USES", std::to_string(command.uses), "SECONDS",
+                           std::to_string(seconds)});
+  if (!reply) return std::unexpected(reply.error());
+  if (context.output.is_json()) {
+    context.output.line(Json{{"type", "invite"}, {"invitation", reply->text}}.dump());
+    return Exit::yes;
+  }
+  context.output.line(escaped(reply->text));
+  if (reply->text.contains("@127.")) {
+    context.output.note("other hosts cannot reach that address: set [peers] advertise");
+  }
+  context.output.note("type on the new host: starling join " + escaped(reply->text));
+  return Exit::yes;
+}
+
+Outcome<Exit> run(const Join& command, Context context) {
+  if (context.access.address.socket == standard_address && geteuid() == 0 && is_unconfigured()) {
+    const auto checked = run_program(
+        {daemon_program(), "check-config", "--name=new", "--peers-join=" + command.invitation});
+    if (checked.exit_code != 0 || command.invitation.empty()) {
+      return trouble("this is no complete invitation; nothing has changed",
+                     "starling invite on a member, and copy the whole line");
+    }
+    if (auto started = start_service(context); !started) return std::unexpected(started.error());
+  }
+  std::vector<std::string> words{"STARLING", "JOIN", command.invitation};
+  if (command.keeps_data) words.emplace_back("KEEPDATA");
+  const auto reply = ask(context.access, words);
+  if (!reply) return std::unexpected(reply.error());
+  const bool was_member = reply->text.ends_with("already");
+  if (was_member && !context.output.is_json()) {
+    context.output.line(escaped(reply->text) + "; nothing has changed");
+    context.output.next("starling status");
+    return Exit::yes;
+  }
+  const auto status =
+      await_status(context.access, member_patience, "this node has not become a member within 30 s",
+                   [](const Json& now) {
+                     return is_true(now, "ready") && number_field(now, "roster_members") > 1;
+                   });
+  if (!status) return std::unexpected(status.error());
+  const auto others = number_field(*status, "roster_members") - 1;
+  // Roots of an earlier cut do not show what was written just before.
+  const auto cut = cut_after(milliseconds_of_stamp(text_field(*status, "hlc")).value_or(0));
+  const auto after = await_status(context.access, data_patience, "", [&](const Json&) {
+    return has_equal_member(context.access, cut);
+  });
+  const bool has_data = after.has_value();
+  const auto rescued = has_data ? number_field(*after, "rescued_records") : 0;
+  if (context.output.is_json()) {
+    Json result{{"type", "join"}, {"id", (*status)["id"]}, {"others", others}};
+    result["equal"] = has_data;
+    result["set_aside"] = rescued;
+    result["changed"] = !was_member;
+    context.output.line(result.dump());
+    return Exit::yes;
+  }
+  context.output.line(escaped(text_field(*status, "name")) + " is a member, with " +
+                      plural(others, "other node", "other nodes") +
+                      (has_data ? ", and holds the same data" : "; their data is on its way"));
+  if (rescued > 0) {
+    context.output.line(plural(rescued, "key", "keys") +
+                        " of this node were set aside, because the other members may have deleted "
+                        "them; to take them into the cluster: starling rescue apply --all");
+  }
+  context.output.next(rescued > 0 ? "starling rescue list"
+                      : has_data  ? "starling members"
+                                  : "starling check --within 10m");
+  return Exit::yes;
+}
+
+}

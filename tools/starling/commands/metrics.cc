@@ -1,0 +1,34 @@
+// metrics: lists the metrics of a node, with their meanings.
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+
+Outcome<Exit> run(const Figures& command, Context context) {
+  const auto asked = ask_for_object(context.access, {"STARLING", "FIGURES"});
+  if (!asked) return std::unexpected(asked.error());
+  std::vector<std::vector<std::string>> rows;
+  Json chosen = Json::array();
+  for (const auto& figure : part(asked->object, "figures")) {
+    const auto name = escaped(text_field(figure, "name"));
+    if (!figure.contains("value") || !name.contains(command.word)) continue;
+    const auto& value = figure["value"];
+    const auto shown =
+        value.is_null() ? std::string{context.output.is_plain() ? "" : "–"} : value.dump();
+    const auto label = escaped(text_field(figure, "label"));
+    rows.push_back({name, shown, escaped(text_field(figure, "help")) + (label.empty() ? "" : " " + label)});
+    chosen.push_back(figure);
+  }
+  if (context.output.is_json()) {
+    context.output.line(Json{{"type", "figures"}, {"figures", std::move(chosen)}}.dump());
+  } else if (!rows.empty()) {
+    context.output.table({"NAME", "VALUE", "MEANING"}, rows);
+  }
+  if (!rows.empty()) return Exit::yes;
+  context.output.note("no figure has \"" + escaped(command.word) + "\" in its name");
+  return Exit::no;
+}
+
+}
