@@ -94,7 +94,7 @@ def main():
             equal(a.redis("GET", "configuration"), b"the real last word")
             equal(a.redis("GET", "only here"), b"by the host ahead")
         with checks.case("elements on the list are added to their keys, and increments to their counters"):
-            contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "life time", "hits (increments of ")
+            contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ")
             b.redis("HSET", "retyped", "f", "v")
             b.cli("rescue", "apply", "user", "board", "hits", "--yes", check=True)
             contains(b.cli("rescue", "apply", "retyped", "--yes").stdout, "another type")

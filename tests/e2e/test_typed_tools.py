@@ -80,7 +80,7 @@ def differences(cluster, a, b):
         by_key = {one["key"]: one for one in entries}
         equal((summary["keys_differ"], by_key["d:count"]["op"], by_key["d:hash"]["a"]["value"]), (5, "differ", "2"))
         contains(says(a, "diff", b.name, code=1), "d:hash (field other)", f"d:count (increments of {a.name})",
-                 f"life time only on {a.name}")
+                 f"TTL only on {a.name}")
     with checks.case("why tells that the elements of a key differ, and which version of one wins"):
         for key in ("d:hash", "d:count"):
             contains(says(a, "why", key, code=1), "ELEMENTS", "different elements", "starling diff")

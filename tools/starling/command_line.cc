@@ -47,7 +47,7 @@ class CommandLine {
     add_everywhere();
     add_life();
     add_data();
-    add_life_max();
+    add_max_ttl();
     add_watch();
     add_transfer();
     add_comparison();
@@ -134,12 +134,12 @@ class CommandLine {
         ->type_name("NAME");
     command("status", Status{}, "Show this node: state, keys, root, members",
             "  starling status\n  starling status --json | jq .cut\n");
-    command("figures", figures_, "Show everything that this node measures, and what it means",
+    command("figures", metrics_, "Show everything that this node measures, and what it means",
             "  starling figures                           all figures\n"
             "  starling figures horizon                   those whose name contains \"horizon\"\n"
             "  starling figures --plain | cut -f 1,2      names and values, for scripts\n"
             "Durations are in milliseconds. /metrics has the same figures for Prometheus.\n")
-        ->add_option("WORD", figures_.word, "Part of a name");
+        ->add_option("WORD", metrics_.word, "Part of a name");
     auto* const members =
         command("members", members_, "List the members, and whether their data equals this node's",
                 "  starling members                           of more than 30: counts, and those "
@@ -275,7 +275,7 @@ class CommandLine {
     auto* const from_stdin =
         set->add_flag("--stdin", set_.is_from_stdin, "Read the value from standard input");
     from_stdin->excludes(value);
-    set->add_option("--ttl", lifetime_, "Let the key expire after this time: 500ms, 30s, 10m, 12h")
+    set->add_option("--ttl", ttl_, "Let the key expire after this time: 500ms, 30s, 10m, 12h")
         ->type_name("TIME");
     command("del", del_, "Delete keys; exit 1 if none of them existed", "  starling del a b c\n")
         ->add_option("KEY", del_.keys)
@@ -325,7 +325,7 @@ class CommandLine {
         "A new starlingd may refuse the store of an older release. To keep its data, start the\n"
         "old starlingd on it, export, then import into the new one.\n"
         "With --db N only that database is exported.\n"
-        "The file contains values and life times as Redis commands; redis-cli --pipe can load it,\n"
+        "The file contains values and TTLs as Redis commands; redis-cli --pipe can load it,\n"
         "too. Of a string or element that changes during the export, it has the old or the new\n"
         "value. Counters are exported as their sums. A Redis server may list a key twice; the\n"
         "file then has it twice. Exit 1: some keys could not be read, or have a type that\n"
@@ -343,7 +343,7 @@ class CommandLine {
         "Keys that exist keep their values, so an import that was interrupted can be repeated.\n"
         "A key with more than 500 elements is written in parts; a repetition names it if it is\n"
         "incomplete.\n"
-        "Keys whose life time has passed are skipped. When the command ends, all keys that it\n"
+        "Keys whose TTL has passed are skipped. When the command ends, all keys that it\n"
         "counts as written are on the node's disk. Keys and values that are too large for the "
         "node\n"
         "are left out and named. Exit 1: some were left out.\n"
@@ -539,9 +539,9 @@ class CommandLine {
         ->add_flag("--yes", adopt_.has_yes, "Do not ask for confirmation");
   }
 
-  void add_life_max() {
-    auto* const life_max = command(
-        "life-max", life_max_,
+  void add_max_ttl() {
+    auto* const max_ttl = command(
+        "life-max", max_ttl_,
         "Give the values of a database a longest life, for sessions and caches",
         "  starling life-max                          the databases that have one\n"
         "  starling life-max 7d --db 1 --yes          values of database 1 live for at most 7 "
@@ -550,8 +550,8 @@ class CommandLine {
         "a member is away. SET without an expiry gets this one. EXPIRE and PERSIST cannot go\n"
         "beyond it: it counts from the last write of the value. The database must be empty, keeps\n"
         "the limit for good, and takes only strings: no hashes, sets, sorted sets or INCR.\n");
-    life_max->add_option("TIME", life_max_.typed, "From 1s to 3650d");
-    life_max->add_flag("--yes", life_max_.has_yes, "Do not ask for confirmation");
+    max_ttl->add_option("TIME", max_ttl_.typed, "From 1s to 3650d");
+    max_ttl->add_flag("--yes", max_ttl_.has_yes, "Do not ask for confirmation");
   }
 
   void add_verify() {
@@ -613,15 +613,15 @@ class CommandLine {
             "  starling rotate-key\n"
             "The id, the links and the data stay, and clients notice nothing. Invitations of this\n"
             "node that were not used yet become void.\n");
-    auto* const reunite = command(
-        "reunite", reunite_, "Connect this node with one whose address it does not know",
+    auto* const meet = command(
+        "reunite", meet_, "Connect this node with one whose address it does not know",
         "  starling reunite 10.0.0.4:7381 --yes\n"
         "If members have got new addresses and do not find each other, type this on each\n"
         "host, with the present address of one member. Nothing else changes. If the rosters\n"
         "of the two nodes have become separate, this node moves into the other roster.\n");
-    reunite->add_option("ADDRESS", reunite_.address, "Peer address of the other node: HOST:PORT")
+    meet->add_option("ADDRESS", meet_.address, "Peer address of the other node: HOST:PORT")
         ->required();
-    reunite->add_flag("--yes", reunite_.is_sure, "Do not ask for confirmation");
+    meet->add_flag("--yes", meet_.is_sure, "Do not ask for confirmation");
     command("backup", backup_, "Copy the store of the running node into a new directory",
             "  starling backup /var/backups/starling/monday\n")
         ->add_option("DIR", backup_.folder,
@@ -692,19 +692,19 @@ class CommandLine {
     return {};
   }
 
-  Outcome<void> finish(LifeMax& life_max) {
-    if (life_max.typed.empty()) return {};
-    const auto life = parse_duration(life_max.typed, std::chrono::days{3650});
-    if (!life || life->count() % 1000 != 0) {
+  Outcome<void> finish(MaxTtl& max_ttl) {
+    if (max_ttl.typed.empty()) return {};
+    const auto ttl = parse_duration(max_ttl.typed, std::chrono::days{3650});
+    if (!ttl || ttl->count() % 1000 != 0) {
       return trouble(
-          "life-max " + escaped(life_max.typed) +
+          "life-max " + escaped(max_ttl.typed) +
               ": not a time; write a number and one of the units s, m, h and d, up to 3650d",
           "starling life-max 7d --db 1");
     }
-    life_max.life = *life;
+    max_ttl.ttl = *ttl;
     if (invocation_.access.database) return {};
     return trouble("life-max: name the database",
-                   "starling life-max " + life_max.typed + " --db 1");
+                   "starling life-max " + max_ttl.typed + " --db 1");
   }
 
   Outcome<void> finish(Diff& diff) {
@@ -725,10 +725,10 @@ class CommandLine {
     if (!set.is_from_stdin && app_.get_subcommand("set")->get_option("VALUE")->empty()) {
       return trouble("set: no value given", "starling set KEY VALUE, or starling set KEY --stdin");
     }
-    if (lifetime_.empty()) return {};
-    Milliseconds lifetime{};
-    if (auto read = read_time("--ttl", lifetime_, lifetime); !read) return read;
-    set.lifetime = lifetime;
+    if (ttl_.empty()) return {};
+    Milliseconds ttl{};
+    if (auto read = read_time("--ttl", ttl_, ttl); !read) return read;
+    set.ttl = ttl;
     return {};
   }
 
@@ -858,11 +858,11 @@ class CommandLine {
   std::string within_ = "15s";
   std::string valid_ = "1h";
   std::string color_ = "auto";
-  std::string lifetime_;
+  std::string ttl_;
   bool is_json_ = false;
   bool is_plain_ = false;
   Init init_;
-  Figures figures_;
+  Metrics metrics_;
   Members members_;
   Survey survey_;
   Health health_;
@@ -886,7 +886,7 @@ class CommandLine {
   Forget forget_;
   Invite invite_;
   Join join_;
-  Reunite reunite_;
+  Meet meet_;
   Backup backup_;
   Restore restore_;
   Get get_;
@@ -904,7 +904,7 @@ class CommandLine {
   std::string since_;
   Rescue rescue_;
   std::string rescue_action_;
-  LifeMax life_max_;
+  MaxTtl max_ttl_;
   Adopt adopt_;
   Verify verify_;
 };

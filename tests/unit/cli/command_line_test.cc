@@ -42,7 +42,7 @@ TEST_CASE("each command is parsed into its struct") {
   CHECK(parsed_as<Check>({"check", "--all", "--within", "2s"}).within == Milliseconds{2'000});
   CHECK(parsed_as<Freeze>({"freeze"}).is_on);
   CHECK_FALSE(parsed_as<Freeze>({"thaw"}).is_on);
-  CHECK(parsed_as<Set>({"set", "k", "v", "--ttl", "1m"}).lifetime == Milliseconds{60'000});
+  CHECK(parsed_as<Set>({"set", "k", "v", "--ttl", "1m"}).ttl == Milliseconds{60'000});
   parsed_as<Status>({"status"});
   parsed_as<Members>({"members"});
   parsed_as<Health>({"health"});

@@ -207,13 +207,13 @@ Outcome<Reply> Client::receive(const std::function<void()>& while_waiting) {
       "wait longer: --timeout 60s");
 }
 
-Outcome<std::optional<Reply>> Client::receive_within(Milliseconds patience,
+Outcome<std::optional<Reply>> Client::receive_within(Milliseconds timeout,
                                                      const std::function<void()>& while_waiting) {
   auto* const context = opened(context_.get());
   for (int is_sent = 0; is_sent == 0;) {
     if (redisBufferWrite(context, &is_sent) != REDIS_OK) return broken();
   }
-  const auto deadline = Clock::now() + patience;
+  const auto deadline = Clock::now() + timeout;
   for (;;) {
     void* raw = nullptr;
     if (redisGetReplyFromReader(context, &raw) != REDIS_OK) return broken();
@@ -222,7 +222,7 @@ Outcome<std::optional<Reply>> Client::receive_within(Milliseconds patience,
       return copied(*static_cast<const redisReply*>(raw));
     }
     pollfd watched{context->fd, POLLIN, 0};
-    const int ready = poll(&watched, 1, static_cast<int>(std::min(breath, patience).count()));
+    const int ready = poll(&watched, 1, static_cast<int>(std::min(breath, timeout).count()));
     if (ready < 0 && errno != EINTR) return trouble(std::string{"poll: "} + std::strerror(errno));
     if (ready > 0 && redisBufferRead(context) != REDIS_OK) return broken();
     while_waiting();

@@ -47,7 +47,7 @@ class Client {
   Outcome<Reply> receive(const std::function<void()>& while_waiting = [] {});
   // The same, but none if nothing comes for so long.
   Outcome<std::optional<Reply>> receive_within(
-      Milliseconds patience, const std::function<void()>& while_waiting = [] {});
+      Milliseconds timeout, const std::function<void()>& while_waiting = [] {});
 
  private:
   struct Close {

@@ -7,12 +7,12 @@
 namespace starling::cli {
 namespace {
 
-std::optional<std::uint64_t> life_time_in(const Reply& reply) {
+std::optional<std::uint64_t> ttl_in(const Reply& reply) {
   if (reply.kind != Reply::Kind::integer || reply.integer < 0) return std::nullopt;
   return static_cast<std::uint64_t>(reply.integer);
 }
 
-// The reply to a question for a life time says that there is no such key or field.
+// The reply to a question for a TTL says that there is no such key or field.
 bool says_gone(const Reply& reply) { return reply.integer == -2; }
 
 std::vector<Element> elements_in(std::vector<Reply>& words, const CollectionType& type) {
@@ -69,35 +69,35 @@ Outcome<void> ElementReader::scan(std::span<Page> pages) {
   for (const auto& [part, cursor, miss] : pages) {
     commands.push_back({std::string{part.type->scans}, part.key, cursor, "COUNT",
                         std::to_string(part_elements_max)});
-    commands.push_back({life_times_ == LifeTimes::as_ends ? "PEXPIRETIME" : "PTTL", part.key});
+    commands.push_back({ttl_form_ == TtlForm::absolute ? "PEXPIRETIME" : "PTTL", part.key});
   }
   auto replies = client_.ask_all(commands);
   if (!replies) return std::unexpected(replies.error());
   for (auto reply = replies->begin(); auto& [part, cursor, miss] : pages) {
     auto& listed = *reply++;
-    const auto& life_time = *reply++;
-    if (listed.kind == Reply::Kind::error || life_time.kind == Reply::Kind::error) {
-      miss = listed.kind == Reply::Kind::error ? listed.text : life_time.text;
+    const auto& ttl = *reply++;
+    if (listed.kind == Reply::Kind::error || ttl.kind == Reply::Kind::error) {
+      miss = listed.kind == Reply::Kind::error ? listed.text : ttl.text;
     } else if (listed.elements.size() != 2) {
       return trouble("cannot parse the reply to " + std::string{part.type->scans});
-    } else if (says_gone(life_time)) {
+    } else if (says_gone(ttl)) {
       miss = "";
     } else {
       cursor = listed.elements[0].text;
       part.elements = elements_in(listed.elements[1].elements, *part.type);
-      part.life_time = life_time_in(life_time);
+      part.ttl = ttl_in(ttl);
     }
   }
-  return ask_life_times_of_fields(pages);
+  return ask_field_ttls(pages);
 }
 
-Outcome<void> ElementReader::ask_life_times_of_fields(std::span<Page> pages) {
+Outcome<void> ElementReader::ask_field_ttls(std::span<Page> pages) {
   std::vector<std::vector<std::string>> commands;
   std::vector<Page*> asked;
   for (auto& page : pages) {
     const auto& fields = page.part.elements;
     if (page.part.type != &hash_type || fields.empty()) continue;
-    commands.push_back({life_times_ == LifeTimes::as_ends ? "HPEXPIRETIME" : "HPTTL", page.part.key,
+    commands.push_back({ttl_form_ == TtlForm::absolute ? "HPEXPIRETIME" : "HPTTL", page.part.key,
                         "FIELDS", std::to_string(fields.size())});
     for (const auto& field : fields) commands.back().push_back(field.name);
     asked.push_back(&page);
@@ -106,13 +106,13 @@ Outcome<void> ElementReader::ask_life_times_of_fields(std::span<Page> pages) {
   if (!replies) return std::unexpected(replies.error());
   for (std::size_t at = 0; at < asked.size(); ++at) {
     const auto& reply = (*replies)[at];
-    // Before Redis 7.4, fields have no life times.
+    // Before Redis 7.4, fields have no TTLs.
     if (reply.text.starts_with("ERR unknown command")) continue;
     if (reply.kind == Reply::Kind::error) asked[at]->miss = reply.text;
     auto fields = std::exchange(asked[at]->part.elements, {});
     for (std::size_t field = 0; field < std::min(fields.size(), reply.elements.size()); ++field) {
       if (says_gone(reply.elements[field])) continue;
-      fields[field].life_time = life_time_in(reply.elements[field]);
+      fields[field].ttl = ttl_in(reply.elements[field]);
       asked[at]->part.elements.push_back(std::move(fields[field]));
     }
   }
@@ -128,7 +128,7 @@ Outcome<std::optional<KeyPart>> read_collection(Client& client, const std::strin
   const ElementReader::Takers takers{
       .part = [&](KeyPart part) -> Outcome<void> {
         std::ranges::move(part.elements, std::back_inserter(whole->elements));
-        whole->life_time = part.life_time;
+        whole->ttl = part.ttl;
         return {};
       },
       .miss = [&](const std::string&, const std::string& error) -> Outcome<void> {
@@ -136,7 +136,7 @@ Outcome<std::optional<KeyPart>> read_collection(Client& client, const std::strin
         if (!error.starts_with("WRONGTYPE")) refusal = error;
         return {};
       }};
-  const auto done = ElementReader{client, LifeTimes::as_ends}.read({*whole}, takers);
+  const auto done = ElementReader{client, TtlForm::absolute}.read({*whole}, takers);
   if (!done) return std::unexpected(done.error());
   if (whole) put_in_order(*whole);
   return whole;

@@ -24,7 +24,7 @@ class ElementReader {
   };
 
   // `client` outlives this, and has no reply on its way while this reads.
-  ElementReader(Client& client, LifeTimes life_times) : client_{client}, life_times_{life_times} {}
+  ElementReader(Client& client, TtlForm ttl_form) : client_{client}, ttl_form_{ttl_form} {}
 
   // `keys`: parts that have only key and type.
   Outcome<void> read(std::vector<KeyPart> keys, const Takers& takers);
@@ -38,14 +38,14 @@ class ElementReader {
   };
 
   Outcome<void> scan(std::span<Page> pages);
-  Outcome<void> ask_life_times_of_fields(std::span<Page> pages);
+  Outcome<void> ask_field_ttls(std::span<Page> pages);
   Outcome<void> read_to_end(Page& page, const Takers& takers);
 
   Client& client_;
-  const LifeTimes life_times_;
+  const TtlForm ttl_form_;
 };
 
-// All elements of a key in their order, with life times as ends. None: the key does not exist, or
+// All elements of a key in their order, with TTLs as ends. None: the key does not exist, or
 // is no hash, set or sorted set. `refusal` gets the reply if the server cannot read this key.
 Outcome<std::optional<KeyPart>> read_collection(Client& client, const std::string& key,
                                                 std::string& refusal);

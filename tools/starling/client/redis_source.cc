@@ -285,7 +285,7 @@ Outcome<void> RedisSource::read_strings(unsigned database, std::vector<std::stri
       continue;
     }
     SourceKey found{database, std::move(keys[at]), "string", std::move(value.text)};
-    if (const auto ms = replies[1 + at].integer; ms >= 0) found.life_time = Milliseconds{ms};
+    if (const auto ms = replies[1 + at].integer; ms >= 0) found.ttl = Milliseconds{ms};
     if (auto taken = take(std::move(found)); !taken) return taken;
   }
   return {};
@@ -308,7 +308,7 @@ Outcome<void> RedisSource::read_collections(unsigned database, std::vector<KeyPa
         "the Redis server has refused to read " + escaped(key) + ": " + shortened(error, 200),
         "check that this user may read all keys");
   };
-  return ElementReader{reader_, LifeTimes::as_durations}.read(std::move(keys), {on_part, on_miss});
+  return ElementReader{reader_, TtlForm::relative}.read(std::move(keys), {on_part, on_miss});
 }
 
 Outcome<void> RedisSource::read_all(const Take& take) {

@@ -36,8 +36,8 @@ struct SourceKey {
   std::string key;
   std::string type;  // As TYPE says it; "none": there is no such key. Only a "string" has a value.
   std::string value{};
-  std::optional<Milliseconds> life_time{};  // What was left of it.
-  std::optional<KeyPart> part{};            // With life times as durations.
+  std::optional<Milliseconds> ttl{};  // What was left of it.
+  std::optional<KeyPart> part{};            // With TTLs as durations.
 };
 
 class RedisSource {

@@ -43,8 +43,8 @@ Outcome<Exit> run(const Adopt& command, Context context) {
     if (!*meant) return Exit::no;
     const auto adopted = asked->client.ask({"STARLING", "ADOPT", "YES"});
     if (!adopted) return std::unexpected(adopted.error());
-    const auto said = Json::parse(adopted->text, nullptr, false);
-    was_behind = said.is_object() && is_true(said, "adopted");
+    const auto result = Json::parse(adopted->text, nullptr, false);
+    was_behind = result.is_object() && is_true(result, "adopted");
   }
   const auto name = text_field(status, "name");
   if (output.is_json()) {

@@ -14,7 +14,7 @@
 namespace starling::cli {
 namespace {
 
-constexpr Milliseconds backup_patience{10 * 60 * 1000};
+constexpr Milliseconds backup_timeout{10 * 60 * 1000};
 
 }
 
@@ -28,7 +28,7 @@ Outcome<Exit> run(const Backup& command, Context context) {
   const auto folder = fs::absolute(command.folder, error).lexically_normal();
   if (error) return trouble(escaped(command.folder) + ": " + error.message());
   auto access = context.access;
-  access.timeout = std::max(access.timeout, backup_patience);
+  access.timeout = std::max(access.timeout, backup_timeout);
   const auto& socket = access.address.socket;
   if (socket.empty()) {
     return carry_out({access, context.output}, {"STARLING", "BACKUP", folder.string()}, "backup",
@@ -45,7 +45,7 @@ Outcome<Exit> run(const Backup& command, Context context) {
   const auto copied = copy_directory(made->text, folder, "manifest");
   fs::remove_all(made->text, error);
   if (!copied) return std::unexpected(copied.error());
-  return tell(context, "backed up into " + folder.string(), "backup", folder.string(), next);
+  return show_done(context, "backed up into " + folder.string(), "backup", folder.string(), next);
 }
 
 // Only `starlingd` can open a store, so it does the work.

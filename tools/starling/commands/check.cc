@@ -85,8 +85,8 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
   const auto start = Clock::now();
   for (;;) {
     // While somebody asks, the node asks the others for their roots.
-    if (const auto told = asked->client.ask({"STARLING", "CHECK"}); !told) {
-      return std::unexpected(told.error());
+    if (const auto requested = asked->client.ask({"STARLING", "CHECK"}); !requested) {
+      return std::unexpected(requested.error());
     }
     const auto roster = ask_roster(asked->client);
     if (!roster) return std::unexpected(roster.error());

@@ -100,7 +100,7 @@ std::string command_for(const std::string& act, const Conflicts& command, const 
          (command.element ? " " + shell_word(*command.element) : "");
 }
 
-void tell_people(const Conflicts& command, const std::vector<Conflict>& conflicts,
+void show_conflicts(const Conflicts& command, const std::vector<Conflict>& conflicts,
                  const ConflictTotals& totals, Context& context) {
   auto& output = context.output;
   const bool is_list = command.action == Conflicts::Action::list;
@@ -170,7 +170,7 @@ Outcome<Exit> run(const Conflicts& command, Context context) {
     return trouble("cannot restore " + escaped(command.key) + ": " + totals->trouble,
                    command_for("show", command, context.access));
   }
-  if (is_for_people) tell_people(command, conflicts, *totals, context);
+  if (is_for_people) show_conflicts(command, conflicts, *totals, context);
   if (command.is_for_all && totals->is_restored) {
     if (is_element) {
       return trouble(

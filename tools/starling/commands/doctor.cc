@@ -25,7 +25,7 @@ namespace starling::cli {
 namespace {
 
 namespace fs = std::filesystem;
-constexpr Milliseconds doctor_patience{3'000};
+constexpr Milliseconds doctor_timeout{3'000};
 
 struct Line {
   std::string level;  // "ok", "warning" or "failure", as the node says it.
@@ -171,7 +171,7 @@ std::string shown(const Output& output, const std::string& level) {
 }
 
 // Prints all lines and the verdict.
-Outcome<Exit> told(const Lines& lines, Output& output) {
+Outcome<Exit> show_findings(const Lines& lines, Output& output) {
   const auto failures = std::ranges::count(lines, "failure", &Line::level);
   const auto warnings = std::ranges::count(lines, "warning", &Line::level);
   const auto exit = failures > 0 ? Exit::no : Exit::yes;
@@ -214,7 +214,7 @@ Outcome<Exit> run(const Doctor& command, Context context) {
   Settings settings;
   Lines lines{configuration(command.config, settings)};
   auto access_to_node = context.access;
-  access_to_node.timeout = std::min(access_to_node.timeout, doctor_patience);
+  access_to_node.timeout = std::min(access_to_node.timeout, doctor_timeout);
   // Without --addr, the node of this configuration is meant.
   if (access_to_node.address.socket == standard_address && !settings["resp.socket"].empty()) {
     access_to_node.address.socket = settings["resp.socket"];
@@ -222,7 +222,7 @@ Outcome<Exit> run(const Doctor& command, Context context) {
   const auto& socket = access_to_node.address.socket;
   if (!socket.empty() && access(socket.c_str(), W_OK) != 0 && errno == EACCES) {
     lines.push_back({"failure", "node", "this user may not use " + socket, "sudo starling doctor"});
-    return told(lines, context.output);
+    return show_findings(lines, context.output);
   }
   auto client = Client::connect(access_to_node);
   const bool is_down = !client;
@@ -232,7 +232,7 @@ Outcome<Exit> run(const Doctor& command, Context context) {
     lines.push_back(data_directory(settings));
     lines.push_back(host_clock(settings));
   }
-  return told(lines, context.output);
+  return show_findings(lines, context.output);
 }
 
 }

@@ -219,14 +219,14 @@ class Exporter {
       }
       return {};
     };
-    return ElementReader{client_, LifeTimes::as_ends}.read(std::move(keys), {on_part, on_miss});
+    return ElementReader{client_, TtlForm::absolute}.read(std::move(keys), {on_part, on_miss});
   }
 
   void show_progress() {
     output_.progress(plural(totals_.keys, "key", "keys") + ", " + size_text(totals_.bytes));
   }
 
-  // Takes keys from the front, and asks for their values and life times.
+  // Takes keys from the front, and asks for their values and TTLs.
   Outcome<std::vector<std::string>> ask_for_some(std::deque<std::string>& keys) {
     std::vector<std::string> asked;
     for (std::size_t bytes = 0; !keys.empty() && asked.size() < asked_keys_max;) {
@@ -243,7 +243,7 @@ class Exporter {
     return asked;
   }
 
-  // Receives the replies for a key and writes it. False: its life time changed between them, so it
+  // Receives the replies for a key and writes it. False: its TTL changed between them, so it
   // is unknown which one belongs to the value, and the key must be asked for again.
   Outcome<bool> copy_key(const std::string& key) {
     std::array<Reply, 3> replies;

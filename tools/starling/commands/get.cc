@@ -26,11 +26,11 @@ void show_collection(const KeyPart& whole, Output& output) {
     object["elements"] = Json::parse(elements_json(whole));
     return output.line(object.dump());
   }
-  const bool has_ends = std::ranges::any_of(
-      whole.elements, [](const Element& one) { return one.life_time.has_value(); });
+  const bool habsolute = std::ranges::any_of(
+      whole.elements, [](const Element& one) { return one.ttl.has_value(); });
   std::vector<std::string> header{heading_of(type.element)};
   if (!type.value.empty()) header.push_back(heading_of(type.value));
-  if (has_ends) header.emplace_back("EXPIRES");
+  if (habsolute) header.emplace_back("EXPIRES");
   std::vector<std::vector<std::string>> rows;
   for (const auto& [name, value, end] : whole.elements) {
     const auto ends = !end                ? ""

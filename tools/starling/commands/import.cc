@@ -127,22 +127,22 @@ class Importer {
 
   Outcome<void> write(const KeyPart& part) {
     if (part.is_first) {
-      large_key_ = {.is_expired = part.life_time && *part.life_time <= now_ms()};
+      large_key_ = {.is_expired = part.ttl && *part.ttl <= now_ms()};
       totals_.expired += large_key_.is_expired;
     }
     if (large_key_.is_expired) return {};
-    if (overwrites_) return write_part(part, LifeTimes::as_ends, part.is_first);
+    if (overwrites_) return write_part(part, TtlForm::absolute, part.is_first);
     large_key_.elements += part.elements.size();
     return part.is_first ? create(part) : extend(part);
   }
 
   // `replaces`: the key is deleted first.
-  Outcome<void> write_part(const KeyPart& part, LifeTimes life_times, bool replaces) {
+  Outcome<void> write_part(const KeyPart& part, TtlForm ttl_form, bool replaces) {
     if (replaces) {
       if (auto sent = send({"DEL", part.key}, {part.key, 0, Counts::nothing}); !sent) return sent;
     }
     Sent sent{part.key, part.bytes(), part.is_first ? Counts::key : Counts::bytes};
-    for (const auto& words : commands_of(part, life_times)) {
+    for (const auto& words : commands_of(part, ttl_form)) {
       if (auto done = send(words, sent); !done) return done;
       sent = {part.key, 0, Counts::nothing};
     }
@@ -150,11 +150,11 @@ class Importer {
   }
 
   // The clocks of two hosts may differ, so this names no end, but a duration.
-  Outcome<void> write_for(std::optional<Milliseconds> life_time, std::string key,
+  Outcome<void> write_for(std::optional<Milliseconds> ttl, std::string key,
                           std::string value) {
     const auto bytes = key.size() + value.size();
     std::vector<std::string> words{"SET", key, std::move(value)};
-    if (life_time) words.insert(words.end(), {"PX", std::to_string(life_time->count())});
+    if (ttl) words.insert(words.end(), {"PX", std::to_string(ttl->count())});
     return send(words, {std::move(key), bytes});
   }
 
@@ -197,7 +197,7 @@ class Importer {
 
   Outcome<void> create(const KeyPart& first) {
     std::vector<std::string> words{"EVAL", unless_it_exists, "1", first.key};
-    for (auto& command : commands_of(first, LifeTimes::as_ends)) {
+    for (auto& command : commands_of(first, TtlForm::absolute)) {
       words.push_back(std::to_string(command.size()));
       std::ranges::move(command, std::back_inserter(words));
     }
@@ -215,7 +215,7 @@ class Importer {
       }
     }
     const auto& size = large_key_.kept_size;
-    if (!size) return write_part(part, LifeTimes::as_ends, false);
+    if (!size) return write_part(part, TtlForm::absolute, false);
     if (size->kind == Reply::Kind::integer && std::cmp_less(size->integer, large_key_.elements)) {
       leave_out(database_, part.key,
                 "it exists with fewer elements than in the file. If an interrupted import has left "
@@ -326,14 +326,14 @@ class Mirror {
     if (auto done = enter(found.database); !done) return done;
     auto& written = written_[found.database];
     const auto hash = std::hash<std::string>{}(found.key);
-    if (!is_known || found.life_time == Milliseconds{0}) {
+    if (!is_known || found.ttl == Milliseconds{0}) {
       return written.erase(hash) > 0 ? importer_.erase(found.key) : Outcome<void>{};
     }
     const bool may_exist = !written.insert(hash).second || overwrites_;
     if (const auto& part = found.part) {
-      return importer_.write_part(*part, LifeTimes::as_durations, part->is_first && may_exist);
+      return importer_.write_part(*part, TtlForm::relative, part->is_first && may_exist);
     }
-    return importer_.write_for(found.life_time, std::move(found.key), std::move(found.value));
+    return importer_.write_for(found.ttl, std::move(found.key), std::move(found.value));
   }
 
  private:

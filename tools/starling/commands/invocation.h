@@ -19,8 +19,8 @@ struct Init {
 };
 
 struct Status {};
-struct Figures {
-  std::string word;  // Only figures whose name contains it.
+struct Metrics {
+  std::string word;  // Only metrics whose name contains it.
 };
 struct Members {
   bool lists_all = false;  // Otherwise a large cluster shows only the members with a problem.
@@ -67,7 +67,7 @@ struct Set {
   std::string key;
   std::string value;
   bool is_from_stdin = false;
-  std::optional<Milliseconds> lifetime;
+  std::optional<Milliseconds> ttl;
 };
 struct Del {
   std::vector<std::string> keys;
@@ -146,9 +146,9 @@ struct Rescue {
   bool is_dry_run = false;
   std::optional<std::size_t> keys_max;  // At most this many are shown.
 };
-struct LifeMax {
+struct MaxTtl {
   std::string typed;  // The time; empty: only show the limits.
-  std::chrono::milliseconds life{};
+  std::chrono::milliseconds ttl{};
   bool has_yes = false;
 };
 struct Adopt {
@@ -176,7 +176,7 @@ struct Join {
   bool keeps_data = false;
 };
 struct RotateKey {};
-struct Reunite {
+struct Meet {
   std::string address;
   bool is_sure = false;
 };
@@ -190,10 +190,10 @@ struct Restore {
 };
 
 using Command =
-    std::variant<Init, Status, Figures, Members, Survey, Health, Spec, Report, Top, Doctor, Version,
+    std::variant<Init, Status, Metrics, Members, Survey, Health, Spec, Report, Top, Doctor, Version,
                  Get, Set, Del, Scan, Export, Import, Watch, Check, Diff, Why, Conflicts,
                  Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite, Join, RotateKey,
-                 Reunite, Backup, Restore, Expose, Upgrade, LifeMax>;
+                 Meet, Backup, Restore, Expose, Upgrade, MaxTtl>;
 
 struct Invocation {
   Access access;
@@ -208,7 +208,7 @@ struct Context {
 
 Outcome<Exit> run(const Init& command, Context context);
 Outcome<Exit> run(const Status& command, Context context);
-Outcome<Exit> run(const Figures& command, Context context);
+Outcome<Exit> run(const Metrics& command, Context context);
 Outcome<Exit> run(const Members& command, Context context);
 Outcome<Exit> run(const Survey& command, Context context);
 Outcome<Exit> run(const Health& command, Context context);
@@ -230,7 +230,7 @@ Outcome<Exit> run(const Why& command, Context context);
 Outcome<Exit> run(const Conflicts& command, Context context);
 Outcome<Exit> run(const Precedents& command, Context context);
 Outcome<Exit> run(const Rescue& command, Context context);
-Outcome<Exit> run(const LifeMax& command, Context context);
+Outcome<Exit> run(const MaxTtl& command, Context context);
 Outcome<Exit> run(const Adopt& command, Context context);
 Outcome<Exit> run(const Verify& command, Context context);
 Outcome<Exit> run(const Freeze& command, Context context);
@@ -238,14 +238,14 @@ Outcome<Exit> run(const Forget& command, Context context);
 Outcome<Exit> run(const Invite& command, Context context);
 Outcome<Exit> run(const Join& command, Context context);
 Outcome<Exit> run(const RotateKey& command, Context context);
-Outcome<Exit> run(const Reunite& command, Context context);
+Outcome<Exit> run(const Meet& command, Context context);
 Outcome<Exit> run(const Backup& command, Context context);
 Outcome<Exit> run(const Restore& command, Context context);
 Outcome<Exit> run(const Expose& command, Context context);
 Outcome<Exit> run(const Upgrade& command, Context context);
 
 // membership.cc: prints what was done. `type` and `argument` are fields of the JSON output.
-Exit tell(Context context, const std::string& text, const char* type, const std::string& argument,
+Exit show_done(Context context, const std::string& text, const char* type, const std::string& argument,
           const char* next);
 // membership.cc: sends a command and prints the reply, a sentence. The default of `argument` is the last word.
 Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, const char* type,

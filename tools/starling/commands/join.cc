@@ -15,15 +15,15 @@
 namespace starling::cli {
 namespace {
 
-constexpr Milliseconds member_patience{30'000};
-constexpr Milliseconds data_patience{10'000};
+constexpr Milliseconds member_timeout{30'000};
+constexpr Milliseconds data_timeout{10'000};
 constexpr Milliseconds try_again_after{100};
 
 // The state of the node as soon as `holds` accepts it. The node may be starting.
 template <typename Holds>
-Outcome<Json> await_status(const Access& access, Milliseconds patience, const char* otherwise,
+Outcome<Json> await_status(const Access& access, Milliseconds timeout, const char* otherwise,
                            Holds holds) {
-  const auto deadline = std::chrono::steady_clock::now() + patience;
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
   while (std::chrono::steady_clock::now() < deadline) {
     if (auto client = Client::connect(access)) {
       const auto reply = client->ask({"STARLING", "STATUS"});
@@ -53,7 +53,7 @@ Outcome<void> start_service(Context context) {
   if (exit_code_of({"systemctl", "enable", "--now", "starlingd"}) != 0) {
     return trouble("the service starlingd does not start", "journalctl -u starlingd");
   }
-  auto ready = await_status(context.access, member_patience, "the new node is not ready after 30 s",
+  auto ready = await_status(context.access, member_timeout, "the new node is not ready after 30 s",
                             [](const Json& status) { return is_true(status, "ready"); });
   if (!ready) return std::unexpected(ready.error());
   return {};
@@ -100,7 +100,7 @@ Outcome<Exit> run(const Join& command, Context context) {
     return Exit::yes;
   }
   const auto status =
-      await_status(context.access, member_patience, "this node has not become a member within 30 s",
+      await_status(context.access, member_timeout, "this node has not become a member within 30 s",
                    [](const Json& now) {
                      return is_true(now, "ready") && number_field(now, "roster_members") > 1;
                    });
@@ -108,7 +108,7 @@ Outcome<Exit> run(const Join& command, Context context) {
   const auto others = number_field(*status, "roster_members") - 1;
   // Roots of an earlier cut do not show what was written just before.
   const auto cut = cut_after(milliseconds_of_stamp(text_field(*status, "hlc")).value_or(0));
-  const auto after = await_status(context.access, data_patience, "", [&](const Json&) {
+  const auto after = await_status(context.access, data_timeout, "", [&](const Json&) {
     return has_equal_member(context.access, cut);
   });
   const bool has_data = after.has_value();

@@ -24,7 +24,7 @@ Outcome<void> ask_first(bool is_sure, const std::string& what, const std::string
 
 }
 
-Exit tell(Context context, const std::string& text, const char* type, const std::string& argument,
+Exit show_done(Context context, const std::string& text, const char* type, const std::string& argument,
           const char* next) {
   if (context.output.is_json()) {
     context.output.line(Json{{"type", type}, {"argument", argument}, {"text", text}}.dump(
@@ -44,7 +44,7 @@ Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, 
     if (why.remedy.empty()) why.remedy = next;
     return std::unexpected(std::move(why));
   }
-  return tell(context, reply->text, type, argument.value_or(words.back()), next);
+  return show_done(context, reply->text, type, argument.value_or(words.back()), next);
 }
 
 Outcome<Exit> run(const Forget& command, Context context) {
@@ -62,7 +62,7 @@ Outcome<Exit> run(const RotateKey&, Context context) {
   return carry_out(context, {"STARLING", "ROTATEKEY"}, "rotate-key", "starling members");
 }
 
-Outcome<Exit> run(const Reunite& command, Context context) {
+Outcome<Exit> run(const Meet& command, Context context) {
   const auto again = "starling reunite " + escaped(command.address);
   if (auto sure =
           ask_first(command.is_sure,

@@ -6,20 +6,20 @@
 
 namespace starling::cli {
 
-Outcome<Exit> run(const Figures& command, Context context) {
+Outcome<Exit> run(const Metrics& command, Context context) {
   const auto asked = ask_for_object(context.access, {"STARLING", "FIGURES"});
   if (!asked) return std::unexpected(asked.error());
   std::vector<std::vector<std::string>> rows;
   Json chosen = Json::array();
-  for (const auto& figure : part(asked->object, "figures")) {
-    const auto name = escaped(text_field(figure, "name"));
-    if (!figure.contains("value") || !name.contains(command.word)) continue;
-    const auto& value = figure["value"];
+  for (const auto& metric : part(asked->object, "figures")) {
+    const auto name = escaped(text_field(metric, "name"));
+    if (!metric.contains("value") || !name.contains(command.word)) continue;
+    const auto& value = metric["value"];
     const auto shown =
         value.is_null() ? std::string{context.output.is_plain() ? "" : "–"} : value.dump();
-    const auto label = escaped(text_field(figure, "label"));
-    rows.push_back({name, shown, escaped(text_field(figure, "help")) + (label.empty() ? "" : " " + label)});
-    chosen.push_back(figure);
+    const auto label = escaped(text_field(metric, "label"));
+    rows.push_back({name, shown, escaped(text_field(metric, "help")) + (label.empty() ? "" : " " + label)});
+    chosen.push_back(metric);
   }
   if (context.output.is_json()) {
     context.output.line(Json{{"type", "figures"}, {"figures", std::move(chosen)}}.dump());
@@ -27,7 +27,7 @@ Outcome<Exit> run(const Figures& command, Context context) {
     context.output.table({"NAME", "VALUE", "MEANING"}, rows);
   }
   if (!rows.empty()) return Exit::yes;
-  context.output.note("no figure has \"" + escaped(command.word) + "\" in its name");
+  context.output.note("no metric has \"" + escaped(command.word) + "\" in its name");
   return Exit::no;
 }
 

@@ -27,9 +27,9 @@ Outcome<Exit> run(const Set& command, Context context) {
   auto value = command.is_from_stdin ? read_stdin() : Outcome<std::string>{command.value};
   if (!value) return std::unexpected(value.error());
   std::vector<std::string> words{"SET", command.key, *std::move(value)};
-  if (command.lifetime) {
+  if (command.ttl) {
     words.push_back("PX");
-    words.push_back(std::to_string(command.lifetime->count()));
+    words.push_back(std::to_string(command.ttl->count()));
   }
   const auto reply = ask(context.access, words);
   if (!reply) return std::unexpected(reply.error());

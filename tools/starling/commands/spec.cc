@@ -30,7 +30,7 @@ const Json* find_specification(const Json& rules, const std::string& id) {
 
 std::string number_text(const Json& number) { return number.is_number() ? number.dump() : "–"; }
 
-std::string standing_text(const Json& member) {
+std::string compliance_text(const Json& member) {
   if (part(member, "refuses").is_number()) {
     return "keeps version " + number_text(part(member, "refuses")) +
            " out: " + list_of(part(member, "failing"));
@@ -46,7 +46,7 @@ void show_members(const Json& specification, Output& output) {
   std::vector<std::vector<std::string>> rows;
   for (const auto& member : part(specification, "members")) {
     rows.push_back({escaped(text_field(member, "name")), number_text(part(member, "version")),
-                    standing_text(member)});
+                    compliance_text(member)});
   }
   output.table({"MEMBER", "FOLLOWS", "STATE"}, rows);
 }

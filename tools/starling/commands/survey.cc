@@ -1,4 +1,4 @@
-// survey: asks all members for some figures, and shows their range and the members at its bad end.
+// survey: asks all members for some metrics, and shows their range and the members at its bad end.
 
 #include <algorithm>
 
@@ -40,18 +40,18 @@ std::string some_names(const std::vector<const Json*>& members) {
 }
 
 // Names the members that are worse than the median.
-std::vector<std::string> range_of(const Surveyed& figure, std::vector<const Json*> members) {
-  std::erase_if(members, [&](const Json* member) { return part(*member, figure.field).is_null(); });
-  if (members.empty()) return {figure.title, "–", "–", "–", "–"};
-  const auto value_of = [&](const Json* member) { return number_field(*member, figure.field); };
+std::vector<std::string> range_of(const Surveyed& metric, std::vector<const Json*> members) {
+  std::erase_if(members, [&](const Json* member) { return part(*member, metric.field).is_null(); });
+  if (members.empty()) return {metric.title, "–", "–", "–", "–"};
+  const auto value_of = [&](const Json* member) { return number_field(*member, metric.field); };
   std::ranges::stable_sort(
-      members, [&](auto a, auto b) { return figure.is_less_worse ? a < b : a > b; }, value_of);
+      members, [&](auto a, auto b) { return metric.is_less_worse ? a < b : a > b; }, value_of);
   const auto [least, most] = std::ranges::minmax(members, {}, value_of);
   const auto median = value_of(members[members.size() / 2]);
   members.erase(std::ranges::find(members, median, value_of), members.end());
   members.resize(std::min(members.size(), named_max));
-  return {figure.title, figure.text_of(value_of(least)), figure.text_of(median),
-          figure.text_of(value_of(most)), members.empty() ? "–" : some_names(members)};
+  return {metric.title, metric.text_of(value_of(least)), metric.text_of(median),
+          metric.text_of(value_of(most)), members.empty() ? "–" : some_names(members)};
 }
 
 void print_for_scripts(const std::vector<const Json*>& members, Output& output) {
@@ -59,8 +59,8 @@ void print_for_scripts(const std::vector<const Json*>& members, Output& output) 
   for (const auto* member : members) {
     auto& row = rows.emplace_back(
         std::vector{escaped(text_field(*member, "name")), escaped(text_field(*member, "id"))});
-    for (const auto& figure : surveyed) {
-      const auto& value = part(*member, figure.field);
+    for (const auto& metric : surveyed) {
+      const auto& value = part(*member, metric.field);
       row.push_back(value.is_number() ? value.dump() : "");
     }
   }
@@ -90,8 +90,8 @@ Outcome<Exit> run(const Survey&, Context context) {
     output.line(grouped(answered.size()) + " of " +
                 plural(answered.size() + silent.size(), "member", "members") + " answered");
     std::vector<std::vector<std::string>> rows;
-    for (const auto& figure : surveyed) rows.push_back(range_of(figure, answered));
-    output.table({"FIGURE", "LEAST", "MEDIAN", "MOST", "WORST FIRST"}, rows);
+    for (const auto& metric : surveyed) rows.push_back(range_of(metric, answered));
+    output.table({"METRIC", "LEAST", "MEDIAN", "MOST", "WORST FIRST"}, rows);
   }
   if (silent.empty()) return Exit::yes;
   output.note("no answer from " + some_names(silent));

@@ -25,7 +25,7 @@ namespace {
 constexpr int standard_columns = 100;
 constexpr int columns_min = 40;
 constexpr std::size_t refreshes_kept = 60;
-constexpr Milliseconds patience{2'000};
+constexpr Milliseconds refresh_timeout{2'000};
 
 Outcome<Asked> ask_monitor(const Access& access) {
   return ask_for_object(access, {"STARLING", "MONITOR"});
@@ -38,8 +38,8 @@ bool knows_utf8() {
 
 int columns_wanted() {
   if (isatty(STDOUT_FILENO) != 0) return std::max(ftxui::Terminal::Size().dimx, columns_min);
-  const char* const said = std::getenv("COLUMNS");
-  const int columns = said == nullptr ? 0 : std::atoi(said);
+  const char* const variable = std::getenv("COLUMNS");
+  const int columns = variable == nullptr ? 0 : std::atoi(variable);
   return columns >= columns_min && columns <= 400 ? columns : standard_columns;
 }
 
@@ -170,7 +170,7 @@ void show(const Access& access, Milliseconds every, Json first) {
 Outcome<Exit> run(const Top& command, Context context) {
   // A node that hangs must not hold up the keys.
   auto access = context.access;
-  access.timeout = std::min(access.timeout, patience);
+  access.timeout = std::min(access.timeout, refresh_timeout);
   const bool is_live = !command.is_once && (context.output.is_json() || isatty(STDOUT_FILENO) != 0);
   auto asked = ask_monitor(access);
   while (asked && context.output.is_json()) {

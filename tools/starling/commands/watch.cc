@@ -233,10 +233,10 @@ class Watcher {
   // does not show that it was deleted. A node with another id has a new disk, and may not even have
   // joined yet. False: it is alone, so it may still be so.
   bool wait_for_filling(Client& data, bool has_other_id) const {
-    const auto patience_ends = Clock::now() + filling_max;
+    const auto deadline = Clock::now() + filling_max;
     bool is_told = false;
     while (!has_caught_up(data, has_other_id)) {
-      if (Clock::now() > patience_ends) {
+      if (Clock::now() > deadline) {
         if (!has_other_id) return true;
         if (is_alone(data)) return false;
         if (!std::exchange(is_told, true)) {

@@ -30,7 +30,7 @@ Summary summary_of(const Json& object) {
 Json json_of(const Side& side) {
   Json json{{"hlc", side.hlc},     {"origin", side.origin},          {"age_ms", side.age_ms},
             {"bytes", side.bytes}, {"tombstone", side.is_tombstone}, {"expiry", side.expiry_ms}};
-  if (side.is_life_time) json["life_time_only"] = true;
+  if (side.is_ttl_only) json["life_time_only"] = true;
   return json;
 }
 
@@ -42,7 +42,7 @@ std::string side_text(const Side& side) {
 }
 
 std::string only_on(const Side& side, const std::string& name) {
-  const auto what = side.is_life_time   ? "life time only on "
+  const auto what = side.is_ttl_only   ? "TTL only on "
                     : side.is_tombstone ? "deletion only on "
                                         : "only on ";
   return what + name + "   written " + ago(side.age_ms) + " by " + escaped(side.origin);
@@ -70,8 +70,8 @@ void append_values(std::vector<std::string>& lines, const Difference& difference
 
 std::string Side::tombstone_text() const {
   if (!is_tombstone) return "";
-  if (is_life_time) return "life time";
-  return expiry_ms == 0 ? "deleted" : "deleted, life time";
+  if (is_ttl_only) return "TTL";
+  return expiry_ms == 0 ? "deleted" : "deleted, TTL";
 }
 
 char Difference::sign() const {
@@ -174,7 +174,7 @@ std::string story(const Difference& difference, const Names& names) {
       if (a && b) {
         const auto& grave = a->is_tombstone ? *a : *b;
         const bool is_grave_newer = a->is_tombstone == difference.does_a_win;
-        return (grave.is_life_time ? "life time set on " : "deleted on ") +
+        return (grave.is_ttl_only ? "TTL set on " : "deleted on ") +
                (a->is_tombstone ? names.a : names.b) + " " + ago(grave.age_ms) +
                (is_grave_newer ? ", still live on " : ", written again on ") +
                (a->is_tombstone ? names.b : names.a);

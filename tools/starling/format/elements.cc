@@ -21,18 +21,18 @@ std::size_t KeyPart::bytes() const {
   return sum;
 }
 
-std::vector<std::vector<std::string>> commands_of(const KeyPart& part, LifeTimes life_times) {
-  const std::string expire = life_times == LifeTimes::as_ends ? "PEXPIREAT" : "PEXPIRE";
+std::vector<std::vector<std::string>> commands_of(const KeyPart& part, TtlForm ttl_form) {
+  const std::string expire = ttl_form == TtlForm::absolute ? "PEXPIREAT" : "PEXPIRE";
   std::vector<std::vector<std::string>> commands{{std::string{part.type->adds}, part.key}};
-  for (const auto& [name, value, life_time] : part.elements) {
+  for (const auto& [name, value, ttl] : part.elements) {
     auto& adding = commands.front();
     if (part.type == &zset_type) adding.push_back(value);
     adding.push_back(name);
     if (part.type == &hash_type) adding.push_back(value);
-    if (!life_time) continue;
-    commands.push_back({"H" + expire, part.key, std::to_string(*life_time), "FIELDS", "1", name});
+    if (!ttl) continue;
+    commands.push_back({"H" + expire, part.key, std::to_string(*ttl), "FIELDS", "1", name});
   }
-  if (part.life_time) commands.push_back({expire, part.key, std::to_string(*part.life_time)});
+  if (part.ttl) commands.push_back({expire, part.key, std::to_string(*part.ttl)});
   return commands;
 }
 
@@ -48,11 +48,11 @@ void put_in_order(KeyPart& whole) {
 
 std::string elements_json(const KeyPart& whole) {
   auto array = Json::array();
-  for (const auto& [name, value, life_time] : whole.elements) {
+  for (const auto& [name, value, ttl] : whole.elements) {
     auto object = Json::object();
     put_bytes(object, std::string{whole.type->element}, name);
     if (!whole.type->value.empty()) put_bytes(object, std::string{whole.type->value}, value);
-    if (life_time) object["expiry"] = *life_time;
+    if (ttl) object["expiry"] = *ttl;
     array.push_back(std::move(object));
   }
   return array.dump();

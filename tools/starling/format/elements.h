@@ -26,13 +26,13 @@ inline constexpr const CollectionType* collection_types[] = {&hash_type, &set_ty
 // Null: a key of this type has no elements, or Starling does not have the type.
 const CollectionType* collection_type(std::string_view name);
 
-// Life times are milliseconds: either the Unix time at which they end, or what is left of them.
-enum class LifeTimes : std::uint8_t { as_ends, as_durations };
+// TTLs are milliseconds: either the Unix time at which they end, or what is left of them.
+enum class TtlForm : std::uint8_t { absolute, relative };
 
 struct Element {
   std::string name;
   std::string value{};                       // Of a field; the score of a member of a sorted set.
-  std::optional<std::uint64_t> life_time{};  // Of a field.
+  std::optional<std::uint64_t> ttl{};  // Of a field.
 };
 
 // Some elements of one key. A key of any size is read and written as a series of parts.
@@ -41,7 +41,7 @@ struct KeyPart {
   const CollectionType* type = nullptr;
   bool is_first = true;
   std::vector<Element> elements{};
-  std::optional<std::uint64_t> life_time{};  // Of the key.
+  std::optional<std::uint64_t> ttl{};  // Of the key.
 
   std::size_t bytes() const;
 };
@@ -49,9 +49,9 @@ struct KeyPart {
 inline constexpr std::size_t part_elements_max = 500;
 inline constexpr std::size_t part_bytes_max = 256 << 10;
 
-// The commands that add the elements and set the life times. Each part sets the life time of the
+// The commands that add the elements and set the TTLs. Each part sets the TTL of the
 // key, so that a key which expires between two parts does not come back without one.
-std::vector<std::vector<std::string>> commands_of(const KeyPart& part, LifeTimes life_times);
+std::vector<std::vector<std::string>> commands_of(const KeyPart& part, TtlForm ttl_form);
 
 // Sorts the elements by name, or by score, and removes those that a scan has listed twice.
 void put_in_order(KeyPart& whole);

@@ -63,12 +63,12 @@ bool read_elements(std::span<std::string> words, KeyPart& part) {
   return true;
 }
 
-// False: `words` set no life time of the key or of one of these fields.
-bool read_life_time(std::span<const std::string> words, KeyPart& part) {
+// False: `words` set no TTL of the key or of one of these fields.
+bool read_ttl(std::span<const std::string> words, KeyPart& part) {
   const auto end = words.size() > 2 ? number_of(words[2]) : std::nullopt;
   if (!end) return false;
   if (words[0] == "PEXPIREAT" && words.size() == 3) {
-    part.life_time = end;
+    part.ttl = end;
     return true;
   }
   if (words[0] != "HPEXPIREAT" || words.size() != 6 || words[3] != "FIELDS" || words[4] != "1") {
@@ -76,7 +76,7 @@ bool read_life_time(std::span<const std::string> words, KeyPart& part) {
   }
   const auto field = std::ranges::find(part.elements, words[5], &Element::name);
   if (part.type != &hash_type || field == part.elements.end()) return false;
-  field->life_time = end;
+  field->ttl = end;
   return true;
 }
 
@@ -94,7 +94,7 @@ std::string command_of(const ExportedKey& key) {
 std::string command_of(const KeyPart& part) {
   auto text = command_of_words({"MULTI"});
   if (part.is_first) text += command_of_words({"DEL", part.key});
-  for (const auto& words : commands_of(part, LifeTimes::as_ends)) text += command_of_words(words);
+  for (const auto& words : commands_of(part, TtlForm::absolute)) text += command_of_words(words);
   return text + command_of_words({"EXEC"});
 }
 
@@ -138,7 +138,7 @@ Outcome<ExportedItem> ExportReader::take_part() {
       continue;
     }
     const bool fits = words.size() >= 2 && words[1] == open_key_ &&
-                      (has_elements ? read_life_time(words, part) : read_elements(words, part));
+                      (has_elements ? read_ttl(words, part) : read_elements(words, part));
     if (!fits) return refused(words);
   }
   if (part.is_first) ++keys_;

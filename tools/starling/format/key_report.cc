@@ -27,7 +27,7 @@ Holder holder_of(const Json& row) {
           .is_rescued = is_true(row, "rescued"),
           .is_frozen = is_true(row, "frozen"),
           .is_behind = is_true(row, "behind"),
-          .is_life_time = is_true(row, "life_time_only"),
+          .is_ttl_only = is_true(row, "life_time_only"),
           .elements = number_field(row, "elements"),
           .elements_hash = text_field(row, "elements_hash")};
 }
@@ -43,7 +43,7 @@ std::string why_unknown(const Holder& holder) {
 std::string why_it_loses(const std::string& rule) {
   if (rule == "hlc") return "older";
   if (rule == "origin") return "same hlc, smaller origin";
-  if (rule == "amended") return "older life time";
+  if (rule == "amended") return "older TTL";
   if (rule == "value_hash") return "same stamp, different bytes: corruption";
   return "same stamp, different flags: corruption";
 }
@@ -104,8 +104,8 @@ std::string headline(const KeyReport& key_report) {
   const auto* winner = winner_of(key_report);
   if (key_report.has_elements && (winner == nullptr || winner->is_tombstone)) {
     return winner == nullptr ? "rule: the key consists of its elements and increments."
-           : winner->is_life_time
-               ? "rule: the latest change of the life time wins."
+           : winner->is_ttl_only
+               ? "rule: the latest change of the TTL wins."
                : "rule: the latest delete wins, and ends all elements that are older.";
   }
   if (winner == nullptr) {
@@ -117,14 +117,14 @@ std::string headline(const KeyReport& key_report) {
            "The larger (hash, flags, expiry) wins.";
   }
   if (key_report.is_equal) {
-    const auto what = winner->is_life_time   ? "life time set "
+    const auto what = winner->is_ttl_only   ? "TTL set "
                       : winner->is_tombstone ? "deleted "
                                              : "written ";
     return "rule: all agree; " + (what + age_text(Milliseconds{winner->age_ms})) + " ago by " +
            escaped(winner->origin) + ".";
   }
   if (key_report.rule == "amended") {
-    return "rule: all hold the same value; the latest change of its life time wins.";
+    return "rule: all hold the same value; the latest change of its TTL wins.";
   }
   return "rule: the larger (hlc, origin, value hash) wins.";
 }
@@ -166,7 +166,7 @@ Outcome<KeyReport> parse_key_report(const std::string& json) {
 
 std::vector<std::string> row_of(const Holder& holder) {
   const bool has_record = !holder.hlc.empty();
-  const auto bytes = holder.is_life_time   ? "life time"
+  const auto bytes = holder.is_ttl_only   ? "TTL"
                      : holder.is_tombstone ? "deleted"
                                            : grouped(holder.bytes);
   return {escaped(holder.name),

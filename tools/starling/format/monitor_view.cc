@@ -97,7 +97,7 @@ Element verdict(const Json& findings) {
   return ftxui::vbox(std::move(lines));
 }
 
-// ---- figures ------------------------------------------------------------------------------------
+// ---- metrics ------------------------------------------------------------------------------------
 
 // "14 ms (edge-d)"
 std::string largest_offset(const Json& reply) {
@@ -122,7 +122,7 @@ std::string links(const Json& reply) {
 }
 
 Element members_and_data(const Json& reply) {
-  const auto& figures = part(reply, "figures");
+  const auto& metrics = part(reply, "figures");
   const auto& members = part(reply, "members");
   const auto others = whole(part(members, "total")).value_or(1) - 1;
   return ftxui::vbox(
@@ -130,34 +130,34 @@ Element members_and_data(const Json& reply) {
        row("Alive", count(part(members, "alive")) + " / " + count(part(members, "total"))),
        row("Equal when last compared", count(part(members, "equal")) + " / " +
                                            std::to_string(std::max<std::int64_t>(others, 0))),
-       row("Record lag p50 / p99", time(part(figures, "record_lag_p50_ms")) + " / " +
-                                       time(part(figures, "record_lag_p99_ms"))),
+       row("Record lag p50 / p99", time(part(metrics, "record_lag_p50_ms")) + " / " +
+                                       time(part(metrics, "record_lag_p99_ms"))),
        heading("Divergence"),
        row("Keys that differ, most", count(part(part(reply, "difference"), "keys"))),
-       row("Oldest unacknowledged write", age(part(figures, "oldest_unacknowledged_write_ms"))),
-       row("Repair sessions now", count(part(figures, "sessions_open"))),
-       row("Lost unseen, last hour", count(part(figures, "conflicts_last_hour")))});
+       row("Oldest unacknowledged write", age(part(metrics, "oldest_unacknowledged_write_ms"))),
+       row("Repair sessions now", count(part(metrics, "sessions_open"))),
+       row("Lost unseen, last hour", count(part(metrics, "conflicts_last_hour")))});
 }
 
 Element clock_and_store(const View& view) {
-  const auto& figures = part(view.reply, "figures");
+  const auto& metrics = part(view.reply, "figures");
   const auto& held = part(view.reply, "horizon_held_by");
-  const auto free = part(figures, "disk_free_ratio");
+  const auto free = part(metrics, "disk_free_ratio");
   Elements rows{heading("Clocks and links"),
                 row("Largest clock offset", largest_offset(view.reply)),
-                row("Stamped ahead, held back", count(part(figures, "future_records"))),
+                row("Stamped ahead, held back", count(part(metrics, "future_records"))),
                 row("Links", links(view.reply))};
   for (const auto& rate : view.rates)
     rows.push_back(row(rate.substr(0, rate.find('\t')), rate.substr(rate.find('\t') + 1)));
   rows.push_back(heading("Store"));
   rows.push_back(row("Keys / deletes kept",
-                     count(part(figures, "keys")) + " / " + count(part(figures, "tombstones"))));
+                     count(part(metrics, "keys")) + " / " + count(part(metrics, "tombstones"))));
   rows.push_back(row(
       "Purge held back by",
       held.is_object() ? words_in(held, "name") + "  " + age(part(held, "held_ms")) : "nobody"));
   rows.push_back(
       row("Memory / free disk",
-          size(part(figures, "resident_bytes")) + " / " +
+          size(part(metrics, "resident_bytes")) + " / " +
               (free.is_number() ? std::to_string(static_cast<int>(free.get<double>() * 100)) + " %"
                                 : "?")));
   return ftxui::vbox(std::move(rows));
@@ -296,9 +296,9 @@ Element help() {
   return ftxui::vbox(
       {heading("Keys"), ftxui::text("  up, down   choose a member          d   where it differs"),
        ftxui::text("  c          lost writes             h   all findings of starling doctor"),
-       ftxui::text("  p          pause                   q   quit"), heading("Figures"),
+       ftxui::text("  p          pause                   q   quit"), heading("Metrics"),
        ftxui::text(
-           "  starling figures explains each figure. Those of the same name are in /metrics."),
+           "  starling figures explains each metric. Those of the same name are in /metrics."),
        ftxui::text(
            "  Record lag: from the acceptance of a write on another member until it arrived"),
        ftxui::text(
@@ -377,7 +377,7 @@ std::size_t members_shown(const View& view) {
 ftxui::Element draw(const View& view, int columns, int rows) {
   const bool is_low = rows < low_rows;
   const auto& node = part(view.reply, "node");
-  auto figures = columns < narrow_columns
+  auto metrics = columns < narrow_columns
                      ? ftxui::vbox({members_and_data(view.reply), clock_and_store(view)})
                      : ftxui::hbox({members_and_data(view.reply) | ftxui::flex, ftxui::separator(),
                                     clock_and_store(view) | ftxui::flex});
@@ -391,13 +391,13 @@ ftxui::Element draw(const View& view, int columns, int rows) {
                        ftxui::dim}),
       ftxui::separator()};
   if (!view.trouble.empty()) {
-    parts.push_back(ftxui::text(" no newer figures: " + view.trouble) |
+    parts.push_back(ftxui::text(" no newer metrics: " + view.trouble) |
                     ftxui::color(ftxui::Color::RedLight));
   }
   parts.push_back(verdict(part(view.reply, "findings")));
   parts.push_back(ftxui::separator());
   if (!is_low) {
-    parts.push_back(std::move(figures));
+    parts.push_back(std::move(metrics));
     parts.push_back(ftxui::separator());
     parts.push_back(key_space(view.reply));
     parts.push_back(ftxui::separator());

@@ -11,7 +11,7 @@
 
 namespace starling::cli {
 
-// What is shown below the figures: the members, or details that a key has opened.
+// What is shown below the metrics: the members, or details that a key has opened.
 enum class Panel : std::uint8_t { members, difference, conflicts, health, help };
 
 struct View {
@@ -26,7 +26,7 @@ struct View {
 
 std::size_t members_shown(const View& view);
 
-// `columns` and `rows`: of the terminal. In a small one, the figures are left out.
+// `columns` and `rows`: of the terminal. In a small one, the metrics are left out.
 ftxui::Element draw(const View& view, int columns, int rows);
 // The same without colours and control characters. `is_ascii`: for terminals that do not know
 // UTF-8.

@@ -42,7 +42,7 @@ std::string when(const Json& object, const char* name) {
   return ms == 0 ? "–" : date_text(ms) + " " + clock_text(ms, false);
 }
 
-// ---- figures of each minute ---------------------------------------------------------------------
+// ---- metrics of each minute ---------------------------------------------------------------------
 
 class Minutes {
  public:
