@@ -37,8 +37,8 @@ class CommandLine {
         "Examples:\n"
         "  starling status                            this node\n"
         "  starling members                           the members of the cluster\n"
-        "  starling top                               all of it, live\n"
-        "  starling doctor                            what is wrong, and what helps\n"
+        "  starling top                               a live view of the cluster\n"
+        "  starling doctor                            problems, and how to fix them\n"
         "  starling diff edge-d                       keys that differ from edge-d\n"
         "  starling check --all --within 30s          wait until all members hold the same data\n"
         "  starling --addr 127.0.0.1:7479 get k       read a key from another node\n"
@@ -105,7 +105,7 @@ class CommandLine {
         ->envname("STARLING_DB")
         ->check(CLI::Range(0, 15))
         ->type_name("N");
-    app_.add_option("--timeout", timeout_, "Longest time to wait for a reply")
+    app_.add_option("--timeout", timeout_, "Timeout for each reply")
         ->capture_default_str()
         ->type_name("TIME");
     auto* const json = app_.add_flag("--json", is_json_, "Print JSON, one object per line");
@@ -127,23 +127,21 @@ class CommandLine {
                 "  starling init                              for the installed service\n"
                 "  starling init n1 --name edge-a\n");
     init->add_option("DIR", init_.folder,
-                     "Directory to create all in; without it, the places of the installed "
-                     "service. Existing files are never overwritten");
+                     "Directory for the new node; by default the paths of the installed service. Existing files are never overwritten");
     init->add_option("--name", init_.name,
                      "Name of the node, as shown in lists; by default the name of the host")
         ->type_name("NAME");
     command("status", Status{}, "Show this node: state, keys, root, members",
             "  starling status\n  starling status --json | jq .cut\n");
-    command("figures", metrics_, "Show everything that this node measures, and what it means",
-            "  starling figures                           all figures\n"
+    command("figures", metrics_, "List the metrics of this node, with their meanings",
+            "  starling figures                           all metrics\n"
             "  starling figures horizon                   those whose name contains \"horizon\"\n"
             "  starling figures --plain | cut -f 1,2      names and values, for scripts\n"
-            "Durations are in milliseconds. /metrics has the same figures for Prometheus.\n")
+            "Durations are in milliseconds. /metrics has the same metrics for Prometheus.\n")
         ->add_option("WORD", metrics_.word, "Part of a name");
     auto* const members =
         command("members", members_, "List the members, and whether their data equals this node's",
-                "  starling members                           of more than 30: counts, and those "
-                "with a problem\n"
+                "  starling members                           above 30 members: only counts and problems\n"
                 "  starling members --all\n"
                 "  starling members --name 'shop-*' --state dead\n"
                 "  starling members --plain | cut -f 1,2      all members, for scripts\n");
@@ -155,36 +153,36 @@ class CommandLine {
         ->type_name("PATTERN");
     command(
         "survey", survey_, "Ask all members for their keys, disks, lag and uptime",
-        "  starling survey                            least, median, most, and the worst members\n"
-        "  starling survey --plain                    for each that answers: name, id, keys,\n"
+        "  starling survey                            minimum, median, maximum, worst members\n"
+        "  starling survey --plain                    one row per answer: name, id, keys,\n"
         "                                             tombstones, conflicts, disk %, lag ms, "
         "uptime ms\n"
         "The node waits up to 3 s for answers, and keeps them for 5 s. Exit 1: a member has not\n"
         "answered.\n");
     auto* const health = command(
         "health", health_,
-        "Exit 0 if the node is ready, 1 if it is not, 2 if it does not answer; for supervisors",
+        "Exit 0 if the node is ready, 1 if not, 2 if it does not answer",
         "  starling health && echo ready\n"
-        "  starling health --spec                     does it keep the rules of the fleet?\n"
+        "  starling health --spec                     check the rules of the fleet\n"
         "  starling health --spec EDGE_SYNC_SPEC_V2\n"
-        "Other problems of the node are printed with what helps. They do not change the exit "
+        "Other problems are printed with their fixes. They do not change the exit "
         "code.\n"
         "The node has 0.8 s to answer; --timeout changes that.\n"
-        "With --spec: exit 0 if the node keeps the rules, 1 if not, 2 if that is not known.\n");
+        "With --spec: exit 0 if the node complies, 1 if not, 2 if that is not known.\n");
     health
-        ->add_option("--spec", health_specification_, "Judge by a specification; see starling spec")
+        ->add_option("--spec", health_specification_, "Check against a specification; see starling spec")
         ->expected(0, 1)
         ->type_name("[ID]");
     auto* const spec = command(
-        "spec", spec_, "Written rules for the fleet: apply them, and see which members keep them",
-        "  starling spec list                         the rules, and how many members keep them\n"
-        "  starling spec checks                       what a document can say\n"
+        "spec", spec_, "Apply rules to the fleet, and see which members comply",
+        "  starling spec list                         the rules, and how many members comply\n"
+        "  starling spec checks                       the checks that a document can use\n"
         "  starling spec test edge.toml               ask every member whether it would comply\n"
-        "  starling spec apply edge.toml              the same, then put the document in force\n"
+        "  starling spec apply edge.toml              test the document, then apply it\n"
         "  starling spec show EDGE_SYNC_SPEC_V2       the document, and every member's state\n"
         "  starling spec diff edge.toml               what it would change; exit 1 if anything\n"
         "  starling spec diff EDGE_SYNC_SPEC_V2       what its newest version has changed\n"
-        "Each member tries a new document on itself. If it would not comply, it goes on under the\n"
+        "Each member tries a new document on itself. If it would not comply, it keeps the\n"
         "old one, and all others show why. Samples: /usr/share/doc/starling/specs\n");
     spec->usage(
         "Usage: starling spec [OPTIONS] list|checks|show|history|diff|test|apply|remove [ID|FILE]");
@@ -194,12 +192,12 @@ class CommandLine {
         ->check(CLI::IsMember(
             {"list", "checks", "show", "history", "diff", "test", "apply", "remove"}));
     spec->add_option("NAME", spec_.name, "The id of a specification, or the file to test or apply");
-    spec->add_option("--version", spec_.version, "Show this version of it")->type_name("N");
+    spec->add_option("--version", spec_.version, "Show this version of the specification")->type_name("N");
     spec->add_flag("--yes", spec_.is_sure, "Do not ask for confirmation");
     auto* const report = command(
-        "report", report_, "Write down what this node has seen, signed: rules, violations, figures",
+        "report", report_, "Write a signed report of rules, violations and metrics",
         "  starling report --period 1h\n"
-        "  starling report --format html > monday.html      prints well\n"
+        "  starling report --format html > monday.html      a page for printing\n"
         "  starling report verify monday.html               on any machine, without a daemon\n"
         "  starling report show monday.html --format json   the signed data itself\n"
         "  ssh edge-a starling report | starling report verify -    shows whose key it is\n"
@@ -220,17 +218,17 @@ class CommandLine {
     auto* const top = command(
         "top", top_, "Watch the cluster live: members, differences, lag, clocks, store",
         "  starling top\n"
-        "  starling top --once                        one picture, for scripts and mails\n"
+        "  starling top --once                        one screen, for scripts and mail\n"
         "  starling top --json | jq .members.equal    a line for each refresh\n"
         "Keys: up and down choose a member, d shows where it differs, c lost writes, h health, ?\n"
-        "what the figures mean, p pauses, q quits. The web page on the admin port shows the same:\n"
+        "help, p pauses, q quits. The web page on the admin port shows the same:\n"
         "http://127.0.0.1:7380/\n");
-    top->add_flag("--once", top_.is_once, "Print one picture and exit");
+    top->add_flag("--once", top_.is_once, "Print one screen and exit");
     top->add_option("--every", every_, "Time between two refreshes")
         ->capture_default_str()
         ->type_name("TIME");
     command(
-        "doctor", doctor_, "Look for problems on this host and in the cluster, and say what helps",
+        "doctor", doctor_, "Find problems on this host and in the cluster, and suggest fixes",
         "  starling doctor\n"
         "  starling doctor --json | jq '.findings[] | select(.level != \"ok\")'\n"
         "Checks the configuration, the ports, the clock, the disk, the members and their data.\n"
@@ -251,7 +249,7 @@ class CommandLine {
         ->type_name("FILE");
     expose->add_flag("--yes", expose_.has_yes, "Do not ask for confirmation");
     command("freeze", freeze_,
-            "Stop replication on this node (repair and rumours) until thaw, also across restarts",
+            "Stop replication on this node until thaw, even across restarts",
             "  starling freeze\n  starling --addr 127.0.0.1:7479 freeze\n");
     command("thaw", thaw_, "Resume replication after freeze", "  starling thaw\n");
     command("version", Version{}, "Show the version of this program", "  starling version\n");
@@ -291,34 +289,33 @@ class CommandLine {
 
   void add_watch() {
     auto* const watch = command(
-        "watch", watch_, "Tell of changes of keys as they come, or run a command after them",
+        "watch", watch_, "Print changes of keys as they happen, or run a command after them",
         "  starling watch cfg:\n"
         "  starling watch cfg: --json | jq -r .key\n"
         "  starling watch cfg:web --initial --exec 'render-config && systemctl reload nginx'\n"
         "  starling watch cfg: --state /var/lib/app/seen --exec ./apply\n"
-        "Changes of this host and of all others count, as soon as this node has them. After a "
+        "Changes from all hosts are reported as soon as this node has them. After a "
         "lost\n"
         "connection the keys are compared, so nothing is missed.\n"
         "The command runs once for a burst, and again if it fails. The file named by\n"
         "STARLING_CHANGES has one JSON object for each changed key: key, and value or deleted. If\n"
         "more than 1 MiB has changed, it only says so: {\"type\":\"more\"}. If the command calls\n"
-        "starling, that asks the same node and database.\n"
+        "starling, that call uses the same node and database.\n"
         "A hash, set or sorted set is read whole after each change. Its object has key_type and\n"
         "elements, as that of starling get --json.\n");
     watch->add_option("PREFIX", watch_.prefix, "Only keys with this prefix");
-    watch->add_option("--exec", watch_.program, "Command for the shell")->type_name("COMMAND");
+    watch->add_option("--exec", watch_.program, "Shell command to run after changes")->type_name("COMMAND");
     watch->add_flag("--initial", watch_.is_initial,
                     "Run the command at the start, even if nothing has changed");
     watch
         ->add_option("--state", watch_.state_file,
-                     "Remember here what was handled, so that changes are found which happen "
-                     "while this program does not run")
+                     "Save progress in this file, to find changes made while watch is not running")
         ->type_name("FILE");
   }
 
   void add_transfer() {
     auto* const to_file = command(
-        "export", export_, "Write all keys into a file, also for another release or for Redis",
+        "export", export_, "Write all keys to a file that Starling or Redis can load",
         "  starling export keys.resp\n"
         "  starling export cfg.resp --prefix cfg:\n"
         "  starling export - | gzip > keys.resp.gz\n"
@@ -326,7 +323,7 @@ class CommandLine {
         "old starlingd on it, export, then import into the new one.\n"
         "With --db N only that database is exported.\n"
         "The file contains values and TTLs as Redis commands; redis-cli --pipe can load it,\n"
-        "too. Of a string or element that changes during the export, it has the old or the new\n"
+        "too. A string or element that changes during the export has its old or its new\n"
         "value. Counters are exported as their sums. A Redis server may list a key twice; the\n"
         "file then has it twice. Exit 1: some keys could not be read, or have a type that\n"
         "Starling lacks.\n");
@@ -334,14 +331,14 @@ class CommandLine {
     to_file->add_option("--prefix", export_.prefix, "Only keys with this prefix")->type_name("P");
     auto* const from_file = command(
         "import", import_,
-        "Write the keys of a file that export has written, or of a running Redis",
+        "Load keys from an exported file or from a running Redis",
         "  starling import redis://10.0.0.9:6379      also the keys that change meanwhile\n"
         "  starling import redis://10.0.0.9 --follow  and later changes, until Ctrl-C\n"
         "  starling import keys.resp\n"
         "  starling import keys.resp --overwrite\n"
         "  ssh edge-a starling export - | starling import -\n"
         "Keys that exist keep their values, so an import that was interrupted can be repeated.\n"
-        "A key with more than 500 elements is written in parts; a repetition names it if it is\n"
+        "A key with more than 500 elements is written in parts; a second import reports it if it is\n"
         "incomplete.\n"
         "Keys whose TTL has passed are skipped. When the command ends, all keys that it\n"
         "counts as written are on the node's disk. Keys and values that are too large for the "
@@ -354,47 +351,47 @@ class CommandLine {
                      "File to read; - is standard input; or redis://[USER@]HOST[:PORT][/DATABASE]")
         ->required();
     from_file->add_flag("--overwrite", import_.overwrites, "Also write keys that exist");
-    from_file->add_flag("--follow", import_.follows, "Go on with the changes of the server");
+    from_file->add_flag("--follow", import_.follows, "Keep importing changes from the server");
     from_file
-        ->add_option("--source-cacert", import_.certificate_file, "What to trust with rediss://")
+        ->add_option("--source-cacert", import_.certificate_file, "Certificates to trust with rediss://")
         ->capture_default_str()
         ->type_name("FILE");
   }
 
   void add_comparison() {
     auto* const check = command(
-        "check", check_, "Wait until the members hold the same data; exit 1 if they do not in time",
+        "check", check_, "Wait until the members hold the same data; exit 1 on timeout",
         "  starling check                      the members that are alive\n"
         "  starling check --all --within 30s   all members; fails if one is unreachable\n");
     check->add_flag("--all", check_.is_whole_roster, "Include members that are not alive");
-    check->add_option("--within", within_, "Longest time to wait for equality")
+    check->add_option("--within", within_, "How long to wait for equal data")
         ->capture_default_str()
         ->type_name("TIME");
     auto* const upgrade = command(
         "upgrade", upgrade_, "Check whether a host may be upgraded now; exit 1 if not",
         "  starling upgrade --check                   before the first host\n"
         "  starling upgrade --check --to 0.2.0        before each further one\n"
-        "All members must be alive and equal, and none may be left from the upgrade before. A "
+        "All members must be alive and equal, and the previous upgrade must be complete. A "
         "release\n"
-        "speaks with the one before it, so upgrade one host after another, and skip no release.\n");
+        "works with the one before it, so upgrade one host after another, and skip no release.\n");
     upgrade->add_flag("--check", "Only check; apt installs the release")->required();
     upgrade->add_option("--to", upgrade_.to, "The new release, which some members may have already")
         ->type_name("RELEASE");
-    upgrade->add_option("--within", within_, "Longest time to wait for equality")
+    upgrade->add_option("--within", within_, "How long to wait for equal data")
         ->capture_default_str()
         ->type_name("TIME");
     auto* const diff = command(
         "diff", diff_,
-        "List the keys that differ between two live nodes, read-only; exit 1 if any do",
+        "List the keys that differ between two live nodes; exit 1 if any do",
         "  starling diff edge-d                  this node (A) with edge-d (B)\n"
         "  starling diff edge-d edge-a           any two members: A, then B\n"
         "  starling diff 10.0.0.4:7381 --values  a member by its peer address\n"
         "  starling diff edge-d --prefix cfg: --json | jq -r .key\n"
-        "  starling diff --all --stat            one row of figures for each member\n"
+        "  starling diff --all --stat            one row of totals for each member\n"
         "Signs: < only on A   > only on B   * differ, older → newer   t deleted on one\n"
         "       ? same stamp, different bytes: corruption   ! could not be compared\n"
         "Compares the records that both nodes hold at the first cut (a whole second)\n"
-        "after the call. Keys written later count as in flight, not as differences.\n"
+        "after the call. Keys written later count as in flight, not as differences.\n" "The comparison changes no data.\n"
         "Each field or member that differs counts as one key, and so do the increments that\n"
         "one member has made to a number.\n");
     auto* const sides = diff->add_option("MEMBERS", diff_.sides,
@@ -404,7 +401,7 @@ class CommandLine {
     diff->usage("Usage: starling diff [OPTIONS] [A] B");
     diff->add_flag("--all", diff_.is_with_all, "Compare this node with every other member")
         ->excludes(sides);
-    diff->add_flag("--stat", diff_.is_stat, "Print only figures, no keys");
+    diff->add_flag("--stat", diff_.is_stat, "Print only totals, no keys");
     diff->add_flag("--values", diff_.has_values, "Also show this node's current values")
         ->type_name("");
     diff->add_option("--prefix", diff_.prefix, "Only keys with this prefix")->type_name("P");
@@ -413,16 +410,15 @@ class CommandLine {
         ->type_name("N");
     auto* const why = command(
         "why", why_,
-        "Show what every member holds for one key, which record wins and why; exit 1 if they "
-        "differ",
+        "Show each member's version of a key, and which one wins",
         "  starling why cfg:rate-limit\n"
         "  starling why user:7 email               one field or member of a key\n"
         "  starling why $'caf\\xc3\\xa9'             a key with escapes, as printed\n"
         "  starling why cart:8123 --json | jq '.members[] | select(.verdict == \"loses\")'\n"
-        "Of ten members or more, only the first three of each version are named; --plain has all.\n"
+        "With ten members or more, only the first three of each version are named; --plain has all.\n"
         "Prints one row for each member: the record that it holds durably, or why it did not\n"
         "answer (no link, no answer in time). Exit 0: all agree. Exit 1: members differ,\n"
-        "or one did not answer. Of a key with elements or increments, the row also has their\n"
+        "or one did not answer. For a key with elements or increments, the row also has their\n"
         "number and hash.\n");
     why->add_option("KEY", why_.key)->required();
     auto* const element = why->add_option("ELEMENT", why_.element, "A field or member of the key");
@@ -435,7 +431,7 @@ class CommandLine {
   void add_conflicts() {
     auto* const conflicts = command(
         "conflicts", conflicts_,
-        "List writes that lost against a write which had not seen them, or restore one",
+        "List or restore writes that lost to a concurrent write",
         "  starling conflicts list                    the newest first\n"
         "  starling conflicts list --prefix cart: --since 1h --json\n"
         "  starling conflicts show cart:8123          with the values that were lost\n"
@@ -462,16 +458,16 @@ class CommandLine {
         ->type_name("V");
     conflicts
         ->add_flag("--always", conflicts_.is_for_all,
-                   "Make the rule that gives this value the rule for the prefix; see starling "
+                   "Also add a conflict rule for the prefix that gives this value; see starling "
                    "precedents")
         ->needs(prefix);
-    conflicts->add_option("--since", since_, "Only what was found in this time, such as 10m or 1h")
+    conflicts->add_option("--since", since_, "Only conflicts found within this time, such as 10m or 1h")
         ->type_name("TIME");
     conflicts->add_option("--limit", conflicts_.keys_max, "Show at most N; default 20")
         ->type_name("N");
     auto* const precedents = command(
-        "precedents", precedents_, "Rules by key prefix for writes that had not seen each other",
-        "  starling precedents list                   with their history, and what is advised\n"
+        "precedents", precedents_, "Set rules that resolve concurrent writes, by key prefix",
+        "  starling precedents list                   the rules, their history, and suggestions\n"
         "  starling precedents test union --prefix cart:     what it would have changed\n"
         "  starling precedents add union --prefix cart:      from now on, on all members\n"
         "  starling precedents add prefer --prefer edge-a --prefix price: --until 2027-03-01\n"
@@ -493,19 +489,19 @@ class CommandLine {
     precedents
         ->add_option("--prefer", precedents_.preferred, "For the rule prefer: a member; repeatable")
         ->type_name("MEMBER");
-    precedents->add_option("--until", until_, "The day on which it ends, such as 2027-03-01")
+    precedents->add_option("--until", until_, "The day on which the rule ends, such as 2027-03-01")
         ->type_name("DATE");
   }
 
   void add_recovery() {
     auto* const rescue = command(
         "rescue", rescue_,
-        "List, apply or discard records that this node has set aside for your decision",
+        "List, apply or discard records that this node has set aside",
         "  starling rescue list                       the records, and what this node holds now\n"
         "  starling rescue list --json | jq -r .key\n"
         "  starling rescue apply cart:8123            write the record again, for all members\n"
         "  starling rescue apply --all --dry-run      show what would be written\n"
-        "  starling rescue discard --all --yes        delete for good; scripts need --yes\n"
+        "  starling rescue discard --all --yes        delete permanently; scripts need --yes\n"
         "While a node is away, other members may delete keys and then purge the tombstones. When\n"
         "the node returns, it may hold records that no other member has: nothing shows whether\n"
         "they were deleted. It moves them to the rescue list, where applications do not see\n"
@@ -534,7 +530,7 @@ class CommandLine {
         "  starling adopt --yes                       for scripts\n"
         "A node is behind if it missed deletes whose tombstones other members have purged. It\n"
         "then receives records, but sends none of its old ones. If all current members are lost\n"
-        "for good, adopt declares that this node holds all the data that is left. On a node that\n"
+        "permanently, adopt declares that this node holds all the data that is left. On a node that\n"
         "is current, adopt does nothing.\n")
         ->add_flag("--yes", adopt_.has_yes, "Do not ask for confirmation");
   }
@@ -542,14 +538,14 @@ class CommandLine {
   void add_max_ttl() {
     auto* const max_ttl = command(
         "life-max", max_ttl_,
-        "Give the values of a database a longest life, for sessions and caches",
+        "Set the maximum TTL of an empty database; it cannot be undone",
         "  starling life-max                          the databases that have one\n"
         "  starling life-max 7d --db 1 --yes          values of database 1 live for at most 7 "
         "days\n"
         "Deleted and expired keys of such a database leave the disks after this time, even while\n"
-        "a member is away. SET without an expiry gets this one. EXPIRE and PERSIST cannot go\n"
+        "a member is away. SET without a TTL gets the maximum. EXPIRE and PERSIST cannot go\n"
         "beyond it: it counts from the last write of the value. The database must be empty, keeps\n"
-        "the limit for good, and takes only strings: no hashes, sets, sorted sets or INCR.\n");
+        "the limit for ever, and takes only strings: no hashes, sets, sorted sets or INCR.\n");
     max_ttl->add_option("TIME", max_ttl_.typed, "From 1s to 3650d");
     max_ttl->add_flag("--yes", max_ttl_.has_yes, "Do not ask for confirmation");
   }
@@ -557,7 +553,7 @@ class CommandLine {
   void add_verify() {
     auto* const verify = command(
         "verify", verify_,
-        "Read and check everything stored on this node; exit 1 if something is wrong",
+        "Check all data stored on this node; exit 1 if something is wrong",
         "  starling verify\n"
         "  starling verify --prefix cfg: --json\n"
         "  starling verify --repair                   also correct wrong leaves and counts\n"
@@ -572,18 +568,18 @@ class CommandLine {
   void add_membership() {
     auto* const forget = command(
         "forget", forget_,
-        "Remove a member from the cluster for good, so that no member waits for it",
+        "Remove a member permanently, so that no member waits for it",
         "  starling forget edge-d --yes\n"
         "  starling forget 0f3a5b7c9d1e2f40 --yes    by id, if two members have the same name\n"
         "  starling forget edge-x --expel --yes      although it is alive: a stolen host, a copy\n"
-        "Its links end. To let it return, type starling invite here, and there\n"
+        "Its links are closed. To let it return, type starling invite here, and on that host:\n"
         "  starling join --keep-data INVITATION\n"
         "It keeps what it wrote meanwhile.\n");
     forget->add_option("NODE", forget_.member, "Name, id, or peer address of the member")
         ->required();
     forget->add_flag("--yes", forget_.is_sure, "Do not ask for confirmation");
     forget->add_flag("--expel", forget_.is_expulsion,
-                     "Also if it is alive, and with the hosts that it still lets in");
+                     "Remove it even if it is alive. Hosts that it invites afterwards are also removed");
     auto* const invite = command(
         "invite", invite_, "Print an invitation, with which another host joins this cluster",
         "  starling invite                            for one host, valid for an hour\n"
@@ -607,14 +603,14 @@ class CommandLine {
         ->required();
     join->add_flag(
         "--keep-data", join_.keeps_data,
-        "Take the keys of this node into the cluster; without it, it must hold none. Old "
+        "Bring this node's keys into the cluster; otherwise the node must be empty. Old "
         "keys are set aside: see starling rescue list");
     command("rotate-key", RotateKey{}, "Change the key with which this node proves its id",
             "  starling rotate-key\n"
             "The id, the links and the data stay, and clients notice nothing. Invitations of this\n"
-            "node that were not used yet become void.\n");
+            "node that were not used yet become invalid.\n");
     auto* const meet = command(
-        "reunite", meet_, "Connect this node with one whose address it does not know",
+        "reunite", meet_, "Connect to a member whose address this node does not know",
         "  starling reunite 10.0.0.4:7381 --yes\n"
         "If members have got new addresses and do not find each other, type this on each\n"
         "host, with the present address of one member. Nothing else changes. If the rosters\n"
@@ -760,7 +756,7 @@ class CommandLine {
                                                : ReportFormat::text;
     if (auto read = read_time("--period", period_, report.period); !read) return read;
     if (report.period <= std::chrono::hours{24}) return {};
-    return trouble("report --period " + period_ + ": a node keeps its figures for 24 hours",
+    return trouble("report --period " + period_ + ": a node keeps its metrics for 24 hours",
                    "starling report --period 24h");
   }
 

@@ -1,6 +1,5 @@
 #pragma once
-// A connection to a node's Redis port. It waits for one reply at a time, at most for its timeout,
-// and calls the caller back while it waits.
+// A connection to a node's Redis port. It waits for one reply at a time, up to a timeout.
 
 #include <cstdint>
 #include <functional>
@@ -26,7 +25,7 @@ struct Reply {
 struct Access {
   Address address;
   std::string password_file;           // Empty: send no password; a unix socket needs none.
-  std::string certificate_file;        // Not empty: use TLS, and trust what this file contains.
+  std::string certificate_file;        // Not empty: use TLS, and trust these certificates.
   std::optional<unsigned> database{};  // 0 to 15, for commands that name keys; none: 0.
   Milliseconds timeout{20'000};
 };
@@ -40,12 +39,12 @@ class Client {
   // Sends commands without waiting for each reply, and returns all replies, error replies included.
   Outcome<std::vector<Reply>> ask_all(const std::vector<std::vector<std::string>>& commands);
 
-  // The command leaves with the next receive(), together with others that were sent before it.
+  // Queues a command. The next receive() sends all queued commands.
   Outcome<void> send(const std::vector<std::string>& words);
   // Returns the next reply, also when it is an error reply. Calls `while_waiting` several times a
   // second until then.
   Outcome<Reply> receive(const std::function<void()>& while_waiting = [] {});
-  // The same, but none if nothing comes for so long.
+  // Like receive(), but returns none if no reply arrives within `timeout`.
   Outcome<std::optional<Reply>> receive_within(
       Milliseconds timeout, const std::function<void()>& while_waiting = [] {});
 

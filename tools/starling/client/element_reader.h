@@ -1,6 +1,6 @@
 #pragma once
 // Reads hashes, sets and sorted sets in parts, from a node or a Redis server. Small keys share
-// their round trips. An element that is there during the whole reading comes once or more often.
+// their round trips. An element that exists throughout the scan is returned at least once.
 
 #include <functional>
 #include <optional>
@@ -23,14 +23,14 @@ class ElementReader {
     std::function<Outcome<void>(const std::string& key, const std::string& error)> miss;
   };
 
-  // `client` outlives this, and has no reply on its way while this reads.
+  // `client` must outlive the reader, and must have no pending replies during read().
   ElementReader(Client& client, TtlForm ttl_form) : client_{client}, ttl_form_{ttl_form} {}
 
   // `keys`: parts that have only key and type.
   Outcome<void> read(std::vector<KeyPart> keys, const Takers& takers);
 
  private:
-  // A key, and what the last step of its scan has brought.
+  // A key, and the result of the last step of its scan.
   struct Page {
     KeyPart part;
     std::string cursor = "0";
@@ -45,8 +45,8 @@ class ElementReader {
   const TtlForm ttl_form_;
 };
 
-// All elements of a key in their order, with TTLs as ends. None: the key does not exist, or
-// is no hash, set or sorted set. `refusal` gets the reply if the server cannot read this key.
+// All elements of a key in their order, with absolute TTLs. None: the key does not exist, or
+// is not a hash, set or sorted set. `refusal` gets the reply if the server cannot read this key.
 Outcome<std::optional<KeyPart>> read_collection(Client& client, const std::string& key,
                                                 std::string& refusal);
 

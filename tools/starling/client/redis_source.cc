@@ -204,7 +204,7 @@ Outcome<bool> RedisSource::has_key_from_before_flush(unsigned database) {
   return false;
 }
 
-// The server tells of a change before it answers the client that made it. So the answer to this
+// The server reports a change before it answers the client that made it. So the answer to this
 // PING follows all changes that were answered so far.
 Outcome<void> RedisSource::hear_messages() {
   if (auto sent = listener_.send({"PING"}); !sent) return server_is_lost(sent.error());
@@ -226,7 +226,7 @@ Outcome<void> RedisSource::hear_messages() {
   }
 }
 
-// The server tells of a key that changes its type while it is read. But this may be the last round.
+// The server reports a key that changes its type while it is read. But this may be the last round.
 Outcome<void> RedisSource::read(unsigned database, std::vector<std::string> keys,
                                 const Take& take) {
   for (int tries = 0; tries < reads_of_a_key_max && !keys.empty(); ++tries) {

@@ -1,7 +1,5 @@
 #pragma once
-// Reads the keys of a Redis or Valkey server that others go on using: first all of them, then those
-// that have changed meanwhile. The server names these itself (CLIENT TRACKING with BCAST, since
-// Redis 6), so none of its settings or keys is changed.
+// Reads the keys of a Redis or Valkey server that is in use: first all keys, then the keys that have changed meanwhile. The server reports the changes (CLIENT TRACKING with BCAST, since Redis 6), so its settings and keys stay untouched.
 
 #include <cstdint>
 #include <functional>
@@ -30,30 +28,30 @@ bool is_redis_url(std::string_view text);
 Outcome<RedisUrl> parse_redis_url(std::string_view text);
 
 // A key as the server held it at one moment, or a part of a hash, set or sorted set. If a key
-// changes between its parts, it comes again.
+// changes between its parts, it is read again.
 struct SourceKey {
   unsigned database = 0;
   std::string key;
-  std::string type;  // As TYPE says it; "none": there is no such key. Only a "string" has a value.
+  std::string type;  // The reply to TYPE; "none": no such key. Only a "string" has a value.
   std::string value{};
-  std::optional<Milliseconds> ttl{};  // What was left of it.
-  std::optional<KeyPart> part{};            // With TTLs as durations.
+  std::optional<Milliseconds> ttl{};  // The remaining time.
+  std::optional<KeyPart> part{};            // With relative TTLs.
 };
 
 class RedisSource {
  public:
   using Take = std::function<Outcome<void>(SourceKey)>;
 
-  // `certificate_file`: what to trust with TLS.
+  // `certificate_file`: the certificates to trust with TLS.
   static Outcome<RedisSource> connect(const RedisUrl& url, const std::string& certificate_file,
                                       Milliseconds timeout);
 
-  // Those that have had keys since connect().
+  // The databases that have had keys since connect().
   const std::set<unsigned>& databases() const { return databases_; }
-  // How many keys there were at the last look.
+  // The number of keys that the server reported last.
   std::uint64_t keys() const { return keys_; }
 
-  // Each key comes once or more often.
+  // Passes each key to `take` at least once.
   Outcome<void> read_all(const Take& take);
   // Reads all keys that have changed since they were read, up to this call, and returns how many.
   // The server does not say in which database a key has changed, so it is read in all of them.
@@ -79,12 +77,11 @@ class RedisSource {
   std::optional<unsigned> only_;
   std::set<unsigned> databases_;
   std::uint64_t keys_ = 0;
-  // With the database in which the scan has read the key after that change, if it has.
+  // Changed keys. The value is the database in which the scan has read the key since, if any.
   std::unordered_map<std::string, std::optional<unsigned>> changed_;
   std::vector<std::string> retyped_;  // Keys that had another type when their values were read.
   std::set<unsigned> read_from_;      // Databases in which a key was found.
-  // The server has told of FLUSHDB or FLUSHALL, but never tells of which database. While that is
-  // being found out: the keys that have changed since.
+  // The server reports FLUSHDB and FLUSHALL without the database. Until the database is known, this holds the keys that have changed since the flush.
   std::optional<std::unordered_set<std::string>> since_flush_;
   std::uint64_t flushes_ = 0;
 };

@@ -20,7 +20,7 @@ struct Member {
   bool is_self = false;
   bool is_in_roster = true;
   bool is_linked = false;
-  std::string reached_through{};  // The name of a member, if there is no way to this one.
+  std::string reached_through{};  // The member that relays, if there is no direct link.
   bool is_udp_blocked = false;
   bool is_tcp_blocked = false;
   bool is_frozen = false;
@@ -31,10 +31,10 @@ struct Member {
   std::optional<std::uint64_t> equal_at{};  // A cut, in seconds since the epoch.
   std::uint64_t clock_lead_ms = 0;          // How far cuts are ahead of the wall clock.
   std::optional<std::int64_t> offset_ms{};
-  std::string release{};  // Of its program; empty without a link.
+  std::string release{};  // The version of its daemon; empty without a link.
   std::string site{};
-  bool is_distant = false;              // In a large cluster: no neighbour, so it needs no link.
-  std::vector<std::string> problems{};  // As the member itself says.
+  bool is_distant = false;              // Not a neighbour in a large cluster; needs no link.
+  std::vector<std::string> problems{};  // Reported by the member itself.
 
   bool is_called(std::string_view text) const {
     return text == name || text == id || text == address;
@@ -61,7 +61,7 @@ struct Verdict {
   struct Doubt {
     std::string name;
     std::string why;
-    std::string next{};  // The command that says more.
+    std::string next{};  // The command that shows details.
   };
   std::size_t members = 0;             // Members that were checked, including this node.
   std::size_t equal = 0;               // Including this node.

@@ -24,13 +24,13 @@ struct Metrics {
 };
 struct Members {
   bool lists_all = false;  // Otherwise a large cluster shows only the members with a problem.
-  std::string state{};     // This and the next two: empty for any.
+  std::string state{};     // Filters; an empty one matches every member.
   std::string site{};
   std::string name{};  // A pattern, as in a shell.
 };
 struct Survey {};
 struct Health {
-  std::optional<std::string> specification;  // Judge by this one; empty: by the first.
+  std::optional<std::string> specification;  // Its id; empty: the first specification.
 };
 struct Spec {
   enum class Action { list, checks, show, history, diff, test, apply, remove };
@@ -85,7 +85,7 @@ struct Export {
 struct Import {
   std::string file;  // "-": standard input. Or the URL of a Redis server.
   bool overwrites = false;
-  bool follows = false;  // This and the next are for a server.
+  bool follows = false;  // Only for a server, like `certificate_file`.
   std::string certificate_file = "/etc/ssl/certs/ca-certificates.crt";
 };
 
@@ -115,7 +115,7 @@ struct Diff {
 struct Why {
   std::string key;
   std::optional<std::string> element{};  // A field or member of the key.
-  std::string type{};                    // Of the key; empty: as on this node.
+  std::string type{};                    // The key's type; empty: ask this node.
 };
 struct Conflicts {
   enum class Action { list, show, restore };
@@ -134,7 +134,7 @@ struct Precedents {
   std::string word;  // The rule to add or test, or the id to revoke.
   std::optional<std::string> prefix;
   std::vector<std::string> preferred{};  // Members.
-  std::string after{};                   // The key whose conflict led to it.
+  std::string after{};                   // The key whose conflict led to the rule.
   std::uint64_t until_ms = 0;            // Since 1970; 0: for ever.
 };
 struct Rescue {
@@ -147,7 +147,7 @@ struct Rescue {
   std::optional<std::size_t> keys_max;  // At most this many are shown.
 };
 struct MaxTtl {
-  std::string typed;  // The time; empty: only show the limits.
+  std::string typed;  // The TTL as typed; empty: only list the limits.
   std::chrono::milliseconds ttl{};
   bool has_yes = false;
 };

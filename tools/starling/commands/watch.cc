@@ -1,4 +1,4 @@
-// watch: tells of changes of keys as they come, or runs a command after them.
+// watch: prints changes of keys as they happen, or runs a command after them.
 
 #include <fcntl.h>
 #include <spawn.h>
@@ -37,7 +37,7 @@ using namespace std::chrono_literals;
 
 constexpr const char* page_of_keys = "1000";
 constexpr std::size_t state_bytes_max = 256 << 20;
-// The server may hold the values of so many keys in memory for us.
+// The server may hold the values of this many keys in memory for us.
 constexpr std::size_t asked_at_once_max = 64;
 // A burst ends when nothing has changed for this long; but a command waits no longer than the
 // second.
@@ -135,7 +135,7 @@ class Watcher {
     if (auto loaded = load(); !loaded) return std::unexpected(loaded.error());
     while (true) {
       const auto broken = follow();
-      // A wrong address or password is told at once.
+      // A wrong address or password is reported at once.
       if (!has_begun_) return std::unexpected(broken);
       // The node may be away for long.
       if (!is_away_) output_.note(broken.what + "; trying again until the node is back");

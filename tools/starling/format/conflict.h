@@ -1,5 +1,5 @@
 #pragma once
-// Writes that lost against a write which had not seen them: parsed from the reply to STARLING
+// Writes that lost to a concurrent write: parsed from the reply to STARLING
 // CONFLICTS, and formatted. Pure.
 
 #include <cstdint>
@@ -18,9 +18,9 @@ struct Conflict {
   ElementName element{};
   Side lost;
   Side won;
-  std::uint64_t found_age_ms = 0;      // When this node held both.
+  std::uint64_t found_age_ms = 0;      // Time since this node found the conflict.
   bool is_kept = false;                // A conflict rule has kept the lost write beside the other.
-  std::optional<std::string> value{};  // That was lost; none: not asked for, or it was a delete.
+  std::optional<std::string> value{};  // The lost value; none: not requested, or a delete.
 };
 
 struct ConflictTotals {
@@ -29,7 +29,7 @@ struct ConflictTotals {
   bool has_more = false;     // Not all were shown.
   bool is_restored = false;  // The lost value was written again.
   std::string trouble{};
-  std::vector<std::string> rules{};  // Would have restored the same: "union", "prefer ID".
+  std::vector<std::string> rules{};  // Rules that give this value: "union", "prefer ID".
 };
 
 struct ConflictItem {

@@ -12,7 +12,7 @@
 namespace starling::cli {
 
 struct CollectionType {
-  std::string_view name;  // As TYPE says it.
+  std::string_view name;  // The reply to TYPE.
   std::string_view adds;  // The commands that add elements, list them, and count them.
   std::string_view scans;
   std::string_view counts;
@@ -26,13 +26,13 @@ inline constexpr const CollectionType* collection_types[] = {&hash_type, &set_ty
 // Null: a key of this type has no elements, or Starling does not have the type.
 const CollectionType* collection_type(std::string_view name);
 
-// TTLs are milliseconds: either the Unix time at which they end, or what is left of them.
+// A TTL is in milliseconds: the Unix time of expiry (absolute), or the remaining time (relative).
 enum class TtlForm : std::uint8_t { absolute, relative };
 
 struct Element {
   std::string name;
-  std::string value{};                       // Of a field; the score of a member of a sorted set.
-  std::optional<std::uint64_t> ttl{};  // Of a field.
+  std::string value{};                       // A field's value, or a member's score.
+  std::optional<std::uint64_t> ttl{};  // Only fields have their own TTL.
 };
 
 // Some elements of one key. A key of any size is read and written as a series of parts.
@@ -41,11 +41,11 @@ struct KeyPart {
   const CollectionType* type = nullptr;
   bool is_first = true;
   std::vector<Element> elements{};
-  std::optional<std::uint64_t> ttl{};  // Of the key.
+  std::optional<std::uint64_t> ttl{};  // The TTL of the whole key.
 
   std::size_t bytes() const;
 };
-// A node takes a part in one transaction. Only a part with one element may have more bytes.
+// A node writes a part in one transaction. Only a part with one element may have more bytes.
 inline constexpr std::size_t part_elements_max = 500;
 inline constexpr std::size_t part_bytes_max = 256 << 10;
 
@@ -61,8 +61,8 @@ std::string elements_json(const KeyPart& whole);
 
 // The part of a key that a record of a node belongs to.
 struct ElementName {
-  std::string type{};                 // Of the key. Empty: the record is the key itself.
-  std::optional<std::string> name{};  // Of the field or member. None: the key is a counter.
+  std::string type{};                 // The key's type. Empty: the record is the key itself.
+  std::optional<std::string> name{};  // The field or member. None: the key is a counter.
   std::string share_of{};             // The record holds the increments of this member.
 
   bool is_of_key() const { return type.empty(); }

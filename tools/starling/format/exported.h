@@ -44,8 +44,7 @@ std::string command_of(const KeyPart& part);
 // `keys`: how many SET and DEL commands the file has.
 std::string end_mark(std::uint64_t keys);
 
-// Reads such a file. Its memory grows with the bytes that are there, not with lengths that the file
-// claims.
+// Reads such a file. It allocates memory for the bytes that it has read, never for a length that the file claims.
 class ExportReader {
  public:
   // Fills a part of the buffer and returns its size; 0 at the end of the file.
@@ -53,8 +52,7 @@ class ExportReader {
 
   explicit ExportReader(Source source) : source_{std::move(source)} {}
 
-  // Fails if the file ends without the end mark, and at a command that does not belong into it. Not
-  // to be called again after an error or the end.
+  // Fails if the file ends without the end mark, and at a command that export does not write. Do not call it again after an error or the end.
   Outcome<ExportedItem> next();
 
  private:
@@ -62,12 +60,12 @@ class ExportReader {
   Outcome<bool> fill();
   Outcome<char> take();
   Outcome<void> expect(char expected);
-  // The number behind `kind`, as in "$5\r\n".
+  // Reads the number after `kind`, as in "$5\r\n".
   Outcome<std::uint64_t> take_number(char kind);
   Outcome<std::string> take_word();
   Outcome<std::vector<std::string>> take_command();
   Outcome<ExportedItem> item_of(std::span<std::string> words);
-  // What stands between MULTI and EXEC.
+  // Reads the commands between MULTI and EXEC.
   Outcome<ExportedItem> take_part();
   Outcome<ExportedItem> end_of(const std::string& mark);
 

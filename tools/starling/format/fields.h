@@ -14,19 +14,19 @@ namespace starling::cli {
 
 using Json = nlohmann::ordered_json;
 
-// Null if it is missing, or `object` is none.
+// Returns null if the field is missing, or if `object` is not an object.
 const Json& part(const Json& object, const char* name);
 std::string text_field(const Json& object, const char* name);
 std::uint64_t number_field(const Json& object, const char* name);
 bool is_true(const Json& object, const char* name);
-// 0.99 → "99.0 %"; "?" for what is no number.
+// 0.99 → "99.0 %"; "?" if `share` is not a number.
 std::string share_text(const Json& share);
 // Sets `name`, or `<name>_b64` if `bytes` are not UTF-8.
 void put_bytes(Json& object, const std::string& name, std::string_view bytes);
 // The bytes that put_bytes has set; none if they are missing or the base64 is invalid.
 std::optional<std::string> bytes_field(const Json& object, const std::string& name);
 std::optional<std::string> key_field(const Json& object);
-// Where this key is, if not in database 0: "db1", or "documents" of the system.
+// The key's space, such as "db1" or "documents"; empty for database 0.
 std::string space_field(const Json& object);
 // The element or share that a report is about.
 ElementName element_field(const Json& object);

@@ -13,7 +13,7 @@ namespace starling::cli {
 Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max);
 
 // Copies a directory with everything in it to `to`, which must not exist, and syncs the copy. The
-// entry named `last` arrives when all others are there. A failed copy is removed.
+// entry named `last` is copied last. A failed copy is removed.
 Outcome<void> copy_directory(const std::filesystem::path& from, const std::filesystem::path& to,
                              const std::string& last);
 

@@ -36,9 +36,7 @@ struct Holder {
 struct KeyReport {
   std::string key;
   bool is_equal = false;
-  // What decided between the records: hlc origin amended value_hash flags. "only": there is one
-  // version.
-  // "nobody": no member has a record.
+  // The field that decided between the records: hlc, origin, amended, value_hash or flags. It is "only" if there is one version, and "nobody" if no member has a record.
   std::string rule;
   bool is_below_horizon = false;
   std::string horizon;
@@ -46,7 +44,7 @@ struct KeyReport {
   bool has_elements = false;  // Some member holds elements or shares.
   bool are_elements_equal = true;
   bool are_elements_partial = false;  // There are too many, and only the first were compared.
-  bool is_element = false;            // The report is about one of them.
+  bool is_element = false;            // The report is about one element.
 };
 
 Outcome<KeyReport> parse_key_report(const std::string& json);

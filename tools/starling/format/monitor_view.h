@@ -1,5 +1,5 @@
 #pragma once
-// How `starling top` looks: draws the node's reply to STARLING MONITOR. Pure. FTXUI's headers are
+// The screen of `starling top`: draws the node's reply to STARLING MONITOR. Pure. FTXUI's headers are
 // slow to compile, so only sources include this.
 
 #include <cstdint>
@@ -11,24 +11,24 @@
 
 namespace starling::cli {
 
-// What is shown below the metrics: the members, or details that a key has opened.
+// The panel below the metrics. The user selects it with a key.
 enum class Panel : std::uint8_t { members, difference, conflicts, health, help };
 
 struct View {
-  Json reply;  // Of STARLING MONITOR.
+  Json reply;  // The reply to STARLING MONITOR.
   Panel panel = Panel::members;
   std::size_t selected = 0;          // A row of the members shown.
   std::vector<int> differing{};      // Keys that differed, at each of the last refreshes.
-  std::vector<std::string> rates{};  // "Traffic": what counters say since the refresh before.
+  std::vector<std::string> rates{};  // "Traffic": rates since the previous refresh.
   bool is_paused = false;
-  std::string trouble{};  // Why there is no newer reply; empty: there is one.
+  std::string trouble{};  // Why the last refresh failed; empty: it succeeded.
 };
 
 std::size_t members_shown(const View& view);
 
-// `columns` and `rows`: of the terminal. In a small one, the metrics are left out.
+// `columns` and `rows` are the size of the terminal. A small terminal shows no metrics.
 ftxui::Element draw(const View& view, int columns, int rows);
-// The same without colours and control characters. `is_ascii`: for terminals that do not know
+// Like draw(), without colours and control characters. `is_ascii`: for terminals that do not know
 // UTF-8.
 std::string plain_frame(const View& view, int columns, bool is_ascii);
 // Replaces every character that is not ASCII when the element is drawn.

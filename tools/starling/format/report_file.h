@@ -1,7 +1,5 @@
 #pragma once
-// The file of `starling report`: a text or a page for people, and behind it the lines that the node
-// has signed. The text is made from these lines alone, so a reader can make it again and see
-// whether a single byte was changed. Pure.
+// The file of `starling report`: a text or a page for people, followed by the lines that the node has signed. The text is made from these lines alone, so a reader can make it again and detect any change. For that reason, new wording makes older reports fail verification. Pure.
 
 #include <cstdint>
 #include <string>
@@ -15,10 +13,10 @@ enum class ReportFormat : std::uint8_t { text, json, html };
 
 struct SignedReport {
   std::string data;       // A line of JSON.
-  std::string signature;  // Another one; empty: the node has no key.
+  std::string signature;  // A second line of JSON; empty: the node has no key.
 };
 
-// The lines in a reply or in a file, whatever stands around them.
+// Extracts the signed lines from a reply or a file.
 Outcome<SignedReport> find_report(std::string_view text);
 std::string report_file(const SignedReport& report, ReportFormat format);
 

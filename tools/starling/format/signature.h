@@ -1,5 +1,5 @@
 #pragma once
-// Checks what a node has signed, without a node.
+// Verifies a node's signature offline.
 
 #include <string>
 #include <string_view>

@@ -12,14 +12,12 @@ namespace starling::cli {
 
 using Milliseconds = std::chrono::milliseconds;
 
-// Keeps printable UTF-8. Writes all other bytes, and characters that could control a terminal, as
-// \n,
-// \r, \t, \\ or \xNN. Bash reads the result back as $'…'.
+// Keeps printable UTF-8. Writes all other bytes, and characters that could control a terminal, as \n, \r, \t, \\ or \xNN. Bash reads the result back as $'…'.
 std::string escaped(std::string_view bytes);
 // `escaped`, cut to at most `columns` characters. The last one is an ellipsis if text was cut off.
 std::string shortened(std::string_view bytes, std::size_t columns);
 
-// As one word that a user can paste into bash.
+// Quotes `bytes` as one word that a user can paste into bash.
 std::string shell_word(std::string_view bytes);
 
 // The number of terminal columns that an escaped text takes.
@@ -29,7 +27,7 @@ std::size_t columns_of(std::string_view shown);
 inline constexpr std::size_t key_columns_max = 48;
 inline constexpr std::size_t origin_columns_max = 24;
 
-// A key as tables show it. `space` says where it is, if not in database 0, and stands before it.
+// A key as tables show it. A key outside database 0 is prefixed with its `space`.
 std::string shortened_key(const std::string& space, std::string_view key);
 
 bool is_utf8(std::string_view bytes);
@@ -44,8 +42,7 @@ std::string grouped(std::uint64_t number);   // 128,402
 std::string size_text(std::uint64_t bytes);  // 6.2 KiB
 std::string plural(std::uint64_t count, std::string_view singular, std::string_view many);
 
-// What turns `before` into `after`: their lines, with "- ", "+ " or "  " in front. Empty: they are
-// equal. For texts of some thousand lines at most.
+// A line diff: each line begins with "- ", "+ " or "  ". Empty if the texts are equal. Suitable for a few thousand lines at most.
 std::vector<std::string> line_diff(std::string_view before, std::string_view after);
 
 // Columns that are as wide as their widest cell, the header first.

@@ -22,7 +22,7 @@ inline std::unexpected<Trouble> trouble(std::string what, std::string remedy = "
   return std::unexpected(Trouble{std::move(what), std::move(remedy)});
 }
 
-// For a reply in which something is missing. `what`: "the node's reply to STARLING WHY".
+// The error for a malformed reply. `what`: "the node's reply to STARLING WHY".
 inline std::unexpected<Trouble> cannot_parse(const std::string& what) {
   return trouble("cannot parse " + what,
                  "starling version   (the daemon must have the same version)");

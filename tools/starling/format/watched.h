@@ -15,7 +15,7 @@
 
 namespace starling::cli {
 
-// Of changes that are kept with their values. Of more, only the fact is known.
+// Limits the changes that are kept with their values. Beyond it, only has_more() is set.
 inline constexpr std::size_t changes_bytes_max = 1 << 20;
 
 class Watched {
@@ -30,15 +30,14 @@ class Watched {
   };
   using Value = std::optional<Contents>;  // None: there is no such key.
 
-  // The key is like this now. It becomes a change if that is news, or if it has changed since and
-  // was changed back: somebody may have read it in between.
+  // Records the current value. It counts as a change if it differs from the last one, or if the key was changed and changed back: an application may have read it in between.
   void see(const std::string& key, const Value& value, bool was_changed_back = false);
-  // The same without a change: the state from which the watcher begins.
+  // Records an initial value, which does not count as a change.
   void accept(const std::string& key, const Value& value);
-  // Keys that were there, and are not among these any more.
+  // Returns the known keys that are not in `present`.
   std::set<std::string> missing(const std::set<std::string>& present) const;
 
-  // Grows with each difference that it sees.
+  // Increases with each change.
   std::uint64_t version() const { return version_; }
   bool has_changes() const { return has_more_ || !changes_.empty(); }
   // One JSON object for each changed key, in their order; or one that says only that more has
@@ -48,12 +47,10 @@ class Watched {
   bool has_more() const { return has_more_; }
   void forget_changes();
 
-  // The node whose keys these are: its id.
+  // The id of the watched node.
   std::string node;
 
-  // The state as text, and back. It contains fingerprints of the values, not the values. What is a
-  // change now will be one again, whatever the keys are like then: somebody may have handled it
-  // in part.
+  // Saves and loads the state, with fingerprints instead of values. A pending change is reported again after loading, whatever the key holds then: the command may have handled it in part.
   std::string to_text() const;
   static Outcome<Watched> from_text(const std::string& text);
 
