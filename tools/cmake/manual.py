@@ -30,7 +30,7 @@ def help_of(program, *command):
 
 
 def commands_in(text):
-    return re.findall(r"^  ([a-z][a-z-]*)  ", text.partition("\nSubcommands:\n")[2], re.MULTILINE)
+    return re.findall(r"^  ([a-z][a-z-]*)  ", text, re.MULTILINE)
 
 
 def options_in(text):

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <functional>
@@ -15,6 +16,51 @@
 namespace starling::cli {
 namespace {
 
+struct CommandGroup {
+  std::string title;
+  std::vector<std::string> commands;
+};
+const CommandGroup command_groups[] = {
+    {"Read and write keys", {"get", "set", "del", "scan", "watch", "life-max"}},
+    {"Monitor", {"status", "members", "top", "doctor", "health", "figures", "survey"}},
+    {"Compare data", {"check", "diff", "why", "verify", "freeze", "thaw"}},
+    {"Set up hosts", {"init", "invite", "join", "forget", "reunite", "expose", "rotate-key", "upgrade"}},
+    {"Back up and move data", {"backup", "restore", "export", "import"}},
+    {"Resolve conflicts and recover", {"conflicts", "precedents", "rescue", "adopt"}},
+    {"Rules and reports", {"spec", "report"}}};
+
+// Lists the commands by group, without their aliases. Commands that are in no group come last.
+std::string command_list(const CLI::App& app) {
+  constexpr std::size_t name_columns = 12;
+  auto rest = app.get_subcommands({});
+  if (rest.empty()) return "";
+  std::string text;
+  const auto add = [&](const CLI::App* command) {
+    auto name = command->get_name() + "  ";
+    name.resize(std::max(name.size(), name_columns), ' ');
+    text += "  " + name + command->get_description() + "\n";
+  };
+  for (const auto& [title, commands] : command_groups) {
+    text += "\n" + title + ":\n";
+    for (const auto& name : commands) {
+      add(app.get_subcommand(name));
+      std::erase(rest, app.get_subcommand(name));
+    }
+  }
+  text += "\nOther:\n";
+  std::ranges::for_each(rest, add);
+  return text;
+}
+
+// Like CLI::IsMember, but its error suggests the nearest word.
+CLI::Validator one_of(const std::vector<std::string>& words) {
+  const auto check = [words](const std::string& typed) -> std::string {
+    if (std::ranges::contains(words, typed)) return "";
+    return escaped(typed) + " is not one of " + CLI::detail::join(words, ", ") + did_you_mean(typed, words);
+  };
+  return {check, "{" + CLI::detail::join(words) + "}"};
+}
+
 // Prints the examples before the options: readers look for them first.
 class ExamplesFirst final : public CLI::Formatter {
  public:
@@ -22,7 +68,7 @@ class ExamplesFirst final : public CLI::Formatter {
                         CLI::AppFormatMode mode) const override {
     if (mode == CLI::AppFormatMode::Sub) return Formatter::make_help(app, std::move(name), mode);
     return make_description(app) + "\n" + app->get_footer() + "\n" + make_usage(app, name) +
-           make_positionals(app) + make_groups(app, mode) + make_subcommands(app, mode);
+           make_positionals(app) + command_list(*app) + make_groups(app, mode);
   }
 };
 
@@ -31,6 +77,7 @@ class CommandLine {
   CommandLine() {
     app_.formatter(std::make_shared<ExamplesFirst>());
     app_.require_subcommand(0, 1);
+    app_.usage("Usage: starling [OPTIONS] COMMAND [ARGUMENTS]");
     app_.set_help_flag("-h,--help", "Show this help, or that of a command");
     app_.set_version_flag("--version", "starling " STARLING_VERSION);
     app_.footer(
@@ -59,24 +106,22 @@ class CommandLine {
 
   Outcome<std::variant<Invocation, HelpText>> parse(int argc, const char* const* argv) {
     std::vector<const char*> words{argv, argv + argc};
-    if (argc > 1 && words[1] == std::string_view{"help"}) {
-      words.erase(words.begin() + 1);
-      words.push_back("--help");
+    const bool wants_help = argc > 1 && words[1] == std::string_view{"help"};
+    if (wants_help) words.erase(words.begin() + 1);
+    if (const auto at = skip_options(words, 1, app_); at < words.size()) {
+      // CLI11 would skip a mistyped command, and take "verify" in "reprot verify" for the command.
+      const auto named = app_.get_subcommands([&](CLI::App* one) { return one->check_name(words[at]); });
+      if (named.empty()) return unknown_command(words[at]);
     }
+    if (wants_help) words.push_back("--help");
     try {
-      app_.parse(argc, words.data());
+      app_.parse(static_cast<int>(words.size()), words.data());
     } catch (const CLI::CallForHelp&) {
-      if (const auto extra = app_.remaining(); chosen() == &app_ && !extra.empty()) {
-        return trouble("no such command: " + escaped(extra.front()), "starling --help");
-      }
       return HelpText{chosen()->help(chosen() == &app_ ? "" : "starling")};
     } catch (const CLI::CallForVersion& version) {
       return HelpText{std::string{version.what()} + "\n"};
     } catch (const CLI::ExtrasError&) {
-      const auto extra = escaped(app_.remaining(true).front());
-      return trouble(chosen() == &app_ ? "no such command: " + extra
-                                       : name_of_chosen() + ": unexpected argument: " + extra,
-                     name_of_chosen() + " --help");
+      return unexpected_argument(app_.remaining(true).front());
     } catch (const CLI::ParseError& error) {
       return trouble(one_line(error.what()), name_of_chosen() + " --help");
     }
@@ -85,6 +130,37 @@ class CommandLine {
   }
 
  private:
+  // The index of the first word from `at` on that is not an option or its value. After an unknown
+  // option it returns the end, and leaves the error to CLI11.
+  std::size_t skip_options(const std::vector<const char*>& words, std::size_t at, const CLI::App& command) const {
+    for (; at < words.size() && words[at][0] == '-'; ++at) {
+      const std::string word = words[at];
+      if (word == "--") return at + 1;
+      const auto name = word.substr(0, word.find('='));
+      const auto* option = command.get_option_no_throw(name);
+      if (option == nullptr) option = app_.get_option_no_throw(name);
+      if (option == nullptr) return words.size();
+      if (option->get_items_expected_max() > 0 && name == word) ++at;
+    }
+    return std::min(at, words.size());
+  }
+
+  std::unexpected<Trouble> unknown_command(const std::string& word) const {
+    std::vector<std::string> known;
+    for (const auto* command : app_.get_subcommands({})) known.push_back(command->get_name());
+    return trouble("no such command: " + escaped(word) + did_you_mean(word, known), "starling --help");
+  }
+
+  std::unexpected<Trouble> unexpected_argument(const std::string& word) const {
+    std::vector<std::string> known;
+    for (const auto* app : {chosen(), &app_}) {
+      for (const auto* option : app->get_options()) {
+        if (option->nonpositional()) known.push_back(option->get_name());
+      }
+    }
+    return trouble("unexpected argument: " + escaped(word) + did_you_mean(word, known), name_of_chosen() + " --help");
+  }
+
   void add_everywhere() {
     app_.add_option("--addr", address_,
                     "Redis address of the node: path of its unix socket, or HOST:PORT")
@@ -113,7 +189,7 @@ class CommandLine {
                   "For scripts: columns separated by tabs, no header, stable format")
         ->excludes(json);
     app_.add_option("--color", color_, "Use colours: auto, always or never")
-        ->check(CLI::IsMember({"auto", "always", "never"}))
+        ->check(one_of({"auto", "always", "never"}))
         ->capture_default_str()
         ->type_name("WHEN");
     app_.add_flag("-q,--quiet", invocation_.look.is_quiet, "Print only data and errors");
@@ -147,7 +223,7 @@ class CommandLine {
                 "  starling members --plain | cut -f 1,2      all members, for scripts\n");
     members->add_flag("--all", members_.lists_all, "List all members, also of a large cluster");
     members->add_option("--state", members_.state, "Only members in this state")
-        ->check(CLI::IsMember({"alive", "suspect", "dead", "left"}));
+        ->check(one_of({"alive", "suspect", "dead", "left"}));
     members->add_option("--site", members_.site, "Only members of this site")->type_name("SITE");
     members->add_option("--name", members_.name, "Only members whose name matches")
         ->type_name("PATTERN");
@@ -186,10 +262,10 @@ class CommandLine {
         "old one, and all others show why. Samples: /usr/share/doc/starling/specs\n");
     spec->usage(
         "Usage: starling spec [OPTIONS] list|checks|show|history|diff|test|apply|remove [ID|FILE]");
-    spec->add_option("ACT", spec_action_,
+    spec->add_option("ACTION", spec_action_,
                      "list, checks, show, history, diff, test, apply or remove")
         ->required()
-        ->check(CLI::IsMember(
+        ->check(one_of(
             {"list", "checks", "show", "history", "diff", "test", "apply", "remove"}));
     spec->add_option("NAME", spec_.name, "The id of a specification, or the file to test or apply");
     spec->add_option("--version", spec_.version, "Show this version of the specification")->type_name("N");
@@ -204,15 +280,15 @@ class CommandLine {
         "The text is made from the signed data in the same file. If a single byte of the file was\n"
         "changed, verify says so and exits with 1.\n");
     report->usage("Usage: starling report [OPTIONS] [verify|show FILE]");
-    auto* const act = report->add_option("ACT", report_action_, "verify or show")
-                          ->check(CLI::IsMember({"verify", "show"}));
+    auto* const act = report->add_option("ACTION", report_action_, "verify or show")
+                          ->check(one_of({"verify", "show"}));
     act->needs(
         report->add_option("FILE", report_.file, "A report; - is standard input")->needs(act));
     report->add_option("--period", period_, "How far to look back, at most 24h")
         ->capture_default_str()
         ->type_name("TIME");
     report->add_option("--format", report_format_, "text, json or html")
-        ->check(CLI::IsMember({"text", "json", "html"}))
+        ->check(one_of({"text", "json", "html"}))
         ->capture_default_str()
         ->type_name("F");
     auto* const top = command(
@@ -282,7 +358,7 @@ class CommandLine {
         command("scan", scan_, "Print keys", "  starling scan --prefix pkg/ --limit 10\n");
     scan->add_option("--prefix", scan_.prefix, "Only keys with this prefix")->type_name("P");
     scan->add_option("--type", scan_.type, "Only keys of this type: string, hash, set or zset")
-        ->check(CLI::IsMember({"string", "hash", "set", "zset"}))
+        ->check(one_of({"string", "hash", "set", "zset"}))
         ->type_name("T");
     scan->add_option("--limit", scan_.keys_max, "Print at most N keys")->type_name("N");
   }
@@ -423,7 +499,7 @@ class CommandLine {
     why->add_option("KEY", why_.key)->required();
     auto* const element = why->add_option("ELEMENT", why_.element, "A field or member of the key");
     why->add_option("--type", why_.type, "hash, set or zset, if this node does not hold the key")
-        ->check(CLI::IsMember({"hash", "set", "zset"}))
+        ->check(one_of({"hash", "set", "zset"}))
         ->needs(element)
         ->type_name("T");
   }
@@ -446,9 +522,9 @@ class CommandLine {
         "Each field and member has entries of its own. Lost increments are restored by adding\n"
         "them, so restore them once.\n");
     conflicts->usage("Usage: starling conflicts [OPTIONS] list|show|restore [KEY [ELEMENT]]");
-    conflicts->add_option("ACT", conflicts_action_, "list, show or restore")
+    conflicts->add_option("ACTION", conflicts_action_, "list, show or restore")
         ->required()
-        ->check(CLI::IsMember({"list", "show", "restore"}));
+        ->check(one_of({"list", "show", "restore"}));
     conflicts->add_option("KEY", conflicts_.key, "The key to show or restore");
     conflicts->add_option("ELEMENT", conflicts_.element, "Only this field or member of the key");
     auto* const prefix =
@@ -478,9 +554,9 @@ class CommandLine {
         "Rules are for strings only. Hashes, sets and sorted sets merge element by element, and\n"
         "increments add up, under any prefix.\n");
     precedents->usage("Usage: starling precedents [OPTIONS] list|add|test|revoke [RULE|ID]");
-    precedents->add_option("ACT", precedents_action_, "list, add, test or revoke")
+    precedents->add_option("ACTION", precedents_action_, "list, add, test or revoke")
         ->required()
-        ->check(CLI::IsMember({"list", "add", "test", "revoke"}));
+        ->check(one_of({"list", "add", "test", "revoke"}));
     precedents->add_option("WORD", precedents_.word, "A rule to add or test, or an id to revoke");
     precedents
         ->add_option("--prefix", precedents_.prefix,
@@ -511,9 +587,9 @@ class CommandLine {
         "A key stands for all its fields, members and increments on the list. These are added to\n"
         "what the key holds now.\n");
     rescue->usage("Usage: starling rescue [OPTIONS] list|apply|discard [KEY...]");
-    rescue->add_option("ACT", rescue_action_, "list, apply or discard")
+    rescue->add_option("ACTION", rescue_action_, "list, apply or discard")
         ->required()
-        ->check(CLI::IsMember({"list", "apply", "discard"}));
+        ->check(one_of({"list", "apply", "discard"}));
     auto* const keys = rescue->add_option("KEY", rescue_.keys, "Only these keys");
     rescue->add_flag("--all", rescue_.is_all, "All records on the list")->excludes(keys);
     rescue->add_flag("--yes", rescue_.has_yes, "Do not ask for confirmation");
@@ -644,6 +720,7 @@ class CommandLine {
   CLI::App* command(const char* name, A&& command, const char* what, const char* examples) {
     auto* const sub = app_.add_subcommand(name, what);
     sub->footer(std::string{"Examples:\n"} + examples);
+    sub->usage("");  // Do not inherit the usage line of the program.
     sub->fallthrough();
     if constexpr (std::is_lvalue_reference_v<A>) {
       sub->callback([this, filled = &command] { invocation_.command = *filled; });

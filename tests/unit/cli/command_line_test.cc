@@ -113,4 +113,23 @@ TEST_CASE("help shows examples before options") {
   CHECK(text.find("Usage: starling diff [OPTIONS] [A] B") < text.find("Options:"));
 }
 
+TEST_CASE("help groups the commands, and only version is in no group") {
+  const auto text = std::get<HelpText>(*parse({"--help"})).text;
+  CHECK(text.contains("\nMonitor:\n  status  "));
+  CHECK(text.contains("\nOther:\n  version     Show the version of this program\n\n"));
+  CHECK(std::get<HelpText>(*parse({"help", "get"})).text.contains("Usage: starling get "));
+}
+
+TEST_CASE("a mistyped command, action or option is answered with the nearest one") {
+  CHECK(mistake({"stauts"}).what == "no such command: stauts; did you mean status?");
+  CHECK(mistake({"--db", "1", "GET", "k"}).what.ends_with("did you mean get?"));
+  CHECK(mistake({"delete", "k"}).what.ends_with("did you mean del?"));
+  CHECK(mistake({"help", "conf"}).what.ends_with("did you mean conflicts?"));
+  CHECK(mistake({"reprot", "verify", "f"}).what.ends_with("did you mean report?"));
+  CHECK(mistake({"conflicts", "lsit"}).what.ends_with("did you mean list?"));
+  CHECK(mistake({"spec", "aply", "f"}).what.ends_with("did you mean apply?"));
+  CHECK(mistake({"scan", "--prefx", "p"}).what.ends_with("did you mean --prefix?"));
+  CHECK(mistake({"--adr", "h:1", "status"}).what.ends_with("did you mean --addr?"));
+}
+
 }

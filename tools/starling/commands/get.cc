@@ -1,7 +1,6 @@
 // get: prints a key of any type.
 
 #include <algorithm>
-#include <cctype>
 
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/format/fields.h"
@@ -10,12 +9,6 @@
 
 namespace starling::cli {
 namespace {
-
-std::string heading_of(std::string_view word) {
-  std::string heading{word};
-  for (auto& letter : heading) letter = static_cast<char>(std::toupper(letter));
-  return heading;
-}
 
 void show_collection(const KeyPart& whole, Output& output) {
   const auto& type = *whole.type;
@@ -28,8 +21,8 @@ void show_collection(const KeyPart& whole, Output& output) {
   }
   const bool habsolute = std::ranges::any_of(
       whole.elements, [](const Element& one) { return one.ttl.has_value(); });
-  std::vector<std::string> header{heading_of(type.element)};
-  if (!type.value.empty()) header.push_back(heading_of(type.value));
+  std::vector<std::string> header{upper_case(type.element)};
+  if (!type.value.empty()) header.push_back(upper_case(type.value));
   if (habsolute) header.emplace_back("EXPIRES");
   std::vector<std::vector<std::string>> rows;
   for (const auto& [name, value, end] : whole.elements) {

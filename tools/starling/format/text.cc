@@ -1,12 +1,25 @@
 #include "tools/starling/format/text.h"
 
 #include <algorithm>
+#include <cctype>
 #include <array>
 #include <charconv>
 #include <cstdio>
 
 namespace starling::cli {
 namespace {
+
+// Whether at most `edits` insertions, deletions, replacements or swaps turn `a` into `b`.
+bool is_within_edits(std::string_view a, std::string_view b, std::size_t edits) {
+  if (a.empty() || b.empty()) return a.size() + b.size() <= edits;
+  if (a[0] == b[0]) return is_within_edits(a.substr(1), b.substr(1), edits);
+  if (edits == 0) return false;
+  const auto skipping = [&](std::size_t of_a, std::size_t of_b) {
+    return is_within_edits(a.substr(of_a), b.substr(of_b), edits - 1);
+  };
+  const bool is_swap = a.size() > 1 && b.size() > 1 && a[0] == b[1] && a[1] == b[0];
+  return skipping(1, 1) || skipping(1, 0) || skipping(0, 1) || (is_swap && skipping(2, 2));
+}
 
 // Length and value of a UTF-8 character; length 0 if the bytes are not valid UTF-8.
 struct Character {
@@ -347,6 +360,26 @@ std::optional<Milliseconds> parse_duration(std::string_view text, Milliseconds l
 
 std::optional<std::uint64_t> milliseconds_of_stamp(std::string_view text) {
   return whole_number(text.substr(0, text.find('+')));
+}
+
+std::string upper_case(std::string_view text) {
+  std::string upper;
+  for (const char letter : text) upper += static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
+  return upper;
+}
+
+std::string did_you_mean(std::string_view typed, const std::vector<std::string>& words) {
+  const auto wanted = upper_case(typed);
+  const std::size_t edits_max = typed.size() > 4 ? 2 : 1;
+  for (std::size_t edits = 0; edits <= edits_max; ++edits) {
+    for (const auto& word : words) {
+      const auto known = upper_case(word);
+      // The last resort: "conf" for "conflicts", "delete" for "del".
+      const bool is_prefix = edits == edits_max && typed.size() > 2 && (known.starts_with(wanted) || wanted.starts_with(known));
+      if (is_prefix || is_within_edits(wanted, known, edits)) return "; did you mean " + word + "?";
+    }
+  }
+  return "";
 }
 
 }

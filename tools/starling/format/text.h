@@ -30,6 +30,7 @@ inline constexpr std::size_t origin_columns_max = 24;
 // A key as tables show it. A key outside database 0 is prefixed with its `space`.
 std::string shortened_key(const std::string& space, std::string_view key);
 
+std::string upper_case(std::string_view text);
 bool is_utf8(std::string_view bytes);
 std::string to_base64(std::string_view bytes);
 // None if `text` is not base64.
@@ -41,6 +42,9 @@ std::string pattern_of_prefix(std::string_view prefix);
 std::string grouped(std::uint64_t number);   // 128,402
 std::string size_text(std::uint64_t bytes);  // 6.2 KiB
 std::string plural(std::uint64_t count, std::string_view singular, std::string_view many);
+
+// "; did you mean status?" with the nearest of `words`; empty if no word is near.
+std::string did_you_mean(std::string_view typed, const std::vector<std::string>& words);
 
 // A line diff: each line begins with "- ", "+ " or "  ". Empty if the texts are equal. Suitable for a few thousand lines at most.
 std::vector<std::string> line_diff(std::string_view before, std::string_view after);
