@@ -21,10 +21,10 @@ struct CommandGroup {
   std::vector<std::string> commands;
 };
 const CommandGroup command_groups[] = {
-    {"Read and write keys", {"get", "set", "del", "scan", "watch", "life-max"}},
-    {"Monitor", {"status", "members", "top", "doctor", "health", "figures", "survey"}},
+    {"Read and write keys", {"get", "set", "del", "scan", "watch", "max-ttl"}},
+    {"Monitor", {"status", "members", "top", "doctor", "health", "metrics", "survey"}},
     {"Compare data", {"check", "diff", "why", "verify", "freeze", "thaw"}},
-    {"Set up hosts", {"init", "invite", "join", "forget", "reunite", "expose", "rotate-key", "upgrade"}},
+    {"Set up hosts", {"init", "invite", "join", "forget", "meet", "expose", "rotate-key", "upgrade"}},
     {"Back up and move data", {"backup", "restore", "export", "import"}},
     {"Resolve conflicts and recover", {"conflicts", "precedents", "rescue", "adopt"}},
     {"Rules and reports", {"spec", "report"}}};
@@ -92,7 +92,7 @@ class CommandLine {
         "Exit codes: 0 success; 1 a negative answer (not equal, not found, not ready);\n"
         "            2 an error.\n");
     add_everywhere();
-    add_life();
+    add_node();
     add_data();
     add_max_ttl();
     add_watch();
@@ -102,6 +102,10 @@ class CommandLine {
     add_membership();
     add_conflicts();
     add_recovery();
+    // Former names, which scripts still use.
+    app_.get_subcommand("max-ttl")->alias("life-max");
+    app_.get_subcommand("metrics")->alias("figures");
+    app_.get_subcommand("meet")->alias("reunite");
   }
 
   Outcome<std::variant<Invocation, HelpText>> parse(int argc, const char* const* argv) {
@@ -195,7 +199,7 @@ class CommandLine {
     app_.add_flag("-q,--quiet", invocation_.look.is_quiet, "Print only data and errors");
   }
 
-  void add_life() {
+  void add_node() {
     std::array<char, 65> host{};
     if (gethostname(host.data(), host.size() - 1) == 0) init_.name = host.data();
     auto* const init =
@@ -209,10 +213,10 @@ class CommandLine {
         ->type_name("NAME");
     command("status", Status{}, "Show this node: state, keys, root, members",
             "  starling status\n  starling status --json | jq .cut\n");
-    command("figures", metrics_, "List the metrics of this node, with their meanings",
-            "  starling figures                           all metrics\n"
-            "  starling figures horizon                   those whose name contains \"horizon\"\n"
-            "  starling figures --plain | cut -f 1,2      names and values, for scripts\n"
+    command("metrics", metrics_, "List the metrics of this node, with their meanings",
+            "  starling metrics                           all metrics\n"
+            "  starling metrics horizon                   those whose name contains \"horizon\"\n"
+            "  starling metrics --plain | cut -f 1,2      names and values, for scripts\n"
             "Durations are in milliseconds. /metrics has the same metrics for Prometheus.\n")
         ->add_option("WORD", metrics_.word, "Part of a name");
     auto* const members =
@@ -613,10 +617,10 @@ class CommandLine {
 
   void add_max_ttl() {
     auto* const max_ttl = command(
-        "life-max", max_ttl_,
+        "max-ttl", max_ttl_,
         "Set the maximum TTL of an empty database; it cannot be undone",
-        "  starling life-max                          the databases that have one\n"
-        "  starling life-max 7d --db 1 --yes          values of database 1 live for at most 7 "
+        "  starling max-ttl                           the databases that have one\n"
+        "  starling max-ttl 7d --db 1 --yes           values of database 1 live for at most 7 "
         "days\n"
         "Deleted and expired keys of such a database leave the disks after this time, even while\n"
         "a member is away. SET without a TTL gets the maximum. EXPIRE and PERSIST cannot go\n"
@@ -686,8 +690,8 @@ class CommandLine {
             "The id, the links and the data stay, and clients notice nothing. Invitations of this\n"
             "node that were not used yet become invalid.\n");
     auto* const meet = command(
-        "reunite", meet_, "Connect to a member whose address this node does not know",
-        "  starling reunite 10.0.0.4:7381 --yes\n"
+        "meet", meet_, "Connect to a member whose address this node does not know",
+        "  starling meet 10.0.0.4:7381 --yes\n"
         "If members have got new addresses and do not find each other, type this on each\n"
         "host, with the present address of one member. Nothing else changes. If the rosters\n"
         "of the two nodes have become separate, this node moves into the other roster.\n");
@@ -770,14 +774,14 @@ class CommandLine {
     const auto ttl = parse_duration(max_ttl.typed, std::chrono::days{3650});
     if (!ttl || ttl->count() % 1000 != 0) {
       return trouble(
-          "life-max " + escaped(max_ttl.typed) +
+          "max-ttl " + escaped(max_ttl.typed) +
               ": not a time; write a number and one of the units s, m, h and d, up to 3650d",
-          "starling life-max 7d --db 1");
+          "starling max-ttl 7d --db 1");
     }
     max_ttl.ttl = *ttl;
     if (invocation_.access.database) return {};
-    return trouble("life-max: name the database",
-                   "starling life-max " + max_ttl.typed + " --db 1");
+    return trouble("max-ttl: name the database",
+                   "starling max-ttl " + max_ttl.typed + " --db 1");
   }
 
   Outcome<void> finish(Diff& diff) {

@@ -132,4 +132,12 @@ TEST_CASE("a mistyped command, action or option is answered with the nearest one
   CHECK(mistake({"--adr", "h:1", "status"}).what.ends_with("did you mean --addr?"));
 }
 
+TEST_CASE("former names of commands work, but help does not show them") {
+  CHECK(parsed_as<MaxTtl>({"life-max", "1s", "--db", "1"}).ttl == Milliseconds{1'000});
+  CHECK(parsed_as<Metrics>({"figures", "keys"}).word == "keys");
+  CHECK(parsed_as<Meet>({"reunite", "h:1"}).address == "h:1");
+  const auto text = std::get<HelpText>(*parse({"--help"})).text;
+  for (const auto* name : {"life-max", "figures", "reunite"}) CHECK_FALSE(text.contains(name));
+}
+
 }

@@ -1,4 +1,4 @@
-// life-max: shows the databases whose values have a longest life, or gives one to a database.
+// max-ttl: lists the maximum TTLs of the databases, or sets one.
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
@@ -19,10 +19,10 @@ void show_limits(const Json& limits, Output& output) {
   if (output.is_json()) {
     output.line(Json{{"type", "life_max"}, {"databases", limits}}.dump());
   } else if (rows.empty()) {
-    output.note("no database has a life_max");
-    output.next("starling life-max --help");
+    output.note("no database has a maximum TTL");
+    output.next("starling max-ttl --help");
   } else {
-    output.table({"DATABASE", "LIFE_MAX"}, rows);
+    output.table({"DATABASE", "MAX TTL"}, rows);
   }
 }
 
@@ -32,10 +32,11 @@ Outcome<bool> set_limit(const MaxTtl& command, Context context) {
                             "Every value in database " + database + " will expire at most " +
                                 age_text(command.ttl) +
                                 " after it was written, on all members. That cannot be undone.",
-                            "starling life-max " + command.typed + " --db " + database);
+                            "starling max-ttl " + command.typed + " --db " + database);
   if (!meant || !*meant) return meant;
   auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
+  // Older daemons know MAXTTL only by this alias.
   const auto done =
       asked->client.ask({"STARLING", "LIFEMAX", std::to_string(command.ttl.count() / 1000)});
   if (!done) return std::unexpected(done.error());

@@ -1,4 +1,4 @@
-// forget, rotate-key and reunite: change the roster, the key of this node, or its links.
+// forget, rotate-key and meet: change the roster, the key of this node, or its links.
 
 #include <unistd.h>
 
@@ -63,13 +63,14 @@ Outcome<Exit> run(const RotateKey&, Context context) {
 }
 
 Outcome<Exit> run(const Meet& command, Context context) {
-  const auto again = "starling reunite " + escaped(command.address);
+  const auto again = "starling meet " + escaped(command.address);
   if (auto sure =
           ask_first(command.is_sure,
                     "if that node belongs to another roster, this one moves there, which", again);
       !sure) {
     return std::unexpected(sure.error());
   }
+  // Older daemons know MEET only by this alias.
   return carry_out(context, {"STARLING", "REUNITE", command.address}, "reunite",
                    "starling members");
 }

@@ -7,6 +7,7 @@
 namespace starling::cli {
 
 Outcome<Exit> run(const Metrics& command, Context context) {
+  // Older daemons know METRICS only by this alias.
   const auto asked = ask_for_object(context.access, {"STARLING", "FIGURES"});
   if (!asked) return std::unexpected(asked.error());
   std::vector<std::vector<std::string>> rows;

@@ -46,7 +46,7 @@ std::string horizon_text(const Json& status, const Output& output) {
   if (homes.is_array() && !homes.empty() && homes.front().is_string()) {
     return shown + ", and cannot move before this node has found its cluster, for instance at " +
            escaped(homes.front().get<std::string>()) +
-           "   fix: start that node; if it has another address now: starling reunite ADDRESS";
+           "   fix: start that node; if it has another address now: starling meet ADDRESS";
   }
   if (ms != 0) shown += ", " + age_of(number_field(status, "horizon_age_ms")) + " old";
   return shown;

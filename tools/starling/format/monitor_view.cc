@@ -298,7 +298,7 @@ Element help() {
        ftxui::text("  c          lost writes             h   all findings of starling doctor"),
        ftxui::text("  p          pause                   q   quit"), heading("Metrics"),
        ftxui::text(
-           "  starling figures explains each metric. Those of the same name are in /metrics."),
+           "  starling metrics explains each metric. Those of the same name are in /metrics."),
        ftxui::text(
            "  Record lag: from the acceptance of a write on another member until it arrived"),
        ftxui::text(
