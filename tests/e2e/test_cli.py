@@ -95,6 +95,43 @@ def state(cluster):
         equal(status["name"], "edge-b")
 
 
+def redis(node):
+    program = [node.cluster.binary("starling"), "--addr", node.socket_path, "redis"]
+    nested = ("EVAL", r"return {1, {'a\n', '\255'}, false, {}}", "0")
+    with checks.case("redis: a pipe gets exact values and one element per line; nil is exit 1"):
+        binary = bytes(range(256))
+        equal(cli(node, "redis", "PING"), b"PONG\n")
+        equal(cli(node, "redis", "--db", "3", "--stdin", "HSET", "h", "--json", stdin=binary), b"1\n")
+        equal(cli(node, "--db", "3", "redis", "hget", "h", "--json"), binary)
+        equal(cli(node, "redis", "HGET", "h", "--json", code=NO), b"")
+        cli(node, "redis", "--db", "3", "DEL", "h")
+        equal(cli(node, "redis", *nested), b"1\na\\n\n\\xff\n\n")
+        contains(cli(node, "redis", "HELLO", "3").decode(), "proto\n3\n")
+        contains(cli(node, "redis", "info").decode(), "# Server\n")
+    with checks.case("redis: JSON and a terminal show the nesting"):
+        equal(lines(cli(node, "redis", "--json", *nested)), [{"type": "reply", "value": [1, ["a\n", {"b64": "/w=="}], None, []]}])
+        screen, terminal = os.openpty()
+        subprocess.run([*program, *nested], stdout=terminal, check=True)
+        os.close(terminal)
+        with open(screen) as shown:
+            equal([shown.readline().rstrip() for _ in range(5)], ["1) 1", r"2) 1) a\n", r"   2) \xff", "3) (nil)", "4) (empty array)"])
+    with checks.case("redis: error replies and timeouts are exit 2"):
+        done = node.cli("redis", "LPUSH", "k", "v")
+        equal((done.returncode, done.stdout), (TROUBLE, ""))
+        contains(done.stderr, "'lpush' is not supported")
+        contains(node.cli("redis", "GET", "k", "--json").stderr, "put options before")
+        contains(node.cli("redis", "SELECT", "1").stderr, "--db N")
+        cli(node, "redis", "--timeout", "300ms", "SUBSCRIBE", "silent", code=TROUBLE)
+    with checks.case("redis: a subscriber prints each message at once"):
+        with subprocess.Popen([*program, "subscribe", "news"], stdout=subprocess.PIPE) as listener:
+            try:
+                equal(listener.stdout.readline(), b"subscribe\tnews\t1\n")
+                cli(node, "redis", "PUBLISH", "news", "a\tb")
+                equal(listener.stdout.readline(), b"message\tnews\ta\\tb\n")
+            finally:
+                listener.terminate()
+
+
 def data(node):
     with checks.case("get, set, del and scan: exact values, escaped keys, exit 1 for a missing key"):
         binary = bytes(range(256)) * 4
@@ -293,6 +330,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         init(cluster["edge-a"], pathlib.Path(folder))
         state(cluster)
         data(cluster["edge-a"])
+        redis(cluster["edge-a"])
         divergence(cluster)
         recovery(cluster["edge-a"])
         absence(cluster)

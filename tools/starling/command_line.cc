@@ -21,7 +21,7 @@ struct CommandGroup {
   std::vector<std::string> commands;
 };
 const CommandGroup command_groups[] = {
-    {"Read and write keys", {"get", "set", "del", "scan", "watch", "max-ttl"}},
+    {"Read and write keys", {"get", "set", "del", "scan", "watch", "redis", "max-ttl"}},
     {"Monitor", {"status", "members", "top", "doctor", "health", "metrics", "survey"}},
     {"Compare data", {"check", "diff", "why", "verify", "freeze", "thaw"}},
     {"Set up hosts", {"init", "invite", "join", "forget", "meet", "expose", "rotate-key", "upgrade"}},
@@ -94,6 +94,7 @@ class CommandLine {
     add_everywhere();
     add_node();
     add_data();
+    add_redis();
     add_max_ttl();
     add_watch();
     add_transfer();
@@ -116,6 +117,12 @@ class CommandLine {
       // CLI11 would skip a mistyped command, and take "verify" in "reprot verify" for the command.
       const auto named = app_.get_subcommands([&](CLI::App* one) { return one->check_name(words[at]); });
       if (named.empty()) return unknown_command(words[at]);
+      if (named.front()->get_name() == "redis") {
+        // CLI11 must not see the Redis command: it would interpret -inf, -- and [a,b].
+        const auto first = skip_options(words, at + 1, *named.front());
+        redis_.words.assign(words.data() + first, words.data() + words.size());
+        words.resize(first);
+      }
     }
     if (wants_help) words.push_back("--help");
     try {
@@ -152,7 +159,7 @@ class CommandLine {
   std::unexpected<Trouble> unknown_command(const std::string& word) const {
     std::vector<std::string> known;
     for (const auto* command : app_.get_subcommands({})) known.push_back(command->get_name());
-    return trouble("no such command: " + escaped(word) + did_you_mean(word, known), "starling --help");
+    return trouble("no such command: " + escaped(word) + did_you_mean(word, known), "starling --help; for a Redis command: starling redis COMMAND");
   }
 
   std::unexpected<Trouble> unexpected_argument(const std::string& word) const {
@@ -365,6 +372,23 @@ class CommandLine {
         ->check(one_of({"string", "hash", "set", "zset"}))
         ->type_name("T");
     scan->add_option("--limit", scan_.keys_max, "Print at most N keys")->type_name("N");
+  }
+
+  void add_redis() {
+    auto* const redis = command(
+        "redis", redis_, "Send any Redis command, and print its reply",
+        "  starling redis HSET user:7 name Ada\n"
+        "  starling redis --db 1 --json ZRANGE scores -inf +inf BYSCORE\n"
+        "  starling redis --stdin HSET user:7 photo < ada.png\n"
+        "  starling redis SUBSCRIBE news              one line per message, until Ctrl-C\n"
+        "Options go before COMMAND: all later words are sent unchanged. Each call has its own\n"
+        "connection, so SELECT, MULTI and WAIT do not apply to other calls. Without --timeout,\n"
+        "it waits for the reply as long as that takes.\n"
+        "A pipe gets a single value byte for byte, and an array as one escaped element per line.\n"
+        "--json keeps nested arrays, and gives a value that is not UTF-8 as {\"b64\": ...}.\n"
+        "Exit 1: the reply is nil. Exit 2: the reply is an error.\n");
+    redis->usage("Usage: starling redis [OPTIONS] COMMAND [ARGUMENT...]");
+    redis->add_flag("-x,--stdin", redis_.is_last_from_stdin, "Read the last argument from standard input");
   }
 
   void add_watch() {
@@ -784,6 +808,12 @@ class CommandLine {
                    "starling max-ttl " + max_ttl.typed + " --db 1");
   }
 
+  Outcome<void> finish(Redis& redis) {
+    redis.has_timeout = app_.get_option("--timeout")->count() > 0;
+    if (!redis.words.empty()) return {};
+    return trouble("redis: name the command to send", "starling redis PING");
+  }
+
   Outcome<void> finish(Diff& diff) {
     if (!diff.sides.empty() || diff.is_with_all) return {};
     return trouble("diff: name a member to compare with, or pass --all",
@@ -970,6 +1000,7 @@ class CommandLine {
   Set set_;
   Del del_;
   Scan scan_;
+  Redis redis_;
   Watch watch_;
   Export export_;
   Import import_;

@@ -40,11 +40,12 @@ Reply copied(const redisReply& from) {
   switch (from.type) {
     case REDIS_REPLY_STRING:
     case REDIS_REPLY_STATUS:
-      return {Reply::Kind::text, {from.str, from.len}};
+      return {Reply::Kind::text, {from.str, from.len}, 0, {}, from.type == REDIS_REPLY_STATUS};
     case REDIS_REPLY_ERROR:
       return {Reply::Kind::error, {from.str, from.len}};
     case REDIS_REPLY_INTEGER:
       return {Reply::Kind::integer, {}, from.integer};
+    case REDIS_REPLY_MAP:  // The reply to HELLO 3.
     case REDIS_REPLY_ARRAY: {
       Reply reply{Reply::Kind::array, {}};
       reply.elements.reserve(from.elements);

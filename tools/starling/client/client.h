@@ -20,6 +20,7 @@ struct Reply {
   std::string text;
   std::int64_t integer = 0;
   std::vector<Reply> elements{};
+  bool is_status = false;  // The text is a status such as OK, not a value.
 };
 
 struct Access {

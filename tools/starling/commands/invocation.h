@@ -77,6 +77,11 @@ struct Scan {
   std::optional<std::size_t> keys_max;
   std::string type{};  // Empty: any.
 };
+struct Redis {
+  std::vector<std::string> words;
+  bool is_last_from_stdin = false;
+  bool has_timeout = false;  // False: wait for replies without a limit.
+};
 
 struct Export {
   std::string file;  // "-": standard output.
@@ -191,7 +196,7 @@ struct Restore {
 
 using Command =
     std::variant<Init, Status, Metrics, Members, Survey, Health, Spec, Report, Top, Doctor, Version,
-                 Get, Set, Del, Scan, Export, Import, Watch, Check, Diff, Why, Conflicts,
+                 Get, Set, Del, Scan, Redis, Export, Import, Watch, Check, Diff, Why, Conflicts,
                  Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite, Join, RotateKey,
                  Meet, Backup, Restore, Expose, Upgrade, MaxTtl>;
 
@@ -221,6 +226,7 @@ Outcome<Exit> run(const Get& command, Context context);
 Outcome<Exit> run(const Set& command, Context context);
 Outcome<Exit> run(const Del& command, Context context);
 Outcome<Exit> run(const Scan& command, Context context);
+Outcome<Exit> run(const Redis& command, Context context);
 Outcome<Exit> run(const Export& command, Context context);
 Outcome<Exit> run(const Import& command, Context context);
 Outcome<Exit> run(const Watch& command, Context context);

@@ -1,30 +1,14 @@
 // set and del: write a string, and delete keys.
 
-#include <iostream>
-#include <iterator>
-
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/fields.h"
+#include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
-namespace {
-
-constexpr std::size_t value_bytes_max =
-    16 << 20;  // The largest limit that a node can be configured to accept.
-
-
-Outcome<std::string> read_stdin() {
-  std::string value{std::istreambuf_iterator<char>{std::cin}, {}};
-  if (value.size() > value_bytes_max)
-    return trouble("the value on standard input is larger than 16 MiB");
-  return value;
-}
-
-}
 
 Outcome<Exit> run(const Set& command, Context context) {
-  auto value = command.is_from_stdin ? read_stdin() : Outcome<std::string>{command.value};
+  auto value = command.is_from_stdin ? read_value_from_stdin() : Outcome<std::string>{command.value};
   if (!value) return std::unexpected(value.error());
   std::vector<std::string> words{"SET", command.key, *std::move(value)};
   if (command.ttl) {

@@ -80,8 +80,10 @@ Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max) 
     return trouble("cannot read " + escaped(path), "ls -l " + shell_word(path));
   }
   if (text.size() <= bytes_max) return text;
-  return trouble(escaped(path) + " has more than " + size_text(bytes_max));
+  return trouble((path == "-" ? "standard input" : escaped(path)) + " has more than " + size_text(bytes_max));
 }
+
+Outcome<std::string> read_value_from_stdin() { return read_whole("-", 16 << 20); }
 
 Outcome<void> write_new(const fs::path& path, std::string_view text, unsigned mode) {
   const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);

@@ -11,6 +11,8 @@ namespace starling::cli {
 
 // "-": standard input. Fails on a file that is larger than `bytes_max`, without reading the rest.
 Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max);
+// Fails if the value is larger than any node can be configured to accept.
+Outcome<std::string> read_value_from_stdin();
 
 // Copies a directory with everything in it to `to`, which must not exist, and syncs the copy. The
 // entry named `last` is copied last. A failed copy is removed.

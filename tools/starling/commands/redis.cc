@@ -1,0 +1,115 @@
+// redis: sends any Redis command and prints its reply. After SUBSCRIBE it prints the messages.
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <ranges>
+
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/files.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+Json reply_json(const Reply& reply) {
+  if (reply.kind == Reply::Kind::nothing) return nullptr;
+  if (reply.kind == Reply::Kind::integer) return reply.integer;
+  if (reply.kind == Reply::Kind::error) return {{"error", escaped(reply.text)}};
+  if (reply.kind == Reply::Kind::text) {
+    return is_utf8(reply.text) ? Json(reply.text) : Json{{"b64", to_base64(reply.text)}};
+  }
+  auto array = Json::array();
+  for (const auto& element : reply.elements) array.push_back(reply_json(element));
+  return array;
+}
+
+// One escaped line for each element. `is_numbered`: shows the nesting as redis-cli does.
+std::vector<std::string> reply_lines(const Reply& reply, bool is_numbered) {
+  if (reply.kind == Reply::Kind::nothing) return {is_numbered ? "(nil)" : ""};
+  if (reply.kind == Reply::Kind::integer) return {std::to_string(reply.integer)};
+  if (reply.kind == Reply::Kind::error) return {"(error) " + escaped(reply.text)};
+  if (reply.kind == Reply::Kind::text) return {escaped(reply.text)};
+  if (reply.elements.empty() && is_numbered) return {"(empty array)"};
+  std::vector<std::string> all;
+  for (std::size_t at = 0; at < reply.elements.size(); ++at) {
+    auto margin = is_numbered ? std::to_string(at + 1) + ") " : "";
+    for (const auto& line : reply_lines(reply.elements[at], is_numbered)) {
+      all.push_back(margin + line);
+      std::ranges::fill(margin, ' ');
+    }
+  }
+  return all;
+}
+
+bool is_subscription(const std::string& name) {
+  return name == "SUBSCRIBE" || name == "PSUBSCRIBE" || name == "SSUBSCRIBE";
+}
+
+// For texts of several lines, such as the reply to INFO.
+void show_text_lines(std::string text, Output& output) {
+  std::erase(text, '\r');
+  if (text.ends_with('\n')) text.pop_back();
+  for (const auto line : std::views::split(text, '\n')) output.line(escaped(std::string_view{line}));
+}
+
+// `name` is the command in upper case.
+void show_reply(const std::string& name, const Reply& reply, Output& output) {
+  if (output.is_json()) return output.line(Json{{"type", "reply"}, {"value", reply_json(reply)}}.dump());
+  if (reply.kind == Reply::Kind::nothing) return output.note("(nil)");
+  if (reply.kind == Reply::Kind::text && !reply.is_status) {
+    if (name == "INFO" || name == "CLIENT") return show_text_lines(reply.text, output);
+    return output.value(reply.text);
+  }
+  if (is_subscription(name)) {
+    std::string row;
+    for (const auto& cell : reply_lines(reply, false)) row += (row.empty() ? "" : "\t") + cell;
+    return output.line(row);
+  }
+  const bool is_numbered = !output.is_plain() && isatty(STDOUT_FILENO) != 0;
+  for (const auto& line : reply_lines(reply, is_numbered)) output.line(line);
+}
+
+Outcome<Reply> receive_without_timeout(Client& client) {
+  for (;;) {
+    auto reply = client.receive_within(std::chrono::hours{1});
+    if (!reply) return std::unexpected(reply.error());
+    if (*reply) return **std::move(reply);
+  }
+}
+
+std::unexpected<Trouble> error_reply(const Redis& command, const std::string& error) {
+  auto why = trouble_of_error(escaped(error));
+  const bool has_option = std::ranges::any_of(command.words, [](const auto& word) { return word.starts_with("--"); });
+  if (why.remedy.empty() && has_option) why.remedy = "put options before the Redis command";
+  return std::unexpected(std::move(why));
+}
+
+}
+
+Outcome<Exit> run(const Redis& command, Context context) {
+  auto words = command.words;
+  if (command.is_last_from_stdin) {
+    auto last = read_value_from_stdin();
+    if (!last) return std::unexpected(last.error());
+    words.push_back(*std::move(last));
+  }
+  auto client = Client::connect(context.access);
+  if (!client) return std::unexpected(client.error());
+  if (auto sent = client->send(words); !sent) return std::unexpected(sent.error());
+  const auto name = upper_case(words.front());
+  if (name == "SELECT" || name == "MULTI" || name == "WATCH") {
+    context.output.note(name + " does not apply to later calls; use " + (name == "SELECT" ? "--db N" : "EVAL for an atomic change"));
+  }
+  for (;;) {
+    const auto reply = command.has_timeout ? client->receive() : receive_without_timeout(*client);
+    if (!reply) return std::unexpected(reply.error());
+    if (reply->kind == Reply::Kind::error) return error_reply(command, reply->text);
+    show_reply(name, *reply, context.output);
+    if (!is_subscription(name)) return reply->kind == Reply::Kind::nothing ? Exit::no : Exit::yes;
+    context.output.flush();
+  }
+}
+
+}
