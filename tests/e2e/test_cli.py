@@ -244,8 +244,8 @@ def divergence(cluster):
                ("edge-c", "found", "loses", "hlc", "edge-a", 3)])
         equal((answer["equal"], answer["rule"]), (False, "hlc"))
         text = cli(a, "why", "both", code=NO).decode()
-        contains(text, "NODE ", "ORIGIN", "HASH", "loses (older), frozen", "wins, frozen",
-                 "rule: the larger (hlc, origin, value hash) wins.", "edge-a and edge-c are frozen", "next: starling")
+        contains(text, "NODE ", "WRITTEN", " UTC ", "HASH", "loses (older), frozen", "wins, frozen",
+                 "rule: the later write wins.", "edge-a and edge-c are frozen", "next: starling")
         contains(cli(c, "why", "gone", code=NO).decode(), "deleted", "wins")
         equal([row.split("\t")[:3] for row in cli(b, "why", "only-b", "--plain", code=NO).decode().splitlines()],
               [["edge-b", "found", "wins"], ["edge-a", "absent", "lacks"], ["edge-c", "absent", "lacks"]])

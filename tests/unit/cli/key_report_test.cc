@@ -51,7 +51,7 @@ TEST_CASE("a row shows stamp, origin, bytes, hash and verdict") {
   const auto key_report =
       key_report_of({row("edge-a", "loses"), row("edge-b", "wins")}, false, "hlc");
   CHECK(row_of(key_report.holders[0]) ==
-        Row{"edge-a", "08:00:00.120 + 3", "edge-b", "1,234", "00112233…", "loses (older)"});
+        Row{"edge-a", "08:00:00.120 UTC", "edge-b", "1,234", "00112233…", "loses (older)"});
   CHECK(row_of(key_report.holders[1])[5] == "wins");
   CHECK(plain_row(key_report.holders[0]) == Row{"edge-a", "found", "loses", "hlc",
                                                 "1800000000120+3", "edge-b", "1234",
@@ -77,7 +77,7 @@ TEST_CASE(
   const auto key_report =
       key_report_of({row("edge-a", "loses"), row("edge-b", "wins")}, false, "hlc");
   CHECK(all_of(verdict_lines(key_report)) ==
-        "rule: the larger (hlc, origin, value hash) wins. edge-a gets it in its next session.\n");
+        "rule: the later write wins. edge-a gets it in its next session.\n");
   CHECK(next_step(key_report) == "starling check --all --within 30s");
   const auto both = key_report_of(
       {row("edge-a", "wins"), absent("edge-b", "lacks"), row("edge-c", "loses")}, false, "hlc");
@@ -100,7 +100,7 @@ TEST_CASE("members that are frozen, silent, or have rescued another version are 
   frozen["frozen"] = true;
   auto key_report = key_report_of({row("edge-a", "wins"), frozen, silent("edge-c")}, false, "hlc");
   CHECK(all_of(verdict_lines(key_report)) ==
-        "rule: the larger (hlc, origin, value hash) wins.\n"
+        "rule: the later write wins.\n"
         "edge-b is frozen and gets no records until `starling thaw`.\n"
         "edge-c is not known to agree: no answer in time.\n");
   key_report.holders[0].is_rescued = true;
@@ -116,7 +116,7 @@ TEST_CASE("a record below the horizon is not sent by members that are behind") {
   behind["behind"] = true;
   const auto key_report = key_report_of({row("edge-a", "loses"), behind}, false, "hlc");
   CHECK(all_of(verdict_lines(key_report)) ==
-        "rule: the larger (hlc, origin, value hash) wins.\n"
+        "rule: the later write wins.\n"
         "It is below the horizon, and all members that hold it are behind: they do not send it.\n");
   const auto current =
       key_report_of({row("edge-a", "loses"), behind, row("edge-c", "wins")}, false, "hlc");

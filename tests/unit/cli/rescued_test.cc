@@ -29,7 +29,7 @@ Rescued rescued(const char* outcome, Json present = nullptr) {
 }
 
 TEST_CASE("a row shows the rescued record and the one that the node holds now") {
-  CHECK(row_of(rescued("waits")) == Row{"k", "08:00:00.120 + 0", "edge-z", "7", "nothing"});
+  CHECK(row_of(rescued("waits")) == Row{"k", "08:00:00.120 UTC", "edge-z", "7", "nothing"});
   CHECK(row_of(rescued("waits", side(2048)))[4] == "older: 2.0 KiB, 9.8 s ago by edge-z");
   CHECK(row_of(rescued("newer_here", side(1)))[4].starts_with("newer: "));
   CHECK(row_of(rescued("ahead", side(1)))[4].starts_with("stamped in the future: "));

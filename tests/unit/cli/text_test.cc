@@ -9,8 +9,8 @@ namespace starling::cli::text_test {
 using namespace std::string_literals;
 
 TEST_CASE("a stamp is shown as a time of day, with its date when it is a day old") {
-  CHECK(stamp_text("1800000000120+3", Milliseconds{5}) == "08:00:00.120 + 3");
-  CHECK(stamp_text("1800000000120+3", Milliseconds{86'400'000}) == "2027-01-15 08:00:00.120 + 3");
+  CHECK(stamp_text("1800000000120+3", Milliseconds{5}) == "08:00:00.120 UTC");
+  CHECK(stamp_text("1800000000120+3", Milliseconds{86'400'000}) == "2027-01-15 08:00:00.120 UTC");
   CHECK(stamp_text("\x1b", Milliseconds{5}) == "\\x1b");
   CHECK(stamp_text("12", Milliseconds{5}) == "12");
 }

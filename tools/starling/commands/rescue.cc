@@ -78,7 +78,7 @@ class Round {
 
   void show_kept() {
     if (kept_.empty()) return;
-    context_.output.table({"KEY", "STAMP", "ORIGIN", "BYTES", "HELD NOW"}, kept_);
+    context_.output.table({"KEY", "WRITTEN", "BY", "BYTES", "HELD NOW"}, kept_);
   }
   std::uint64_t seen() const { return seen_; }
 

@@ -125,10 +125,11 @@ Outcome<Exit> show(const Spec& command, Context context) {
   const auto& versions = part(*found, "versions");
   if (command.action == Spec::Action::history) {
     std::vector<std::vector<std::string>> rows;
+    const auto* const suffix = context.output.is_plain() ? " + 0" : " UTC";  // --plain is stable.
     for (const auto& version : versions) {
       const auto written = number_field(version, "written_ms");
       rows.push_back({number_text(part(version, "version")),
-                      stamp_text(std::to_string(written) + "+0", Milliseconds{1LL << 40}),
+                      date_text(written) + " " + clock_text(written, true) + suffix,
                       escaped(text_field(version, "by"))});
     }
     context.output.table({"VERSION", "APPLIED", "ON"}, rows);

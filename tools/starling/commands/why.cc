@@ -50,7 +50,7 @@ void fold(std::vector<std::vector<std::string>>& rows) {
 }
 
 void show_holders(const KeyReport& key_report, Output& output) {
-  std::vector<std::string> header{"NODE", "STAMP", "ORIGIN", "BYTES", "HASH", ""};
+  std::vector<std::string> header{"NODE", "WRITTEN", "BY", "BYTES", "HASH", ""};
   if (key_report.has_elements) header.insert(header.begin() + 1, "ELEMENTS");
   std::vector<std::vector<std::string>> rows;
   for (const auto& holder : key_report.holders) {

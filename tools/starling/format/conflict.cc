@@ -7,7 +7,7 @@ namespace starling::cli {
 namespace {
 
 std::string when_and_who(const Side& side) {
-  return stamp_text(side.hlc, Milliseconds{side.age_ms}) + "  " +
+  return stamp_text(side.hlc, Milliseconds{side.age_ms}) + " by " +
          shortened(side.origin, origin_columns_max);
 }
 

@@ -42,7 +42,7 @@ std::string why_unknown(const Holder& holder) {
 
 std::string why_it_loses(const std::string& rule) {
   if (rule == "hlc") return "older";
-  if (rule == "origin") return "same hlc, smaller origin";
+  if (rule == "origin") return "same time, smaller node id";
   if (rule == "amended") return "older TTL";
   if (rule == "value_hash") return "same stamp, different bytes: corruption";
   return "same stamp, different flags: corruption";
@@ -126,7 +126,8 @@ std::string headline(const KeyReport& key_report) {
   if (key_report.rule == "amended") {
     return "rule: all hold the same value; the latest change of its TTL wins.";
   }
-  return "rule: the larger (hlc, origin, value hash) wins.";
+  if (key_report.rule == "origin") return "rule: at the same time, the larger node id wins.";
+  return "rule: the later write wins.";
 }
 
 // A node that is behind sends no records from below the horizon. True if only such nodes hold the

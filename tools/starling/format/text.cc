@@ -333,7 +333,7 @@ std::string stamp_text(std::string_view stamp, Milliseconds age) {
   const auto logical =
       plus == std::string_view::npos ? std::nullopt : whole_number(stamp.substr(plus + 1));
   if (!ms || !logical) return escaped(stamp);
-  auto text = clock_text(*ms, true) + " + " + std::to_string(*logical);
+  auto text = clock_text(*ms, true) + " UTC";
   if (age < Milliseconds{86'400'000}) return text;
   return date_text(*ms) + " " + text;
 }

@@ -57,8 +57,7 @@ std::string age_text(Milliseconds age);    // 0.2 s, 11 s, 4 min 2 s, 6 h 12 min
 std::string took_text(Milliseconds took);  // 12 ms, 0.9 s
 std::string clock_text(std::uint64_t ms_since_epoch, bool with_ms);  // 12:04:06, in UTC
 std::string date_text(std::uint64_t ms_since_epoch);                 // 2026-03-01, in UTC
-// "12:04:05.120 + 0", with the date in front if `age` is a day or more. A text that is not a stamp
-// is only escaped.
+// "12:04:05.120 UTC", with the date in front if `age` is a day or more. It leaves out the logical counter, which --json and --plain show. A text that is not a stamp is only escaped.
 std::string stamp_text(std::string_view stamp, Milliseconds age);
 
 // "30s", "500ms", "2m", "1h": more than zero, at most `longest`. The unit is required.
