@@ -90,6 +90,13 @@ def state(cluster):
         equal(sorted((row[0], row[2], row[4]) for row in rows),
               [("edge-a", "alive", "self"), ("edge-b", "alive", "up"), ("edge-c", "alive", "up")])
         equal(cli(a, "health"), b"")
+    with checks.case("doctor misses a configuration file only if it was named, or if no node answers"):
+        def level(*words):
+            done = subprocess.run([cluster.binary("starling"), "doctor", "--json", "--addr", *words], capture_output=True)
+            return next(one["level"] for one in json.loads(done.stdout)["findings"] if one["topic"] == "config")
+        equal(level(a.socket_path, "--config", "/nowhere.toml"), "warning")
+        if not os.path.exists("/etc/starling"):
+            equal((level(a.socket_path), level("/nowhere/resp.sock")), ("ok", "warning"))
     with checks.case("--addr takes HOST:PORT or a socket, and overrides STARLING_ADDR"):
         status = lines(cli(a, "--addr", f"127.0.0.1:{cluster['edge-b'].redis_port}", "status", "--json"))[0]
         equal(status["name"], "edge-b")

@@ -62,6 +62,13 @@ Line configuration(const std::string& config, Settings& settings) {
   return {"ok", "config", config + " is valid"};
 }
 
+// In a container, flags and the environment replace the standard file. But an enabled service needs
+// the file for its next start.
+bool runs_without(const std::string& config) {
+  constexpr const char* service = "/etc/systemd/system/multi-user.target.wants/starlingd.service";
+  return config == standard_config && access(standard_config, F_OK) != 0 && errno == ENOENT && access(service, F_OK) != 0;
+}
+
 // ---- while no node answers: why it may not run --------------------------------------------------
 
 // Whether another program has this port. Only for IPv4 addresses; others count as free.
@@ -226,6 +233,9 @@ Outcome<Exit> run(const Doctor& command, Context context) {
   }
   auto client = Client::connect(access_to_node);
   const bool is_down = !client;
+  if (!is_down && runs_without(command.config)) {
+    lines.front() = {"ok", "config", "the node runs without " + command.config};
+  }
   std::ranges::move(from_node(std::move(client)), std::back_inserter(lines));
   if (is_down && !settings.empty()) {
     std::ranges::move(ports(settings), std::back_inserter(lines));
