@@ -26,11 +26,17 @@ verb_up() {
   demonstrate enter_up
 }
 
-demonstrate() { # demonstrate ENTER: shows the cluster, then how long all of it took.
+demonstrate() { # demonstrate ENTER: shows the cluster, how long all of it took, and how to watch it.
   shown_from=$(date +%s)
   "$1" "$top/tools/dev" step show_up || return
   note_stage "demonstration" "$shown_from"
   tell_stages
+  cat <<'TEXT'
+
+Watch the cluster live:
+   in a browser    http://127.0.0.1:7380/
+   in a terminal   tools/dev shell -- starling top --addr 127.0.0.1:7379
+TEXT
 }
 
 verb_down() {
