@@ -1,5 +1,6 @@
 #include "tools/starling/client/daemon.h"
 
+#include <fcntl.h>
 #include <pwd.h>
 #include <spawn.h>
 #include <sys/wait.h>
@@ -7,10 +8,35 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <filesystem>
 
 namespace starling::cli {
+namespace {
+
+// Uses no shell, because the container image has none. `output` replaces stdout and stderr.
+std::optional<pid_t> start_program(const std::vector<std::string>& words, std::optional<int> output) {
+  std::vector<char*> arguments;
+  for (const auto& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
+  arguments.push_back(nullptr);
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  if (output) {
+    posix_spawn_file_actions_adddup2(&actions, *output, STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, *output, STDERR_FILENO);
+  }
+  pid_t child = 0;
+  const int error = posix_spawnp(&child, arguments[0], &actions, nullptr, arguments.data(), environ);
+  posix_spawn_file_actions_destroy(&actions);
+  return error == 0 ? std::optional{child} : std::nullopt;
+}
+
+std::optional<int> await_exit_code(pid_t child) {
+  int status = 0;
+  if (waitpid(child, &status, 0) != child || !WIFEXITED(status)) return std::nullopt;
+  return WEXITSTATUS(status);
+}
+
+}
 
 std::string daemon_program() {
   std::error_code error;
@@ -20,33 +46,23 @@ std::string daemon_program() {
 }
 
 Ran run_program(const std::vector<std::string>& words) {
-  std::string command = "exec 2>&1";
-  for (const auto& word : words) {
-    command += " '";
-    for (const char byte : word) command += byte == '\'' ? "'\\''" : std::string{byte};
-    command += "'";
-  }
   Ran ran;
-  FILE* const pipe = popen(command.c_str(), "r");
-  if (pipe == nullptr) return ran;
-  std::array<char, 4096> part;
-  while (const auto size = std::fread(part.data(), 1, part.size(), pipe)) {
-    ran.output.append(part.data(), size);
+  int ends[2];
+  if (pipe2(ends, O_CLOEXEC) != 0) return ran;
+  const auto child = start_program(words, ends[1]);
+  close(ends[1]);
+  std::array<char, 4096> piece;
+  for (ssize_t size = 0; (size = read(ends[0], piece.data(), piece.size())) > 0;) {
+    ran.output.append(piece.data(), static_cast<std::size_t>(size));
   }
-  const int status = pclose(pipe);
-  ran.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+  close(ends[0]);
+  if (!child) return {127, "cannot run " + words.front() + "\n"};
+  ran.exit_code = await_exit_code(*child).value_or(-1);
   return ran;
 }
 
 std::optional<int> exit_code_of(const std::vector<std::string>& words) {
-  std::vector<char*> arguments;
-  for (const auto& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
-  arguments.push_back(nullptr);
-  pid_t child = 0;
-  const int error = posix_spawnp(&child, arguments[0], nullptr, nullptr, arguments.data(), environ);
-  int status = 0;
-  if (error != 0 || waitpid(child, &status, 0) != child || !WIFEXITED(status)) return std::nullopt;
-  return WEXITSTATUS(status);
+  return start_program(words, std::nullopt).and_then(await_exit_code);
 }
 
 // "listen = ["127.0.0.1:7379"]   # starling.toml:9" under [resp]
