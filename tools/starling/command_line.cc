@@ -24,7 +24,8 @@ const CommandGroup command_groups[] = {
     {"Read and write keys", {"get", "set", "del", "scan", "watch", "redis", "max-ttl"}},
     {"Monitor", {"status", "members", "top", "doctor", "health", "metrics", "survey"}},
     {"Compare data", {"check", "diff", "why", "verify", "freeze", "thaw"}},
-    {"Set up hosts", {"init", "invite", "join", "forget", "meet", "expose", "rotate-key", "upgrade"}},
+    {"Set up hosts",
+     {"init", "invite", "join", "forget", "meet", "expose", "rotate-key", "upgrade"}},
     {"Back up and move data", {"backup", "restore", "export", "import"}},
     {"Resolve conflicts and recover", {"conflicts", "precedents", "rescue", "adopt"}},
     {"Rules and reports", {"spec", "report"}}};
@@ -56,7 +57,8 @@ std::string command_list(const CLI::App& app) {
 CLI::Validator one_of(const std::vector<std::string>& words) {
   const auto check = [words](const std::string& typed) -> std::string {
     if (std::ranges::contains(words, typed)) return "";
-    return escaped(typed) + " is not one of " + CLI::detail::join(words, ", ") + did_you_mean(typed, words);
+    return escaped(typed) + " is not one of " + CLI::detail::join(words, ", ") +
+           did_you_mean(typed, words);
   };
   return {check, "{" + CLI::detail::join(words) + "}"};
 }
@@ -115,7 +117,8 @@ class CommandLine {
     if (wants_help) words.erase(words.begin() + 1);
     if (const auto at = skip_options(words, 1, app_); at < words.size()) {
       // CLI11 would skip a mistyped command, and take "verify" in "reprot verify" for the command.
-      const auto named = app_.get_subcommands([&](CLI::App* one) { return one->check_name(words[at]); });
+      const auto named =
+          app_.get_subcommands([&](CLI::App* one) { return one->check_name(words[at]); });
       if (named.empty()) return unknown_command(words[at]);
       if (named.front()->get_name() == "redis") {
         // CLI11 must not see the Redis command: it would interpret -inf, -- and [a,b].
@@ -143,7 +146,8 @@ class CommandLine {
  private:
   // The index of the first word from `at` on that is not an option or its value. After an unknown
   // option it returns the end, and leaves the error to CLI11.
-  std::size_t skip_options(const std::vector<const char*>& words, std::size_t at, const CLI::App& command) const {
+  std::size_t skip_options(const std::vector<const char*>& words, std::size_t at,
+                           const CLI::App& command) const {
     for (; at < words.size() && words[at][0] == '-'; ++at) {
       const std::string word = words[at];
       if (word == "--") return at + 1;
@@ -159,7 +163,8 @@ class CommandLine {
   std::unexpected<Trouble> unknown_command(const std::string& word) const {
     std::vector<std::string> known;
     for (const auto* command : app_.get_subcommands({})) known.push_back(command->get_name());
-    return trouble("no such command: " + escaped(word) + did_you_mean(word, known), "starling --help; for a Redis command: starling redis COMMAND");
+    return trouble("no such command: " + escaped(word) + did_you_mean(word, known),
+                   "starling --help; for a Redis command: starling redis COMMAND");
   }
 
   std::unexpected<Trouble> unexpected_argument(const std::string& word) const {
@@ -169,7 +174,8 @@ class CommandLine {
         if (option->nonpositional()) known.push_back(option->get_name());
       }
     }
-    return trouble("unexpected argument: " + escaped(word) + did_you_mean(word, known), name_of_chosen() + " --help");
+    return trouble("unexpected argument: " + escaped(word) + did_you_mean(word, known),
+                   name_of_chosen() + " --help");
   }
 
   void add_everywhere() {
@@ -214,7 +220,8 @@ class CommandLine {
                 "  starling init                              for the installed service\n"
                 "  starling init n1 --name edge-a\n");
     init->add_option("DIR", init_.folder,
-                     "Directory for the new node; by default the paths of the installed service. Existing files are never overwritten");
+                     "Directory for the new node; by default the paths of the installed service. "
+                     "Existing files are never overwritten");
     init->add_option("--name", init_.name,
                      "Name of the node, as shown in lists; by default the name of the host")
         ->type_name("NAME");
@@ -226,12 +233,12 @@ class CommandLine {
             "  starling metrics --plain | cut -f 1,2      names and values, for scripts\n"
             "Durations are in milliseconds. /metrics has the same metrics for Prometheus.\n")
         ->add_option("WORD", metrics_.word, "Part of a name");
-    auto* const members =
-        command("members", members_, "List the members, and whether their data equals this node's",
-                "  starling members                           above 30 members: only counts and problems\n"
-                "  starling members --all\n"
-                "  starling members --name 'shop-*' --state dead\n"
-                "  starling members --plain | cut -f 1,2      all members, for scripts\n");
+    auto* const members = command(
+        "members", members_, "List the members, and whether their data equals this node's",
+        "  starling members                           above 30 members: only counts and problems\n"
+        "  starling members --all\n"
+        "  starling members --name 'shop-*' --state dead\n"
+        "  starling members --plain | cut -f 1,2      all members, for scripts\n");
     members->add_flag("--all", members_.lists_all, "List all members, also of a large cluster");
     members->add_option("--state", members_.state, "Only members in this state")
         ->check(one_of({"alive", "suspect", "dead", "left"}));
@@ -246,18 +253,18 @@ class CommandLine {
         "uptime ms\n"
         "The node waits up to 3 s for answers, and keeps them for 5 s. Exit 1: a member has not\n"
         "answered.\n");
-    auto* const health = command(
-        "health", health_,
-        "Exit 0 if the node is ready, 1 if not, 2 if it does not answer",
-        "  starling health && echo ready\n"
-        "  starling health --spec                     check the rules of the fleet\n"
-        "  starling health --spec EDGE_SYNC_SPEC_V2\n"
-        "Other problems are printed with their fixes. They do not change the exit "
-        "code.\n"
-        "The node has 0.8 s to answer; --timeout changes that.\n"
-        "With --spec: exit 0 if the node complies, 1 if not, 2 if that is not known.\n");
+    auto* const health =
+        command("health", health_, "Exit 0 if the node is ready, 1 if not, 2 if it does not answer",
+                "  starling health && echo ready\n"
+                "  starling health --spec                     check the rules of the fleet\n"
+                "  starling health --spec EDGE_SYNC_SPEC_V2\n"
+                "Other problems are printed with their fixes. They do not change the exit "
+                "code.\n"
+                "The node has 0.8 s to answer; --timeout changes that.\n"
+                "With --spec: exit 0 if the node complies, 1 if not, 2 if that is not known.\n");
     health
-        ->add_option("--spec", health_specification_, "Check against a specification; see starling spec")
+        ->add_option("--spec", health_specification_,
+                     "Check against a specification; see starling spec")
         ->expected(0, 1)
         ->type_name("[ID]");
     auto* const spec = command(
@@ -276,10 +283,10 @@ class CommandLine {
     spec->add_option("ACTION", spec_action_,
                      "list, checks, show, history, diff, test, apply or remove")
         ->required()
-        ->check(one_of(
-            {"list", "checks", "show", "history", "diff", "test", "apply", "remove"}));
+        ->check(one_of({"list", "checks", "show", "history", "diff", "test", "apply", "remove"}));
     spec->add_option("NAME", spec_.name, "The id of a specification, or the file to test or apply");
-    spec->add_option("--version", spec_.version, "Show this version of the specification")->type_name("N");
+    spec->add_option("--version", spec_.version, "Show this version of the specification")
+        ->type_name("N");
     spec->add_flag("--yes", spec_.is_sure, "Do not ask for confirmation");
     auto* const report = command(
         "report", report_, "Write a signed report of rules, violations and metrics",
@@ -335,8 +342,7 @@ class CommandLine {
         ->capture_default_str()
         ->type_name("FILE");
     expose->add_flag("--yes", expose_.has_yes, "Do not ask for confirmation");
-    command("freeze", freeze_,
-            "Stop replication on this node until thaw, even across restarts",
+    command("freeze", freeze_, "Stop replication on this node until thaw, even across restarts",
             "  starling freeze\n  starling --addr 127.0.0.1:7479 freeze\n");
     command("thaw", thaw_, "Resume replication after freeze", "  starling thaw\n");
     command("version", Version{}, "Show the version of this program", "  starling version\n");
@@ -388,7 +394,8 @@ class CommandLine {
         "--json keeps nested arrays, and gives a value that is not UTF-8 as {\"b64\": ...}.\n"
         "Exit 1: the reply is nil. Exit 2: the reply is an error.\n");
     redis->usage("Usage: starling redis [OPTIONS] COMMAND [ARGUMENT...]");
-    redis->add_flag("-x,--stdin", redis_.is_last_from_stdin, "Read the last argument from standard input");
+    redis->add_flag("-x,--stdin", redis_.is_last_from_stdin,
+                    "Read the last argument from standard input");
   }
 
   void add_watch() {
@@ -408,7 +415,8 @@ class CommandLine {
         "A hash, set or sorted set is read whole after each change. Its object has key_type and\n"
         "elements, as that of starling get --json.\n");
     watch->add_option("PREFIX", watch_.prefix, "Only keys with this prefix");
-    watch->add_option("--exec", watch_.program, "Shell command to run after changes")->type_name("COMMAND");
+    watch->add_option("--exec", watch_.program, "Shell command to run after changes")
+        ->type_name("COMMAND");
     watch->add_flag("--initial", watch_.is_initial,
                     "Run the command at the start, even if nothing has changed");
     watch
@@ -434,15 +442,15 @@ class CommandLine {
     to_file->add_option("FILE", export_.file, "New file; - is standard output")->required();
     to_file->add_option("--prefix", export_.prefix, "Only keys with this prefix")->type_name("P");
     auto* const from_file = command(
-        "import", import_,
-        "Load keys from an exported file or from a running Redis",
+        "import", import_, "Load keys from an exported file or from a running Redis",
         "  starling import redis://10.0.0.9:6379      also the keys that change meanwhile\n"
         "  starling import redis://10.0.0.9 --follow  and later changes, until Ctrl-C\n"
         "  starling import keys.resp\n"
         "  starling import keys.resp --overwrite\n"
         "  ssh edge-a starling export - | starling import -\n"
         "Keys that exist keep their values, so an import that was interrupted can be repeated.\n"
-        "A key with more than 500 elements is written in parts; a second import reports it if it is\n"
+        "A key with more than 500 elements is written in parts; a second import reports it if it "
+        "is\n"
         "incomplete.\n"
         "Keys whose TTL has passed are skipped. When the command ends, all keys that it\n"
         "counts as written are on the node's disk. Keys and values that are too large for the "
@@ -457,16 +465,17 @@ class CommandLine {
     from_file->add_flag("--overwrite", import_.overwrites, "Also write keys that exist");
     from_file->add_flag("--follow", import_.follows, "Keep importing changes from the server");
     from_file
-        ->add_option("--source-cacert", import_.certificate_file, "Certificates to trust with rediss://")
+        ->add_option("--source-cacert", import_.certificate_file,
+                     "Certificates to trust with rediss://")
         ->capture_default_str()
         ->type_name("FILE");
   }
 
   void add_comparison() {
-    auto* const check = command(
-        "check", check_, "Wait until the members hold the same data; exit 1 on timeout",
-        "  starling check                      the members that are alive\n"
-        "  starling check --all --within 30s   all members; fails if one is unreachable\n");
+    auto* const check =
+        command("check", check_, "Wait until the members hold the same data; exit 1 on timeout",
+                "  starling check                      the members that are alive\n"
+                "  starling check --all --within 30s   all members; fails if one is unreachable\n");
     check->add_flag("--all", check_.is_whole_roster, "Include members that are not alive");
     check->add_option("--within", within_, "How long to wait for equal data")
         ->capture_default_str()
@@ -485,8 +494,7 @@ class CommandLine {
         ->capture_default_str()
         ->type_name("TIME");
     auto* const diff = command(
-        "diff", diff_,
-        "List the keys that differ between two live nodes; exit 1 if any do",
+        "diff", diff_, "List the keys that differ between two live nodes; exit 1 if any do",
         "  starling diff edge-d                  this node (A) with edge-d (B)\n"
         "  starling diff edge-d edge-a           any two members: A, then B\n"
         "  starling diff 10.0.0.4:7381 --values  a member by its peer address\n"
@@ -495,7 +503,8 @@ class CommandLine {
         "Signs: < only on A   > only on B   * differ, older → newer   t deleted on one\n"
         "       ? same stamp, different bytes: corruption   ! could not be compared\n"
         "Compares the records that both nodes hold at the first cut (a whole second)\n"
-        "after the call. Keys written later count as in flight, not as differences.\n" "The comparison changes no data.\n"
+        "after the call. Keys written later count as in flight, not as differences.\n"
+        "The comparison changes no data.\n"
         "Each field or member that differs counts as one key, and so do the increments that\n"
         "one member has made to a number.\n");
     auto* const sides = diff->add_option("MEMBERS", diff_.sides,
@@ -513,13 +522,13 @@ class CommandLine {
                      "Show at most N keys; default 20, with --json or --plain all")
         ->type_name("N");
     auto* const why = command(
-        "why", why_,
-        "Show each member's version of a key, and which one wins",
+        "why", why_, "Show each member's version of a key, and which one wins",
         "  starling why cfg:rate-limit\n"
         "  starling why user:7 email               one field or member of a key\n"
         "  starling why $'caf\\xc3\\xa9'             a key with escapes, as printed\n"
         "  starling why cart:8123 --json | jq '.members[] | select(.verdict == \"loses\")'\n"
-        "With ten members or more, only the first three of each version are named; --plain has all.\n"
+        "With ten members or more, only the first three of each version are named; --plain has "
+        "all.\n"
         "Prints one row for each member: the record that it holds durably, or why it did not\n"
         "answer (no link, no answer in time). Exit 0: all agree. Exit 1: members differ,\n"
         "or one did not answer. For a key with elements or increments, the row also has their\n"
@@ -534,8 +543,7 @@ class CommandLine {
 
   void add_conflicts() {
     auto* const conflicts = command(
-        "conflicts", conflicts_,
-        "List or restore writes that lost to a concurrent write",
+        "conflicts", conflicts_, "List or restore writes that lost to a concurrent write",
         "  starling conflicts list                    the newest first\n"
         "  starling conflicts list --prefix cart: --since 1h --json\n"
         "  starling conflicts show cart:8123          with the values that were lost\n"
@@ -565,7 +573,8 @@ class CommandLine {
                    "Also add a conflict rule for the prefix that gives this value; see starling "
                    "precedents")
         ->needs(prefix);
-    conflicts->add_option("--since", since_, "Only conflicts found within this time, such as 10m or 1h")
+    conflicts
+        ->add_option("--since", since_, "Only conflicts found within this time, such as 10m or 1h")
         ->type_name("TIME");
     conflicts->add_option("--limit", conflicts_.keys_max, "Show at most N; default 20")
         ->type_name("N");
@@ -599,8 +608,7 @@ class CommandLine {
 
   void add_recovery() {
     auto* const rescue = command(
-        "rescue", rescue_,
-        "List, apply or discard records that this node has set aside",
+        "rescue", rescue_, "List, apply or discard records that this node has set aside",
         "  starling rescue list                       the records, and what this node holds now\n"
         "  starling rescue list --json | jq -r .key\n"
         "  starling rescue apply cart:8123            write the record again, for all members\n"
@@ -634,15 +642,15 @@ class CommandLine {
         "  starling adopt --yes                       for scripts\n"
         "A node is behind if it missed deletes whose tombstones other members have purged. It\n"
         "then receives records, but sends none of its old ones. If all current members are lost\n"
-        "permanently, adopt declares that this node holds all the data that is left. On a node that\n"
+        "permanently, adopt declares that this node holds all the data that is left. On a node "
+        "that\n"
         "is current, adopt does nothing.\n")
         ->add_flag("--yes", adopt_.has_yes, "Do not ask for confirmation");
   }
 
   void add_max_ttl() {
     auto* const max_ttl = command(
-        "max-ttl", max_ttl_,
-        "Set the maximum TTL of an empty database; it cannot be undone",
+        "max-ttl", max_ttl_, "Set the maximum TTL of an empty database; it cannot be undone",
         "  starling max-ttl                           the databases that have one\n"
         "  starling max-ttl 7d --db 1 --yes           values of database 1 live for at most 7 "
         "days\n"
@@ -656,8 +664,7 @@ class CommandLine {
 
   void add_verify() {
     auto* const verify = command(
-        "verify", verify_,
-        "Check all data stored on this node; exit 1 if something is wrong",
+        "verify", verify_, "Check all data stored on this node; exit 1 if something is wrong",
         "  starling verify\n"
         "  starling verify --prefix cfg: --json\n"
         "  starling verify --repair                   also correct wrong leaves and counts\n"
@@ -671,8 +678,7 @@ class CommandLine {
 
   void add_membership() {
     auto* const forget = command(
-        "forget", forget_,
-        "Remove a member permanently, so that no member waits for it",
+        "forget", forget_, "Remove a member permanently, so that no member waits for it",
         "  starling forget edge-d --yes\n"
         "  starling forget 0f3a5b7c9d1e2f40 --yes    by id, if two members have the same name\n"
         "  starling forget edge-x --expel --yes      although it is alive: a stolen host, a copy\n"
@@ -682,8 +688,9 @@ class CommandLine {
     forget->add_option("NODE", forget_.member, "Name, id, or peer address of the member")
         ->required();
     forget->add_flag("--yes", forget_.is_sure, "Do not ask for confirmation");
-    forget->add_flag("--expel", forget_.is_expulsion,
-                     "Remove it even if it is alive. Hosts that it invites afterwards are also removed");
+    forget->add_flag(
+        "--expel", forget_.is_expulsion,
+        "Remove it even if it is alive. Hosts that it invites afterwards are also removed");
     auto* const invite = command(
         "invite", invite_, "Print an invitation, with which another host joins this cluster",
         "  starling invite                            for one host, valid for an hour\n"
@@ -705,10 +712,9 @@ class CommandLine {
         "configuration and starts the service; then it must run as root.\n");
     join->add_option("INVITATION", join_.invitation, "The line that starling invite has printed")
         ->required();
-    join->add_flag(
-        "--keep-data", join_.keeps_data,
-        "Bring this node's keys into the cluster; otherwise the node must be empty. Old "
-        "keys are set aside: see starling rescue list");
+    join->add_flag("--keep-data", join_.keeps_data,
+                   "Bring this node's keys into the cluster; otherwise the node must be empty. Old "
+                   "keys are set aside: see starling rescue list");
     command("rotate-key", RotateKey{}, "Change the key with which this node proves its id",
             "  starling rotate-key\n"
             "The id, the links and the data stay, and clients notice nothing. Invitations of this\n"
@@ -804,8 +810,7 @@ class CommandLine {
     }
     max_ttl.ttl = *ttl;
     if (invocation_.access.database) return {};
-    return trouble("max-ttl: name the database",
-                   "starling max-ttl " + max_ttl.typed + " --db 1");
+    return trouble("max-ttl: name the database", "starling max-ttl " + max_ttl.typed + " --db 1");
   }
 
   Outcome<void> finish(Redis& redis) {

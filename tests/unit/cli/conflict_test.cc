@@ -28,8 +28,8 @@ TEST_CASE("a row shows what was lost, when and by whom, and who won") {
   const auto item = parse_conflict_item(entry().dump());
   REQUIRE(item);
   REQUIRE(item->conflict);
-  CHECK(row_of(*item->conflict) ==
-        Row{"k", "2.0 KiB", "08:00:00.120 UTC by edge-a", "08:00:00.120 UTC by edge-b", "1.0 s ago"});
+  CHECK(row_of(*item->conflict) == Row{"k", "2.0 KiB", "08:00:00.120 UTC by edge-a",
+                                       "08:00:00.120 UTC by edge-b", "1.0 s ago"});
   CHECK(plain_row(*item->conflict) ==
         Row{"k", "1800000000120+0", "edge-a", "2048", "1800000000120+0", "edge-b", ""});
   auto deleted = entry();

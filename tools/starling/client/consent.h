@@ -7,8 +7,8 @@
 
 namespace starling::cli {
 
-// Returns true at once if `has_yes`. On a terminal, asks on stderr and returns whether the answer was
-// "yes". Without a terminal, fails with a message that shows `command` with --yes.
+// Returns true at once if `has_yes`. On a terminal, asks on stderr and returns whether the answer
+// was "yes". Without a terminal, fails with a message that shows `command` with --yes.
 Outcome<bool> agreed(bool has_yes, const std::string& question, const std::string& command);
 
 }

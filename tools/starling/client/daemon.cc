@@ -14,7 +14,8 @@ namespace starling::cli {
 namespace {
 
 // Uses no shell, because the container image has none. `output` replaces stdout and stderr.
-std::optional<pid_t> start_program(const std::vector<std::string>& words, std::optional<int> output) {
+std::optional<pid_t> start_program(const std::vector<std::string>& words,
+                                   std::optional<int> output) {
   std::vector<char*> arguments;
   for (const auto& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
   arguments.push_back(nullptr);
@@ -25,7 +26,8 @@ std::optional<pid_t> start_program(const std::vector<std::string>& words, std::o
     posix_spawn_file_actions_adddup2(&actions, *output, STDERR_FILENO);
   }
   pid_t child = 0;
-  const int error = posix_spawnp(&child, arguments[0], &actions, nullptr, arguments.data(), environ);
+  const int error =
+      posix_spawnp(&child, arguments[0], &actions, nullptr, arguments.data(), environ);
   posix_spawn_file_actions_destroy(&actions);
   return error == 0 ? std::optional{child} : std::nullopt;
 }

@@ -1,5 +1,7 @@
 #pragma once
-// Reads the keys of a Redis or Valkey server that is in use: first all keys, then the keys that have changed meanwhile. The server reports the changes (CLIENT TRACKING with BCAST, since Redis 6), so its settings and keys stay untouched.
+// Reads the keys of a Redis or Valkey server that is in use: first all keys, then the keys that
+// have changed meanwhile. The server reports the changes (CLIENT TRACKING with BCAST, since Redis
+// 6), so its settings and keys stay untouched.
 
 #include <cstdint>
 #include <functional>
@@ -35,7 +37,7 @@ struct SourceKey {
   std::string type;  // The reply to TYPE; "none": no such key. Only a "string" has a value.
   std::string value{};
   std::optional<Milliseconds> ttl{};  // The remaining time.
-  std::optional<KeyPart> part{};            // With relative TTLs.
+  std::optional<KeyPart> part{};      // With relative TTLs.
 };
 
 class RedisSource {
@@ -81,7 +83,8 @@ class RedisSource {
   std::unordered_map<std::string, std::optional<unsigned>> changed_;
   std::vector<std::string> retyped_;  // Keys that had another type when their values were read.
   std::set<unsigned> read_from_;      // Databases in which a key was found.
-  // The server reports FLUSHDB and FLUSHALL without the database. Until the database is known, this holds the keys that have changed since the flush.
+  // The server reports FLUSHDB and FLUSHALL without the database. Until the database is known, this
+  // holds the keys that have changed since the flush.
   std::optional<std::unordered_set<std::string>> since_flush_;
   std::uint64_t flushes_ = 0;
 };

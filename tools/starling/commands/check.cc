@@ -9,8 +9,8 @@
 #include <thread>
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
 #include "tools/starling/client/roster.h"
+#include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

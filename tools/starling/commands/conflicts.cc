@@ -4,8 +4,8 @@
 #include <chrono>
 #include <functional>
 
-#include "tools/starling/format/conflict.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/conflict.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -101,7 +101,7 @@ std::string command_for(const std::string& act, const Conflicts& command, const 
 }
 
 void show_conflicts(const Conflicts& command, const std::vector<Conflict>& conflicts,
-                 const ConflictTotals& totals, Context& context) {
+                    const ConflictTotals& totals, Context& context) {
   auto& output = context.output;
   const bool is_list = command.action == Conflicts::Action::list;
   if (conflicts.empty()) {

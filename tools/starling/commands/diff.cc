@@ -5,9 +5,9 @@
 #include <chrono>
 #include <utility>
 
-#include "tools/starling/format/difference.h"
-#include "tools/starling/commands/invocation.h"
 #include "tools/starling/client/roster.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/difference.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

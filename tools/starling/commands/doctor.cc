@@ -17,8 +17,8 @@
 #include <filesystem>
 
 #include "tools/starling/client/daemon.h"
-#include "tools/starling/format/fields.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -66,7 +66,8 @@ Line configuration(const std::string& config, Settings& settings) {
 // the file for its next start.
 bool runs_without(const std::string& config) {
   constexpr const char* service = "/etc/systemd/system/multi-user.target.wants/starlingd.service";
-  return config == standard_config && access(standard_config, F_OK) != 0 && errno == ENOENT && access(service, F_OK) != 0;
+  return config == standard_config && access(standard_config, F_OK) != 0 && errno == ENOENT &&
+         access(service, F_OK) != 0;
 }
 
 // ---- while no node answers: why it may not run --------------------------------------------------

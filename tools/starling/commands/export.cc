@@ -15,9 +15,9 @@
 #include <filesystem>
 
 #include "tools/starling/client/element_reader.h"
+#include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/exported.h"
 #include "tools/starling/format/fields.h"
-#include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

@@ -11,9 +11,9 @@
 #include <ranges>
 
 #include "tools/starling/client/consent.h"
+#include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
-#include "tools/starling/commands/invocation.h"
 
 namespace starling::cli {
 namespace {

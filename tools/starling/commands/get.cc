@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "tools/starling/client/element_reader.h"
-#include "tools/starling/format/fields.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -19,8 +19,8 @@ void show_collection(const KeyPart& whole, Output& output) {
     object["elements"] = Json::parse(elements_json(whole));
     return output.line(object.dump());
   }
-  const bool habsolute = std::ranges::any_of(
-      whole.elements, [](const Element& one) { return one.ttl.has_value(); });
+  const bool habsolute =
+      std::ranges::any_of(whole.elements, [](const Element& one) { return one.ttl.has_value(); });
   std::vector<std::string> header{upper_case(type.element)};
   if (!type.value.empty()) header.push_back(upper_case(type.value));
   if (habsolute) header.emplace_back("EXPIRES");

@@ -17,10 +17,10 @@
 #include <unordered_set>
 #include <utility>
 
+#include "tools/starling/client/redis_source.h"
+#include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/exported.h"
 #include "tools/starling/format/fields.h"
-#include "tools/starling/commands/invocation.h"
-#include "tools/starling/client/redis_source.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -150,8 +150,7 @@ class Importer {
   }
 
   // The clocks of two hosts may differ, so this names no end, but a duration.
-  Outcome<void> write_for(std::optional<Milliseconds> ttl, std::string key,
-                          std::string value) {
+  Outcome<void> write_for(std::optional<Milliseconds> ttl, std::string key, std::string value) {
     const auto bytes = key.size() + value.size();
     std::vector<std::string> words{"SET", key, std::move(value)};
     if (ttl) words.insert(words.end(), {"PX", std::to_string(ttl->count())});

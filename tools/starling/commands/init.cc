@@ -10,9 +10,9 @@
 #include <filesystem>
 
 #include "tools/starling/client/daemon.h"
+#include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
-#include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

@@ -197,8 +197,8 @@ struct Restore {
 using Command =
     std::variant<Init, Status, Metrics, Members, Survey, Health, Spec, Report, Top, Doctor, Version,
                  Get, Set, Del, Scan, Redis, Export, Import, Watch, Check, Diff, Why, Conflicts,
-                 Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite, Join, RotateKey,
-                 Meet, Backup, Restore, Expose, Upgrade, MaxTtl>;
+                 Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite, Join, RotateKey, Meet,
+                 Backup, Restore, Expose, Upgrade, MaxTtl>;
 
 struct Invocation {
   Access access;
@@ -251,9 +251,10 @@ Outcome<Exit> run(const Expose& command, Context context);
 Outcome<Exit> run(const Upgrade& command, Context context);
 
 // membership.cc: prints what was done. `type` and `argument` are fields of the JSON output.
-Exit show_done(Context context, const std::string& text, const char* type, const std::string& argument,
-          const char* next);
-// membership.cc: sends a command and prints the reply, a sentence. The default of `argument` is the last word.
+Exit show_done(Context context, const std::string& text, const char* type,
+               const std::string& argument, const char* next);
+// membership.cc: sends a command and prints the reply, a sentence. The default of `argument` is the
+// last word.
 Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, const char* type,
                         const char* next, const std::optional<std::string>& argument = {});
 // precedents.cc

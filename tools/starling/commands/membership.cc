@@ -24,8 +24,8 @@ Outcome<void> ask_first(bool is_sure, const std::string& what, const std::string
 
 }
 
-Exit show_done(Context context, const std::string& text, const char* type, const std::string& argument,
-          const char* next) {
+Exit show_done(Context context, const std::string& text, const char* type,
+               const std::string& argument, const char* next) {
   if (context.output.is_json()) {
     context.output.line(Json{{"type", type}, {"argument", argument}, {"text", text}}.dump(
         -1, ' ', false, Json::error_handler_t::replace));

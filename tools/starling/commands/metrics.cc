@@ -19,7 +19,8 @@ Outcome<Exit> run(const Metrics& command, Context context) {
     const auto shown =
         value.is_null() ? std::string{context.output.is_plain() ? "" : "–"} : value.dump();
     const auto label = escaped(text_field(metric, "label"));
-    rows.push_back({name, shown, escaped(text_field(metric, "help")) + (label.empty() ? "" : " " + label)});
+    rows.push_back(
+        {name, shown, escaped(text_field(metric, "help")) + (label.empty() ? "" : " " + label)});
     chosen.push_back(metric);
   }
   if (context.output.is_json()) {

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/format/conflict.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/conflict.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

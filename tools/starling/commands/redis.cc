@@ -51,12 +51,14 @@ bool is_subscription(const std::string& name) {
 void show_text_lines(std::string text, Output& output) {
   std::erase(text, '\r');
   if (text.ends_with('\n')) text.pop_back();
-  for (const auto line : std::views::split(text, '\n')) output.line(escaped(std::string_view{line}));
+  for (const auto line : std::views::split(text, '\n'))
+    output.line(escaped(std::string_view{line}));
 }
 
 // `name` is the command in upper case.
 void show_reply(const std::string& name, const Reply& reply, Output& output) {
-  if (output.is_json()) return output.line(Json{{"type", "reply"}, {"value", reply_json(reply)}}.dump());
+  if (output.is_json())
+    return output.line(Json{{"type", "reply"}, {"value", reply_json(reply)}}.dump());
   if (reply.kind == Reply::Kind::nothing) return output.note("(nil)");
   if (reply.kind == Reply::Kind::text && !reply.is_status) {
     if (name == "INFO" || name == "CLIENT") return show_text_lines(reply.text, output);
@@ -81,7 +83,8 @@ Outcome<Reply> receive_without_timeout(Client& client) {
 
 std::unexpected<Trouble> error_reply(const Redis& command, const std::string& error) {
   auto why = trouble_of_error(escaped(error));
-  const bool has_option = std::ranges::any_of(command.words, [](const auto& word) { return word.starts_with("--"); });
+  const bool has_option =
+      std::ranges::any_of(command.words, [](const auto& word) { return word.starts_with("--"); });
   if (why.remedy.empty() && has_option) why.remedy = "put options before the Redis command";
   return std::unexpected(std::move(why));
 }
@@ -100,7 +103,8 @@ Outcome<Exit> run(const Redis& command, Context context) {
   if (auto sent = client->send(words); !sent) return std::unexpected(sent.error());
   const auto name = upper_case(words.front());
   if (name == "SELECT" || name == "MULTI" || name == "WATCH") {
-    context.output.note(name + " does not apply to later calls; use " + (name == "SELECT" ? "--db N" : "EVAL for an atomic change"));
+    context.output.note(name + " does not apply to later calls; use " +
+                        (name == "SELECT" ? "--db N" : "EVAL for an atomic change"));
   }
   for (;;) {
     const auto reply = command.has_timeout ? client->receive() : receive_without_timeout(*client);

@@ -2,9 +2,9 @@
 
 #include <string>
 
+#include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
-#include "tools/starling/commands/invocation.h"
 
 namespace starling::cli {
 namespace {

@@ -1,4 +1,5 @@
-// rescue: lists, applies or discards the records on the rescue list. Applying can bring back deleted keys, so it asks first.
+// rescue: lists, applies or discards the records on the rescue list. Applying can bring back
+// deleted keys, so it asks first.
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"

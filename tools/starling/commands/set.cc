@@ -8,7 +8,8 @@
 namespace starling::cli {
 
 Outcome<Exit> run(const Set& command, Context context) {
-  auto value = command.is_from_stdin ? read_value_from_stdin() : Outcome<std::string>{command.value};
+  auto value =
+      command.is_from_stdin ? read_value_from_stdin() : Outcome<std::string>{command.value};
   if (!value) return std::unexpected(value.error());
   std::vector<std::string> words{"SET", command.key, *std::move(value)};
   if (command.ttl) {

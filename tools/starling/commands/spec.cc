@@ -4,8 +4,8 @@
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
-#include "tools/starling/format/files.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

@@ -23,9 +23,9 @@
 #include <vector>
 
 #include "tools/starling/client/element_reader.h"
+#include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
-#include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/text.h"
 #include "tools/starling/format/watched.h"
 

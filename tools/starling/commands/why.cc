@@ -4,8 +4,8 @@
 #include <ranges>
 #include <utility>
 
-#include "tools/starling/format/elements.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/elements.h"
 #include "tools/starling/format/key_report.h"
 #include "tools/starling/format/text.h"
 

@@ -42,7 +42,7 @@ std::string side_text(const Side& side) {
 }
 
 std::string only_on(const Side& side, const std::string& name) {
-  const auto what = side.is_ttl_only   ? "TTL only on "
+  const auto what = side.is_ttl_only    ? "TTL only on "
                     : side.is_tombstone ? "deletion only on "
                                         : "only on ";
   return what + name + "   written " + ago(side.age_ms) + " by " + escaped(side.origin);

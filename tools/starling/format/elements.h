@@ -31,7 +31,7 @@ enum class TtlForm : std::uint8_t { absolute, relative };
 
 struct Element {
   std::string name;
-  std::string value{};                       // A field's value, or a member's score.
+  std::string value{};                 // A field's value, or a member's score.
   std::optional<std::uint64_t> ttl{};  // Only fields have their own TTL.
 };
 

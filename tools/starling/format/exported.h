@@ -44,7 +44,8 @@ std::string command_of(const KeyPart& part);
 // `keys`: how many SET and DEL commands the file has.
 std::string end_mark(std::uint64_t keys);
 
-// Reads such a file. It allocates memory for the bytes that it has read, never for a length that the file claims.
+// Reads such a file. It allocates memory for the bytes that it has read, never for a length that
+// the file claims.
 class ExportReader {
  public:
   // Fills a part of the buffer and returns its size; 0 at the end of the file.
@@ -52,7 +53,8 @@ class ExportReader {
 
   explicit ExportReader(Source source) : source_{std::move(source)} {}
 
-  // Fails if the file ends without the end mark, and at a command that export does not write. Do not call it again after an error or the end.
+  // Fails if the file ends without the end mark, and at a command that export does not write. Do
+  // not call it again after an error or the end.
   Outcome<ExportedItem> next();
 
  private:

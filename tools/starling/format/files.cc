@@ -80,7 +80,8 @@ Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max) 
     return trouble("cannot read " + escaped(path), "ls -l " + shell_word(path));
   }
   if (text.size() <= bytes_max) return text;
-  return trouble((path == "-" ? "standard input" : escaped(path)) + " has more than " + size_text(bytes_max));
+  return trouble((path == "-" ? "standard input" : escaped(path)) + " has more than " +
+                 size_text(bytes_max));
 }
 
 Outcome<std::string> read_value_from_stdin() { return read_whole("-", 16 << 20); }

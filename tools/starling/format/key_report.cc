@@ -117,7 +117,7 @@ std::string headline(const KeyReport& key_report) {
            "The larger (hash, flags, expiry) wins.";
   }
   if (key_report.is_equal) {
-    const auto what = winner->is_ttl_only   ? "TTL set "
+    const auto what = winner->is_ttl_only    ? "TTL set "
                       : winner->is_tombstone ? "deleted "
                                              : "written ";
     return "rule: all agree; " + (what + age_text(Milliseconds{winner->age_ms})) + " ago by " +
@@ -167,7 +167,7 @@ Outcome<KeyReport> parse_key_report(const std::string& json) {
 
 std::vector<std::string> row_of(const Holder& holder) {
   const bool has_record = !holder.hlc.empty();
-  const auto bytes = holder.is_ttl_only   ? "TTL"
+  const auto bytes = holder.is_ttl_only    ? "TTL"
                      : holder.is_tombstone ? "deleted"
                                            : grouped(holder.bytes);
   return {escaped(holder.name),

@@ -36,7 +36,8 @@ struct Holder {
 struct KeyReport {
   std::string key;
   bool is_equal = false;
-  // The field that decided between the records: hlc, origin, amended, value_hash or flags. It is "only" if there is one version, and "nobody" if no member has a record.
+  // The field that decided between the records: hlc, origin, amended, value_hash or flags. It is
+  // "only" if there is one version, and "nobody" if no member has a record.
   std::string rule;
   bool is_below_horizon = false;
   std::string horizon;

@@ -1,6 +1,6 @@
 #pragma once
-// The screen of `starling top`: draws the node's reply to STARLING MONITOR. Pure. FTXUI's headers are
-// slow to compile, so only sources include this.
+// The screen of `starling top`: draws the node's reply to STARLING MONITOR. Pure. FTXUI's headers
+// are slow to compile, so only sources include this.
 
 #include <cstdint>
 #include <ftxui/dom/elements.hpp>

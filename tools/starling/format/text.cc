@@ -1,8 +1,8 @@
 #include "tools/starling/format/text.h"
 
 #include <algorithm>
-#include <cctype>
 #include <array>
+#include <cctype>
 #include <charconv>
 #include <cstdio>
 
@@ -364,7 +364,8 @@ std::optional<std::uint64_t> milliseconds_of_stamp(std::string_view text) {
 
 std::string upper_case(std::string_view text) {
   std::string upper;
-  for (const char letter : text) upper += static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
+  for (const char letter : text)
+    upper += static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
   return upper;
 }
 
@@ -375,7 +376,8 @@ std::string did_you_mean(std::string_view typed, const std::vector<std::string>&
     for (const auto& word : words) {
       const auto known = upper_case(word);
       // The last resort: "conf" for "conflicts", "delete" for "del".
-      const bool is_prefix = edits == edits_max && typed.size() > 2 && (known.starts_with(wanted) || wanted.starts_with(known));
+      const bool is_prefix = edits == edits_max && typed.size() > 2 &&
+                             (known.starts_with(wanted) || wanted.starts_with(known));
       if (is_prefix || is_within_edits(wanted, known, edits)) return "; did you mean " + word + "?";
     }
   }

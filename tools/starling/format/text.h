@@ -12,7 +12,8 @@ namespace starling::cli {
 
 using Milliseconds = std::chrono::milliseconds;
 
-// Keeps printable UTF-8. Writes all other bytes, and characters that could control a terminal, as \n, \r, \t, \\ or \xNN. Bash reads the result back as $'…'.
+// Keeps printable UTF-8. Writes all other bytes, and characters that could control a terminal, as
+// \n, \r, \t, \\ or \xNN. Bash reads the result back as $'…'.
 std::string escaped(std::string_view bytes);
 // `escaped`, cut to at most `columns` characters. The last one is an ellipsis if text was cut off.
 std::string shortened(std::string_view bytes, std::size_t columns);
@@ -46,7 +47,8 @@ std::string plural(std::uint64_t count, std::string_view singular, std::string_v
 // "; did you mean status?" with the nearest of `words`; empty if no word is near.
 std::string did_you_mean(std::string_view typed, const std::vector<std::string>& words);
 
-// A line diff: each line begins with "- ", "+ " or "  ". Empty if the texts are equal. Suitable for a few thousand lines at most.
+// A line diff: each line begins with "- ", "+ " or "  ". Empty if the texts are equal. Suitable for
+// a few thousand lines at most.
 std::vector<std::string> line_diff(std::string_view before, std::string_view after);
 
 // Columns that are as wide as their widest cell, the header first.
@@ -57,7 +59,8 @@ std::string age_text(Milliseconds age);    // 0.2 s, 11 s, 4 min 2 s, 6 h 12 min
 std::string took_text(Milliseconds took);  // 12 ms, 0.9 s
 std::string clock_text(std::uint64_t ms_since_epoch, bool with_ms);  // 12:04:06, in UTC
 std::string date_text(std::uint64_t ms_since_epoch);                 // 2026-03-01, in UTC
-// "12:04:05.120 UTC", with the date in front if `age` is a day or more. It leaves out the logical counter, which --json and --plain show. A text that is not a stamp is only escaped.
+// "12:04:05.120 UTC", with the date in front if `age` is a day or more. It leaves out the logical
+// counter, which --json and --plain show. A text that is not a stamp is only escaped.
 std::string stamp_text(std::string_view stamp, Milliseconds age);
 
 // "30s", "500ms", "2m", "1h": more than zero, at most `longest`. The unit is required.

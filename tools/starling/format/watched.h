@@ -30,7 +30,8 @@ class Watched {
   };
   using Value = std::optional<Contents>;  // None: there is no such key.
 
-  // Records the current value. It counts as a change if it differs from the last one, or if the key was changed and changed back: an application may have read it in between.
+  // Records the current value. It counts as a change if it differs from the last one, or if the key
+  // was changed and changed back: an application may have read it in between.
   void see(const std::string& key, const Value& value, bool was_changed_back = false);
   // Records an initial value, which does not count as a change.
   void accept(const std::string& key, const Value& value);
@@ -50,7 +51,8 @@ class Watched {
   // The id of the watched node.
   std::string node;
 
-  // Saves and loads the state, with fingerprints instead of values. A pending change is reported again after loading, whatever the key holds then: the command may have handled it in part.
+  // Saves and loads the state, with fingerprints instead of values. A pending change is reported
+  // again after loading, whatever the key holds then: the command may have handled it in part.
   std::string to_text() const;
   static Outcome<Watched> from_text(const std::string& text);
 
