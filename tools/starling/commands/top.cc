@@ -22,7 +22,7 @@
 namespace starling::cli {
 namespace {
 
-constexpr int standard_columns = 100;
+constexpr int default_columns = 100;
 constexpr int columns_min = 40;
 constexpr std::size_t refreshes_kept = 60;
 constexpr Milliseconds refresh_timeout{2'000};
@@ -40,7 +40,7 @@ int columns_wanted() {
   if (isatty(STDOUT_FILENO) != 0) return std::max(ftxui::Terminal::Size().dimx, columns_min);
   const char* const variable = std::getenv("COLUMNS");
   const int columns = variable == nullptr ? 0 : std::atoi(variable);
-  return columns >= columns_min && columns <= 400 ? columns : standard_columns;
+  return columns >= columns_min && columns <= 400 ? columns : default_columns;
 }
 
 // Asks the node at regular times, in a thread of its own, because the terminal has the main one.
