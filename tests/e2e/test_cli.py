@@ -108,9 +108,9 @@ def redis(node):
     with checks.case("redis: a pipe gets exact values and one element per line; nil is exit 1"):
         binary = bytes(range(256))
         equal(cli(node, "redis", "PING"), b"PONG\n")
-        equal(cli(node, "redis", "--db", "3", "--stdin", "HSET", "h", "--json", stdin=binary), b"1\n")
-        equal(cli(node, "--db", "3", "redis", "hget", "h", "--json"), binary)
-        equal(cli(node, "redis", "HGET", "h", "--json", code=NO), b"")
+        equal(cli(node, "redis", "--db", "3", "--stdin", "--", "HSET", "h", "--json", stdin=binary), b"1\n")
+        equal(cli(node, "--db", "3", "redis", "--", "hget", "h", "--json"), binary)
+        equal(cli(node, "redis", "--", "HGET", "h", "--json", code=NO), b"")
         cli(node, "redis", "--db", "3", "DEL", "h")
         equal(cli(node, "redis", *nested), b"1\na\\n\n\\xff\n\n")
         contains(cli(node, "redis", "HELLO", "3").decode(), "proto\n3\n")

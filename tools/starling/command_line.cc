@@ -121,10 +121,8 @@ class CommandLine {
           app_.get_subcommands([&](CLI::App* one) { return one->check_name(words[at]); });
       if (named.empty()) return unknown_command(words[at]);
       if (named.front()->get_name() == "redis") {
-        // CLI11 must not see the Redis command: it would interpret -inf, -- and [a,b].
-        const auto first = skip_options(words, at + 1, *named.front());
-        redis_.words.assign(words.data() + first, words.data() + words.size());
-        words.resize(first);
+        if (auto taken = take_redis_command(words, at + 1); !taken)
+          return std::unexpected(taken.error());
       }
     }
     if (wants_help) words.push_back("--help");
@@ -151,13 +149,34 @@ class CommandLine {
     for (; at < words.size() && words[at][0] == '-'; ++at) {
       const std::string word = words[at];
       if (word == "--") return at + 1;
-      const auto name = word.substr(0, word.find('='));
-      const auto* option = command.get_option_no_throw(name);
-      if (option == nullptr) option = app_.get_option_no_throw(name);
+      const auto* const option = find_option(word, command);
       if (option == nullptr) return words.size();
-      if (option->get_items_expected_max() > 0 && name == word) ++at;
+      if (option->get_items_expected_max() > 0 && !word.contains('=')) ++at;
     }
     return std::min(at, words.size());
+  }
+
+  // Moves the Redis command out of `words`, because CLI11 would interpret -inf, -- and [a,b].
+  Outcome<void> take_redis_command(std::vector<const char*>& words, std::size_t at) {
+    const auto& redis = *app_.get_subcommand("redis");
+    const auto first = skip_options(words, at, redis);
+    redis_.words.assign(words.data() + first, words.data() + words.size());
+    words.resize(first);
+    if (words.back() == std::string_view{"--"}) return {};
+    // Otherwise "DEL k --db 3" would delete three keys of database 0.
+    for (const auto& word : redis_.words) {
+      if (!word.starts_with("--") || find_option(word, redis) == nullptr) continue;
+      return trouble(
+          "redis: " + escaped(word) + " follows the Redis command; nothing was sent",
+          "put options before the command, or send the word as data: starling redis -- COMMAND");
+    }
+    return {};
+  }
+
+  const CLI::Option* find_option(const std::string& word, const CLI::App& command) const {
+    const auto name = word.substr(0, word.find('='));
+    const auto* const option = command.get_option_no_throw(name);
+    return option != nullptr ? option : app_.get_option_no_throw(name);
   }
 
   std::unexpected<Trouble> unknown_command(const std::string& word) const {
@@ -387,6 +406,7 @@ class CommandLine {
         "  starling redis --db 1 --json ZRANGE scores -inf +inf BYSCORE\n"
         "  starling redis --stdin HSET user:7 photo < ada.png\n"
         "  starling redis SUBSCRIBE news              one line per message, until Ctrl-C\n"
+        "  starling redis -- SET flag --json          a value that is also an option of starling\n"
         "Options go before COMMAND: all later words are sent unchanged. Each call has its own\n"
         "connection, so SELECT, MULTI and WAIT do not apply to other calls. Without --timeout,\n"
         "it waits for the reply as long as that takes.\n"

@@ -143,13 +143,14 @@ TEST_CASE("former names of commands work, but help does not show them") {
 TEST_CASE("redis takes options before its command, and leaves all later words unchanged") {
   using Words = std::vector<std::string>;
   CHECK(parsed_as<Redis>({"--addr=h:1", "-q", "redis", "--db", "1", "-x", "set", "-inf", "--",
-                          "[a,b]", "", "--help"})
-            .words == Words{"set", "-inf", "--", "[a,b]", "", "--help"});
+                          "[a,b]", "", "--other"})
+            .words == Words{"set", "-inf", "--", "[a,b]", "", "--other"});
   CHECK(parsed_as<Redis>({"redis", "--", "get", "k"}).words == Words{"get", "k"});
   CHECK_FALSE(parsed_as<Redis>({"redis", "PING"}).has_timeout);
   CHECK(parsed_as<Del>({"--cacert", "redis", "del", "a", "redis", "meet"}).keys ==
         Words{"a", "redis", "meet"});
   CHECK(std::holds_alternative<HelpText>(*parse({"help", "redis", "FLUSHALL"})));
+  CHECK(mistake({"redis", "DEL", "k", "--db", "3"}).what.ends_with("nothing was sent"));
   CHECK(mistake({"redis"}).remedy == "starling redis PING");
   CHECK_FALSE(parse({"redis", "--jsno", "del", "k"}).has_value());
   CHECK_FALSE(parse({"redis", "--db"}).has_value());

@@ -81,14 +81,6 @@ Outcome<Reply> receive_without_timeout(Client& client) {
   }
 }
 
-std::unexpected<Trouble> error_reply(const Redis& command, const std::string& error) {
-  auto why = trouble_of_error(escaped(error));
-  const bool has_option =
-      std::ranges::any_of(command.words, [](const auto& word) { return word.starts_with("--"); });
-  if (why.remedy.empty() && has_option) why.remedy = "put options before the Redis command";
-  return std::unexpected(std::move(why));
-}
-
 }
 
 Outcome<Exit> run(const Redis& command, Context context) {
@@ -109,7 +101,8 @@ Outcome<Exit> run(const Redis& command, Context context) {
   for (;;) {
     const auto reply = command.has_timeout ? client->receive() : receive_without_timeout(*client);
     if (!reply) return std::unexpected(reply.error());
-    if (reply->kind == Reply::Kind::error) return error_reply(command, reply->text);
+    if (reply->kind == Reply::Kind::error)
+      return std::unexpected(trouble_of_error(escaped(reply->text)));
     show_reply(name, *reply, context.output);
     if (!is_subscription(name)) return reply->kind == Reply::Kind::nothing ? Exit::no : Exit::yes;
     context.output.flush();
