@@ -103,7 +103,7 @@ void look_for_others(const Status& status, Findings& findings) {
   if (dead == 0) return;
   findings.push_back({"member", Level::failure, "no other member answers",
                       "check the network of this host; if hosts have new addresses, type here: "
-                      "starling reunite ADDRESS, with the present address of a member, such as "
+                      "starling meet ADDRESS, with the present address of a member, such as "
                       "10.0.0.4:7381"});
 }
 
@@ -311,7 +311,7 @@ HealthFinding horizon(const Status& status) {
     return {"horizon", Level::warning,
             "this node has not found its cluster yet, for instance at " +
                 status.rejoin_addresses.front() + ", so no delete is purged",
-            "start that node; if it has another address now: starling reunite ADDRESS"};
+            "start that node; if it has another address now: starling meet ADDRESS"};
   }
   return {"horizon", Level::ok, "deletes are purged when all members have them"};
 }

@@ -43,7 +43,7 @@ def keys_of(output):
 
 def program_itself(node):
     with checks.case("help shows examples before options, and usage errors say what to type"):
-        for command in ([], ["init"], ["diff"], ["check"], ["get"], ["why"], ["rescue"], ["adopt"], ["verify"], ["life-max"],
+        for command in ([], ["init"], ["diff"], ["check"], ["get"], ["why"], ["rescue"], ["adopt"], ["verify"], ["max-ttl"],
                         ["export"], ["import"]):
             text = cli(node, *command, "--help").decode()
             assert text.index("Examples:") < text.index("Options:"), text
@@ -52,6 +52,14 @@ def program_itself(node):
                         ["why"], ["rescue"], ["rescue", "apply"], ["rescue", "forget"], ["export"], ["import"],
                         ["import", "/nowhere"]):
             equal(cli(node, *mistake, code=TROUBLE), b"")
+    with checks.case("the former names of STARLING commands work, but HELP lists only the new ones"):
+        listed = cli(node, "redis", "STARLING", "HELP").decode()
+        for old, new, words, answer in (("lifemax", "maxttl", ["0"], "between 1 second"), ("figures", "metrics", [], "uptime_ms"),
+                                        ("reunite", "meet", ["nowhere"], "invalid address")):
+            assert f"\n{new}: " in listed and old not in listed, listed
+            for name in (old, new):
+                done = node.cli("redis", "STARLING", name, *words)
+                contains(done.stdout + done.stderr, answer)
     with checks.case("version"):
         contains(cli(node, "version").decode(), "starling 0.")
         equal(lines(cli(node, "version", "--json"))[0]["type"], "version")

@@ -74,7 +74,7 @@ def main():
                 b.redis(*words)
         with checks.case("when the clock is set right, it refuses writes and says what can be done"):
             clock.set_ahead(0)
-            contains(wait_until(lambda: refuses(b), 10, "a refusal"), "ms behind what this node has stamped", "starling reunite")
+            contains(wait_until(lambda: refuses(b), 10, "a refusal"), "ms behind what this node has stamped", "starling meet")
         with checks.case("as soon as a member confirms the clock, it goes on under a new id"):
             cluster.wrapper.clear()
             a.start().wait_ready()

@@ -27,7 +27,7 @@ ETHERNET_HEAD = 14
 
 
 def figure(host, name):
-    return next(one["value"] for one in json.loads(host.redis("STARLING", "FIGURES"))["figures"] if one["name"] == f"counters.{name}")
+    return next(one["value"] for one in json.loads(host.redis("STARLING", "METRICS"))["figures"] if one["name"] == f"counters.{name}")
 
 
 def links(host):

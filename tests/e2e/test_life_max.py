@@ -1,4 +1,4 @@
-"""A database with a life_max on two real nodes: it is set and shown with the command line client, limits every life time,
+"""A database with a maximum TTL on two real nodes: it is set and shown with the command line client, limits every life time,
 and loses its dead keys while the other node is down. That node brings nothing back."""
 import pathlib
 import sys
@@ -29,15 +29,15 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
     with Cluster(pathlib.Path(folder, "c"), 2) as cluster:
         a, b = checks.nodes = cluster.nodes
         cluster.wait_equal(timeout=30)
-        with checks.case("only an empty database gets a life_max, and keeps it"):
+        with checks.case("only an empty database gets a maximum TTL, and keeps it"):
             client(a, 0).set("kept", "v")
-            contains(a.cli("life-max", "1s", "--db", "0", "--yes").stderr, "only an empty database")
-            contains(a.cli("life-max", "1s", "--yes").stderr, "name the database")
-            contains(a.cli("life-max", "1s", "--db", "1").stderr, "--yes")
-            a.cli("life-max", "1s", "--db", "1", "--yes", check=True)
-            a.cli("life-max", "30d", "--db", "2", "--yes", check=True)
-            wait_until(lambda: b.cli("life-max", "--plain").stdout == "1\t1\n2\t2592000\n", 10, "the other node has both limits")
-            contains(b.cli("life-max", "2s", "--db", "1", "--yes").stderr, "keeps it")
+            contains(a.cli("max-ttl", "1s", "--db", "0", "--yes").stderr, "only an empty database")
+            contains(a.cli("max-ttl", "1s", "--yes").stderr, "name the database")
+            contains(a.cli("max-ttl", "1s", "--db", "1").stderr, "--yes")
+            a.cli("max-ttl", "1s", "--db", "1", "--yes", check=True)
+            a.cli("max-ttl", "30d", "--db", "2", "--yes", check=True)
+            wait_until(lambda: b.cli("max-ttl", "--plain").stdout == "1\t1\n2\t2592000\n", 10, "the other node has both limits")
+            contains(b.cli("max-ttl", "2s", "--db", "1", "--yes").stderr, "keeps it")
         with checks.case("it takes only strings, and no life time goes beyond it"):
             month = client(b, 2)
             for write in (lambda: month.incr("n"), lambda: month.hset("h", "f", "v"), lambda: month.sadd("s", "m"),

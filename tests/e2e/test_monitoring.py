@@ -37,7 +37,7 @@ def refusals(folder):
             a.start()
             b.start()
             cluster.wait_ready()
-            done = b.cli("reunite", a.peer_address, "--yes")
+            done = b.cli("meet", a.peer_address, "--yes")
             equal(done.returncode, 2, done.stdout + done.stderr)
             contains(done.stdout + done.stderr, a.peer_address, reason)
             sees_refusal(b, a, reason)

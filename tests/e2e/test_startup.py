@@ -167,7 +167,7 @@ def silent_name_server():
 def stop_while_names_are_looked_up(node):
     with checks.case("SIGTERM while no name server answers: exit 0 within five seconds"), silent_name_server() as server:
         start(node).wait_ready()
-        order = subprocess.Popen([node.cluster.binary("starling"), "--addr", node.socket_path, "reunite", "unknown.example:7381",
+        order = subprocess.Popen([node.cluster.binary("starling"), "--addr", node.socket_path, "meet", "unknown.example:7381",
                                   "--yes"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         server.settimeout(30)
         server.recv(512)  # The look-up has begun.

@@ -401,7 +401,7 @@ void Joining::log_separate(core::NodeId peer) {
   out_.notice(core::Severity::alarm, "roster",
               "this node and " + whom +
                   " belong to separate rosters and exchange no data. To unite them, type on each "
-                  "node of one side: starling reunite ADDRESS, with an address of the other side");
+                  "node of one side: starling meet ADDRESS, with an address of the other side");
 }
 
 // Two members with the same name usually mean that a host lost its disk and joined again. Its old

@@ -156,7 +156,7 @@ void MaxTtlJob::end_walk() {
   if (set_aside_ == 0) return;
   storage_.notice(core::Severity::warning, "life_max",
                   std::to_string(std::exchange(set_aside_, 0)) +
-                      " records were in a database that has got a life_max. They are older than "
+                      " records were in a database that got a maximum TTL. They are older than "
                       "that, or no strings. Copies are kept: starling rescue list");
 }
 

@@ -47,7 +47,7 @@ std::string text_of(const node::Refused& refused) {
       return "ERR clock is " + amount +
              " ms behind what this node has stamped, writes are refused. If the clock is right "
              "now, they are accepted again within seconds; if it is wrong, set it right. To set "
-             "aside at once what was stamped ahead, type: starling reunite ADDRESS, with a "
+             "aside at once what was stamped ahead, type: starling meet ADDRESS, with a "
              "member's address";
     case node::Refusal::clock_off:
       return "ERR clock is " + amount + " ms off its peers, writes are refused until it is right";
@@ -67,8 +67,9 @@ std::string text_of(const node::Refused& refused) {
       return "ERR the command reads or changes too many elements at once, and has changed nothing; "
              "work in parts, for instance with HSCAN, SSCAN or ZSCAN";
     case node::Refusal::strings_only:
-      return "ERR a database with a life_max takes only strings; use another database for hashes, "
-             "sets, sorted sets and counters (INCR and its kin). See: starling life-max";
+      return "ERR a database with a maximum TTL takes only strings; use another database for "
+             "hashes, "
+             "sets, sorted sets and counters (INCR and its kin). See: starling max-ttl";
     case node::Refusal::overloaded:
       return "ERR too many calls wait for the disk, try again";
     case node::Refusal::not_running:

@@ -1,4 +1,4 @@
-// STARLING LIFEMAX: gives the selected database a maximum TTL for its values.
+// STARLING MAXTTL: gives the selected database a maximum TTL for its values.
 
 #include <algorithm>
 #include <optional>
@@ -30,11 +30,11 @@ std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request,
   const auto status = caller.service.world.status();
   const auto present = status.max_ttl_seconds[database];
   if (seconds == 0 || seconds > core::limits::max_ttl_seconds_max) {
-    reply.error("ERR a life_max is between 1 second and 3650 days");
+    reply.error("ERR a maximum TTL is between 1 second and 3650 days");
   } else if (present == seconds) {
     reply.ok();
   } else if (present != 0) {
-    reply.error("ERR " + name + " has a life_max of " + std::to_string(present) +
+    reply.error("ERR " + name + " has a maximum TTL of " + std::to_string(present) +
                 " s, and keeps it; use another database");
   } else if (!knows_the_data(status, database)) {
     reply.error("ERR this node is not equal with any member, so it cannot tell whether " + name +
@@ -49,8 +49,8 @@ std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request,
   call.body = [=, key = call.keys[0], protocol = reply.protocol()](node::RecordAccess& records) {
     Reply answer{protocol};
     if (const auto keys = records.live_records(database); keys > 0) {
-      answer.error("ERR only an empty database can get a life_max, but DBSIZE of " + name + " is " +
-                   std::to_string(keys) + "; use another database");
+      answer.error("ERR only an empty database can get a maximum TTL, but DBSIZE of " + name +
+                   " is " + std::to_string(keys) + "; use another database");
     } else {
       records.put(key, {}, 0);
       answer.ok();
@@ -63,7 +63,7 @@ std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request,
 }
 
 Rows max_ttl_rows() {
-  return {{"starling|lifemax", 3, flag_admin | flag_operator | flag_no_multi, no_keys, "starling",
+  return {{"starling|maxttl", 3, flag_admin | flag_operator | flag_no_multi, no_keys, "starling",
            "0.1.0",
            "SECONDS: values of this empty database expire at most so long after their write, for "
            "good.",

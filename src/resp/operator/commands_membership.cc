@@ -1,4 +1,4 @@
-// STARLING FORGET, INVITE, JOIN, REUNITE, SPECIFY, PRECEDENT, REPORT and BACKUP: an operator's
+// STARLING FORGET, INVITE, JOIN, MEET, SPECIFY, PRECEDENT, REPORT and BACKUP: an operator's
 // commands, which reply with a text.
 
 #include <algorithm>
@@ -268,8 +268,7 @@ Rows membership_rows() {
       {"starling|rotatekey", 2, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.1.0", "Changes the key with which this node proves its id to others.",
        starling_rotatekey},
-      {"starling|reunite", 3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
-       "0.1.0",
+      {"starling|meet", 3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
        "HOST:PORT: connects to the node at this address, and joins its roster if it has another.",
        starling_reunite},
       {"starling|backup", -2, flag_admin | flag_operator | flags_steps, no_keys, "starling",

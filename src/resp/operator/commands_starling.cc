@@ -275,7 +275,7 @@ Rows starling_rows() {
        "Lists the subcommands, or explains a topic: counters, types.", starling_help},
       {"starling|status", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns the state of this node, as JSON.", starling_status},
-      {"starling|figures", 2, flags_tells, no_keys, "starling", "0.1.0",
+      {"starling|metrics", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns every figure that this node measures, as JSON, with its unit and meaning.",
        starling_metrics},
       {"starling|monitor", 2, flags_tells, no_keys, "starling", "0.1.0",

@@ -212,7 +212,7 @@ TEST_CASE("two separate clusters stay separate and say how to unite them") {
   host.start();
   hear(host, introduction(8, {{8}, {entry(8), entry(9)}}, moved));
   CHECK(host.node.status(host.now).roster_members == 2);
-  CHECK(host.has_noticed("starling reunite ADDRESS"));
+  CHECK(host.has_noticed("starling meet ADDRESS"));
   REQUIRE(last_word(host) != nullptr);  // The answer lets the peer notice this, too.
 }
 

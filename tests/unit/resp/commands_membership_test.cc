@@ -7,12 +7,12 @@ namespace {
 
 using testing::FakeServer;
 
-TEST_CASE("FORGET, REUNITE and BACKUP pass on their argument and reply with the text of the node") {
+TEST_CASE("FORGET, MEET and BACKUP pass on their argument and reply with the text of the node") {
   FakeServer server;
   CHECK(server.ask("STARLING FORGET edge-d") == "$13\r\nFORGET edge-d\r\n");
   CHECK(server.ask("STARLING FORGET edge-d expel") == "$19\r\nFORGET edge-d EXPEL\r\n");
   CHECK(server.ask("STARLING FORGET edge-d now").starts_with("-ERR usage"));
-  CHECK(server.ask("STARLING REUNITE host:1") == "$14\r\nREUNITE host:1\r\n");
+  CHECK(server.ask("STARLING MEET host:1") == "$11\r\nMEET host:1\r\n");
   CHECK(server.ask("STARLING BACKUP /b/monday") == "$16\r\nBACKUP /b/monday\r\n");
   CHECK(server.ask("STARLING BACKUP") == "$7\r\nBACKUP \r\n");
   CHECK(server.ask("STARLING ROTATEKEY") == "$6\r\nROTATE\r\n");
@@ -24,8 +24,8 @@ TEST_CASE("FORGET, REUNITE and BACKUP pass on their argument and reply with the 
 
 TEST_CASE("an address without a port and a relative directory are refused") {
   FakeServer server;
-  CHECK(server.ask("STARLING REUNITE host").starts_with("-ERR invalid address: give HOST:PORT"));
-  CHECK(server.ask("STARLING REUNITE " + std::string(300, 'h') + ":1")
+  CHECK(server.ask("STARLING MEET host").starts_with("-ERR invalid address: give HOST:PORT"));
+  CHECK(server.ask("STARLING MEET " + std::string(300, 'h') + ":1")
             .starts_with("-ERR invalid address"));
   CHECK(server.ask("STARLING BACKUP monday").starts_with("-ERR a backup needs an absolute path"));
 }

@@ -179,7 +179,7 @@ TEST_CASE("STATUS shows the horizon and the member that holds it back") {
   const auto info = server.ask("INFO starling");
   CHECK(info.contains("horizon_held_by:edge-b\r\n"));
   CHECK(info.contains("horizon_held_ms:9000\r\n"));
-  CHECK(server.ask("STARLING FIGURES")
+  CHECK(server.ask("STARLING METRICS")
             .contains(R"({"name":"horizon_held_ms","value":9000,"unit":"ms",)"
                       R"("metric":"starling_horizon_held_seconds",)"));
 }

@@ -189,7 +189,7 @@ void FakeNode::on_event(node::Event event) {
         "FORGET " + forget->member + (forget->is_expulsion ? " EXPEL" : ""));
   }
   if (const auto* join = std::get_if<node::LocalMeet>(&event)) {
-    say(join->reply_to.answer, "REUNITE " + join->address);
+    say(join->reply_to.answer, "MEET " + join->address);
   }
   if (const auto* message = std::get_if<node::Publish>(&event)) published.push_back(*message);
   if (const auto* listen = std::get_if<node::Listen>(&event)) listens = *listen;
