@@ -84,7 +84,7 @@ bool put_addresses(const Written& value, std::vector<net::SocketAddress>& into) 
 // Each row states the bounds twice: as text for users, and in code. Keep both equal.
 constexpr std::array table{
     Setting{"", "name", Shape::text, "", "a name of 1 to 64 bytes",
-            "This node's name, shown to people",
+            "Name of this node in lists and logs; required",
             [](const Written& value, Settings& to) { return put_name(value, to.name); }},
     Setting{"", "data_dir", Shape::text, "/var/lib/starling", "a path", "Directory of the store",
             [](const Written& value, Settings& to) {
@@ -96,13 +96,13 @@ constexpr std::array table{
               return put_between(parse_size(value.text), 32 * MiB, TiB, to.memory_bytes);
             }},
     Setting{"", "scrub_days", Shape::number, "7", "a whole number (1 to 365), or 0 for never",
-            "Days within which all stored records are read and checked once",
+            "Days that one background check of all stored records takes",
             [](const Written& value, Settings& to) {
               return put_between(parse_number(value.text), 0, 365, to.scrub_days);
             }},
     Setting{"", "sync", Shape::text, "10ms", "a time from 10ms to 1s, such as \"100ms\"",
-            "How long a write may wait for its sync; a longer time saves flash memory, and power "
-            "loss takes more",
+            "Longest delay before a write is synced to disk. A longer delay reduces flash wear, "
+            "but a power failure loses more writes",
             [](const Written& value, Settings& to) {
               std::size_t ms = 0;
               const bool is_valid = put_between(parse_milliseconds(value.text),
@@ -112,18 +112,20 @@ constexpr std::array table{
               return is_valid;
             }},
     Setting{"", "disk_full", Shape::text, "auto", "auto, or a size from 1MiB, such as \"64MiB\"",
-            "Writes are refused while less of the disk is free; auto: what the store needs",
+            "Refuse writes when free disk space is below this size; auto: the space that the store "
+            "needs to clean up",
             [](const Written& value, Settings& to) {
               return put_free_space(value, to.disk_full_bytes);
             }},
     Setting{"", "disk_tight", Shape::text, "auto", "auto, or a size from 1MiB, such as \"128MiB\"",
-            "Repair brings only deletes while less of the disk is free; auto: twice disk_full",
+            "Accept only deletes from repair when free disk space is below this size; auto: twice "
+            "disk_full",
             [](const Written& value, Settings& to) {
               return put_free_space(value, to.disk_tight_bytes);
             }},
     Setting{"", "conflict_alarm", Shape::number, "100",
             "a whole number (1 to 1000000), or 0 for never",
-            "Warn when so many writes of an hour were lost to writes that had not seen them",
+            "Warn when an hour has this many conflicts; 0 turns the warning off",
             [](const Written& value, Settings& to) {
               return put_between(parse_number(value.text), 0, 1'000'000, to.conflict_alarm);
             }},
@@ -157,14 +159,15 @@ constexpr std::array table{
             },
             true},
     Setting{"resp", "max_clients", Shape::number, "1000", "a whole number (1 to 100000)",
-            "Largest number of connected clients",
+            "Maximum number of connected clients",
             [](const Written& value, Settings& to) {
               return put_between(parse_number(value.text), 1, 100'000, to.resp.clients_max);
             },
             true},
     Setting{
         "resp", "script_steps", Shape::number, "2000000", "a whole number (10000 to 1000000000)",
-        "Steps after which a script is stopped; a million hold up all other clients for 8 ms",
+        "Stop a Lua script after this many steps. A million steps block all other clients for "
+        "about 8 ms",
         [](const Written& value, Settings& to) {
           return put_between(parse_number(value.text), 10'000, 1'000'000'000, to.resp.script_steps);
         }},
@@ -175,11 +178,11 @@ constexpr std::array table{
             },
             true},
     Setting{"resp", "tls", Shape::boolean, "false", "true or false",
-            "Encrypt connections to those addresses of listen that are not loopback (TLS 1.3)",
+            "Use TLS 1.3 on the listen addresses that are not loopback",
             [](const Written& value, Settings& to) { return put_boolean(value, to.resp.tls); }},
     Setting{"resp", "tls_certificate", Shape::text, "", "a path, or \"\" for none",
-            "PEM file with the certificate for clients and those of its issuers; by default the "
-            "node makes one: clients.crt in data_dir",
+            "PEM file with the certificate chain shown to clients; by default the node creates "
+            "clients.crt in data_dir",
             [](const Written& value, Settings& to) {
               return put_path(value, 0, path_bytes_max, to.resp.certificate_file);
             },
@@ -231,14 +234,14 @@ constexpr std::array table{
               return value.text.empty() || is_reachable(value.text);
             }},
     Setting{"peers", "join", Shape::text, "", "a line that starling invite has printed",
-            "Invitation with which this node becomes a member of another node's cluster",
+            "Invitation with which this node joins a cluster at its first start",
             [](const Written& value, Settings& to) {
               to.peers.join = value.text;
               return value.text.empty() || identity::parse_invitation(value.text).has_value();
             }},
     Setting{"peers", "links", Shape::text, "6",
             "an even number from 4 to 16, such as \"6\", or \"all\"",
-            "Members to which this node chooses a link, if the cluster has ten or more",
+            "Number of peers that this node links to in a cluster of ten members or more",
             [](const Written& value, Settings& to) {
               to.peers.links = 0;
               return value.text == "all" ||
@@ -246,36 +249,37 @@ constexpr std::array table{
                                   to.peers.links) &&
                       to.peers.links % 2 == 0);
             }},
-    Setting{
-        "peers", "site", Shape::text, "", "a name of at most 32 bytes, such as \"berlin-2\"",
-        "Place of this host; in a large cluster, two of its links go to members of the same site",
-        [](const Written& value, Settings& to) {
-          to.peers.site = value.text;
-          return value.text.size() <= core::limits::site_bytes_max &&
-                 std::ranges::all_of(value.text,
-                                     [](char byte) { return byte >= ' ' && byte <= '~'; });
-        }},
+    Setting{"peers", "site", Shape::text, "", "a name of at most 32 bytes, such as \"berlin-2\"",
+            "Location of this host; in a large cluster, two of its links go to members of the same "
+            "site",
+            [](const Written& value, Settings& to) {
+              to.peers.site = value.text;
+              return value.text.size() <= core::limits::site_bytes_max &&
+                     std::ranges::all_of(value.text,
+                                         [](char byte) { return byte >= ' ' && byte <= '~'; });
+            }},
     Setting{"peers", "repair_rate", Shape::text, "auto",
             "auto, or a rate from 64KiB/s to 1TiB/s, such as \"4MiB/s\"",
-            "Most data that repair may transfer per second; auto: less while clients need the node",
+            "Bandwidth limit for repair; auto: repair slows down while clients keep the node busy",
             [](const Written& value, Settings& to) {
               to.peers.repair_bytes_per_second = 0;
               if (value.text == "auto") return true;
               return put_between(parse_rate(value.text), 64 * KiB, TiB,
                                  to.peers.repair_bytes_per_second);
             }},
-    Setting{
-        "peers", "sketch_cells", Shape::number, "65536",
-        "a whole number (64 to 131072), or 0 for none",
-        "Cells of the sketch that lets a repair find differences with less traffic, 24 bytes each",
-        [](const Written& value, Settings& to) {
-          const auto cells = parse_number(value.text);
-          const auto least = cells == std::uint64_t{0} ? 0 : limits::sketch_cells_least;
-          return put_between(cells, least, core::limits::sketch_cells_max, to.peers.sketch_cells);
-        }},
+    Setting{"peers", "sketch_cells", Shape::number, "65536",
+            "a whole number (64 to 131072), or 0 for none",
+            "Size of the sketch that lets repair find differences with less traffic, in cells of "
+            "24 bytes",
+            [](const Written& value, Settings& to) {
+              const auto cells = parse_number(value.text);
+              const auto least = cells == std::uint64_t{0} ? 0 : limits::sketch_cells_least;
+              return put_between(cells, least, core::limits::sketch_cells_max,
+                                 to.peers.sketch_cells);
+            }},
 
     Setting{"log", "level", Shape::text, "info", "\"debug\", \"info\", \"warning\" or \"alarm\"",
-            "Least severity that is logged",
+            "Lowest severity that is logged",
             [](const Written& value, Settings& to) {
               return put_choice(value,
                                 {{"debug", Severity::debug},

@@ -116,7 +116,7 @@ std::string metrics_page(const views::Measurements& from) {
   page.begin_family("starling_resp_rejected_total",
                     "Commands, connections and messages refused, by reason.", true);
   page.values("reason", from.daemon.rejected);
-  page.begin_family("starling_memory_budget_bytes", "Share of the setting memory for each part.",
+  page.begin_family("starling_memory_budget_bytes", "Memory budget of each part of the daemon.",
                     false);
   page.values("part", from.daemon.memory_parts);
   return page.text();

@@ -106,7 +106,7 @@ constexpr Metric total(std::string_view name, Series series, std::string_view he
 constexpr Metric rows[] = {
     gauge("uptime", Unit::duration, "Time since the start of the process.",
           status<&Status::uptime>),
-    gauge("ready", Unit::flag, "1 when clients are served.", status<&Status::is_ready>),
+    gauge("ready", Unit::flag, "1 when the node serves clients.", status<&Status::is_ready>),
     gauge("frozen", Unit::flag, "1 while replication on this node is stopped by freeze.",
           status<&Status::is_frozen>),
     gauge("current", Unit::flag,
@@ -122,7 +122,7 @@ constexpr Metric rows[] = {
     gauge("pending_sweeps", Unit::count,
           "Keys whose elements are being counted or removed in the background.",
           status<&Status::pending_sweeps>),
-    gauge("keys_with_expiry", Unit::count, "Records that will expire.",
+    gauge("keys_with_expiry", Unit::count, "Records that have a TTL.",
           in_databases<&Status::expiring_records>),
     gauge("siblings", Unit::count,
           "Concurrent writes that a conflict rule keeps until a later write has seen them.",
@@ -140,16 +140,17 @@ constexpr Metric rows[] = {
           status<&Status::sketch_bytes>),
     gauge("sketch_complete", Unit::flag, "1 when the sketch covers all records.",
           status<&Status::is_sketch_complete>),
-    gauge("cut", Unit::time, "The newest applied cut.",
+    gauge("cut", Unit::time, "Time of the newest cut of the Merkle index.",
           [](const Measurements& from) { return number(from.node.cut.second); }),
     gauge("future_records", Unit::count,
-          "Records stamped too far in the future, which are held back until then.",
+          "Records stamped too far in the future, which are held back until the clock reaches "
+          "their stamps.",
           status<&Status::future_records>),
     gauge("settling_versions", Unit::count,
-          "Changes of the last seconds, which the roots at older cuts need.",
+          "Recent changes that are kept to compute Merkle roots at older cuts.",
           status<&Status::settling_versions>),
     gauge("rescued_records", Unit::count,
-          "Records on the rescue list, which need a decision of the operator.",
+          "Records on the rescue list, which wait for an operator's decision.",
           status<&Status::rescued_records>),
 
     // What waits.
@@ -167,23 +168,23 @@ constexpr Metric rows[] = {
             return number(from.node.oldest_unacknowledged.value_or(core::Duration{}));
           }),
     gauge("record_lag_p50", Unit::duration,
-          "Median time from the acceptance of a write on another member until it arrived here, in "
-          "the last minutes. The difference between both clocks is part of it.",
+          "Median delay between a write on another member and its arrival here, over the last "
+          "minutes. It includes the offset between the two clocks.",
           status<&Status::record_lag_p50>),
     gauge("record_lag_p99", Unit::duration,
-          "The same time, which 99 % of the writes did not exceed.",
+          "99th percentile of the delay between a write on another member and its arrival here.",
           status<&Status::record_lag_p99>),
-    gauge("pending_calls", Unit::count, "Calls of clients that wait for the disk or for a cut.",
+    gauge("pending_calls", Unit::count, "Client requests that wait for the disk or for a cut.",
           status<&Status::pending_calls>),
     gauge("waits", Unit::count, "Clients blocked in WAIT.", status<&Status::waits>),
     gauge("sessions_open", Unit::count, "Open sessions with peers, in both directions.",
           status<&Status::sessions_open>),
 
-    gauge(
-        "repair_rate_bytes", Unit::bytes,
-        "Most data per second that repairs may transfer now. With repair_rate = \"auto\" it falls "
-        "while clients need the node.",
-        status<&Status::repair_rate>),
+    gauge("repair_rate_bytes", Unit::bytes,
+          "Current bandwidth limit for repair, in bytes per second. With repair_rate = \"auto\" it "
+          "falls "
+          "while clients keep the node busy.",
+          status<&Status::repair_rate>),
 
     // Members.
     gauge("roster_members", Unit::count, "Members on the roster, this node included.",
@@ -205,7 +206,8 @@ constexpr Metric rows[] = {
           clock_lead),
 
     // The horizon.
-    gauge("horizon_age", Unit::duration, "How far the horizon is behind the clock.",
+    gauge("horizon_age", Unit::duration,
+          "Age of the horizon. Tombstones older than the horizon can be purged.",
           status<&Status::horizon_age>),
     gauge("horizon_held", Unit::duration,
           "How long one member has held the horizon back, as seen by this node.", horizon_held),
@@ -222,10 +224,10 @@ constexpr Metric rows[] = {
 
     // Writes, and their way to the peers.
     total("local_writes", "Writes accepted from clients.", counter<&Counters::local_writes>),
-    total("refused_calls", "Calls of clients that the node refused.",
+    total("refused_calls", "Client requests that the node refused.",
           counter<&Counters::refused_calls>),
     total("rumours_sent", {"rumours", "result=sent"},
-          "Records sent to or received from peers as rumours, by result.",
+          "Fresh records (rumours) sent to or received from peers, by result.",
           counter<&Counters::rumours_sent>),
     total("rumours_resent", {"rumours", "result=resent"}, "", counter<&Counters::rumours_resent>),
     total("rumours_acknowledged", {"rumours", "result=acknowledged"}, "",
@@ -243,7 +245,7 @@ constexpr Metric rows[] = {
           counter<&Counters::rumours_not_forwarded>),
     total("rumours_twice", {"rumours", "result=twice"}, "", counter<&Counters::rumours_twice>),
     total("publications_sent", {"publications", "result=sent"},
-          "Messages of applications to and from other members.",
+          "Pub/sub messages exchanged with other members, by result.",
           counter<&Counters::publications_sent>),
     total("publications_heard", {"publications", "result=heard"}, "",
           counter<&Counters::publications_heard>),
@@ -254,7 +256,8 @@ constexpr Metric rows[] = {
     total("heartbeats_heard", {"heartbeats", "direction=in"}, "",
           counter<&Counters::heartbeats_heard>),
     total("heartbeats_foreign",
-          "Heartbeats that could not be compared: other roster, horizon or digest version.",
+          "Heartbeats that could not be compared, because the peer has a different roster, horizon "
+          "or digest version.",
           counter<&Counters::heartbeats_foreign>),
 
     // Repair.
@@ -280,17 +283,15 @@ constexpr Metric rows[] = {
     total("future_records",
           "Records that were held back because they were stamped too far in the future.",
           counter<&Counters::future_records>),
-    total("conflicts",
-          "Writes that lost against a write which had not seen them; see `starling conflicts`.",
+    total("conflicts", "Writes that lost to a concurrent write; see `starling conflicts`.",
           counter<&Counters::conflicts>),
-    total("conflicts_combined",
-          "Writes that had not seen each other, of which a conflict rule keeps both.",
+    total("conflicts_combined", "Conflicts in which a conflict rule kept both writes.",
           counter<&Counters::conflicts_combined>),
     gauge("conflicts_last_hour", Unit::count, "Conflicts that were found in the last hour.",
           status<&Status::conflicts_last_hour>),
     gauge("conflict_alarm", Unit::count,
-          "The node warns of so many conflicts in an hour; 0: never. See `conflict_alarm` in its "
-          "configuration.",
+          "The setting `conflict_alarm`: the node warns when an hour has this many conflicts. 0 "
+          "turns the warning off.",
           status<&Status::conflict_alarm>),
     total("same_stamp_conflicts",
           "Different records with the same stamp. This should never happen.",
@@ -362,13 +363,14 @@ constexpr Metric rows[] = {
           [](const Measurements& from) { return from.daemon.rules_score; }),
 
     // Disk, memory and time.
-    gauge("disk_free_ratio", Unit::ratio, "Free share of the store's disk.", disk_free_ratio),
+    gauge("disk_free_ratio", Unit::ratio, "Fraction of the store's disk that is free.",
+          disk_free_ratio),
     gauge("disk_free_bytes", Unit::bytes, "Free bytes on the store's disk.",
           status<&Status::disk_free_bytes>),
     gauge("disk_full", Unit::flag, "1 while writes are refused because the disk is nearly full.",
           status<&Status::is_disk_full>),
     gauge("disk_tight", Unit::flag,
-          "1 while repair brings only deletes because the disk is nearly full.",
+          "1 while the node accepts only deletes from repair, because the disk is nearly full.",
           status<&Status::is_disk_tight>),
     gauge("store_files_in_quarantine", Unit::count,
           "Damaged files of the store that were set aside.", daemon<&Daemon::files_in_quarantine>),
@@ -382,9 +384,11 @@ constexpr Metric rows[] = {
     gauge("resident_bytes", Unit::bytes, "Resident memory of the process.",
           daemon<&Daemon::resident_bytes>),
     total("store_misses", "Reads that were not answered from memory.", counter<&Counters::misses>),
-    total("store_stalls", "Write batches that RocksDB would have delayed; they went to a worker.",
+    total("store_stalls",
+          "Write batches that RocksDB would have delayed, and that a worker thread wrote instead.",
           daemon<&Daemon::store_stalls>),
-    gauge("loop_stall", Unit::duration, "Longest turn of the event loop since the last scrape.",
+    gauge("loop_stall", Unit::duration,
+          "Longest iteration of the event loop since the last scrape.",
           daemon<&Daemon::longest_turn>),
     total("log_lines_dropped", "Log lines dropped because the queue was full.",
           daemon<&Daemon::log_lines_dropped>),

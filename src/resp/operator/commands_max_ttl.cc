@@ -65,8 +65,8 @@ std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request,
 Rows max_ttl_rows() {
   return {{"starling|maxttl", 3, flag_admin | flag_operator | flag_no_multi, no_keys, "starling",
            "0.1.0",
-           "SECONDS: values of this empty database expire at most so long after their write, for "
-           "good.",
+           "SECONDS: sets the maximum TTL of the selected database, which must be empty. It cannot "
+           "be undone.",
            starling_max_ttl}};
 }
 

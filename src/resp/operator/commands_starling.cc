@@ -276,14 +276,14 @@ Rows starling_rows() {
       {"starling|status", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns the state of this node, as JSON.", starling_status},
       {"starling|metrics", 2, flags_tells, no_keys, "starling", "0.1.0",
-       "Returns every figure that this node measures, as JSON, with its unit and meaning.",
+       "Returns every metric that this node measures, as JSON, with its unit and meaning.",
        starling_metrics},
       {"starling|monitor", 2, flags_tells, no_keys, "starling", "0.1.0",
-       "Returns what starling top shows: figures, members that need attention, differences, as "
+       "Returns what starling top shows: metrics, members that need attention, differences, as "
        "JSON.",
        starling_monitor},
       {"starling|history", 2, flags_tells, no_keys, "starling", "0.1.0",
-       "Returns some figures of each minute of the last 24 hours, as JSON.", starling_history},
+       "Returns some metrics of each minute of the last 24 hours, as JSON.", starling_history},
       {"starling|spec", 3, flags_tells, no_keys, "starling", "0.1.0",
        "LIST: the rules of the fleet and which members keep them, as JSON. CHECKS: all checks.",
        starling_spec},
