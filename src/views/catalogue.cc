@@ -182,8 +182,7 @@ constexpr Metric rows[] = {
 
     gauge("repair_rate_bytes", Unit::bytes,
           "Current bandwidth limit for repair, in bytes per second. With repair_rate = \"auto\" it "
-          "falls "
-          "while clients keep the node busy.",
+          "falls while clients keep the node busy.",
           status<&Status::repair_rate>),
 
     // Members.

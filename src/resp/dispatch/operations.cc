@@ -68,8 +68,7 @@ std::string text_of(const node::Refused& refused) {
              "work in parts, for instance with HSCAN, SSCAN or ZSCAN";
     case node::Refusal::strings_only:
       return "ERR a database with a maximum TTL takes only strings; use another database for "
-             "hashes, "
-             "sets, sorted sets and counters (INCR and its kin). See: starling max-ttl";
+             "hashes, sets, sorted sets and counters (INCR). See: starling max-ttl";
     case node::Refusal::overloaded:
       return "ERR too many calls wait for the disk, try again";
     case node::Refusal::not_running:

@@ -215,7 +215,7 @@ std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Repl
       });
 }
 
-std::unique_ptr<Operation> starling_reunite(Caller caller, Request& request, Reply& reply) {
+std::unique_ptr<Operation> starling_meet(Caller caller, Request& request, Reply& reply) {
   const auto& address = request.arguments[2];
   if (address.size() > core::limits::address_bytes_max || !address.contains(':')) {
     return refuse(reply,
@@ -270,7 +270,7 @@ Rows membership_rows() {
        starling_rotatekey},
       {"starling|meet", 3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
        "HOST:PORT: connects to the node at this address, and joins its roster if it has another.",
-       starling_reunite},
+       starling_meet},
       {"starling|backup", -2, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.1.0",
        "[DIRECTORY]: copies the store into a new directory, or into one that the caller copies and "

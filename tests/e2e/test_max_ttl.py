@@ -1,4 +1,4 @@
-"""A database with a maximum TTL on two real nodes: it is set and shown with the command line client, limits every life time,
+"""A database with a maximum TTL on two real nodes: it is set and shown with the command line client, limits every TTL,
 and loses its dead keys while the other node is down. That node brings nothing back."""
 import pathlib
 import sys
@@ -38,7 +38,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             a.cli("max-ttl", "30d", "--db", "2", "--yes", check=True)
             wait_until(lambda: b.cli("max-ttl", "--plain").stdout == "1\t1\n2\t2592000\n", 10, "the other node has both limits")
             contains(b.cli("max-ttl", "2s", "--db", "1", "--yes").stderr, "keeps it")
-        with checks.case("it takes only strings, and no life time goes beyond it"):
+        with checks.case("it takes only strings, and no TTL goes beyond it"):
             month = client(b, 2)
             for write in (lambda: month.incr("n"), lambda: month.hset("h", "f", "v"), lambda: month.sadd("s", "m"),
                           lambda: month.eval("return redis.call('zadd', 'z', 1, 'm')", 0)):
