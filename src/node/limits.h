@@ -12,22 +12,23 @@ namespace starling::node::limits {
 using namespace std::chrono_literals;
 
 // ---- clock ------------------------------------------------------------------------------------
-// A node whose stamps are ahead of its clock listens to the other members for so long before it
+// A node whose stamps are ahead of its clock listens to the other members this long before it
 // decides whose clock was wrong. Links are up by then.
 inline constexpr auto clock_vote_timeout = 5s;
-// A node that heard no member then goes on by itself. For so long it still gives way to a member
-// that can tell.
+// A node that has heard no member by then continues alone. For this long, it still yields to a
+// member that can judge its clock.
 inline constexpr auto clock_vote_trial = 1min;
-// A node with the lower common clock follows a majority within seconds. Only after this does a
-// minority with the higher one give way, because that costs it a new id.
+// A node whose common clock is behind the majority follows it within seconds. A minority that is
+// ahead yields only after this timeout, because yielding costs it a new id.
 inline constexpr auto clock_outvoted_timeout = 15s;
-// NTP sets the clocks of a site right one after the other. Members accept for so long that their
-// wall clocks differ while their stamps agree.
+// NTP corrects the clocks of a site one after the other. For this long, members tolerate wall
+// clocks that differ while their stamps agree.
 inline constexpr auto clocks_differ_timeout = 10min;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
-// A node that is alone and has let a host in purges nothing until that host is here, or for so
-// long. Most hosts arrive within seconds; one may be set up in one place and connected in another.
+// A lone node that has admitted a host purges nothing until the host arrives, but waits at most
+// this long. Most hosts arrive within seconds; some are set up in one place and connected in
+// another.
 inline constexpr std::uint64_t host_expected_ms = std::uint64_t{24} * 3600 * 1000;
 // The notice that names the member which holds the horizon back is repeated at this interval.
 inline constexpr auto horizon_held_logged_again = 1h;
@@ -36,13 +37,13 @@ inline constexpr auto horizon_held_logged_again = 1h;
 // Comparisons that this node runs at the same time on request of one peer. Further requests are
 // refused.
 inline constexpr std::size_t compares_for_peer_max = 3;
-// While a comparison finds nothing, the peer is told this often that it still runs. Well below
-// `session_timeout`.
+// A comparison that finds nothing sends an empty reply at this interval. It is well below
+// core::limits::session_timeout.
 inline constexpr auto compare_keepalive = 2s;
 
 // ---- questions about one key ------------------------------------------------------------------
-// Open at the same time, for local clients and for each peer. Each report holds a row for every
-// member, and a person asks for one report at a time.
+// The number of reports open at once, for local clients and for each peer. Each report holds a row
+// for every member, and a person asks for one report at a time.
 inline constexpr std::size_t key_reports_max = 16;
 // A person waits; the report names members that did not answer.
 inline constexpr auto key_report_timeout = 2s;
@@ -52,7 +53,7 @@ inline constexpr auto key_report_timeout = 2s;
 inline constexpr std::size_t rescue_chunk_records = 64;
 // Jobs at the same time, each on a worker. The same limit holds for look-ups of single keys.
 inline constexpr std::size_t rescue_jobs_max = 64;
-// The first write after a start waits so long for a peer that can judge this node's clock.
+// The first write after a start waits this long for a peer that can judge this node's clock.
 inline constexpr auto clock_timeout = 2s;
 // The limits of `repair_rate = "auto"`, in bytes a second.
 inline constexpr std::uint64_t repair_rate_least = 256 * 1024;
@@ -60,20 +61,19 @@ inline constexpr std::uint64_t repair_rate_start = 4 * 1024 * 1024;
 inline constexpr std::uint64_t repair_rate_most = 1024 * 1024 * 1024;
 
 // ---- links ------------------------------------------------------------------------------------
-// Nodes that `starling status` shows although there can be no link: so many that this node has
-// dialled, and so many others.
+// `starling status` shows this many refused nodes that this node has dialled, and as many others.
 inline constexpr std::size_t refused_peers_max = 16;
-// Processes of a member, by which a node notices that its data directory was copied.
+// A node remembers this many processes of each member, to detect a copied data directory.
 inline constexpr std::size_t runs_remembered_max = 4;
 
 // ---- conflicts ----------------------------------------------------------------------------------
-// From so many conflicts in an hour on, hosts probably write the same keys all the time.
+// At this many conflicts in an hour, hosts probably write the same keys all the time.
 inline constexpr std::uint64_t conflict_alarm_default = 100;
 
 // ---- messages of applications -------------------------------------------------------------------
-// On one link, until the peer has taken them. Further ones are dropped.
+// The size of the unacknowledged publications on one link. Further ones are dropped.
 inline constexpr std::uint64_t publications_waiting_bytes_max = 1024 * 1024;
-// What a message costs besides its bytes.
+// Each message counts this many bytes in addition to its contents.
 inline constexpr std::uint64_t publication_overhead_bytes = 64;
 
 // ---- queues -----------------------------------------------------------------------------------
@@ -83,7 +83,7 @@ inline constexpr auto rumour_answer_timeout = 25s;
 // WAIT commands at the same time: one per connection.
 inline constexpr std::size_t waits_max = 16 * 1024;
 // Scans of applications that wait for the store. The worker pool has room for twice
-// pending_operations_max jobs of all kinds.
+// core::limits::pending_operations_max jobs of all kinds.
 inline constexpr std::size_t pending_scans_max = 2048;
 // In a small cluster, heartbeats and rumours go to every peer.
 inline constexpr std::size_t small_cluster_members_max = core::limits::small_cluster_peers_max + 1;
@@ -95,7 +95,7 @@ inline constexpr std::size_t links_default = 6;
 inline constexpr auto neighbour_timeout = 15s;
 // It tries a skipped member again after this time.
 inline constexpr auto neighbour_skipped_for = 10min;
-// Neighbours whose links were lost are dialled for as long as others are skipped, but only so many.
+// A node redials at most this many neighbours whose links were lost, for `neighbour_skipped_for`.
 inline constexpr std::size_t neighbours_lost_max = 16;
 // A link that neither side wants stays for this time: most members that vanish only restart.
 inline constexpr auto link_unwanted_for = 60s;
@@ -103,8 +103,8 @@ inline constexpr auto link_unwanted_for = 60s;
 inline constexpr auto claims_pause = 100ms;
 // A member changes its condition at most this often. Each change travels over all links.
 inline constexpr auto condition_pause = 30s;
-// Each change of a roster writes all of it, and suspends the comparison of roots. So from this size
-// on, new members are put in force together.
+// Each change rewrites the whole roster, and suspends the comparison of roots. So a roster with at
+// least this many members commits new members in groups, once per `roster_pause`.
 inline constexpr std::size_t roster_together_from = 50;
 inline constexpr auto roster_pause = 5s;
 // A node forwards records up to this age. Its neighbours get older records by repair.
@@ -113,11 +113,11 @@ inline constexpr std::uint64_t forwarded_age_ms_max = 30'000;
 inline constexpr std::size_t repaired_forwarded_max = 64;
 // Surveys of one topic in which a node takes part at a time. Each holds some sets of members.
 inline constexpr std::size_t surveys_max = 64;
-// A person waits. The replies of 1,250 members take half of this.
+// Short, because a person waits. The replies of 1,250 members take half of this time.
 inline constexpr auto survey_timeout = 3s;
 
 // ---- clients ----------------------------------------------------------------------------------
-// Values that a call may use in memory at once. One that needs more waits for its turn, see below.
+// The bytes of values that a call may use without waiting. A call that needs more is queued.
 inline constexpr std::size_t values_at_once_max = 1024 * 1024;
 // Large values that the commands of all clients read from disk at the same time. The others wait in
 // order; one command alone may need more.

@@ -9,7 +9,7 @@
 namespace starling::node {
 namespace {
 
-// A node says that it differs from its neighbours after so many cuts. Repairs take fewer.
+// A node reports that it differs from its neighbours after this many cuts. Repairs take fewer.
 constexpr std::uint64_t differs_for_long = 30;
 constexpr core::Duration watch_pause = std::chrono::milliseconds{500};
 
@@ -98,7 +98,7 @@ Effects Node::end_turn(core::Now now) {
   }
   // Closes the batch with all changes made above, and releases effects that need not wait.
   auto first = replica_.end_turn();
-  // Behind the rumours of the writes that the messages may tell of.
+  // After the rumours, because the messages may refer to those writes.
   publications_.end_turn();
   auto effects = out_.take(std::move(first));
   clock_guard_.fill_lead(effects);

@@ -55,7 +55,7 @@ class Node {
   Effects end_turn(core::Now now);
   std::optional<core::Instant> next_deadline() const;
 
-  // Without the other members it takes no time in proportion to the cluster.
+  // With Members::none, the cost of status() does not grow with the cluster.
   enum class Members { all, none };
   Status status(core::Now now, Members members = Members::all);
   const membership::MemberTable& members() const { return members_.members(); }
@@ -74,12 +74,12 @@ class Node {
   core::Bytes encoded_roster() const { return joining_.roster().encode(); }
   // Where `key` lies in the order of this node's records, from 0 to below `parts`.
   std::size_t place_of(core::BytesView key, std::size_t parts) const;
-  // A call on this key will follow, see RecentRecords::prefetch.
+  // Prefetches the records for a coming call on this key: see RecentRecords::prefetch.
   void prefetch(core::BytesView key, types::Type type, core::BytesView name) {
     type == types::Type::none ? storage_.records.prefetch(key) : storage_.prefetch(key, type, name);
   }
-  // The one way to run a call. None: the node has taken the call over, and its asker gets the
-  // answer. See LocalCall::before_waiting.
+  // Runs a call; all calls go through here. Returns none if the node has taken the call over, and
+  // will answer through its `reply_to`. See LocalCall::before_waiting.
   std::optional<Ran> run(LocalCall& call, core::Now now);
   // See LocalCalls::last_turn.
   std::uint64_t last_turn() const { return local_calls_.last_turn(); }

@@ -183,7 +183,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.is_frozen = (member.condition & membership::condition::frozen) != 0;
     row.differs = (member.condition & membership::condition::differs) != 0;
     row.offset_ms.reset();
-    // Only its neighbours hear it. Their claim tells about when it fell silent.
+    // Only its neighbours hear the member. Their claim shows roughly when it fell silent.
     row.heard_ago = now - member.since;
     if (member.state == membership::MemberState::alive) {
       row.heard_ago.reset();
@@ -193,7 +193,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
       }
     }
   }
-  // A neighbour that is idle tells its root seldom, so the survey may be newer.
+  // An idle neighbour seldom sends its root, so the survey may be newer.
   const auto surveyed = surveys_.result_for(id);
   row.equal_at = std::max(row.equal_at, surveyed.equal_at);
   row.differs = row.differs || (row.is_distant && surveyed.differs);
@@ -280,7 +280,7 @@ void Node::watch_horizon() {
                                         .members = {}};
   if (!observation.is_waited_for) return horizon_watch_.look(observation, now);
   if (neighbours_.is_large()) {
-    // What others hold is known in steps, and each of the two sets needs time to spread.
+    // Other members' progress is known in steps, and each of the two sets needs time to spread.
     observation.usual_lag = 4 * stability.step_seconds();
     if (observation.newest.second % core::limits::cuts_kept != 0) return;
   }

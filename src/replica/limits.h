@@ -10,27 +10,28 @@ namespace starling::replica::limits {
 using namespace std::chrono_literals;
 
 // ---- elements ---------------------------------------------------------------------------------
-// A SET or DEL amends the shares among so many records itself. Beyond that, a sweep does.
+// A SET or DEL itself amends the shares among this many records. A sweep amends the rest.
 inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
 // Elements that one run of a call may look at: some 50 ms.
 inline constexpr std::size_t call_rows_max = 2'000'000;
-// One listing of elements. A call that reads many gets longer ones, see
+// The size of one listing of elements. A call that reads many elements gets longer listings: see
 // replica/state/range_loader.h.
 inline constexpr std::size_t run_bytes = 64 * 1024;
-// One run of a call lists so many elements from the memory of the store: some 10 ms. A listing
-// counts as 8 more, and 64 bytes count as one. Then a worker goes on.
+// One run of a call lists this many elements from the store's memory, in about 10 ms. A worker
+// lists the rest. Each listing counts as 8 more elements, and large elements count one per 64
+// bytes.
 inline constexpr std::size_t listed_at_once_max = 24 * 1024;
-// A call that waits may keep so many bytes of elements in memory. Only one call may keep more.
+// A call that waits may keep this many bytes of elements in memory. Only one call may keep more.
 inline constexpr std::size_t held_rows_bytes_free = 16 * 1024;
 // That call may keep half of the record cache, but at least this.
 inline constexpr std::size_t held_rows_bytes_least = 4 * 1024 * 1024;
 // Elements that are counted or removed in the background in one turn: some milliseconds.
 inline constexpr std::size_t sweep_rows_per_turn = 512;
-// Keys that wait for that. At half of it clients and purges pause. Beyond it the key metadata is
-// read again to find them.
+// Keys that wait for a sweep. At half of this number, clients and purges pause. Further keys are
+// not queued: a search of the key metadata finds them later.
 inline constexpr std::size_t sweeps_max = 8 * 1024;
-// The base records of nodes differ until both have removed the elements of a deleted key. If that
-// takes longer than this, a node sends no base records meanwhile: a repair would list all these
+// The Merkle roots of two nodes differ until both have removed the elements of a deleted key. If
+// that takes longer than this, a node sends no roots meanwhile: a repair would list all these
 // elements.
 inline constexpr auto sweep_timeout = 500ms;
 
@@ -47,8 +48,9 @@ inline constexpr std::size_t future_records_max = 4096;
 inline constexpr std::size_t future_records_bytes_max = 4 * 1024 * 1024;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
-// While the disk is nearly full, what was deleted must leave it soon. Settling rounds up to a step
-// twice. It also keeps two moves of the horizon some seconds apart, however small the step is.
+// The horizon step on a nearly full disk, where deleted data must be purged soon. Settling rounds
+// up to a step twice. It also keeps two moves of the horizon some seconds apart, however small the
+// step is.
 inline constexpr std::uint64_t horizon_step_seconds_if_tight = 1;
 // Memory for the changes of the last cuts. 16 MiB hold 34,000 distinct small keys a second for 2.5
 // s. Twice that keeps a benchmark with 100,000 hot keys from pausing clients.
@@ -62,8 +64,8 @@ inline constexpr std::uint64_t purge_pass_records_min = 10'000;
 inline constexpr std::size_t purge_batch_records_max = 512;
 
 // ---- conflicts ----------------------------------------------------------------------------------
-// A context leaves out what every member has held for so long. Until then, the other members have
-// heard that they all hold it.
+// A context omits the writes that every member has held for this long. By then, the other members
+// have learnt that all hold them.
 inline constexpr std::uint64_t context_margin_ms = 30'000;
 // Contexts of our own writes that were replaced by other nodes, kept in memory.
 inline constexpr std::size_t lost_contexts_bytes_max = 1024 * 1024;
@@ -82,8 +84,8 @@ inline constexpr std::size_t turn_bytes_max = 2 * 1024 * 1024;
 // The same while the store is still taking the batch before. Some 600 small writes: larger batches
 // make every client wait longer, smaller ones cost throughput.
 inline constexpr std::size_t next_batch_bytes_max = 128 * 1024;
-// Taking a batch is a matter of milliseconds. After this time something is wrong, for instance a
-// full disk, and writers pause.
+// The store normally takes a batch within milliseconds. After this time something is wrong, for
+// instance a full disk, and writers pause.
 inline constexpr auto write_timeout = 20ms;
 // Changes of a written batch that the index takes over in one turn: two milliseconds.
 inline constexpr std::size_t index_changes_per_turn = 1'000;
@@ -92,11 +94,11 @@ inline constexpr std::size_t index_changes_per_turn = 1'000;
 inline constexpr std::size_t merge_slice_records = 128;
 
 // ---- disk -------------------------------------------------------------------------------------
-// When less is free on the disk of the store than it needs to flush, to compact and to delete,
-// applications cannot write. Never more than this share of the disk, and this many bytes.
+// Applications cannot write when the disk has less free space than the store needs to flush, to
+// compact and to delete. That reserve is capped at this percentage of the disk, and at this size.
 inline constexpr std::uint64_t disk_full_percent = 8;
 inline constexpr std::uint64_t disk_full_bytes_max = std::uint64_t{512} * 1024 * 1024;
-// When less than twice as much is free, and less than this share, repair leaves the space to
+// When the free space is below both twice the reserve and this percentage, repair leaves it to
 // applications.
 inline constexpr std::uint64_t disk_tight_percent = 15;
 

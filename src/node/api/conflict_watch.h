@@ -1,6 +1,6 @@
 #pragma once
-// Counts the conflicts of the last hour, to the minute, and decides when the operator is told: when
-// there are too many, and then once an hour.
+// Counts the conflicts of the last hour, to the minute, and decides when to warn the operator: as
+// soon as there are too many, and then once an hour.
 
 #include <cstdint>
 #include <deque>
@@ -12,13 +12,13 @@ namespace starling::node {
 
 class ConflictWatch {
  public:
-  // The operator is told of `alarm` or more conflicts in an hour; 0: never.
+  // A warning is due at `alarm` or more conflicts in an hour; 0: never.
   explicit ConflictWatch(std::uint64_t alarm) : alarm_{alarm} {}
 
   // `total`: all conflicts since the start of the process.
   void look(std::uint64_t total, core::Instant now);
   std::uint64_t last_hour() const { return latest_.total - hour_ago_.total; }
-  // True if the operator must be told now. Then false for an hour.
+  // Returns true if a warning is due now, and then false for an hour.
   bool take_due(core::Instant now);
 
  private:
@@ -29,8 +29,8 @@ class ConflictWatch {
 
   const std::uint64_t alarm_;
   Seen latest_;
-  Seen hour_ago_;           // The last one that is at least an hour old; at first zero.
-  std::deque<Seen> since_;  // About one for each minute since then.
+  Seen hour_ago_;           // The newest sample that is at least an hour old; at first zero.
+  std::deque<Seen> since_;  // About one sample for each minute since then.
   std::optional<core::Instant> told_at_;
 };
 

@@ -26,9 +26,9 @@ struct SendFrame {
   Frame frame;
 };
 
-// Look for a node at this address, and reconnect until Undial. Names are resolved at every attempt.
-// While there is a link to `peer`, no matter where, it is not looked for. Several nodes may be
-// looked for at one address.
+// Dial this address, and reconnect until Undial. Names are resolved at every attempt. Dialling
+// pauses while there is a link to `peer` at any address. Several nodes may be dialled at one
+// address.
 struct Dial {
   membership::Address address;
   core::NodeId peer;  // Zero: whichever node is there.
@@ -37,7 +37,7 @@ struct Undial {
   membership::Address address;
   core::NodeId peer;  // As dialled.
 };
-// Tell all hosts of the local networks that a member is here (node/overlay/discovery.h).
+// Announce this member to all hosts of the local networks (node/overlay/discovery.h).
 struct SendBeacon {};
 // Close the link: the peer has violated the protocol or does not answer.
 struct DropLink {
@@ -67,15 +67,15 @@ struct RestartProcess {
 // The store has the hash of this node's new key, so links may use the key.
 struct KeyInForce {};
 
-// A member has published this, and an application of this node wants to hear it.
+// Deliver a member's Pub/Sub message to the subscribers on this node.
 struct Published {
   core::Bytes channel;
   core::Bytes text;
   bool is_sharded = false;
 };
 
-// These keys have changed, by a client, a peer or time, and the store has them. A change that was
-// replaced before is left out. Only while an application wants to hear of changes.
+// Clients, peers or expiry have changed these keys, and the store has the changes. A change that
+// was overwritten before that is left out. Emitted only while an application listens for changes.
 struct KeysChanged {
   enum class How : std::uint8_t {
     created,
@@ -84,7 +84,7 @@ struct KeysChanged {
     expired,
     expiry_set,
     expiry_removed,
-    // Of one or more elements of the key.
+    // The following concern one or more elements of the key.
     element_written,
     element_removed,
     incremented,

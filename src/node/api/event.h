@@ -20,7 +20,7 @@ namespace starling::node {
 // The deadline of next_deadline() has passed. Harmless when it comes too early.
 struct TimePassed {};
 
-// Its sender is proved.
+// The transport has authenticated the sender.
 struct DatagramReceived {
   membership::Address from;
   Datagram datagram;
@@ -30,21 +30,21 @@ struct DatagramReceived {
 // peer.
 struct LinkUp {
   core::NodeId peer;
-  membership::Address address;  // Where other nodes reach the peer, as it says.
+  membership::Address address;  // The address that the peer announces.
   std::string name;
   LinkProtection protection{};
   // Hashes of keys of the peer, each of which has signed the next one. The peer has proved the last
   // one.
   std::vector<core::Bytes> keys{};
   core::NodeId inviter{};  // The member whose voucher was needed; zero: none.
-  // Where this node has met the peer: the address that it has dialled, or the one from which the
-  // peer came, with the port that the peer names. Empty: it is that in `address`.
+  // The address at which this node has reached the peer: the dialled address, or the peer's source
+  // address with its announced port. Empty: the same as `address`.
   membership::Address met_at{};
-  // The link goes on where it stopped: after LinkDown with `may_return`, no frame is missing.
+  // The link resumes after a LinkDown with `may_return`. No frame was lost.
   bool continues = false;
   PeerVersion version{};
 };
-// This host has other addresses, or has one again. Other nodes reach this node here from now on.
+// The addresses of this host have changed. Other nodes reach this node at `address` from now on.
 struct AddressChanged {
   membership::Address address;
 };
@@ -65,7 +65,7 @@ struct RepairNow {
 // An operator waits until all members are equal. For some seconds, this node asks for their roots
 // and does not wait for their heartbeats.
 struct AwaitEquality {};
-// What the rules of the fleet demand of this node from now on (policy/).
+// Applies the restrictions that the rules of the fleet put on this node (policy/).
 struct Restrict {
   bool refuses_writes = false;
   bool slows_repair = false;
@@ -74,31 +74,31 @@ struct Restrict {
 struct Combine {
   std::shared_ptr<const core::ConflictRules> rules;
 };
-// There can be no link with the node at this address.
+// The handshake with the node at this address has ended in a refusal.
 struct PeerRefused {
   membership::Address address;  // As dialled; without a port when the peer dialled.
   core::NodeId peer;            // Zero: the peer has not proved that it is a member.
   LinkRefusal reason = LinkRefusal::none;
   bool is_by_peer = false;  // The peer, a member, has refused this node.
-  // Of a member whose data directory was copied: what it has proved, as in LinkUp.
+  // For a member whose data directory was copied: its proven keys, as in LinkUp.
   std::vector<core::Bytes> keys{};
 };
 // Proven: another process uses a copy of this node's data directory.
 struct CopyFound {};
-// This node has accepted an invitation of its own: another host joins through it.
+// Another host has presented an invitation of this node, and joins through this node.
 struct HostLetIn {};
 
 struct LinkDown {
   core::NodeId peer;
   std::string reason;
-  // Frames for the peer still wait, and the link may go on with them. LinkUp or LinkEnded follows.
+  // Frames for the peer stay queued, and the link may resume. LinkUp or LinkEnded follows.
   bool may_return = false;
 };
-// The link that was down does not go on: its frames are lost.
+// A link that was down will not resume. Its queued frames are lost.
 struct LinkEnded {
   core::NodeId peer;
 };
-// The link carries data, although a large frame may take long. At most once a second.
+// The link makes progress, perhaps within one large frame. Delivered at most once a second.
 struct LinkMoved {
   core::NodeId peer;
 };
@@ -115,7 +115,7 @@ struct Welcomed {
   core::Bytes voucher;          // For the other members.
   core::Bytes introducers;      // The roster, in its stored form.
   membership::Address address;  // Of the inviting member.
-  bool is_return = false;       // Into the cluster that has forgotten this node.
+  bool is_return = false;       // This node returns to the cluster that has forgotten it.
 };
 
 // From now on this node has another key, for which its old key vouches. Answered by AdminResult,
@@ -131,26 +131,26 @@ struct LinkDrained {
   core::NodeId peer;
 };
 
-// The longest turn of the driver's loop since the last such event, and whether it served clients. A
-// daemon delivers it some times a second while this node repairs.
+// The longest turn of the driver's loop since the last such event, and whether it served clients.
+// The daemon delivers this several times a second during a repair.
 struct LoadMeasured {
   core::Duration longest_turn;
   bool has_clients;
 };
 
-// Requests and replies of clients take so much memory, or did a moment ago. Zero: little.
+// The memory that clients' requests and replies use now, or used a moment ago. Zero: negligible.
 struct ClientsHold {
   std::size_t bytes;
 };
 
-// An application publishes a message to the subscribers of all linked members. Those of this node
-// are not its concern.
+// An application publishes a message to the subscribers of all linked members. The caller delivers
+// it to the subscribers on this node.
 struct Publish {
   core::Bytes channel;
   core::Bytes text;
   bool is_sharded = false;  // For subscribers of SSUBSCRIBE.
 };
-// What the applications of this node want to hear from now on.
+// Selects the notifications that this node's applications receive from now on.
 struct Listen {
   bool to_publications = false;  // See Published.
   bool to_changes = false;       // See KeysChanged.

@@ -1,7 +1,6 @@
 #pragma once
-// What a node concludes from the hello of a peer: whether there may be a link, and whether two
-// processes use copies of one data directory. Pure, so that the simulator runs the same decision as
-// the transport.
+// Judges the hello of a peer: whether the peer gets a link, and whether two processes use copies of
+// one data directory. The code is pure, so the simulator and the transport share it.
 //
 // Only the key of a peer proves anything. A peer whose key is not that of a member changes nothing
 // here: it is refused, and nothing is remembered of it.
@@ -17,11 +16,12 @@
 
 namespace starling::node {
 
-// What the roster says of a node that has proved to own a key (Joining::trust_of). `other_key`:
-// the roster has another key for this id.
+// The roster's view of a node that has proved that it owns a key (Joining::trust_of). `other_key`:
+// the roster has a different key for this id.
 enum class PeerTrust : std::uint8_t { member, forgotten, other_key, stranger };
 
-// Why there is no link. It travels as a word (word_of); every node shows texts of its own only.
+// The reason for refusing a link. It is sent as one word (word_of), so a node never displays text
+// that a peer wrote.
 enum class LinkRefusal : std::uint8_t {
   none,
   other_cluster,
@@ -42,7 +42,7 @@ std::optional<LinkRefusal> refusal_called(std::string_view word);
 struct Greeting {
   core::NodeId id;        // As the peer claims.
   std::uint64_t run = 0;  // The number of its process, as it claims.
-  // What the roster says of the proven key under this id.
+  // The roster's view of the proven key under this id.
   PeerTrust trust = PeerTrust::member;
   // For a stranger: whether the id was made from its key; whether a member vouches for it; whether
   // it can still be asked for vouchers. For another key of a member, only signatures with the known
@@ -50,7 +50,7 @@ struct Greeting {
   bool is_id_of_key = true;
   bool is_vouched_for = false;
   bool may_be_asked = false;
-  // The peer has sent its hello at this time or later: it answered something that was sent then.
+  // The hello answers a message that was sent at this time, so the peer was alive after it.
   core::Instant alive_after{};
 };
 
@@ -58,7 +58,7 @@ struct Verdict {
   enum class Reaction : std::uint8_t {
     link,             // The peer is a member.
     ask_for_voucher,  // Its key is unknown. A voucher may change that.
-    refuse,           // For this reason.
+    refuse,           // See `reason`.
     hang_up,          // This node has dialled itself.
   };
   Reaction act = Reaction::link;
@@ -66,9 +66,9 @@ struct Verdict {
   friend bool operator==(const Verdict&, const Verdict&) = default;
 };
 
-// Remembers the processes of each member. A process has a random number, which stands in its
-// hellos. One data directory is used by one process at a time, so a new number is a restart. If the
-// lives of two processes overlap, the directory was copied.
+// Remembers the recent processes of each member. Each process puts a random number into its hellos.
+// Only one process at a time can use a data directory, so a new number means a restart. If two
+// processes were alive at the same time, the directory was copied.
 class Greetings {
  public:
   // `run`: the number of this process.

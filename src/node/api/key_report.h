@@ -44,7 +44,7 @@ struct WhyRow {
     answered,  // `finding` is the answer.
     unlinked,  // There is no link to the member, or the link broke.
     silent,    // No answer in time.
-    omitted,   // It has answered a survey, but that has room only for newer versions.
+    omitted,   // The member answered a survey, but the reply had room only for newer versions.
   };
   core::NodeId id;
   std::string name;

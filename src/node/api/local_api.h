@@ -54,8 +54,8 @@ struct Answer {
   core::Bytes bytes;    // The result of the body.
   core::Hlc written{};  // The newest stamp of the call; zero: it wrote nothing.
 };
-// The body of a call has run, and its caller keeps the answer. That may leave only when the records
-// that the body saw or wrote are safe: see AnswersDue.
+// The body of a call has run, and the caller holds the answer. The caller may send it only when the
+// records that the body read or wrote are safe: see AnswersDue.
 struct Ran : Answer {
   std::uint64_t turn = 0;  // Wait for AnswersDue of this turn; zero: the answer may leave at once.
 };
@@ -69,7 +69,7 @@ struct ScannedKey {
 struct Scanned {
   std::vector<ScannedKey> live;  // Neither deleted nor expired.
   core::Range rest;              // Still to be scanned; empty at the end of the range.
-  // Names the begin of `rest` for any node; 0 if that is the end, or lies within a leaf.
+  // Identifies the start of `rest` on any node; 0 if the scan has ended, or stopped within a leaf.
   std::uint64_t cursor = 0;
   std::size_t looked_at = 0;  // Records read, deleted ones included.
 };
@@ -116,7 +116,7 @@ using LocalReply =
 // Takes an answer of the node. Some calls are answered several times.
 using OnReply = std::function<void(LocalReply)>;
 struct ReplyTo {
-  ClientId client{};  // Whose LocalCancel drops the call; zero: it is not cancelled.
+  ClientId client{};  // A LocalCancel of this client drops the call; zero: none does.
   OnReply answer{};
 };
 
@@ -126,7 +126,7 @@ using replica::Collection;
 using replica::KeyState;
 
 // A body's access to records. Keys are encoded. The body sees its own changes. They take effect
-// together when it has ended, each record with its last one, or not at all.
+// atomically after the body has ended; each record gets its last change.
 //
 // A body may use any key. If a record is not in memory, it reads as absent and lacks_records()
 // turns true. The body then runs again when the record has been read, and only its last run counts.
@@ -134,18 +134,18 @@ class RecordAccess {
  public:
   virtual ~RecordAccess() = default;
 
-  // Tells ahead that the body will use this key. False: lacks_records().
+  // Declares that the body will use this key. After false, lacks_records() is true.
   virtual bool add_key(core::BytesView key) = 0;
   virtual bool lacks_records() const = 0;
   // The body will not run again, if it uses only the keys that the call has named, and these only
   // as strings. So it may consume its input.
   virtual bool runs_once() const = 0;
-  // This run does not count, and the body runs again when the call has waited for its turn.
+  // Discards this run. The call is queued, and its body runs again later.
   virtual void postpone() = 0;
 
   // ---- keys of any type
   virtual KeyState describe(core::BytesView key) = 0;
-  // The key has neither elements nor shares. This is cheap, and may be false wrongly.
+  // Whether the key has neither elements nor shares. This is cheap, but has false negatives.
   virtual bool is_plain(core::BytesView key) const = 0;
   // Differs after each change of the key, also after it has expired. Changes of the body may not
   // count.
@@ -172,14 +172,14 @@ class RecordAccess {
   virtual Collection& collection(core::BytesView key) = 0;
 
   // ---- the call as a whole
-  // Why a change would be refused now; none: it would not. For the body of a call that asks itself
-  // (`asks_first`). `needs_room`: as in CallTerms.
+  // Returns why a change would be refused now; none if it would be accepted. Meant for calls with
+  // `asks_first`. `needs_room`: as in CallTerms.
   virtual std::optional<Refused> refusal(bool needs_room) const = 0;
-  // Nothing that the body changes takes effect, neither before nor after this.
+  // Discards all changes of the body, earlier and later ones.
   virtual void drop() = 0;
-  // Keys and values that the changes so far will write.
+  // The size of the keys and values that the changes so far will write.
   virtual std::size_t bytes_to_write() const = 0;
-  // Elements that the body has looked at or changed: a measure of its work.
+  // The number of elements that the body has read or changed: a measure of its work.
   virtual std::uint64_t rows_used() const = 0;
   // How many keys a database has. Expired ones count until they are purged.
   virtual std::uint64_t live_records(core::Space database) const = 0;
@@ -187,7 +187,7 @@ class RecordAccess {
   virtual std::uint64_t now_ms() const = 0;
 };
 
-// What the node must know of a call before its body runs.
+// The properties of a call that the node must know before the body runs.
 struct CallTerms {
   bool is_write = false;
   // The call may add data. Calls that only delete are also accepted when the disk is full.
@@ -200,8 +200,8 @@ struct CallTerms {
   ports::Want want = ports::Want::values;  // Heads: the body looks at no value of a string.
 };
 
-// What Node::run() takes. The body runs when its records are in memory and the node accepts it.
-// Answered by Answer with the result of the body, or by Refused.
+// The argument of Node::run(). The body runs when its records are in memory and the node accepts
+// the call. Answered by Answer with the result of the body, or by Refused.
 struct LocalCall : CallTerms {
   ReplyTo reply_to;
   // These are read before the body runs. A call that only reads need not name any.
@@ -209,26 +209,26 @@ struct LocalCall : CallTerms {
   // Keys that the client will need next. Their records, without large values, are read from disk at
   // the same time, so that its next calls find them in memory.
   std::vector<core::Bytes> keys_ahead{};
-  // Asked before large values are read, with their size: whether the caller has memory for an
-  // answer of that size. If not, the call waits until the next event after there is. Empty: it
-  // always has.
+  // Called before large values are read. Returns whether the caller has memory for an answer of
+  // `bytes`. If not, the call waits, and continues at the first event after memory is available. An
+  // empty function means that there is always enough.
   std::function<bool(std::size_t bytes)> may_hold{};
   std::move_only_function<core::Bytes(RecordAccess&)> body{};
 
-  // Most calls run at once. Their body may refer to the caller's memory, and Node::run() returns
-  // their answer, so nothing is allocated for them. For that, set this function. It is called only
-  // if the call must wait, and makes it a call that owns its body and has an asker.
-  // `lacks_records`: that is why it waits.
+  // Set this function to avoid allocations for calls that run at once, as most do. The body may
+  // then refer to the caller's memory, and Node::run() returns the answer. The node calls the
+  // function only if the call must wait. It must make the call own its body, and set `reply_to`.
+  // `lacks_records`: the call waits for records from disk.
   std::move_only_function<void(LocalCall&, bool lacks_records)> before_waiting{};
   bool must_wait = false;  // The caller has a reason of its own not to run it at once.
   // A write that had to wait may be answered by Ran as soon as its body has run. Then the caller's
   // next calls need not wait for the disk, too.
   bool takes_ran = false;
 
-  std::shared_ptr<replica::HeldRuns> held{};  // By the node, while the call waits.
+  std::shared_ptr<replica::HeldRuns> held{};  // Cached ranges, kept while the call waits.
 };
 
-// The answers that came as Ran, up to this turn, may leave if their calls asked for this `ack`.
+// Releases the answers that came as Ran up to this turn, for calls that asked for this `ack`.
 struct AnswersDue {
   Ack ack;
   std::uint64_t turn;

@@ -1,5 +1,5 @@
 #pragma once
-// The few metrics that a survey collects of each member (surveys.h).
+// The metrics that a survey collects from each member (node/inspect/surveys.h).
 
 #include <cstdint>
 #include <vector>
@@ -8,9 +8,9 @@
 
 namespace starling::node {
 
-// A member takes 32 bytes of a message. The largest number also stands for all larger ones.
+// Each member takes 32 bytes of a message. Values saturate at the maximum of their type.
 struct MemberMetrics {
-  std::uint32_t place = 0;  // Of the member, in the order of the roster.
+  std::uint32_t place = 0;  // The member's position in the roster.
   std::uint32_t keys = 0;
   std::uint32_t tombstones = 0;
   std::uint32_t conflicts_last_hour = 0;

@@ -71,30 +71,29 @@ struct WhyReply {
   friend bool operator==(const WhyReply&, const WhyReply&) = default;
 };
 
-// What an application of the sender has published. Not answered, but see PublicationAck.
+// A Pub/Sub message of an application. It has no reply; PublicationAck provides flow control.
 struct Publication {
   core::Bytes channel;
   core::Bytes text;
   bool is_sharded = false;
-  // In a large cluster: larger in each publication of its origin; else zero.
+  // In a large cluster, this grows with each publication of its origin. Otherwise it is zero.
   std::uint64_t number = 0;
   gossip::Route route = gossip::Route::own;  // Both as in gossip::Rumours.
   core::NodeId origin{};
   friend bool operator==(const Publication&, const Publication&) = default;
 };
-// The receiver of publications has taken so many bytes of them since the link is up.
+// The total size of the publications that the sender has consumed since the link came up.
 struct PublicationAck {
   std::uint64_t bytes = 0;
   friend bool operator==(const PublicationAck&, const PublicationAck&) = default;
 };
-// Whether applications of the sender want publications. Until it says so, they do not.
+// Says whether the sender has subscribers. The receiver assumes none until this message arrives.
 struct Interest {
   bool has_subscribers = false;
   friend bool operator==(const Interest&, const Interest&) = default;
 };
 
-// Whether the sender, a node of a large cluster, has a use for this link. Until it says so, it has
-// none.
+// Says whether the sender, a node of a large cluster, wants this link. The default is no.
 struct LinkUse {
   bool is_wanted = false;
   friend bool operator==(const LinkUse&, const LinkUse&) = default;
@@ -107,7 +106,7 @@ struct Survey {
   core::NodeId asker;
   std::uint64_t number = 0;       // Larger in each survey of the asker.
   gossip::Heartbeat heartbeat{};  // For other topics than the root, only the hash of the roster.
-  core::NodeId dialler{};  // Not zero: nothing is asked, but this member is to dial the asker.
+  core::NodeId dialler{};  // If set, this is no question: it asks that member to dial the asker.
   Topic topic = Topic::root;
   core::Bytes key{};  // Encoded; only for that topic.
   friend bool operator==(const Survey&, const Survey&) = default;
@@ -117,8 +116,8 @@ struct KeyVersion {
   gossip::MemberSet holders{};
   friend bool operator==(const KeyVersion&, const KeyVersion&) = default;
 };
-// What the sender and the nodes behind it have found so far, of the topic of that survey. Members
-// are numbered in the order of the asker's roster.
+// The answers that the sender and the nodes behind it have collected so far. Members are numbered
+// in the order of the asker's roster.
 struct SurveyReply {
   core::NodeId asker;
   std::uint64_t number = 0;

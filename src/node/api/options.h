@@ -27,8 +27,8 @@ struct NodeOptions : replica::Options {
   core::Bytes key;              // The hash of its key.
   core::NodeId inviter;         // The member that vouched for this node; zero: none.
   std::uint64_t repair_bytes_per_second = limits::repair_rate_start;
-  bool is_repair_rate_auto = false;  // It follows LoadMeasured.
-  // The operator is told of so many conflicts in an hour; 0: never.
+  bool is_repair_rate_auto = false;  // The repair rate adapts to LoadMeasured.
+  // The node warns at this many conflicts in an hour; 0: never.
   std::uint64_t conflict_alarm = limits::conflict_alarm_default;
   // The number of links that a node chooses in a large cluster. Even; 0: all members.
   std::size_t links = limits::links_default;
@@ -45,10 +45,10 @@ struct Persisted : replica::Persisted {
   std::optional<core::Bytes> roster;  // None: this node never had a roster.
   bool frozen = false;
   core::NodeId former_origin;    // The previous id of this store; zero: it had none.
-  core::Bytes rejoin_addresses;  // One per line. Through these a node with a new id must join.
+  core::Bytes rejoin_addresses;  // One per line. A node with a new id must join through them.
   core::Bytes introducers;       // A roster whose members it accepts as peers until then.
   core::Bytes places_met;        // "ID ADDRESS", one line for each member: where it was met last.
-  core::Hlc host_expected;       // Until then, a host that was let in may be on its way.
+  core::Hlc host_expected;       // Until this time, an invited host may still arrive.
 };
 
 // Numbers are stored as 8 little-endian bytes. Any other length reads as zero.
@@ -59,7 +59,7 @@ std::set<std::string> decode_meta_lines(core::BytesView bytes);
 // Reads Meta::places_met, which has a line "ID ADDRESS" for each member.
 std::vector<std::pair<core::NodeId, membership::Address>> decode_places_met(core::BytesView bytes);
 
-// Where a new member looks for the others: at the addresses in a stored roster, and at this one.
+// Returns the addresses that a new member dials: those in the stored `roster`, and `address`.
 std::set<std::string> rejoin_addresses_of(core::BytesView roster, const std::string& address);
 
 // The entry which says that a new member has met another one at this address.

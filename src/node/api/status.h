@@ -28,7 +28,7 @@ struct Counters : replica::Counters {
   // Received, but refused: frozen, no room, corrupt, too far ahead, or excluded by horizon or
   // roster.
   std::uint64_t rumours_refused = 0;
-  std::uint64_t rumours_forwarded = 0;      // Of other members; a record counts once for each peer.
+  std::uint64_t rumours_forwarded = 0;      // Other members' records, once for each peer.
   std::uint64_t rumours_not_forwarded = 0;  // Dropped before every peer was sent them.
   std::uint64_t rumours_twice = 0;          // Messages that had come from another neighbour before.
   std::uint64_t rumours_missed = 0;         // Gaps in the sequence numbers of peers.
@@ -56,16 +56,16 @@ struct HorizonHolder {
   core::NodeId id;
   std::string name;
   core::Cut acknowledged;     // Up to here the member is known to be complete.
-  core::Duration held_for{};  // Since this process has noticed.
+  core::Duration held_for{};  // Counted from when this process noticed it.
 };
 
-// A node with which there can be no link.
+// A node whose handshake with this node ended in a refusal.
 struct RefusedPeer {
   std::string name;  // Empty unless it has proved to be a member.
   membership::Address address;
   std::string reason;
   core::Duration heard_ago{};
-  bool was_dialled = true;  // By this node. Anybody can dial this one.
+  bool was_dialled = true;  // This node dialled it. Otherwise it may be any host.
 };
 
 // The algorithms that protect a link; empty: there is no link.
@@ -75,8 +75,8 @@ struct LinkProtection {
 };
 
 struct PeerVersion {
-  std::string release;         // Of its program: "0.1.0".
-  std::uint16_t protocol = 0;  // That the link to it uses.
+  std::string release;         // The version of the peer's program, such as "0.1.0".
+  std::uint16_t protocol = 0;  // The protocol version of the link.
 };
 
 struct MemberStatus {
@@ -106,8 +106,9 @@ struct MemberStatus {
   // `equal_at` is that of the last survey; `differs` also if the member says so of its neighbours.
   bool is_distant = false;
 
-  // A peer that is there, and whose data was equal when last compared: to ours, or if it is
-  // distant, to that of its neighbours. A frozen one would tell a difference only a minute later.
+  // Whether the peer is alive and its data was equal at the last comparison: to ours, or for a
+  // distant member, to that of its neighbours. A frozen distant member does not count, because it
+  // would report a difference only a minute later.
   bool is_equal() const {
     const bool is_known = is_distant ? !is_frozen : equal_at.has_value();
     return state == membership::MemberState::alive && is_known && !differs;
@@ -127,7 +128,7 @@ struct Status {
   std::uint64_t disk_free_bytes = 0;
   std::uint64_t disk_total_bytes = 0;  // 0: not measured yet.
   core::Hlc hlc;
-  // How far stamps and cuts are ahead of the wall clock because the clocks of all members were.
+  // How far stamps and cuts are ahead of the wall clock, after all members' clocks ran ahead.
   std::uint64_t clock_lead_ms = 0;
   core::Cut cut;                        // Newest applied.
   std::optional<merkle::Summary> root;  // At that cut; none while no root may be sent.
@@ -179,7 +180,7 @@ struct Status {
   std::vector<MemberStatus> members;  // This node, then by name: other members, and nodes alive.
   Counters counters;
 
-  // What stamps and cuts show when the wall clock reads `wall`.
+  // Converts a wall clock time to the time of stamps and cuts.
   core::WallTime in_stamps(core::WallTime wall) const {
     return {wall.ms + static_cast<std::int64_t>(clock_lead_ms)};
   }

@@ -11,7 +11,7 @@
 
 namespace starling::node {
 
-// Of values in memory. A call that uses more waits until the answers of others have left.
+// A call that uses more bytes of cached values waits until the answers of other calls are sent.
 inline constexpr std::size_t unasked_bytes_max = 64 * 1024;
 
 class CallAccess final : public RecordAccess {
@@ -19,8 +19,8 @@ class CallAccess final : public RecordAccess {
   explicit CallAccess(replica::Replica& replica)
       : replica_{replica}, storage_{replica.storage}, transaction_{replica.transaction} {}
 
-  // For the next run of this call, whose transaction has begun. `added_bytes_max`: the values that
-  // add_key() may keep in memory.
+  // Prepares the next run of `call`. Its transaction must have begun. `added_bytes_max` limits the
+  // size of the values that add_key() keeps in memory.
   void begin(const LocalCall& call, std::size_t added_bytes_max);
   bool is_dropped() const { return is_dropped_; }
   bool is_postponed() const { return is_postponed_; }

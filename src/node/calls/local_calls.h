@@ -65,7 +65,7 @@ class LocalCalls {
   Scanned result_of(Scan scan, ports::Listing bases) const;
 
   Outcome run_at_once(LocalCall& call, Ran& ran);
-  // The call has run in this turn. Returns the number for Ran::turn.
+  // Schedules AnswersDue for a call that has run in this turn. Returns the number for Ran::turn.
   std::uint64_t notify_when_due(const LocalCall& call);
   bool hold_keys(const LocalCall& call);
   // Requires that the transaction has begun, and ends it. If the run does not count, `lacks` says
@@ -86,7 +86,7 @@ class LocalCalls {
   // Many calls at once could fill the memory with values. They wait for each other, in order.
   void read_values(LocalCall call, std::size_t bytes);
   bool may_read(const LocalCall& call, std::size_t bytes) const;
-  // Where these keys may have siblings (core/siblings.h).
+  // Returns the keys at which siblings of `keys` may be stored (core/siblings.h).
   std::vector<core::Bytes> siblings_of(std::span<const core::Bytes> keys) const;
   void resume();
   // Why a call must be refused now; none: it may run or pause.
@@ -100,8 +100,8 @@ class LocalCalls {
   replica::Clock& clock_;
   Outgoing& out_;
   CallAccess access_;
-  std::size_t scans_ = 0;          // Of records or of the conflict journal, waiting for the store.
-  std::size_t scans_running_ = 0;  // Of records.
+  std::size_t scans_ = 0;               // Scans of records or conflicts that wait for the store.
+  std::size_t scans_running_ = 0;       // Scans of records only.
   std::deque<LocalScan> scans_paused_;  // Their results would take too much memory together.
   std::optional<ClientId> verifying_;
   std::deque<LocalCall> paused_;  // Writes, in order of arrival.
@@ -109,12 +109,12 @@ class LocalCalls {
   // into memory in parts, one in each turn, so that finding them does not hold up other clients.
   std::deque<LocalCall> preparing_;
   std::size_t keys_prepared_ = 0;
-  std::size_t value_bytes_ = 0;  // Of values that are being read, or were in this turn.
-  std::size_t values_used_ = 0;  // Of these, for calls that have run.
+  std::size_t value_bytes_ = 0;  // The size of values being read, or read in this turn.
+  std::size_t values_used_ = 0;  // The part of value_bytes_ whose calls have run.
   std::deque<std::pair<LocalCall, std::size_t>> for_values_;  // With the bytes that they need.
   std::uint64_t turn_ = 1;
-  bool has_run_ = false;  // In this turn, a call whose caller keeps the answer until it is due.
-  bool has_run_durable_ = false;  // Of these, one that asked for Ack::durable.
+  bool has_run_ = false;          // A call of this turn waits for AnswersDue.
+  bool has_run_durable_ = false;  // Such a call has asked for Ack::durable.
 };
 
 }

@@ -37,7 +37,7 @@ void ClockGuard::judge_clock() {
   const auto after = watch_.off_by_ms();
   clock_.set_off_by(after);
   // A restarted member may have booted with a wrong clock. Its first write waits for a peer that
-  // can tell, but not for long: all others may be away.
+  // can judge the clock, but not for long: all others may be away.
   const bool is_unjudged = !watch_.has_met_peer() && joining_.roster().size() > 1 &&
                            now.instant < clock_.started_at() + limits::clock_timeout;
   clock_.set_unjudged(is_unjudged || follows_soon);

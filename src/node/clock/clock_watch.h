@@ -10,8 +10,8 @@
 // the one furthest ahead counts (like the minimum delay filter of NTP, RFC 5905 section 10).
 // Readings are stored relative to the steady clock, so that a step of our own clock shows at once.
 //
-// When our stamps are far ahead of our clock, the members vote whose clock was wrong: the rules are
-// in stability/clock_vote.h, the waiting is here.
+// When our stamps are far ahead of our clock, the members vote on whose clock was wrong.
+// stability/clock_vote.h has the rules; this class has the timeouts.
 
 #include <cstdint>
 #include <functional>
@@ -33,12 +33,12 @@ class ClockWatch {
   explicit ClockWatch(std::uint64_t ahead_ms_max)
       : bound_ms_{static_cast<std::int64_t>(ahead_ms_max)} {}
 
-  // `over_wall`: what the peer says about this reading. `may_have_waited`: it came over a link, on
-  // which a message can wait for minutes.
+  // `over_wall`: the lead of this reading over the peer's wall clock. `may_have_waited`: the
+  // reading came over a link, where a message can be queued for minutes.
   void on_heard(core::NodeId peer, core::Hlc theirs, const core::ClockLead& over_wall,
                 core::Instant now, bool may_have_waited = false);
   void on_introduced(core::NodeId peer, bool has_run_for_longer);
-  // Only peers for which `counts` holds have a say from now on.
+  // Drops the readings of all peers for which `counts` returns false.
   void keep_only(const std::function<bool(core::NodeId)>& counts);
   // Some peer has introduced itself: the clock has been judged, as far as that is possible.
   bool has_met_peer() const { return has_met_peer_; }
@@ -52,13 +52,13 @@ class ClockWatch {
     core::Hlc common;          // The common clock, see core/common_clock.h.
     core::Hlc stamped;         // Our newest stamps are up to here.
     bool has_others = false;   // This node is not the only member, or joins others.
-    bool is_joiner = false;    // It joins others: they are right.
+    bool is_joiner = false;    // This node joins a cluster, whose clocks count as right.
     std::int64_t lead_ms = 0;  // How far the common clock is ahead of the wall clock.
   };
-  // What is to be done now about a common clock that differs from our stamps or from the members.
+  // Decides what to do if the common clock differs from our stamps or from the members' clocks.
   stability::ClockVerdict vote(const Ours& ours, core::Now now);
-  // This node went on alone from stamps ahead of its clock, and no other member has confirmed that
-  // yet by reading the same. Until then members must not follow it.
+  // This node has decided alone to continue from stamps that are ahead of its clock, and no member
+  // has confirmed that with a matching reading. Members must not follow its clock meanwhile.
   bool is_on_trial(core::Instant now) const { return trial_until_ && now < *trial_until_; }
   // Whether any peer was heard lately.
   bool hears_any(core::Instant now) const { return !heard_lately(now, {}, {}).empty(); }
@@ -74,10 +74,10 @@ class ClockWatch {
   std::optional<std::int64_t> median_ms(core::Hlc ours, core::Instant now) const;
 
  private:
-  // What the peers that have run for longer say: their clock minus ours, in milliseconds. None if
-  // no such peer was heard lately, or once one has confirmed our clock.
+  // The clock of the peers with a longer uptime minus ours, in milliseconds. None if no such peer
+  // was heard lately, or once one of them has confirmed our clock.
   std::optional<std::int64_t> doubt_of_elders(core::Hlc ours, core::Instant now);
-  // Our stamps agree with those of most peers, but our wall clock does not, and has not for long.
+  // The offset of our wall clock, if it has long differed from most peers' although stamps agree.
   std::optional<std::int64_t> wall_off_by(core::Hlc ours, core::Now now);
   std::vector<stability::HeardClock> heard_lately(core::Instant now, core::Hlc common,
                                                   core::Hlc wall) const;
@@ -102,7 +102,7 @@ class ClockWatch {
 
   std::optional<core::Instant> started_at_;
   std::optional<core::Instant> ahead_since_;  // Our stamps are far ahead of our clock since then.
-  bool was_right_ = false;                    // Since the start they were not, for a while.
+  bool was_right_ = false;                    // They were not ahead for a while since the start.
   std::optional<core::Instant> outvoted_since_;
   std::optional<core::Instant> trial_until_;
   std::optional<core::Instant> walls_differ_since_;

@@ -10,7 +10,7 @@ void KeyChanges::on_changed(const ports::RecordChange& change) {
   const auto& before = change.before;
   const auto& after = change.after.head;
   if (core::is_element(key)) return on_element(core::split_element(key), before, after);
-  // A record that has expired already is told as such.
+  // A record that has expired already is reported as expired.
   if (after.is_expired(replica_.written_since_ms())) return;
   if (core::space_of(key) == core::siblings && !after.tombstone) {
     // Its record reads differently now.
@@ -113,7 +113,7 @@ KeysChanged KeyChanges::take() {
   return std::exchange(changed_, {});
 }
 
-// False if that cannot be told from memory.
+// Returns false if the records in memory do not decide it.
 bool KeyChanges::is_absent(core::BytesView base) {
   auto& transaction = replica_.transaction;
   transaction.begin(replica::Transaction::Role::newcomer);
@@ -132,8 +132,8 @@ bool KeyChanges::has_siblings(core::BytesView key) const {
   return is_ruled(key) && !storage_.records.siblings().of(key).empty();
 }
 
-// One of several writes that are kept under a conflict rule has expired: `key`. The last one tells
-// of the end of the record.
+// `key`, one of several writes that are kept under a conflict rule, has expired. The record is
+// reported as expired when the last of them has.
 void KeyChanges::note_end_of_one(const core::Bytes& key, const core::Bytes& record,
                                  const std::vector<core::Bytes>& writes) {
   std::pair<std::uint64_t, core::Bytes> last;

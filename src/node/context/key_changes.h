@@ -48,7 +48,7 @@ class KeyChanges {
   replica::Clock& clock_;
   KeysChanged changed_;
   std::set<core::Bytes> shrunk_;  // Keys that have lost an element, which may have been the last.
-  // Keys with a share that a replacement has taken. The record of that replacement may come apart.
+  // Keys with a share that a replacement has taken. The replacing record may arrive separately.
   std::map<core::Bytes, types::Type> taken_;
 };
 

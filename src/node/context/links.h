@@ -1,12 +1,11 @@
 #pragma once
-// The links of this node to others: whom it wants a link to, where it looks for them, and to whom
-// it has a link. node/overlay/neighbours.h chooses the members for that. Who is a member is another
-// question (node/roster/joining.h).
+// Tracks this node's links: which nodes it dials, at which addresses, and which links are up.
+// node/overlay/neighbours.h chooses the nodes. node/roster/joining.h decides who is a member.
 //
-// A node is where it answers, which need not be where it says that it is: a host that has just
-// booted may know only an address inside itself, and one with two networks names only one of them.
-// So two addresses of each node are dialled until there is a link: the one that the node has told,
-// and the one at which it was met last.
+// A node may not be reachable at the address that it announces. A host that has just booted may
+// know only an internal address, and a host with two networks announces only one. So this class
+// dials two addresses until there is a link: the announced one, and the one where the node was last
+// met.
 
 #include <optional>
 #include <ranges>
@@ -28,16 +27,16 @@ class Links {
   explicit Links(Outgoing& out) : out_{out} {}
 
   // ---- whom to dial, and where ------------------------------------------------------------------
-  // Keeps a link to this node from now on. `told`: where the node says that it is.
+  // Keeps a link to the node `id` from now on. `told` is the address that it announces.
   void keep(core::NodeId id, const Address& told);
-  // Dials the node no more. A link that exists stays until one side closes it.
-  // If the node was met elsewhere than it says, that address is remembered for the next keep().
+  // Stops dialling the node. An existing link stays until one side closes it. If the node was met
+  // at an address that it does not announce, that address is remembered for the next keep().
   void give_up(core::NodeId id);
-  // The same for a node that is no member. Nothing is remembered of it, unless it has a link.
+  // As give_up(), for a node that is not a member. Also drops its addresses, unless it has a link.
   void forget(core::NodeId id);
   // An earlier process has met the node at this address, or another member has.
   void recall(core::NodeId id, const Address& met_at);
-  // Dials this address, whichever node is there, until stop_looking() was called as often.
+  // Dials this address, whichever node is there. Each call needs a matching stop_looking().
   void look_at(const Address& address);
   void stop_looking(const Address& address);
 
@@ -46,8 +45,8 @@ class Links {
   auto placed() const { return std::views::keys(places_); }
   // Where the node was met last; empty if it never was, or that is not remembered.
   Address met_at(core::NodeId id) const;
-  // Where datagrams reach the node: the newest of what it has told and where it was met. None if
-  // that is not known.
+  // The address for datagrams to the node: the announced one or the one where it was met, whichever
+  // is newer. None if neither is known.
   std::optional<Address> route_to(core::NodeId id) const;
   // Whether there is a link to a node that was met at this address.
   bool is_up_at(const Address& address) const;
@@ -55,7 +54,7 @@ class Links {
   // ---- links ------------------------------------------------------------------------------------
   void on_up(const LinkUp& link);
   void on_down(core::NodeId peer);
-  // A datagram of the peer, which has proved who sent it, has come from this address.
+  // An authenticated datagram of the peer has come from this address.
   void on_datagram(core::NodeId peer, const Address& from);
 
   bool is_up(core::NodeId peer) const { return up_.contains(peer); }
@@ -77,7 +76,7 @@ class Links {
     core::NodeId inviter;
     PeerVersion version;
   };
-  // Of a node that is kept, has a link, or was met elsewhere than it says.
+  // The addresses of a node that is kept, has a link, or was met at an unannounced address.
   struct Place {
     bool is_kept = false;
     Address told;

@@ -46,7 +46,7 @@ struct Shared {
     replica.begin_event();
   }
 
-  // By the operator: no records come or go. A change is persisted with this turn's batch.
+  // A node that the operator has frozen exchanges no records. This turn's batch persists a change.
   bool is_frozen() const { return is_frozen_; }
   void set_frozen(bool frozen) {
     if (std::exchange(is_frozen_, frozen) == frozen) return;

@@ -1,9 +1,9 @@
 #pragma once
-// Decides which neighbours get a full heartbeat in a large cluster. Ordinary heartbeats show only
-// what neighbours hold. What all other members hold travels from neighbour to neighbour, as sets.
+// Decides which neighbours get a full heartbeat in a large cluster. An ordinary heartbeat shows
+// only what a neighbour holds. Full heartbeats gossip the frontiers of all members, as member sets.
 //
-// A node sends them only while some member needs them: for a purge, or to become current. That
-// member names a cut, all pass it on, and all are quiet again when it has passed.
+// Nodes send full heartbeats only while some member needs them, to purge or to become current. That
+// member names a cut. All nodes pass the cut on, and stop sending when it has passed.
 
 #include <algorithm>
 #include <map>
@@ -17,20 +17,21 @@ namespace starling::node {
 
 class FrontierGossip {
  public:
-  // A cut far ahead would keep the whole cluster busy.
+  // A member needs full heartbeats up to `until`. A cut far ahead is ignored, because it would keep
+  // the whole cluster busy.
   void on_needed(core::Cut until, core::Cut newest, std::uint64_t step_seconds) {
     if (until.second > newest.second + 4 * step_seconds) return;
     needed_until_ = std::max(needed_until_, until);
   }
-  // This node needs them. The cut changes once in a step, so it is seldom the only news.
+  // This node needs full heartbeats. The cut changes once per step, so it seldom causes a message.
   void on_need(core::Cut newest, std::uint64_t step_seconds) {
     on_needed({(newest.second / step_seconds + 2) * step_seconds}, newest, step_seconds);
   }
   core::Cut needed_until() const { return needed_until_; }
 
-  // Once for each cut: the next neighbours for which `full` has news. Usually that is one, but a
-  // head office with a link to every host must not take longer for a round than others. A frontier
-  // counts only if the roots are equal, so now and then one is told again.
+  // Returns the next neighbours for which `full` has news. Call it once for each cut. Usually it
+  // returns one neighbour; a hub with links to all hosts gets more, so that its round takes no
+  // longer. A frontier counts only if the roots are equal, so unchanged ones are resent at times.
   std::vector<core::NodeId> receivers_of(gossip::FullHeartbeat full,
                                          std::span<const core::NodeId> neighbours) {
     constexpr std::size_t round_cuts = 8;

@@ -49,7 +49,7 @@ class HorizonTracker {
   // known to be corrupt may be missing.
   void declare_complete(core::Hlc up_to);
 
-  // The common clock is ahead of the wall clock of some member by so much.
+  // The common clock is `ms` ahead of the wall clock of some member.
   void set_lead(std::uint64_t ms) { lead_ms_ = ms; }
 
   void end_turn();
@@ -78,7 +78,7 @@ class HorizonTracker {
  private:
   bool has_use_of_its_own() const;
   core::Hlc wall_of_members() const;
-  // Nothing above it may be acknowledged.
+  // No later cut may be acknowledged.
   core::Cut last_durable_cut() const;
   void persist_completeness();
   // Puts this durable horizon in force, with the purge bound that follows from it.

@@ -1,5 +1,5 @@
 #pragma once
-// Finds the member that holds the horizon back, and decides when the operator is told: after ten
+// Finds the member that holds the horizon back, and decides when to warn the operator: after ten
 // minutes, and then once an hour.
 //
 // The horizon is held back if records wait to be purged and some member lags by more than is
@@ -39,7 +39,7 @@ class HorizonWatch {
 
   void look(const Observation& observation, core::Instant now);
   const std::optional<Held>& held() const { return held_; }
-  // True if the operator must be told now. Then false for an hour.
+  // Returns true if a warning is due now, and then false for an hour.
   bool take_due(core::Instant now);
 
  private:

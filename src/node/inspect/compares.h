@@ -84,7 +84,7 @@ class Compares {
   };
 
   Side self() const;
-  // By name, id or address. The error tells the operator what to name instead.
+  // Finds a node by name, id or address. The error text says what to type instead.
   core::Result<Side> find(const std::string& called) const;
   static std::string why_not_between(const core::Result<Side>& from,
                                      const core::Result<Side>& peer);
@@ -92,7 +92,7 @@ class Compares {
 
   void walk(std::variant<ReplyTo, Peer> reply_to, const Side& peer, const core::Range& range);
   void begin_walk(std::uint64_t number, const Side& peer, const core::Range& range);
-  // Runs `go_on` when there is a link to the member, or no hope for one.
+  // Runs `go_on` when there is a link to the member, or when the wait for one has failed.
   void when_linked(core::NodeId member, ClientId client, std::move_only_function<void()> go_on);
   void forward(const LocalCompare& call, const Side& from, const Side& peer);
   template <typename Predicate>
@@ -115,7 +115,7 @@ class Compares {
   Neighbours& neighbours_;
   Surveys& surveys_;
   std::vector<Unlinked> unlinked_;
-  std::uint64_t numbers_ = 0;  // Of walks.
+  std::uint64_t numbers_ = 0;  // The number of the newest walk.
   std::map<std::uint64_t, Walk> walks_;
   Questions<Forwarded> forwarded_{core::limits::session_timeout};
 };

@@ -6,8 +6,8 @@
 //   application ─LocalWhy──▶ this node ─WhyRequest─▶ every linked member
 //               ◀─report───            ◀─WhyReply──
 //
-// A member without a link to this node is asked through another one, which passes both on. In a
-// large cluster a survey asks all members (surveys.h).
+// A member without a link to this node is asked through another member, which relays request and
+// reply. In a large cluster a survey asks all members (surveys.h).
 
 #include <cstdint>
 #include <deque>
@@ -46,8 +46,8 @@ class KeyReports {
   // Answered by one WhyReport within some seconds, or refused.
   void on_why(LocalWhy call);
   void on_client_gone(ClientId client);
-  // What this node holds. `done` runs when that is durable. Otherwise a stamp could be shown that
-  // this node issues again after power loss.
+  // Looks up this node's version of the key. `done` runs when that version is durable. Otherwise
+  // the report could show a stamp that this node issues again after power loss.
   void look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done);
 
   // Messages of peers. On an error nothing has changed, and the caller drops the link.
@@ -68,7 +68,7 @@ class KeyReports {
     core::NodeId peer;
     std::uint64_t number;  // WhyRequest::number.
   };
-  // What a reply is for: a row of a report, or the request of a peer.
+  // The destination of a reply: a row of a report, or the request of a peer.
   struct Purpose {
     std::uint64_t serial;   // In `reports_` or in `requests_`; never in both.
     core::NodeId member{};  // The row, if its member is asked through another one.
@@ -79,7 +79,7 @@ class KeyReports {
   void on_surveyed(std::uint64_t serial, const std::vector<core::NodeId>& roster,
                    const SurveyReply& found);
   void ask_members(std::uint64_t serial, WhyReport& report);
-  // A member that may reach this one, to which there is no link; zero: none.
+  // Returns a peer that may be able to relay to the unlinked `member`; zero if there is none.
   core::NodeId way_to(core::NodeId member) const;
   // `peer` has answered, or will not. A report that is complete then goes to the application.
   void settle(const Purpose& purpose, core::NodeId peer, WhyRow::Contact contact,
@@ -105,7 +105,7 @@ class KeyReports {
   Surveys& surveys_;
   std::uint64_t serials_ = 0;
   std::map<std::uint64_t, KeyReport> reports_;
-  std::deque<std::uint64_t> to_survey_;  // Of these. The survey of the first is open.
+  std::deque<std::uint64_t> to_survey_;  // Queued reports. The survey of the first is open.
   std::map<std::uint64_t, Request> requests_;
   Questions<Purpose> questions_{limits::key_report_timeout};
 };

@@ -1,7 +1,7 @@
 #pragma once
-// The questions that this node has put to peers, while their replies are missing. Gives each
-// question its number, checks who replies, and finds the replies that will not come. The caller
-// sends the question, and keeps in a `Purpose` what it needs to use the replies.
+// Tracks this node's outstanding requests to peers. Numbers each question, checks the sender of
+// each reply, and detects timeouts and lost links. The caller sends the question, and stores in a
+// `Purpose` the state that it needs for the replies.
 //
 //   open ──▶ awaited from each peer ──▶ answered, link down, or silent for too long
 //
@@ -43,7 +43,7 @@ class Questions {
     }
     return question.awaited.contains(peer) ? &question.purpose : nullptr;
   }
-  // An open question has got a reply that is not the last one. The timeout begins again.
+  // Restarts the timeout of an open question, after a reply that is not the last one.
   void on_progress(std::uint64_t number, core::Instant now) {
     open_.at(number).until = now + timeout_;
   }

@@ -42,10 +42,10 @@ class Rescue {
  private:
   struct Job {
     LocalRescue call;
-    std::uint64_t version;  // Of the list, as this job knows it.
+    std::uint64_t version;  // The version() of the list that this job has seen.
     ports::Listing listing{};
     RescueChunk chunk{};  // Has an entry for each record that is done.
-    // What the next record has waited for.
+    // The keys and ranges that the next record has waited for.
     std::vector<core::Bytes> keys{};
     std::shared_ptr<replica::HeldRuns> held{};
   };
@@ -57,13 +57,13 @@ class Rescue {
   void perform(Job job);
   void wait_for(replica::Lacks lacks, Job job);
   void answer(Job job);
-  // None: the transaction has lacked something.
+  // Returns none if the transaction lacked something; `lacks` then says what.
   std::optional<RescueEntry> act_on(LocalRescue::Act act, const ports::Listed& listed,
                                     replica::Lacks& lacks);
   RescueOutcome judge(const RescueEntry& entry);
   RescueOutcome write(const ports::Listed& listed);
   RescueOutcome write_element(const ports::Listed& listed);
-  // The base record deletes its key. Otherwise a tombstone only holds a TTL.
+  // Whether the base record deletes its key. Other tombstones only hold a TTL.
   bool is_delete(const core::RecordHead& base) const;
   void drop(const core::Bytes& key);
   void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.reply_to, why); }

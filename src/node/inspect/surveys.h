@@ -1,8 +1,8 @@
 #pragma once
-// Asks all members one question: whether they have this node's root, which version of a key they
-// hold, or what their metrics are. The question goes once over every link. Each node replies to the
-// neighbour from which it came first, and again when the nodes behind it have added something. So
-// no node waits for another, and a node that is lost takes only its own branch with it.
+// Asks all members one question, by flooding: whether they have this node's root, which version of
+// a key they hold, or what their metrics are. The question crosses every link once. Each node
+// replies to the neighbour from which it came first, and again when the nodes behind it have added
+// answers. So no node waits for another, and a failed node loses only the answers of its branch.
 //
 //   asker ──Survey──▶ a ──Survey──▶ b          asker ◀──{a}── a,  then  ◀──{a, b}── a ◀──{b}── b
 //
@@ -23,7 +23,7 @@ class Surveys {
  public:
   // How this node finds its own answers.
   struct Callbacks {
-    std::function<std::optional<bool>(const gossip::Heartbeat&)> has_root;  // None: cannot tell.
+    std::function<std::optional<bool>(const gossip::Heartbeat&)> has_root;  // None: unknown.
     std::function<void(core::Bytes key, std::move_only_function<void(KeyFinding)>)> look_up;
     std::function<MemberMetrics()> measure;
   };
@@ -60,13 +60,13 @@ class Surveys {
 
  private:
   using Topic = Survey::Topic;
-  using Series = std::pair<core::NodeId, Topic>;  // The asker.
+  using Series = std::pair<core::NodeId, Topic>;  // The asker and the topic.
   struct Open {
     core::NodeId parent;  // Zero: this node asks.
     gossip::Heartbeat heartbeat;
     core::Instant until;
     SurveyReply found;
-    gossip::MemberSet answered{};  // Of a key or of metrics.
+    gossip::MemberSet answered{};  // Used for the topics `key` and `metrics`.
     bool has_news = false;
   };
   // A survey of this node for which somebody waits.
@@ -97,7 +97,7 @@ class Surveys {
   std::map<Series, std::uint64_t> newest_;  // The number of the last survey.
   std::map<Series, Open> open_;
   std::optional<core::Instant> reply_at_;
-  std::size_t looking_up_ = 0;  // Keys.
+  std::size_t looking_up_ = 0;  // The number of key look-ups in progress.
   std::map<Topic, Awaited> awaited_;
 
   std::optional<core::Instant> root_asked_at_;

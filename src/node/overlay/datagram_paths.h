@@ -1,14 +1,14 @@
 #pragma once
-// Which kinds of packets pass between this node and each other one. Many firewalls let TCP through,
-// but not UDP. Then the link to the peer carries what datagrams would carry.
+// Detects whether UDP and TCP pass between this node and each peer. Many firewalls pass TCP but
+// block UDP. The link to the peer then carries the datagrams' messages.
 //
 //   open ──question unanswered──▶ doubtful ──three more, unanswered──▶ blocked
 //    ▲                               │                                    │
 //    └───────────────────────an answer came by datagram───────────────────┘
 //
 // Only an answer shows that datagrams pass in both directions. While they are blocked, one question
-// goes by datagram now and then. A peer may ask rarely itself, so each node tells the other whether
-// its questions are answered.
+// goes by datagram now and then. A peer may rarely ask questions of its own, so each node reports
+// to the other whether its questions are answered.
 
 #include <map>
 #include <optional>
@@ -38,7 +38,7 @@ class DatagramPaths {
     linked_.erase(peer);
     unheard_.erase(peer);
   }
-  // A message that a datagram could carry has left over the link, or anything has come over it.
+  // These two count the datagram messages sent over the link since anything arrived over it.
   void on_sent_by_link(core::NodeId peer) { ++unheard_[peer]; }
   void on_heard_by_link(core::NodeId peer) { unheard_.erase(peer); }
 
@@ -54,16 +54,16 @@ class DatagramPaths {
 
   // Linked peers that must be asked by datagram now.
   std::vector<core::NodeId> take_due(core::Instant now);
-  // Peers that the operator must be told of now: all that are blocked, if one of them has been for
-  // a minute. Each peer once, and at most once an hour.
+  // Returns the peers to log now: all blocked peers, once one of them has been blocked for a
+  // minute. Returns each peer once, and a list at most once an hour.
   std::vector<core::NodeId> take_news(core::Instant now);
 
  private:
   struct Linked {
     int tries = 0;             // Unanswered questions; 0: none is open.
-    core::Instant next_try{};  // If there are any.
+    core::Instant next_try{};  // Valid if tries > 0.
     bool is_unanswered = false;
-    bool says_unanswered = false;  // The peer does.
+    bool says_unanswered = false;  // The peer reports unanswered questions.
     core::Instant since{};         // When one of the two became true.
     bool is_blocked() const { return is_unanswered || says_unanswered; }
   };
@@ -75,7 +75,7 @@ class DatagramPaths {
   std::map<core::NodeId, Linked> linked_;  // Only peers with unanswered questions.
   std::map<core::NodeId, int> unheard_;    // Messages sent over the link since it was heard.
   std::map<core::NodeId, Unlinked> unlinked_;
-  std::set<core::NodeId> told_;  // Of these the operator knows.
+  std::set<core::NodeId> told_;  // Blocked peers that were logged.
   std::optional<core::Instant> told_at_;
 };
 

@@ -18,18 +18,18 @@ namespace starling::node {
 
 class Discovery {
  public:
-  // Of beacons. A site may have a thousand hosts, and sends one beacon for each.
+  // The bounds of the pause between beacons. A site may have a thousand hosts that all send them.
   static constexpr core::Duration pause_least = std::chrono::seconds{2};
   static constexpr core::Duration pause_most = std::chrono::minutes{1};
-  // A place is dialled for so long, then it takes another beacon. So a recorded beacon that is sent
-  // again and again causes few connections, and only to places where a member was.
+  // One beacon makes this node dial its address for this long. So a replayed beacon causes few
+  // connections, and only to addresses where a member once was.
   static constexpr core::Duration dialled_for = std::chrono::seconds{30};
   static constexpr std::size_t places_max = 16;
 
   // The references outlive this.
   Discovery(Outgoing& out, Links& links, core::Prng prng) : out_{out}, links_{links}, prng_{prng} {}
 
-  // Looks soon: this node has started, has lost a link, has another address, or knows a new member.
+  // Schedules a beacon soon: after a start, a lost link, a change of address, or a new member.
   void hurry(core::Instant now);
   void on_beacon(const membership::Address& from, bool misses_member, core::Instant now);
 

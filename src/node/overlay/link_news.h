@@ -1,7 +1,7 @@
 #pragma once
-// Which changes of links the log shows. Most links come back within seconds, and if a member is
-// gone, membership/ says so. So only a link that stays away while its member is alive is news, and
-// later that it is back.
+// Decides which changes of links are logged. Most links return within seconds, and membership/
+// reports members that are gone. So the log shows only a link that stays down while its member is
+// alive, and later its return.
 
 #include <chrono>
 #include <map>
@@ -27,8 +27,8 @@ class LinkNews {
     core::NodeId peer;
     std::string reason;
   };
-  // Links that have been down for so long. The caller tells those whose members are alive, and says
-  // so with on_told().
+  // Returns the links that have been down for `timeout`. The caller logs those whose members are
+  // alive, and calls on_told() for each of them.
   std::vector<Missing> take_missing(core::Instant now);
   void on_told(core::NodeId peer) { told_.insert(peer); }
 
@@ -38,8 +38,8 @@ class LinkNews {
     std::string reason;
   };
   std::map<core::NodeId, Down> down_;  // Not taken yet.
-  std::set<core::NodeId> told_;        // Their links are missing, and the log says so.
-  std::set<core::NodeId> met_;         // By this process.
+  std::set<core::NodeId> told_;        // Peers whose links were logged as missing.
+  std::set<core::NodeId> met_;         // Peers to which this process has had a link.
 };
 
 }

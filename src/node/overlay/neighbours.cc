@@ -66,7 +66,7 @@ void Neighbours::on_changed(const membership::Changed& change) {
   const bool is_back = was_gone && !is_gone(change.id);
   if (is_back) skipped_.erase(change.id);
   if (is_gone(change.id) && watched_.erase(change.id) > 0) must_update_ = true;
-  // Only its claim tells the site of a member.
+  // The site of a member is known only from its claim.
   const bool has_site = !shared_.options.site.empty() &&
                         members_.members().find(change.id)->site == shared_.options.site;
   must_update_ = must_update_ || is_back || has_site || chosen_.contains(change.id);
@@ -88,7 +88,7 @@ void Neighbours::on_link_up(core::NodeId peer, bool continues) {
   if (!continues) peers_.erase(peer);
   ++version_;
   peers_[peer].wanted_at = instant();
-  // This node was cut off. That it could not reach others says nothing about them.
+  // This node was isolated. Its failure to reach others says nothing about them.
   if (linked_.empty()) skipped_.clear();
   for (auto* const members : {&skipped_, &lost_, &watched_}) members->erase(peer);
   must_update_ = true;
@@ -254,7 +254,7 @@ void Neighbours::update() {
   members_.watch(std::move(watched));
 }
 
-// The roster has the address at which another member has met it, if it tells none itself.
+// If the member announces no address, the roster has the one where another member has met it.
 void Neighbours::dial(core::NodeId id) {
   const auto* member = members_.members().find(id);
   const bool has_told = member != nullptr && membership::has_host(member->address);

@@ -1,14 +1,15 @@
 #pragma once
-// Decides to which members this node keeps a link. In a small cluster: to all. In a large one: to
-// those that the rings choose (membership/rings.h), and to those that have chosen this node. Every
-// linked member is a neighbour: it gets rumours, claims, probes and heartbeats.
+// Maintains the overlay network: decides to which members this node keeps a link. In a small
+// cluster it links to all. In a large one it links to the members that the rings choose
+// (membership/rings.h), and to those that have chosen this node. Every linked member is a
+// neighbour: it gets rumours, claims, probes and heartbeats.
 //
 //   chosen ──link up──▶ linked ──neither side wants it for a minute──▶ closed
 //     │                   └──link lost──▶ dialled for 10 min, also when the member is dead
 //     └──no link after 15 s──▶ skipped for 10 min: the next member in the ring is chosen
 //
-// While chosen members have no link, as many other links stay in their places. So a host that can
-// reach only its head office keeps that link, wherever the rings put it.
+// For each chosen member without a link, one other link is kept. So a host that can reach only its
+// head office keeps that link, wherever the rings put it.
 
 #include <map>
 #include <optional>
@@ -56,8 +57,8 @@ class Neighbours {
   bool is_large() const { return is_large_; }
   // The members to which there is a link, in order of ids. Only in a large cluster.
   const std::vector<core::NodeId>& linked() const { return linked_; }
-  // False if neither side has ever wanted this link. Such links arise in numbers when addresses
-  // have changed, and the first message of each origin would travel over all of them.
+  // False if neither side has ever wanted this link. Many such links appear when addresses change,
+  // and the first message of each origin would travel over all of them.
   bool may_forward_to(core::NodeId peer) const;
   // The members for which this node keeps its writes, and a number that changes with them.
   std::vector<core::NodeId> receivers() const;
@@ -66,16 +67,16 @@ class Neighbours {
   std::optional<core::Instant> cut_off_since() const {
     return is_large_ && linked_.empty() ? std::optional{linked_at_} : std::nullopt;
   }
-  // For a message that is forwarded to all members: larger than any that this node has used.
+  // Returns a number for a message to all members, larger than any that this node has used.
   std::uint64_t next_number();
 
  private:
   struct Peer {
     bool is_wanted_there = false;
-    bool is_wanted_here = false;  // As the peer was told.
+    bool is_wanted_here = false;  // As last sent to the peer.
     bool was_wanted = false;      // By either side, at any time.
     core::Instant wanted_at;
-    membership::PartHashes parts{};  // Of its claims when the link came up.
+    membership::PartHashes parts{};  // The hashes of its claims when the link came up.
     bool knows_our_parts = false;
   };
   struct Chosen {

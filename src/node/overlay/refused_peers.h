@@ -1,7 +1,7 @@
 #pragma once
-// Nodes with which there can be no link, and why. Operators see them in the log, in `starling
-// status` and in `starling members`: by the address that this node has dialled or from which they
-// came, with texts from here. Only a member is shown by its name.
+// Remembers the nodes whose handshakes ended in a refusal, and the reasons. The log, `starling
+// status` and `starling members` show them by their dialled or source address, with texts from this
+// file. Only a member is shown by its name.
 
 #include <map>
 #include <optional>
@@ -20,12 +20,12 @@ std::string text_of(const PeerRefused& refused);
 
 class RefusedPeers {
  public:
-  // `name`: of the member; empty for any other node. Returns what to log; none if that was logged
-  // recently.
+  // `name` is empty unless the node is a member. Returns the line to log; none if that line was
+  // logged recently.
   std::optional<core::Notice> on_refused(const PeerRefused& refused, const std::string& name,
                                          core::Instant now);
   void on_link_up(const membership::Address& address);
-  // Those that have tried again lately.
+  // Returns the nodes that were refused recently.
   std::vector<RefusedPeer> list(core::Instant now) const;
 
  private:
@@ -39,7 +39,7 @@ class RefusedPeers {
   void make_room(bool is_dialled);
 
   std::map<membership::Address, Entry> peers_;
-  core::Instant next_log_at_{};  // Of a node that has dialled this one.
+  core::Instant next_log_at_{};  // Limits the log lines about incoming connections.
 };
 
 }

@@ -108,8 +108,8 @@ void Forwarding::on_cut(core::Cut newest) {
   log_.give_up_silent(instant() - limits::rumour_answer_timeout);
 }
 
-// Wishes go first. A wish may say that this node has lost its parent, and a message of the same
-// turn that it has a new one. A child must hear of the two in this order.
+// Tree updates go first. An update may say that this node has lost its parent, and a message of the
+// same turn that it has a new one. A child must receive the two in this order.
 void Forwarding::end_turn() {
   auto all_wishes = trees_.take_updates();
   if (!neighbours_.is_large()) all_wishes.clear();

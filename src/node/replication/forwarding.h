@@ -1,12 +1,13 @@
 #pragma once
-// Forwards the rumours of other members in a large cluster, where a writer has links to few of
-// them. gossip/trees.h decides to whom. A message is forwarded as soon as it arrives: its records
-// are durable at their writer, and every receiver applies the rules for rumours itself.
+// Forwards other members' rumours along broadcast trees (Plumtree) in a large cluster, where a
+// writer has links to few members. gossip/trees.h chooses the receivers. A message is forwarded as
+// soon as it arrives: its records are durable at their writer, and every receiver applies the rules
+// for rumours itself.
 //
 //   Rumours ──▶ Trees ──new──▶ ForwardLog ──▶ neighbours that want this origin ──▶ RumourAck
 //
-// A neighbour that has missed a message has not forwarded it either. So a few recent records that a
-// repair has brought go to all neighbours, and on from each one that had missed them, too.
+// A node that has missed a message has not forwarded it either. So it sends a few recent records
+// from each repair to all neighbours. Each neighbour that had missed them does the same.
 
 #include <optional>
 #include <vector>
@@ -36,8 +37,8 @@ class Forwarding {
   // flood all links before a tree has formed. Repairs move each of them once.
   core::Hlc oldest_forwarded() const;
 
-  // In a large cluster: forwards the message if it is new. Otherwise returns its records, for
-  // on_repaired() in case that their merge takes any.
+  // Forwards a new message, in a large cluster. For a duplicate or a message from a repair, returns
+  // the records: the caller passes them to on_repaired() if their merge takes any.
   std::optional<gossip::SharedRecords> on_rumours(core::NodeId from,
                                                   const gossip::Rumours& message);
   // The records of a forwarded message with this number and size have been merged or refused.
@@ -47,7 +48,7 @@ class Forwarding {
   gossip::SharedRecords recent_of(const std::vector<ports::KeyedRecord>& repaired);
   // This node had missed some of these records.
   void on_repaired(core::NodeId from, gossip::SharedRecords records);
-  // What is to be done with a message of a member; see gossip::Trees::on_message.
+  // Decides whether a member's message is new, and who gets it: see gossip::Trees::on_message.
   gossip::Trees::Verdict judge(gossip::Trees::Arrival arrival);
 
   // A forwarded record stamped at or below `bound` is on its way to the peer.
@@ -74,7 +75,7 @@ class Forwarding {
   gossip::ForwardLog log_;
   core::IdMap<Unacknowledged> unacknowledged_;
   core::Cut cut_;
-  std::size_t repaired_ = 0;  // Records forwarded for that reason since the last cut.
+  std::size_t repaired_ = 0;  // Repaired records that were forwarded since the last cut.
 };
 
 }

@@ -33,7 +33,7 @@ namespace starling::node {
 
 class HeartbeatExchange {
  public:
-  // Who the peers are, and the way to them.
+  // The parts that know the peers and how to reach them.
   struct Peers {
     membership::Membership& members;
     const Neighbours& neighbours;

@@ -10,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// In cuts. A root that has not changed is told at every eighth cut, and arrives two cuts later.
+// In cuts. An unchanged root is sent at every eighth cut, and arrives two cuts later.
 constexpr std::uint64_t interval = 8;
 constexpr std::uint64_t delay = 3;
 constexpr std::uint64_t delay_if_hurried = 2;  // Clocks differ a little.
@@ -18,7 +18,7 @@ constexpr std::uint64_t delay_if_hurried = 2;  // Clocks differ a little.
 constexpr std::size_t members_at_once = 8;
 // One of them can be as cut off as this node.
 constexpr std::size_t peers_if_hurried = 3;
-// Whoever waits asks again within this time.
+// A waiting caller asks again within this time.
 constexpr core::Duration hurry_time = 3s;
 
 core::Cut before(core::Cut cut, std::uint64_t seconds) {
@@ -50,7 +50,7 @@ HeartbeatRelay::Requests HeartbeatRelay::on_cut(core::Cut newest,
     }
   }
   Requests requests;
-  // In a small cluster everybody tells its root to all. Datagrams may pass in one direction only.
+  // In a small cluster each node sends its root to all. Datagrams may pass in one direction only.
   const auto since_linked = is_hurried ? since : before(newest, 2 * interval + delay);
   if (is_hurried || alive.size() <= core::limits::small_cluster_peers_max) {
     auto silent = linked;

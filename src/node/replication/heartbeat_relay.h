@@ -6,10 +6,10 @@
 //   c ──heartbeat──▶ a ◀──HeartbeatRequest── b
 //                    a ──HeartbeatReply────▶ b        compares c's root with its own
 //
-// What a node receives in this way per second does not grow with the cluster. While somebody waits,
-// it asks at every cut, and asks linked members for their own heartbeats, too: an operator until
-// all members are equal, or a client (WAIT) until members without a link to this node hold its
-// writes.
+// The relayed traffic that a node receives per second does not grow with the cluster. While a
+// caller waits, the node asks at every cut, and also asks linked members for their own heartbeats.
+// The caller is an operator who waits until all members are equal, or a client (WAIT) that waits
+// until unlinked members hold its writes.
 
 #include <map>
 #include <optional>
@@ -26,19 +26,19 @@ namespace starling::node {
 class HeartbeatRelay {
  public:
   using Requests =
-      std::vector<std::pair<core::NodeId, gossip::HeartbeatRequest>>;  // To whom, what.
+      std::vector<std::pair<core::NodeId, gossip::HeartbeatRequest>>;  // With their receivers.
 
   // Both references outlive this.
   HeartbeatRelay(const gossip::Heartbeats& heartbeats, const Links& links, core::Prng prng)
       : heartbeats_{heartbeats}, links_{links}, prng_{prng} {}
 
   void on_someone_waits(core::Instant now);
-  // This node has reached a cut. `alive`: all members that are alive, but this node.
+  // This node has reached a cut. `alive` lists all live members except this node.
   Requests on_cut(core::Cut newest, std::span<const core::NodeId> alive, core::Instant now);
 
-  // What this node knows for the peer that asks.
+  // Returns the requested heartbeats that this node has.
   gossip::HeartbeatReply reply_to(const gossip::HeartbeatRequest& request) const;
-  // Whom this node must ask so that it can say more next time.
+  // Returns the requests that this node must send so that its next reply has more heartbeats.
   Requests passed_on(const gossip::HeartbeatRequest& request, core::NodeId self, core::Cut newest);
 
  private:

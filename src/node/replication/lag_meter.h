@@ -1,7 +1,7 @@
 #pragma once
-// How long writes take from their acceptance on another node until they arrive here: a histogram of
-// the last one to two minutes. The difference between the clocks of both nodes is part of the
-// result.
+// Measures replication lag: the time from the acceptance of a write on another node until it
+// arrives here. Keeps a histogram of the last one to two minutes. The result includes the offset
+// between the two clocks.
 
 #include <algorithm>
 #include <array>

@@ -8,7 +8,7 @@
 namespace starling::node {
 namespace {
 
-// The receiver tells what it has taken at each quarter. So less than that is no sign of a queue.
+// The receiver acknowledges at each quarter of the limit. So less than that is no sign of a queue.
 constexpr auto untold_max = limits::publications_waiting_bytes_max / 4;
 
 std::uint64_t bytes_of(const Publication& message) {
@@ -127,7 +127,7 @@ void Publications::on_taken(core::NodeId id, std::uint64_t bytes) {
 }
 
 void Publications::deliver(core::NodeId id, Publication message) {
-  // What waited for records counts as not taken until now.
+  // A message that waited for records counts as taken only now.
   on_taken(id, bytes_of(message));
   if (is_interested_) {
     shared_.out.at_once(

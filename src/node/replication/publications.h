@@ -1,9 +1,8 @@
 #pragma once
-// Messages that applications publish, and those of peers. A message is not stored: it reaches the
-// members that are linked now and have subscribers, at most once, and in the order of its
-// publisher. An application often writes a key, and then publishes that. So a message follows the
-// writes that were there before it, if the link is not behind. In a large cluster it travels along
-// the tree of its publisher's writes, to all members.
+// Pub/Sub between members. A message is not stored: it reaches the members that are linked now and
+// have subscribers, at most once, and in the order of its publisher. An application often writes a
+// key and then announces the write. So a message follows all earlier writes, unless the link is
+// behind. In a large cluster it travels to all members, along the tree of its publisher's writes.
 //
 //   application ─Publish─▶ this node ── sync ──▶ rumours, Publication ──▶ linked members with
 //                                                                         subscribers
@@ -26,8 +25,8 @@ class Publications {
                Forwarding& forwarding)
       : shared_{shared}, rumours_{rumours}, neighbours_{neighbours}, forwarding_{forwarding} {}
 
-  // To all linked members with subscribers. Dropped, and counted, for those on whose links too many
-  // wait already: messages never hold up records.
+  // Sends the message to all linked members with subscribers. If too many messages wait on a link,
+  // this one is dropped there and counted: messages never delay records.
   void publish(Publish message);
   // Sends the messages whose time has come.
   void end_turn();
@@ -48,9 +47,9 @@ class Publications {
   struct Peer {
     bool is_interested = false;
     std::uint64_t bytes_sent = 0;
-    std::uint64_t bytes_taken = 0;  // Of these, as the peer has told.
+    std::uint64_t bytes_taken = 0;  // The part of bytes_sent that the peer has acknowledged.
     std::uint64_t bytes_heard = 0;
-    std::uint64_t bytes_told = 0;  // Of these, to the peer.
+    std::uint64_t bytes_told = 0;  // The part of bytes_heard that this node has acknowledged.
   };
 
   void send(const Publication& message, core::NodeId to);
@@ -65,9 +64,9 @@ class Publications {
   Forwarding& forwarding_;
   std::vector<Publication> due_;
   std::vector<std::pair<Publication, std::vector<core::NodeId>>> forwarded_;  // Due, and for whom.
-  bool forwards_ = false;             // Peers were told that this node forwards messages.
-  std::uint64_t held_bytes_ = 0;      // Of messages that wait for a sync, or are due.
-  std::uint64_t arriving_bytes_ = 0;  // Of messages of peers that wait for records.
+  bool forwards_ = false;             // This node has announced that it forwards messages.
+  std::uint64_t held_bytes_ = 0;      // The size of messages that wait for a sync, or are due.
+  std::uint64_t arriving_bytes_ = 0;  // The size of peers' messages that wait for records.
   bool is_interested_ = false;
   std::map<core::NodeId, Peer> peers_;
 };

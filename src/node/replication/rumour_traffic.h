@@ -1,7 +1,7 @@
 #pragma once
-// Sends our own writes to the members as rumours, and merges the rumours of peers. Acknowledges
-// them when they are durable. Also decides whether a peer's differing root is a reason for a
-// repair, or rumours on their way may be all that is missing.
+// Push replication: sends this node's writes to the members as rumours, and merges the rumours of
+// peers. Acknowledges these when they are durable. Also decides whether a peer's differing root
+// needs a repair, or whether rumours in flight may close the gap.
 //
 //   RumourLog ──take──▶ Rumours ──▶ peer ──merge, sync──▶ RumourAck ──▶ RumourLog ──▶ Waits
 
@@ -35,7 +35,7 @@ class RumourTraffic {
         log_{shared.rumours},
         waits_{shared, neighbours} {}
 
-  // `continues`, and the next two: see node::LinkUp, LinkDown and LinkMoved.
+  // These handle LinkUp, LinkDown and LinkMoved: see node/api/event.h.
   void on_link_up(core::NodeId peer, bool continues);
   void on_link_paused(core::NodeId peer) { log_.on_link_paused(peer); }
   void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, clock_.instant()); }
@@ -54,7 +54,7 @@ class RumourTraffic {
   // Whether only a repair can make the two equal again, because no rumours on their way will. Both
   // nodes may still be catching up with delayed rumours.
   bool needs_repair(core::NodeId peer, bool is_peer_catching_up) const;
-  // This node's state, for its heartbeats: to all peers, and to one.
+  // The "catching up" flag of this node's heartbeats: for all peers, and for one peer.
   bool is_catching_up() const { return catch_up_.is_on(clock_.instant()); }
   bool is_catching_up_with(core::NodeId peer) const {
     return is_catching_up() || is_bringing(peer);

@@ -1,6 +1,7 @@
 #pragma once
-// Connects the sessions of reconcile/ with the rest of the node: performs their listings, reads and
-// merges on the replica, sends their messages, and passes on the results of comparisons.
+// Runs anti-entropy: connects the sessions of reconcile/ with the rest of the node. Performs their
+// listings, reads and merges on the replica, sends their messages, and passes on the results of
+// comparisons.
 
 #include <cstdint>
 #include <functional>
@@ -43,10 +44,10 @@ class Sessions {
   // `told` does not run any more.
   void cancel_compare(std::uint64_t number);
 
-  // The most that repairs which this node has opened may transfer, in bytes a second.
+  // The rate limit of the repairs that this node has opened, in bytes a second.
   std::uint64_t rate() const { return is_slow_ ? limits::repair_rate_least : rate_.per_second(); }
   void on_load(const LoadMeasured& load);
-  // Leaves link and disk to applications as far as possible.
+  // Holds repairs at the lowest rate, to leave the link and the disk to applications.
   void slow_down(bool is_slow);
   // Does nothing if a repair with this peer is running, or none may run now.
   void repair_now(core::NodeId peer);
@@ -73,8 +74,8 @@ class Sessions {
   void perform(reconcile::Found&& found);
   void perform(reconcile::Ended&& ended);
   void perform(core::Notice&& notice);
-  // Removes records from the store, or moves them to the rescue list. Tells the session when that
-  // is written.
+  // Removes records from the store, or moves them to the rescue list. Notifies the session when
+  // that is written.
   void give_up(reconcile::DropOrRescue leave);
   void end_comparison(const reconcile::Ended& ended);
   void end_repair(const reconcile::Ended& ended);
@@ -92,7 +93,7 @@ class Sessions {
   reconcile::Reconcile reconcile_;
   pacing::AutoRate rate_;
   bool is_slow_ = false;
-  // Repairs without trouble that the log does not name, since the last one that it names.
+  // The number of successful repairs since the last one that was logged.
   std::uint64_t repairs_unlogged_ = 0;
   std::optional<core::Instant> logged_repair_at_;
   std::map<std::uint64_t, OpenCompare> comparisons_;

@@ -77,7 +77,7 @@ void Joining::on_link_up(const LinkUp& link) {
                    meeting_->request.address == links_.met_at(link.peer))) {
     meet_with(link.peer);
   }
-  // The peer has our introduction. If a roster has changed since, the next heartbeats tell.
+  // The peer has our introduction. The next heartbeats show whether a roster has changed since.
   if (!link.continues) introduce_to(link.peer, true);
 }
 
@@ -223,8 +223,8 @@ stability::Position Joining::position() const {
           tracker_.reach()};
 }
 
-// A node that must join through its rejoin addresses ignores all other nodes until it has done so
-// or its timeout has ended. Otherwise it could join the wrong roster.
+// A node that must join through its rejoin addresses ignores all other nodes until it has joined or
+// timed out. Otherwise it could join the wrong roster.
 bool Joining::is_welcome(core::NodeId peer) const {
   return !start_alone_at_ || !rejoin_.is_searching() || rejoin_.has_found(peer);
 }
@@ -238,7 +238,7 @@ std::uint64_t Joining::uptime_ms() const {
 membership::PartSet Joining::parts_to_send(core::NodeId peer) const {
   if (!is_large()) return membership::all_parts;
   const auto theirs = parts_of_peers_.find(peer);
-  // Until the peer has told its hashes, assume that it has the same roster.
+  // Until the peer has sent its hashes, assume that it has the same roster.
   if (theirs == parts_of_peers_.end()) return 0;
   return membership::parts_that_differ(rosters_.parts(), theirs->second);
 }
@@ -419,8 +419,8 @@ void Joining::log_namesakes() {
   }
 }
 
-// Whoever has a copy of a data directory can vouch for others, until a newer key is known. Nobody
-// but the operator of this node can tell them from those that were invited.
+// A copy of a data directory can vouch for other hosts until a newer key is known. Only the
+// operator of this node can distinguish those hosts from invited ones.
 void Joining::log_vouched_for(const membership::Roster& next) {
   for (const auto& [id, member] : next.contacts()) {
     const bool is_present = member.inviter == options_.id;

@@ -50,8 +50,8 @@ class Joining {
   core::Result<void> on_introduction(core::NodeId peer, const membership::Introduction& theirs,
                                      membership::Effects& effects);
   void on_changed(const membership::Changed& change);
-  // Another process uses a copy of this store, and with it our id. Each of them takes a new one:
-  // what one has acknowledged, the other may not hold.
+  // Another process uses a copy of this store, and with it our id. Both take a new id, because one
+  // may lack records that the other has acknowledged.
   void on_copy_found() {
     renew_shared("another process uses a copy of its data directory", rejoin_addresses_from_here());
   }
@@ -82,17 +82,17 @@ class Joining {
   std::uint32_t hash_of_keys() const { return rosters_.hash_of_keys(); }
   // Where a node with a new id looks for its cluster; empty as soon as they share a roster.
   const std::set<membership::Address>& rejoin_addresses() const { return rejoin_.addresses(); }
-  // Whether the node `id`, which has proved to own the key with this hash, may have a link. Zero
-  // stands for any id.
+  // Whether the node `id`, which has proved that it owns the key with this hash, may have a link.
+  // Zero stands for any id.
   PeerTrust trust_of(core::NodeId id, core::BytesView key) const;
   // Whether there is a link to the member with this key.
   bool is_linked_to(core::BytesView key) const;
   // The error is a sentence for people.
   core::Result<void> may_rotate_key() const;
-  // Nothing that a forgotten node says counts.
+  // All messages of a forgotten node are ignored.
   bool is_forgotten(core::NodeId id) const { return rosters_.is_forgotten(id); }
-  // Whether `id` has a say about this node's clock: a member, or for a joiner the nodes that it
-  // joins.
+  // Whether the clock readings of `id` count. Those of members do, and for a joiner, those of the
+  // nodes that it joins.
   bool hears(core::NodeId id) const;
   // This node is the only one in its roster, and is to join others.
   bool is_joiner() const { return rosters_.committed().size() == 1 && rejoin_.is_searching(); }
@@ -135,17 +135,17 @@ class Joining {
     return rejoin_.introducers().contains(former_origin_) ? former_origin_ : options_.id;
   }
 
-  // Forgets those that an expelled node has let in, if only one of the two rosters knew of it.
+  // Forgets the invitees of an expelled node, if only one of the two rosters knew of the expulsion.
   core::Result<void> forget_invitees(const membership::Roster& theirs);
-  // Takes over the common membership history, which `next` has; none: this node has it already.
+  // Adopts the merged membership history in `next`. `next` is none if this node has it already.
   void unite(const stability::MergedHistory& met, std::optional<membership::Roster> next);
   void take_members(membership::Roster next);
   // Takes over a horizon lower than ours, which requires a restart.
   void start_over(core::Hlc horizon);
   // Commits the newest roster, and then sends the introductions that have waited for that.
   void commit();
-  // The same, but in a large roster together with the changes of the next seconds. Meanwhile it is
-  // as if the disk were slow: this node acknowledges nothing, and answers no introduction.
+  // As commit(), but a large roster first collects the changes of the next seconds. Meanwhile this
+  // node acknowledges nothing and answers no introduction, as with a slow disk.
   void commit_soon();
   // The peer with the keys that this node knows, and those that it has proved.
   membership::Contact with_keys(core::NodeId peer, std::span<const core::Bytes> keys) const;
@@ -154,7 +154,7 @@ class Joining {
   void drop_member(core::NodeId id);
 
   bool misses_member() const;
-  // The roster for another member, which may not reach all members where they say that they are.
+  // The roster with the addresses where members were met: announced ones may be unreachable.
   membership::RosterContents roster_as_met(membership::PartSet parts) const;
   core::Bytes places_met() const;
   void save_places_met();
@@ -168,7 +168,7 @@ class Joining {
   void renew_shared(const std::string& why, Addresses rejoin_addresses);
   Addresses rejoin_addresses_from_here() const;
   void reply(const ReplyTo& reply_to, bool is_done, std::string text);
-  // The order that waits for a link is carried out, or has failed.
+  // These complete the LocalMeet that waits for a link, with success or with an error.
   void meet_with(core::NodeId peer);
   void give_up_meeting(std::string why);
 
@@ -193,9 +193,9 @@ class Joining {
   // Peers that owe an answer to an introduction that we sent while we had no past. They may have
   // admitted us as a joiner already.
   std::set<core::NodeId> unanswered_;
-  core::Hlc host_expected_;  // Until then.
+  core::Hlc host_expected_;  // Until this time, an invited host may still arrive.
   Discovery discovery_;
-  core::Bytes places_met_;  // Of the members, as last written to the store.
+  core::Bytes places_met_;  // Meta::places_met, as last written to the store.
   std::optional<core::Instant> save_places_at_;
   std::set<core::NodeId> apart_;                 // Nodes with a separate membership history.
   std::optional<core::Instant> start_alone_at_;  // When it stops waiting for its cluster.

@@ -24,7 +24,7 @@ constexpr core::Duration meeting_timeout = 10s;
 void Joining::renew_shared(const std::string& why, Addresses rejoin_addresses) {
   if (storage_.is_renewing()) return;
   renew(why, std::move(rejoin_addresses));
-  // What both have written under one id would otherwise seem to be a series of writes.
+  // Otherwise the writes of both processes under one id would look like one sequence.
   const auto since = clock_.first_stamp().value_or(core::Hlc{});
   storage_.records.write_meta(ports::Meta::shared_since, core::little_endian(since.value));
   storage_.records.write_meta(ports::Meta::shared_origin, core::little_endian(options_.id.value));

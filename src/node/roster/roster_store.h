@@ -4,8 +4,8 @@
 //   newest ──commit()──▶ persisted (Meta::roster) ──sync──▶ committed
 //
 // Invariant: only the committed roster is sent to peers and counts for the horizon. If power loss
-// took back a roster that peers know, the horizon could move without its new members. Who may have
-// a link follows from the newest roster, so a forgotten member or an old key is refused at once.
+// took back a roster that peers know, the horizon could move without its new members. The newest
+// roster decides who may have a link, so a forgotten member or an old key is refused at once.
 
 #include <cstdint>
 #include <functional>

@@ -118,7 +118,7 @@ void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
     return;
   }
   for (const auto& [key, head] : listing.records) {
-    // on_changed() has told the end of a record that has changed since.
+    // If the record has changed since, on_changed() has reported its expiry.
     const bool is_news = has_ttl(key, head) && !changed->contains(key) && is_listed_in_time(head) &&
                          !told_->has_passed(key, head);
     if (!is_news) continue;

@@ -61,10 +61,10 @@ class MaxTtlJob {
   const Purger& purger_;
   MaxTtl& max_ttl_ = storage_.max_ttl;
   bool is_busy_ = false;  // A listing runs, or its changes are on their way to the store.
-  core::BySpace walked_;  // The limits that all stored records keep.
+  core::BySpace walked_;  // The limits that all stored records satisfy.
   core::BySpace walking_{};
   std::vector<core::Range> to_walk_;
-  std::uint64_t set_aside_ = 0;  // By the present walk.
+  std::uint64_t set_aside_ = 0;  // Records that the present walk has set aside.
   std::uint64_t lead_seconds_ = 0;
 };
 

@@ -5,7 +5,7 @@
 //
 //   list some entries ─▶ list and count their elements ─▶ list the entries again ─▶ report
 //
-// There is no verdict on a key whose entry has changed between the two listings.
+// A key whose entry has changed between the two listings is skipped.
 
 #include <cstdint>
 #include <functional>

@@ -12,7 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr core::Duration pass_interval = 1s;
-// Purging waits for so long while the disk is behind with the writes of clients.
+// Purging waits this long while the disk is behind with the writes of clients.
 constexpr core::Duration look_again = 10ms;
 
 }
@@ -132,7 +132,7 @@ void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::Pur
     if (is_free && storage_.records.remove(key, head)) {
       ++removed;
       if (head.expiry_ms != 0 && !core::is_element(key)) ++expired_;
-      // Its metadata entry may have nothing to tell any more.
+      // The key may no longer need its metadata.
       const auto base = core::key_for_users(key);
       if (storage_.records.metadata_filter().may_have(base)) sweeper_.visit(base);
     } else {

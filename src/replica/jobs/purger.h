@@ -29,12 +29,12 @@ class Purger {
   // persisted horizon has passed.
   Purger(Storage& storage, Clock& clock, Sweeper& sweeper, const ExpiryWatch& expiry_watch);
 
-  // min(horizon, completeness), up to which the store may purge; it may fall. The caller has
-  // persisted both.
+  // The store may purge up to `purge_bound`, which is min(horizon, completeness) and may fall. The
+  // caller has persisted both.
   void set_purge_bound(core::Hlc purge_bound);
   // The tree is between two horizons: no root may be sent or compared.
   bool is_stepping() const { return stepped_ < horizon(); }
-  // Whether a step to `horizon` would remove a record from the tree. May be true wrongly, if the
+  // Whether a step to `horizon` would remove a record from the tree. Gives a false positive if the
   // oldest purgeable record has been overwritten; the next step corrects that.
   bool has_purgeable_at(core::Hlc horizon) const;
 
@@ -44,7 +44,7 @@ class Purger {
 
   // Records removed from the store since the start.
   std::uint64_t purged_total() const { return purged_; }
-  // Of these, records that were not deleted but had expired.
+  // The part of purged_total() that had expired, as opposed to being deleted.
   std::uint64_t expired_total() const { return expired_; }
 
  private:

@@ -55,7 +55,7 @@ MergeDecision decide_merge(const MergeFacts& facts) {
   const bool has_head = stored.record.head.stamp.origin != core::NodeId{};
   const bool journals = (wins ? has_head && !facts.is_stored_dead : is_found) &&
                         is_conflict(facts, winner, loser, wins && is_by_copy(facts));
-  // What a current node does not hold below the horizon was replaced by a write that it has seen.
+  // If a current node lacks a record below the horizon, it has seen a write that replaced it.
   const bool is_new = wins || !facts.stability.is_current() ||
                       incoming.head.stamp.hlc > facts.stability.horizon() ||
                       holds(facts.siblings, incoming.head.stamp);

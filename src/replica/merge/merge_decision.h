@@ -1,6 +1,6 @@
 #pragma once
-// What happens when a record of a peer meets the stored record of its key. The decision changes
-// nothing; Merger::take_record carries it out.
+// Decides the merge of a peer's record with the stored record of its key (last writer wins). The
+// function is pure; Merger::take_record carries the decision out.
 
 #include <cstdint>
 #include <functional>
@@ -14,20 +14,20 @@ namespace starling::replica {
 struct MergeFacts {
   const core::Record& incoming;
   const ports::ReadResult& stored;
-  core::Writes siblings;  // Of the stored record.
+  core::Writes siblings;  // The siblings of the stored record.
   const stability::Stability& stability;
   // Whether the horizon has taken such a record of this key out of the tree.
   std::function<bool(const core::RecordHead&)> has_passed;
   bool has_written_stored;      // This process has issued the stamp of the stored record.
   std::uint64_t now_ms;         // For TTLs.
-  bool is_stored_dead = false;  // It is an element that its base record has ended.
+  bool is_stored_dead = false;  // The stored record is an element that its base record has ended.
 };
 
 struct MergeDecision {
   bool wins = false;                // The incoming record replaces the stored one.
   bool journals_loser = false;      // The two are a conflict.
-  bool keeps_loser = false;         // As a sibling of the winner.
-  bool needs_stored_value = false;  // Its head is not enough to carry this out.
+  bool keeps_loser = false;         // The loser stays as a sibling of the winner.
+  bool needs_stored_value = false;  // The stored head is not enough to carry this out.
 
   friend bool operator==(const MergeDecision&, const MergeDecision&) = default;
 };

@@ -1,9 +1,9 @@
 #pragma once
-// Merges records from peers. The rules for deletes decide which of them may be taken, at the moment
-// of the merge, since horizon and roster may change while records wait for the disk. Where two
-// writes meet that had not seen each other, the loser goes into the conflict journal. If they were
-// made under a conflict rule, it also stays as a sibling: see core/siblings.h. Elements, and base
-// records that have some, are merged together with their metadata entry.
+// Merges records from peers. The rules for deletes decide which records may be taken. They are
+// applied at the moment of the merge, since horizon and roster may change while records wait for
+// the disk. Of two concurrent writes, the loser goes into the conflict journal. Under a conflict
+// rule it also stays as a sibling: see core/siblings.h. Merging an element, or the base record of a
+// key with elements, also updates the key metadata.
 
 #include <cstddef>
 #include <cstdint>
@@ -46,7 +46,7 @@ class Merger {
   // Called when the store holds each record that was not refused, or a newer version of its key.
   using OnMerged = std::move_only_function<void(Merged)>;
 
-  // `terms`: of the repair that brought the records; none: they are rumours.
+  // `terms` are those of the repair that brought the records; none for rumours.
   void merge(std::vector<ports::KeyedRecord> records,
              const std::optional<stability::RepairTerms>& terms, OnMerged done);
   void merge_rumours(std::vector<ports::KeyedRecord> records, OnMerged done) {
@@ -60,23 +60,22 @@ class Merger {
 
  private:
   struct Work {
-    std::vector<ports::KeyedRecord> records;  // Of the present slice, not merged yet.
-    std::vector<ports::KeyedRecord> later{};  // Of further slices, from `next` on.
+    std::vector<ports::KeyedRecord> records;  // The unmerged records of the present slice.
+    std::vector<ports::KeyedRecord> later{};  // Further slices, from `next` on.
     std::size_t next = 0;
     std::optional<stability::RepairTerms> terms;
     OnMerged done;
     Merged merged{};
     std::uint64_t gained = 0;         // Taken from below the horizon by a current node.
-    Lacks lacks{};                    // Of the records that must be taken again.
-    std::vector<core::Bytes> keys{};  // That earlier tries of this slice have lacked.
+    Lacks lacks{};                    // Needed by the records that must be retried.
+    std::vector<core::Bytes> keys{};  // Keys that earlier tries of this slice have lacked.
     std::shared_ptr<HeldRuns> held{};
   };
 
   // Removes records that cannot be merged now. Returns how many.
   std::uint64_t sift(std::vector<ports::KeyedRecord>& records);
   void merge_slice(Work work);
-  // `want`: what is read of the stored records. Those of which more is needed are merged after
-  // that.
+  // `want` says how much of the stored records is read. Records that need more are merged later.
   void merge_when_readable(Work work, ports::Want want);
   void take(Work& work, ports::KeyedRecord incoming);
   // False: nothing was stored. `is_stored_dead`: the stored record is no conflict for this one.

@@ -20,7 +20,7 @@ struct Counters {
   std::uint64_t lost_below_horizon = 0;  // Taken while this node was current: it had lost them.
   std::uint64_t misses = 0;              // Reads that had to go to the disk.
   std::uint64_t purged = 0;              // Tombstones and expired records removed from the store.
-  std::uint64_t expired = 0;             // Of these, the expired records.
+  std::uint64_t expired = 0;             // The expired records among `purged`.
 };
 
 }

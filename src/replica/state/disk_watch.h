@@ -23,7 +23,7 @@ class DiskWatch {
     tight,  // Repair brings this node deletes and only few other records.
     full,   // In addition, it refuses writes of applications, except deletes.
   };
-  // Free bytes below which a disk is full, or tight. 0: what the store needs decides.
+  // The free bytes below which a disk is full, or tight. 0: derived from the store's needs.
   struct Bounds {
     std::uint64_t full = 0;
     std::uint64_t tight = 0;
@@ -45,9 +45,9 @@ class DiskWatch {
   bool has_room_for_peers(std::uint64_t bytes = 0) const {
     return !is_out_of_room_ && (total_ == 0 || free_ >= reserve_ / 2 + bytes);
   }
-  // What may be written until the next measurement, or on a full disk until the store has tried
-  // again to free space. Otherwise a fast writer could use up the disk in between, or deletes the
-  // rest of a full one.
+  // The bytes that may be written until the next measurement or, on a full disk, until the store
+  // has tried again to free space. Without this limit a fast writer could fill the disk in between,
+  // and deletes could use up the rest of a full disk.
   std::uint64_t allowance() const;
   std::uint64_t free_bytes() const { return free_; }
   std::uint64_t total_bytes() const { return total_; }

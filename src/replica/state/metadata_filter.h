@@ -1,7 +1,7 @@
 #pragma once
-// What a node keeps in memory of its key metadata (types/key_metadata.h). It tells at once whether
-// a key may have an entry, so that strings cost nothing more. It is a counting Bloom filter of 1
-// MiB: it errs for 3 % of the strings beside 100,000 entries, and each error costs one read.
+// A counting Bloom filter over the keys that have key metadata (types/key_metadata.h). It spares
+// plain strings the read of that metadata. It takes 1 MiB. With 100,000 entries it has 3 % false
+// positives, and each of them costs one read.
 
 #include <cstdint>
 #include <optional>

@@ -38,7 +38,7 @@ struct Options {
   // The scrub reads and checks the whole store once per period; zero: never.
   core::Duration scrub_period = std::chrono::days{7};
 
-  // By how much our writes reach peers later than with the default.
+  // How much later our writes reach peers than with the default `sync_delay`.
   std::uint16_t sync_later_ms() const {
     const auto later = std::max(sync_delay, core::Duration{core::limits::sync_delay_default}) -
                        core::limits::sync_delay_default;
@@ -58,14 +58,15 @@ struct Persisted {
   ports::PurgeCount purgeable;
   SiblingPlaces siblings;
   core::Hlc acknowledged{};  // See Stability::acknowledged.
-  // A former id of this store under which another process may have written with a copy of it; zero:
-  // there was none. Certain for stamps since then; an hlc of zero: for no stamp.
+  // `origin` is a former id of this store, which another process may have used with a copy of the
+  // store; zero if there is none. Stamps of that id from `hlc` on are certainly this store's own.
+  // If `hlc` is zero, no stamp is.
   core::Stamp shared_since{};
   MetadataFilter metadata_filter{};
   bool needs_sweeps = false;
   core::BySpace max_ttl_seconds{};  // See Meta::max_ttl.
 
-  // Call it for each key metadata, when `horizon` is set.
+  // Call it for each entry of the key metadata, after `horizon` is set.
   void note_entry(core::BytesView key, core::BytesView value) {
     metadata_filter.on_change(core::base_of_derived(key), std::nullopt, value);
     needs_sweeps = needs_sweeps || types::KeyMetadata::decode(value).may_need_sweep(horizon);

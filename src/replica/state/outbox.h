@@ -1,7 +1,7 @@
 #pragma once
 // Runs steps when the data they depend on is written or durable. A step is added together with the
-// condition under which it may run. The outbox also decides when the store is synced: one sync is
-// in flight at a time, and all writes made meanwhile share the next one. Batches that may be lost
+// condition under which it may run. The outbox also does group commit: one sync is in flight at a
+// time, and all writes made meanwhile share the next one. Batches that may be lost
 // (ports::Batch::may_be_lost) are synced only together with others.
 //
 //   at once ────────────────────────────────────────────────▶ leaves now
@@ -60,7 +60,7 @@ class Outbox {
   bool is_congested(core::Instant now) const;
   // A batch is with the driver, and the store has not taken it yet.
   bool is_writing() const { return written_ < issued_; }
-  // The store takes much longer for it than usual.
+  // Writing that batch takes much longer than usual.
   bool is_stalled(core::Instant now) const;
 
  private:
@@ -89,7 +89,7 @@ class Outbox {
   std::uint64_t sync_covers_ = 0;  // The newest batch that the sync in flight covers.
   std::uint64_t sync_soon_ = 0;    // The newest batch that sync_soon() was called for.
   bool sync_in_flight_ = false;
-  std::size_t writing_bytes_ = 0;  // Of the batch that is with the driver.
+  std::size_t writing_bytes_ = 0;  // The size of the batch that is with the driver.
   core::Instant writing_since_{};
   std::size_t unsynced_bytes_ = 0;  // Written, but not synced.
   std::size_t sync_in_flight_bytes_ = 0;

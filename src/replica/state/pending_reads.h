@@ -24,9 +24,8 @@ class PendingReads {
   // the operation holds while it waits.
   std::vector<core::Bytes> admit(std::vector<core::Bytes> keys, ports::Want want, std::size_t bytes,
                                  Operation operation);
-  // Runs the operations that now have all their keys, in order.
-  // The answer: keys whose values must be fetched as well, for an operation that waited behind
-  // another one.
+  // Runs the operations that now have all their keys, in order. Returns the keys whose values must
+  // be fetched as well, for an operation that waited behind another one.
   std::vector<core::Bytes> on_fetched(const core::Bytes& key, ports::ReadResult result);
 
   // An operation waits for this key, so the stored record must not be changed or removed.

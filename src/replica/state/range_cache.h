@@ -1,12 +1,12 @@
 #pragma once
-// A cache of adjacent elements, or of adjacent entries of an order. It consists of runs: ranges of
-// keys of which it has every record but the tombstones. Each change of a record passes through it,
-// so a run stays exact for as long as it is kept.
+// A cache of adjacent elements, or of adjacent entries of a score or expiry index. It consists of
+// runs. A run is a range of keys for which the cache has every record except tombstones. Each
+// change of a record passes through the cache, so a run stays exact for as long as it is kept.
 //
 //   keys ──[ run: rows ]──[ run: rows ]──────gap──────[ run: count only ]──
 //
-// When memory is short, a long run first gives up its rows and keeps their number. So the rank of
-// one among a million members needs 1 MiB.
+// When memory is short, a long run first drops its rows and keeps their count. So finding a rank
+// among a million members needs 1 MiB.
 
 #include <cstddef>
 #include <cstdint>
@@ -48,13 +48,13 @@ class RangeCache {
     std::size_t count = 0;
     std::shared_ptr<Rows> rows{};  // In key order. Null: only the count is kept.
     std::size_t bytes = 0;         // Memory of the rows.
-    bool is_used = true;           // Since the eviction came by last.
+    bool is_used = true;           // Used since the eviction hand last passed.
 
     // Requires that the rows are kept.
     std::span<const CachedRow> rows_in(core::BytesView begin, core::BytesView end) const;
   };
   using Runs = std::vector<std::shared_ptr<Run>>;
-  // What has changed since a listing was made. None: the record is gone, or a tombstone.
+  // The changes since a listing was made. None: the record is gone, or is a tombstone.
   using Changes = std::map<core::Bytes, std::optional<CachedRow>, std::less<>>;
 
   RangeCache() = default;
@@ -80,8 +80,8 @@ class RangeCache {
   void on_change(core::BytesView key, bool was_there, const core::Record* after);
   // Drops the run of this key.
   void forget(core::BytesView key);
-  // Evicts some of what is too much; call it regularly, but not while runs are being read. If no
-  // run has been read for many calls, all are too much.
+  // Evicts part of the excess over `bytes_max`. Call it regularly, but not while runs are being
+  // read. If no run has been read for many calls, all runs count as excess.
   void limit(std::size_t bytes_max);
 
   std::size_t bytes() const { return bytes_; }
@@ -97,11 +97,11 @@ class RangeCache {
 
   ByBegin runs_;
   ByBegin::iterator last_ = runs_.end();  // A command uses one run several times.
-  // By a hash of their begin: runs that were asked for from there. Most keys have only one run, and
+  // Shortcuts to runs, by a hash of the key at which they begin. Most keys have only one run, and
   // searching the map for it takes a tenth of the time of an HGETALL.
   std::vector<Run*> hints_;
   std::size_t bytes_ = 0;
-  std::size_t idle_calls_ = 0;  // Of limit().
+  std::size_t idle_calls_ = 0;  // Calls of limit() since a run was read.
   core::Bytes hand_;            // Where the eviction goes on (the CLOCK algorithm).
 };
 

@@ -1,9 +1,10 @@
 #pragma once
-// Lists ranges of elements on a worker, and puts them into the RangeCache. The operation that asked
-// holds what was listed until it ends, so each listing brings it further.
+// Lists ranges of elements on a worker, and puts them into the RangeCache. The requesting operation
+// pins the listed runs until it ends, so it makes progress with each listing.
 //
-// An operation may hold little memory freely. Only one at a time may hold more: the others give up
-// what they hold, and wait in order. Its listings grow, so that it need not run again too often.
+// Any operation may pin a little memory. Only one at a time, the large operation, may pin more; the
+// others release their runs and wait in order. The listings of the large operation grow, so that it
+// need not run again too often.
 
 #include <cstddef>
 #include <deque>
@@ -46,9 +47,9 @@ class RangeLoader {
   // those of all runs so far. Notes the corrupt ones among them.
   void when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
                      std::shared_ptr<HeldRuns> held, PendingReads::Operation done);
-  // Makes this operation the one that may hold much. False: another one is, or waits for that.
+  // Makes this the large operation. Returns false if another one is, or waits to become it.
   bool take_room(const std::shared_ptr<HeldRuns>& held);
-  // Gives up what `held` has, and runs `done` when the operation may hold much.
+  // Releases the runs in `held`, and runs `done` when this has become the large operation.
   void wait_for_room(std::shared_ptr<HeldRuns> held, Continuation done);
   // An operation that holds more must be refused.
   std::size_t held_bytes_max() const;
@@ -71,7 +72,7 @@ class RangeLoader {
   Clock& clock_;
   std::deque<Load> waiting_;
   std::deque<Load> waiting_for_room_;
-  std::weak_ptr<HeldRuns> large_;  // Of the operation that may hold much.
+  std::weak_ptr<HeldRuns> large_;  // The runs of the large operation.
   std::size_t running_ = 0;
 };
 

@@ -9,13 +9,13 @@
 namespace starling::replica {
 namespace {
 
-// The table has one place for so many bytes of the budget: records are rarely smaller.
+// The table has one place for this many bytes of the budget: records are rarely smaller.
 constexpr std::size_t bytes_per_place = 128;
-// What the allocator adds to a block, on average.
+// The allocator's average overhead for a block.
 constexpr std::size_t rounding_bytes = 12;
 // A record larger than 1/64 of the cache is not cached: it would evict too many others.
 constexpr std::size_t share_max = 64;
-// Evicting so many bytes of small records holds up the event loop for some milliseconds.
+// Evicting this many bytes of small records holds up the event loop for some milliseconds.
 constexpr std::size_t evicted_at_once_max = 24 * 1024 * 1024;
 
 }

@@ -27,13 +27,13 @@ class RecentRecords {
  public:
   // `bytes_max` includes the table itself; zero disables the cache.
   explicit RecentRecords(std::size_t bytes_max);
-  // Sets another size, not above that of the beginning. Evicts what is too much, but a large
-  // cache needs several calls for that.
+  // Sets a new size, at most the initial one. Evicts the excess; a large cache needs several calls
+  // for that.
   void limit(std::size_t bytes_max);
 
-  // Loads what finding the key with this hash needs into the processor's cache: waiting for memory
-  // is the largest part of a find(). This call loads the place in the table, and the next one, for
-  // another key in the same lane, the record.
+  // Prefetches for a find() of the key with this hash, which spends most of its time on CPU cache
+  // misses. This call loads the set. The next call in the same lane, for another key, loads the
+  // record.
   enum class Lane : std::uint8_t { base, metadata, element };
   void prefetch(std::uint64_t hash, Lane lane = Lane::base);
   // Sets `result` to what is cached for the key, which may be "absent", and reuses its memory.
@@ -67,7 +67,7 @@ class RecentRecords {
   struct alignas(64) Set {
     static constexpr std::size_t places = 16;
 
-    // Of a key: the half of its hash that did not choose the set. Zero: the place is free.
+    // A tag is the half of a key's hash that did not choose the set. Zero: the place is free.
     std::array<std::uint32_t, places> tags{};
     std::array<std::uint32_t, places> bytes{};  // Memory of each block.
     std::array<Block, places> blocks;
@@ -88,13 +88,13 @@ class RecentRecords {
     return std::max(static_cast<std::uint32_t>(hash >> 32), std::uint32_t{1});
   }
   void clear(Set& set, std::size_t place);
-  // Evicts records of so many bytes if the cache is too large.
+  // Evicts `bytes` of records if the cache is too large.
   void make_room(std::size_t bytes);
 
   std::vector<Set> sets_;
   std::size_t bytes_max_;
   std::size_t bytes_ = 0;
-  std::array<std::uint64_t, 3> expected_{};  // The hash that was expected last in each lane.
+  std::array<std::uint64_t, 3> expected_{};  // The hash that was prefetched last in each lane.
   std::size_t hand_ = 0;                     // The set from which make_room() evicted last.
 };
 

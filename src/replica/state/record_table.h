@@ -78,7 +78,7 @@ class RecordTable {
   // store does not have this version yet.
   bool read(core::BytesView key, ports::Want want, ports::ReadResult& result, bool& is_unwritten);
 
-  // None, and nothing is pinned: the key must be fetched, or its value.
+  // Returns none, and pins nothing, if the record or its value must be fetched from disk.
   std::optional<Pin> pin(core::BytesView key, ports::Want want);
   Pin pin(core::BytesView key, ports::ReadResult fetched);
   // Requires that the key is pinned.
@@ -130,14 +130,14 @@ class RecordTable {
   // Drops the cached copy, so that the next read goes to the store.
   void forget(core::BytesView key) { recent_.forget(hashed(key)); }
   std::size_t cached_bytes() const { return recent_.bytes() + ranges_.bytes(); }
-  // For both caches together.
+  // Limits the total size of the record cache and the range cache.
   void limit_cache(std::size_t bytes_max);
-  // The same for the ranges alone, with the last limit.
+  // Applies the last limit again, to the range cache alone.
   void limit_ranges() { ranges_.limit(ranges_bytes_max_); }
   // The stored record is unreadable and has not been replaced yet.
   bool is_missing(core::BytesView key) const { return missing_.contains(key); }
 
-  // Ranges of elements, and of their orders, with all changes so far.
+  // Cached ranges of elements and of score and expiry indexes, with all changes so far.
   RangeCache& ranges() { return ranges_; }
   // Puts the first records of this gap into the cache. None: they must be read from disk.
   RangeCache::Runs list_now(const core::Range& gap, core::Direction direction);
@@ -174,9 +174,9 @@ class RecordTable {
   bool is_missing_in(const core::Range& range) const;
   // Total size of all batches since the start.
   std::uint64_t bytes_written() const { return bytes_written_; }
-  // Elements and entries of orders whose changes are still kept in memory.
+  // The number of elements and of their index entries whose changes are still kept in memory.
   std::size_t changed_elements() const { return changed_in_ranges_.size(); }
-  // Of the open turn.
+  // The size of the open turn's batch.
   std::size_t batch_bytes() const { return batch_.bytes; }
 
   // All records that the index has counted, tombstones included.
@@ -248,11 +248,11 @@ class RecordTable {
   RangeCache ranges_;
   std::size_t ranges_bytes_max_ = 0;
   std::list<RangeWatch> range_watches_;
-  std::map<core::BytesView, BusyRecord> changed_in_ranges_;  // Of `busy_`, in key order.
+  std::map<core::BytesView, BusyRecord> changed_in_ranges_;  // A subset of `busy_`, in key order.
   std::vector<BusyRecord> derived_;                          // Changed in the open batch.
   std::uint64_t bytes_written_ = 0;
   core::BySpace live_;           // Those of database 0 are not counted, see live_records().
-  core::BySpace live_moving_{};  // What the waiting changes will add.
+  core::BySpace live_moving_{};  // The amounts that the waiting changes will add.
   core::BySpace live_saved_;     // As the store has them; corrupt records count until replaced.
   core::BySpace expiring_;
   std::uint64_t document_changes_ = 0;

@@ -1,6 +1,6 @@
 #pragma once
-// Whether this node accepts a change of its own clients, and why not. Changes of peers follow the
-// rules of merger.h.
+// Decides whether this node accepts a change from its own clients. Changes from peers follow the
+// rules of replica/merge/merger.h.
 
 #include <cstdint>
 #include <optional>
@@ -27,7 +27,7 @@ enum class Refusal : std::uint8_t {
 
 enum class Lifecycle : std::uint8_t { starting, serving, renewing, stopping };
 
-// All that can keep a node from accepting changes.
+// The conditions that can keep a node from accepting changes.
 struct Hindrances {
   Lifecycle lifecycle = Lifecycle::serving;
   bool is_clock_behind = false;  // See Refusal::clock_behind, and so on.
@@ -51,7 +51,7 @@ constexpr std::optional<Refusal> refusal_of(const Change& change, const Hindranc
   if (hindrances.is_clock_behind) return Refusal::clock_behind;
   if (hindrances.is_clock_off) return Refusal::clock_off;
   if (hindrances.is_disk_full) {
-    // Whatever frees space is accepted, also against the rules.
+    // A change that frees space is accepted, even against the rules.
     if (change.needs_room || hindrances.is_out_of_room) return Refusal::disk_full;
     return std::nullopt;
   }

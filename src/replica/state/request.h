@@ -29,8 +29,8 @@ struct WriteBatch {
 struct SyncStore {
   std::uint64_t sync;
 };
-// On a worker. Of many keys, values are read up to store::limits::fetch_bytes_max; of the others
-// only the heads: see ReadResult::bytes_left_out.
+// Runs on a worker. With many keys, it reads values up to store::limits::fetch_bytes_max, and only
+// the heads of the remaining records: see ReadResult::bytes_left_out.
 struct FetchRecords {
   using Found = std::vector<std::pair<core::Bytes, ports::ReadResult>>;
 
@@ -88,7 +88,7 @@ struct Written {
 struct Synced {
   std::uint64_t sync;
 };
-// Of all requests that read. `take` gives the replica what was read.
+// The answer to any request that reads. Calling `take` hands the result to the replica.
 struct StoreRead {
   std::move_only_function<void()> take;
 };
@@ -109,7 +109,7 @@ struct DiskMeasured {
   std::uint64_t total_bytes = 0;
   // The disk has refused changes, and the store waits for space.
   bool is_out_of_room = false;
-  // What the store needs to flush, to compact and to delete; by default unknown, which is a lot.
+  // The space that the store needs to flush, to compact and to delete. The maximum means unknown.
   std::uint64_t needed_bytes = ~std::uint64_t{0};
   std::uint64_t times_freed = 0;  // How often the store has tried to free space.
 };

@@ -1,7 +1,7 @@
 #pragma once
-// Tells at once where siblings of a key may be stored (core/siblings.h), so that reads of all other
-// keys cost nothing more. Takes a fixed amount of memory, however many siblings there are: it never
-// misses a sibling, but may name a place without one.
+// An in-memory filter that says where siblings of a key may be stored (core/siblings.h), so that
+// keys without siblings need no extra read. Its size does not depend on the number of siblings. It
+// has false positives, but never misses a sibling.
 
 #include <cstdint>
 #include <map>

@@ -44,8 +44,8 @@ core::BySpace Storage::keys() const {
 void Storage::list(const core::Range& range, ports::ListOptions list_options, OnListed done) {
   auto on_listed = [this, done = std::move(done)](ports::Listing listing) mutable {
     for (const auto& key : listing.corrupt) {
-      // look_again() may answer after the caller has run. The caller must not combine the old
-      // key metadata and orders with rows that lack this element.
+      // look_again() may answer after the caller has run. The caller must not combine the old key
+      // metadata and indexes with rows that lack this element.
       if (core::is_element(key) && !records.is_missing(key))
         request_recount(core::key_for_users(key));
       look_again(key);

@@ -54,8 +54,8 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
     entry_ = types::KeyMetadata::decode(stored->record.value);
     was_key_ = entry_.is_key();
   }
-  // Nothing tells which generations of orders are stored. Following the base record may end the
-  // doubt.
+  // It is unknown which generations of the indexes are stored. Following the base record may
+  // resolve that.
   if (entry_.needs_recount) entry_.generation = std::max(entry_.generation, clock.hlc().value);
   follow_base();
   if (entry_.needs_recount) entry_.begin_count(entry_.counted_above);
@@ -231,7 +231,7 @@ std::optional<types::Decimal> Collection::gain() {
 
 // ---- following a change of one element ----------------------------------------------------------
 
-// Where the element stands in an order; none: in none.
+// The element's key in the score or expiry index; none if it is in neither.
 std::optional<core::Bytes> Collection::place_in_index(const core::ElementKey& key,
                                                       const Reading& reading) const {
   const bool is_scored = key.kind == Kind::scored;
@@ -241,7 +241,7 @@ std::optional<core::Bytes> Collection::place_in_index(const core::ElementKey& ke
                           core::unescape(key.escaped));
 }
 
-// The record of an expired field is purged without the entry, and its place in the order is reaped
+// The record of an expired field is purged without the entry, and its place in the index is reaped
 // without the record. So such a field is counted exactly while it has that place.
 bool Collection::has_place(core::BytesView place) {
   const auto* const stored = transaction_.hold(place, ports::Want::values);
@@ -417,7 +417,7 @@ bool Collection::put(Type type, const Element& element) {
 
 bool Collection::erase(Type type, core::BytesView name) {
   if (!find(type, name)) return false;
-  // What the type has hidden must not show now.
+  // Elements that the type has hidden must not reappear now.
   if (entry_.has_two_types() && size_of(type) == 1) {
     replace({{.tombstone = true}});
     return true;

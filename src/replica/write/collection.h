@@ -1,9 +1,9 @@
 #pragma once
-// One key with its elements and shares, within a transaction. Applies the rules of `types/`, and
-// keeps the metadata entry and the orders of the key in step with each change.
+// One key with its elements and shares, within a transaction. Applies the CRDT rules of `types/`,
+// and updates the key metadata, the score index and the expiry index with each change.
 //
-// If the transaction lacks records, any function may answer as if there were none, and changes
-// nothing that counts: the run is dropped and repeated. Callers must end, but need not check.
+// If the transaction lacks records, any function may answer as if they did not exist. That is
+// harmless, because the run is dropped and repeated. Callers need not check, but must terminate.
 
 #include <cstdint>
 #include <optional>
@@ -30,16 +30,16 @@ struct KeyState {
 // visit, those of the visited element stay valid.
 struct Element {
   core::BytesView name;
-  core::BytesView value{};      // Of a field, increments included.
-  double score = 0;             // Of a member of a sorted set, likewise.
-  std::uint64_t expiry_ms = 0;  // Of a field itself; 0: none.
+  core::BytesView value{};      // The value of a field, increments included.
+  double score = 0;             // The score in a sorted set, increments included.
+  std::uint64_t expiry_ms = 0;  // The field's own expiry; 0: none.
 };
 
 // A place between the members of a sorted set, which are in order of score, then of name.
 struct ScorePlace {
   double score;
   std::optional<core::BytesView> name{};  // None: all members with this score.
-  bool is_behind = false;                 // The place is behind that, else before it.
+  bool is_behind = false;                 // The place is after these members, else before.
 };
 struct ScoreRange {
   ScorePlace begin;
@@ -71,9 +71,9 @@ class Collection {
   // ---- elements ---------------------------------------------------------------------------------
   // `type` is hash, set or zset. The caller has checked that the key has this type or none.
   std::optional<Element> find(types::Type type, core::BytesView name);
-  // In order of names, from the sub-key `from` on (types::sub_key_of). Leaves out about `skip`
-  // elements first, mostly without reading them: that suits a random choice, and may go beyond the
-  // last element.
+  // Visits elements in order of names, from the sub-key `from` on (types::sub_key_of). First skips
+  // about `skip` elements, mostly without reading them. That suits a random choice, and may skip
+  // past the last element.
   void each(types::Type type, core::BytesView from, std::uint64_t skip, Visit visit);
   // Leaves out exactly `skip` members first.
   void each_by_score(const ScoreRange& range, core::Direction direction, std::uint64_t skip,
@@ -96,13 +96,12 @@ class Collection {
   // Returns the new score. It may differ from the sum in its last bit. Requires that the sum is not
   // NaN.
   double add_to_score(core::BytesView name, double amount);
-  // What the shares add to the string; none: the key has no live share.
+  // The sum that the shares add to the string; none if the key has no live share.
   std::optional<types::Decimal> gain();
 
-  // ---- the base record
-  // --------------------------------------------------------------------------------- Replaces the
-  // whole key by this string or tombstone, which gets its stamp here. If the key has very many
-  // shares, a sweep amends them.
+  // ---- the base record --------------------------------------------------------------------------
+  // Replaces the whole key by this string or tombstone, which gets its stamp here. If the key has
+  // very many shares, a sweep amends them.
   void replace(core::Record base);
   // Changes the TTL of the key, which exists.
   void amend(std::uint64_t expiry_ms);
@@ -112,7 +111,7 @@ class Collection {
   // ---- records of peers -------------------------------------------------------------------------
   // The element or share must not be taken: the base record has ended it for good.
   bool is_dead(const core::ElementKey& key, const core::RecordHead& head) const;
-  // It reads as absent because of the base record, even if that may change.
+  // The base record makes the element or share read as absent, though perhaps not for good.
   bool is_covered(const core::ElementKey& key, const core::RecordHead& head) const;
   // Puts a dead element into the journal, if the delete that has ended it had not seen it.
   void journal_dead(core::BytesView key, const core::Record& dead);
@@ -122,8 +121,8 @@ class Collection {
   void stage(core::BytesView key, const core::Record& record);
 
   // ---- sweeps (collection_sweep.cc) -------------------------------------------------------------
-  // Does the next part of what the entry needs, at most core::limits::run_rows elements. True: all
-  // is done.
+  // Does the next part of the sweep that the key metadata calls for, at most core::limits::run_rows
+  // elements. Returns true when the sweep is complete.
   bool sweep(SweepProgress& progress);
   const types::KeyMetadata& entry() const { return entry_; }
 
@@ -147,8 +146,8 @@ class Collection {
   core::Range expired_fields() const;
   std::uint64_t size_of(types::Type type);
 
-  // Runs `change`, which changes records of this element, and follows it in entry and orders.
-  // Returns whether the element was live before.
+  // Runs `change`, which changes records of this element, and updates the key metadata and the
+  // indexes. Returns whether the element was live before.
   bool change_element(core::BytesView element,
                       core::FunctionRef<void(const types::Reading& before)> change);
   std::optional<core::Bytes> place_in_index(const core::ElementKey& key,
@@ -196,7 +195,7 @@ class Collection {
   const std::uint64_t now_ms_;
   std::optional<core::RecordHead> base_;
   types::KeyMetadata entry_;
-  bool is_stored_ = false;  // The entry.
+  bool is_stored_ = false;  // The store has `entry_`.
   bool was_key_ = false;
   bool is_changed_ = false;
   bool is_dropped_ = false;

@@ -182,7 +182,7 @@ void Collection::journal_hidden(SweepProgress& progress) {
 
 void Collection::drop_if_unused() {
   if (!entry_.has_two_types()) entry_.journaled_for = types::Type::none;
-  // Until the horizon has passed it, a removal tells that the key was emptied: see before_creating.
+  // Until the horizon has passed it, a removal shows that the key was emptied: see before_creating.
   const bool tells_of_removal = entry_.removed_at > storage_.stability.horizon() &&
                                 entry_.removed_at > entry_.counted_above.elements.hlc;
   if (!entry_.is_empty() || tells_of_removal) return;

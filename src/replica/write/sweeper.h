@@ -24,7 +24,7 @@ class Sweeper {
  public:
   using Continuation = std::move_only_function<void()>;
 
-  // The references outlive this. `has_work`: the previous process has left some.
+  // The references outlive this. `has_work`: the previous process has left sweeps unfinished.
   Sweeper(Storage& storage, Clock& clock, LocalWriter& writer, RangeLoader& range_loader,
           Transaction& transaction, bool has_work)
       : storage_{storage},
@@ -45,7 +45,7 @@ class Sweeper {
 
   // The tree has dead elements that other nodes have removed: no root may be sent or compared.
   bool is_behind() const { return overdue_ > 0 || must_search_ || search_.has_value(); }
-  // So many keys wait that nothing more should be deleted or purged now.
+  // Backpressure: too many keys wait, so deletes and purges should pause.
   bool is_busy() const;
   std::size_t pending() const { return jobs_.size(); }
 
@@ -53,7 +53,7 @@ class Sweeper {
   struct Job {
     core::Instant since;
     SweepProgress progress{};
-    std::vector<core::Bytes> keys{};  // That the present step has waited for.
+    std::vector<core::Bytes> keys{};  // Keys that the present step has waited for.
     std::shared_ptr<HeldRuns> held{};
     std::vector<Continuation> waiting{};
     bool is_overdue = false;
@@ -81,7 +81,7 @@ class Sweeper {
   std::size_t awaited_ = 0;  // Jobs with calls that wait.
   // Not all keys that need a sweep are in `jobs_`. A search of the key metadata finds them.
   bool must_search_;
-  std::optional<core::Range> search_;  // What is left of it.
+  std::optional<core::Range> search_;  // The range that is still to be searched.
   bool is_listing_ = false;
 };
 

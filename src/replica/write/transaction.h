@@ -5,9 +5,8 @@
 //
 //   begin ─▶ read, write, collection … ─▶ finish ──true──▶ commit
 //                                            └────false──▶ drop, RangeLoader::when_supplied, begin
-//                                            …
 //
-// Runs are atomic, so a replica has one such object, and uses its memory again.
+// Runs never overlap, so a replica has one such object and reuses its memory.
 
 #include <cstdint>
 #include <deque>
@@ -30,11 +29,11 @@ namespace starling::replica {
 
 class Sweeper;
 
-// What a record of this key takes, without its value, until the store and the peers have it. The
-// key is copied into the batch, the log of cuts, the rumours and the caches.
+// The bytes that a record of this key uses, without its value, until the store and the peers have
+// it. The key is copied into the batch, the log of cuts, the rumours and the caches.
 constexpr std::size_t memory_for(core::BytesView key) { return 600 + 6 * key.size(); }
 
-// Why a run does not count.
+// The reasons why a run was dropped.
 struct Lacks {
   std::set<core::Bytes, std::less<>> keys;  // To be read.
   std::vector<RangeWanted> ranges;          // To be listed.
@@ -49,7 +48,7 @@ class Transaction {
     admitted,  // Storage::when_readable runs it: it has waited for the keys that are pinned.
     upkeep,    // The same, and it also uses keys that are being counted.
   };
-  // What the caller knows of a record without reading it.
+  // The caller's knowledge of a record that it has not read.
   enum class Known : std::uint8_t { nothing, absent, present };
   using Visit = core::FunctionRef<bool(const types::Row&)>;
 
@@ -74,7 +73,7 @@ class Transaction {
   std::uint64_t now_ms() const { return now_ms_; }
   // A run that needs more for its elements is refused: see memory_for().
   std::size_t memory_max() const;
-  // Keys and values of the changes.
+  // The size of the keys and values of the changes.
   std::size_t bytes_to_write() const { return bytes_; }
   // The keys whose delete a sweep completes. The call is answered after that.
   const std::vector<core::Bytes>& being_cleared() const { return being_cleared_; }
@@ -91,8 +90,8 @@ class Transaction {
   // The same for all places where the key may have siblings. None after write().
   std::vector<std::pair<core::Bytes, const ports::ReadResult*>> siblings_of(core::BytesView key,
                                                                             ports::Want want);
-  // Visits elements or entries of an order, without tombstones, after leaving out `skip` of them.
-  // Returns how many were left out. A row is valid until the next change.
+  // Visits elements, or entries of a score or expiry index, without tombstones. First skips `skip`
+  // of them, and returns how many were skipped. A row is valid until the next change.
   std::uint64_t each(const core::Range& range, core::Direction direction, std::uint64_t skip,
                      Visit visit);
   std::uint64_t count(const core::Range& range);
@@ -101,7 +100,7 @@ class Transaction {
   bool has_collection(core::BytesView base) const {
     return !collections_.empty() && collections_.contains(base);
   }
-  // The run does not count, and the next one has this key among those that it has waited for.
+  // Marks the key as lacking. This run will be dropped, and the next one waits for the key.
   void lack(core::BytesView key);
 
   // ---- changing ---------------------------------------------------------------------------------
@@ -174,17 +173,17 @@ class Transaction {
   bool has_read_unwritten_ = false;
   std::uint64_t now_ms_ = 0;
   Lacks lacks_;
-  ports::ReadResult read_;  // By read().
+  ports::ReadResult read_;  // The result buffer of read().
   std::deque<Slot> slots_;
-  Slot* last_ = nullptr;  // Of these; null: there is none.
-  Slots by_key_;          // Of the first slots; made when there are many.
+  Slot* last_ = nullptr;  // The last of `slots_`; null if there is none.
+  Slots by_key_;          // An index of the first slots, built when there are many.
   std::vector<Slot*> own_;
-  std::size_t element_slots_ = 0;  // Of elements and derived entries.
+  std::size_t element_slots_ = 0;  // The slots of elements and derived entries.
   std::size_t element_memory_ = 0;
   std::size_t bytes_ = 0;
   std::uint64_t rows_used_ = 0;
   std::size_t listed_ = 0;           // See limits::listed_at_once_max.
-  std::uint64_t rows_to_clear_ = 0;  // What is left of limits::cleared_at_once_max.
+  std::uint64_t rows_to_clear_ = 0;  // The remainder of limits::cleared_at_once_max.
   std::vector<core::Bytes> being_cleared_;
   core::BySpace bases_added_{};
   std::vector<ports::Conflict> conflicts_;
