@@ -1,5 +1,5 @@
 """The live page in a real browser, with answers made here instead of a daemon: what people read in each state of a
-cluster, and that nothing breaks the page. `--pictures deploy/monitoring` makes the pictures there anew."""
+cluster, and that nothing breaks the page."""
 import argparse
 import base64
 import gzip
@@ -470,21 +470,9 @@ def day(browser, server):
         page.close()
 
 
-def pictures(browser, server, folder):
-    server.answers.update(monitor=busy(), history=history())
-    for name, size in (("page.png", {"width": 1140, "height": 1075}),
-                       ("page-phone.png", {"width": 375, "height": 812, "scheme": "dark", "touch": True})):
-        page = browser.open(server.url, **size)
-        page.wait(CHARTS)
-        page.picture(folder / name)
-        page.close()
-
-
 def main():
     options = argparse.ArgumentParser(description=__doc__)
     options.add_argument("--serve", type=int, metavar="PORT", help="only serve the page, until interrupted")
-    options.add_argument("--pictures", type=pathlib.Path, metavar="FOLDER",
-                         help="only write the pictures; optipng makes them smaller")
     chosen = options.parse_args()
     server = Server({"monitor": busy(), "history": history(), "members": report_of_members(5)}, chosen.serve or 0)
     if chosen.serve:
@@ -494,9 +482,6 @@ def main():
         print("skipped: this test needs a browser and dygraphs: apt-get install chromium-headless-shell libjs-dygraphs")
         sys.exit(77)
     with browsers.Browser(zone="Europe/Berlin") as browser:
-        if chosen.pictures:
-            pictures(browser, server, chosen.pictures)
-            return
         sizes()
         for part in (states, many, hostile, incomplete, silence, day):
             part(browser, server)
