@@ -127,7 +127,7 @@ def first_day(suite, a, b):
 def image():
     with checks.case("the first minute of the README, word for word; the image has at most 40 MB"):
         script = re.search(r"```sh\n(docker load.*?)```", (TOP / "README.md").read_text(), re.DOTALL)[1]
-        contains(run("sh", "-ec", script, cwd=DIST), "edge-b is a member", "hello")
+        contains(run("sh", "-ec", script, cwd=DIST), "edge-b is a member", "hello\n")
         size = int(run("docker", "image", "inspect", "--format", "{{.Size}}", f"starling:{VERSION}-amd64"))
         print(f"      {size / 1e6:.1f} MB")
         assert size <= 40_000_000
