@@ -60,5 +60,15 @@ TEST_CASE("leaves split when boundary keys are written, and the root equals that
   CHECK(writer.node.status(writer.now).root->count == 3'000);
 }
 
+TEST_CASE("a node that keeps a sketch reports it as complete soon after its start") {
+  auto options = FakeHost::options_of(1);
+  options.sketch_cells = core::limits::sketch_cells_suggested;
+  FakeHost host{options};
+  host.start();
+  const auto status = host.node.status(host.now);
+  CHECK(status.is_sketch_complete);
+  CHECK(status.sketch_bytes == core::limits::sketch_cells_suggested * sizeof(merkle::SketchCell));
+}
+
 }
 }

@@ -4,124 +4,13 @@
 
 #include <variant>
 
-#include "fake_pair.h"
-#include "node/limits.h"
+#include "merkle/hash.h"
 #include "support/bare_replica.h"
+#include "support/fake_store.h"
+#include "support/rosters.h"
 
-namespace starling::node::replica_test {
+namespace starling::replica::replica_test {
 namespace {
-
-using namespace std::chrono_literals;
-using testing::answer;
-using testing::FakeHost;
-using testing::FakePair;
-
-ports::KeyedRecord from_peer(std::int64_t ms, core::Bytes value) {
-  core::Record record{{}, std::move(value)};
-  record.head.stamp = {core::Hlc::from_ms(static_cast<std::uint64_t>(ms)), {2}};
-  record.head.value_hash = merkle::value_hash(record.value);
-  return {core::encode_key("k"), std::move(record)};
-}
-
-// A host in one roster with node 2, and linked to it.
-struct Member : FakeHost {
-  Member() : FakeHost{1, {}, in_roster()} {
-    start();
-    deliver(LinkUp{{2}, "host-2:1", "n2"});
-    pass(node::limits::clock_timeout);
-  }
-  static Persisted in_roster() {
-    Persisted persisted;
-    persisted.roster =
-        testing::make_roster({{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}}).encode();
-    return persisted;
-  }
-};
-
-void hear(FakeHost& host, ports::KeyedRecord record) {
-  host.deliver(FrameReceived{{2}, {{}, gossip::Rumours{1, {std::move(record)}}}});
-}
-
-TEST_CASE("a record from a peer is merged, and a local write is stamped above it") {
-  Member host;
-  hear(host, from_peer(host.now.wall.ms + 400, "theirs"));
-  CHECK(answer(host.get("k")) == "theirs");
-  CHECK(answer(host.set("k", "ours")) == "OK");
-  CHECK(answer(host.get("k")) == "ours");
-  CHECK(host.store.records.at(core::encode_key("k")).head.stamp.hlc.ms() >=
-        static_cast<std::uint64_t>(host.now.wall.ms + 400));
-}
-
-TEST_CASE("a record stamped too far ahead is held back and does not advance the clock") {
-  Member host;
-  hear(host, from_peer(host.now.wall.ms + 6'000, "future"));
-  CHECK(answer(host.get("k")) == "(none)");
-  auto status = host.node.status(host.now);
-  CHECK(status.future_records == 1);
-  CHECK(status.hlc.ms() == static_cast<std::uint64_t>(host.now.wall.ms));
-  host.pass(5'499ms);
-  CHECK(answer(host.get("k")) == "(none)");
-  host.pass(1ms);
-  CHECK(answer(host.get("k")) == "future");
-  CHECK(host.node.status(host.now).future_records == 0);
-}
-
-TEST_CASE("a record from a clock far ahead is not held: it must not win when its time comes") {
-  Member host;
-  hear(host, from_peer(host.now.wall.ms + 60'000, "future"));
-  const auto status = host.node.status(host.now);
-  CHECK(status.future_records == 0);
-  CHECK(status.counters.future_records == 1);
-  host.pass(61s);
-  CHECK(answer(host.get("k")) == "(none)");
-}
-
-TEST_CASE("a record whose value does not match its hash is dropped and counted") {
-  Member host;
-  auto bent = from_peer(host.now.wall.ms, "value");
-  bent.record.value = "valve";
-  hear(host, bent);
-  CHECK(answer(host.get("k")) == "(none)");
-  CHECK(host.node.status(host.now).counters.corrupt_received == 1);
-}
-
-TEST_CASE("two different records under one stamp raise an alarm, and the larger stays") {
-  Member host;
-  hear(host, from_peer(host.now.wall.ms, "x"));
-  hear(host, from_peer(host.now.wall.ms, "y"));
-  CHECK(host.node.status(host.now).counters.same_stamp_conflicts == 1);
-  CHECK(std::ranges::any_of(host.notices, [](const core::Notice& notice) {
-    return notice.severity == core::Severity::alarm && notice.topic == "conflict";
-  }));
-}
-
-TEST_CASE("a write is sent to peers only when its writer cannot lose it any more") {
-  FakePair pair;
-  pair.start();
-  pair.a.answers_syncs = false;
-  pair.a.set("k", "v");
-  pair.a.pass(20ms);
-  CHECK(pair.a.frames.empty());
-  REQUIRE(pair.a.unsynced.size() == 1);
-  pair.a.deliver(Synced{pair.a.unsynced[0].sync});
-  REQUIRE(pair.a.frames.size() == 1);
-  CHECK(std::holds_alternative<gossip::Rumours>(pair.a.frames[0].frame.body));
-}
-
-TEST_CASE("the clock lease is renewed when half of it is used, not with every write") {
-  FakeHost host{1};
-  host.start();
-  host.set("k", "1");
-  const auto lease = host.store.meta.at(ports::Meta::clock_lease);
-  host.pass(100ms);
-  host.set("k", "2");
-  CHECK(host.store.meta.at(ports::Meta::clock_lease) == lease);
-  host.pass(100ms);
-  host.set("k", "3");
-  CHECK(host.store.meta.at(ports::Meta::clock_lease) != lease);
-}
-
-// ---- which records the horizon allows -----------------------------------------------------------
 
 constexpr core::Hlc horizon{1000};
 constexpr core::NodeId stranger{77};
@@ -129,15 +18,14 @@ const core::Bytes the_key = core::encode_key("k");
 
 // A replica without a node, over a store in memory.
 struct Bare {
-  // `acknowledged`, `shared`: see replica::Persisted.
+  // `acknowledged`, `shared`: see Persisted.
   explicit Bare(core::Hlc completeness, core::Hlc acknowledged = {}, core::NodeId shared = {})
       : bare{store, persisted(completeness, acknowledged, shared)} {
     replica.storage.stability.set_membership_history(
         testing::make_roster({{{1}, "n1", ""}, {{2}, "n2", ""}}).membership_history());
   }
-  static replica::Persisted persisted(core::Hlc completeness, core::Hlc acknowledged,
-                                      core::NodeId shared) {
-    replica::Persisted recalled;
+  static Persisted persisted(core::Hlc completeness, core::Hlc acknowledged, core::NodeId shared) {
+    Persisted recalled;
     recalled.horizon = horizon;
     recalled.completeness = completeness;
     recalled.acknowledged = acknowledged;
@@ -163,19 +51,18 @@ struct Bare {
   std::uint64_t merge(core::Hlc stamped, const stability::RepairTerms& terms) {
     core::Record record{{.stamp = {stamped, {2}}, .value_hash = merkle::value_hash("v")}, "v"};
     std::uint64_t won = 0;
-    replica.merger.merge({{the_key, record}}, terms,
-                         [&](replica::Merger::Merged all) { won = all.taken; });
+    replica.merger.merge({{the_key, record}}, terms, [&](Merger::Merged all) { won = all.taken; });
     turn();
     return won;
   }
-  replica::Merger::Merged merge_rumour(core::Record record) {
-    replica::Merger::Merged merged{.taken = 99, .refused = 99};
+  Merger::Merged merge_rumour(core::Record record) {
+    Merger::Merged merged{.taken = 99, .refused = 99};
     replica.merger.merge_rumours({{the_key, std::move(record)}},
-                                 [&](replica::Merger::Merged all) { merged = all; });
+                                 [&](Merger::Merged all) { merged = all; });
     turn();
     return merged;
   }
-  replica::Merger::Merged merge_rumour(core::Hlc stamped) {
+  Merger::Merged merge_rumour(core::Hlc stamped) {
     return merge_rumour({{.stamp = {stamped, {2}}, .value_hash = merkle::value_hash("v")}, "v"});
   }
   // Uses a record of `origin`, stamped 900.
@@ -192,8 +79,8 @@ struct Bare {
   }
 
   testing::FakeStore store;
-  starling::testing::BareReplica bare;
-  replica::Replica& replica = bare.replica;
+  testing::BareReplica bare;
+  Replica& replica = bare.replica;
 };
 
 stability::RepairTerms session_terms(core::Hlc of, bool is_giver_current, bool is_taker_current) {
@@ -265,7 +152,7 @@ TEST_CASE("a large batch is merged in slices, and clients are served in between"
   }
   std::uint64_t taken = 0;
   bare.replica.merger.merge(std::move(records), session_terms(horizon, true, true),
-                            [&](replica::Merger::Merged all) { taken = all.taken; });
+                            [&](Merger::Merged all) { taken = all.taken; });
   int turns = 0;
   for (; taken == 0 && turns < 10; ++turns) {
     bare.turn();
@@ -348,53 +235,6 @@ TEST_CASE("the loser of a conflict is in the journal with its value, whichever a
   CHECK(journal.size() == 1);
 }
 
-TEST_CASE("what a process with a copy of the store replaces under the same id is in the journal") {
-  Member host;
-  CHECK(answer(host.set("k", "first")) == "OK");
-  CHECK(answer(host.set("k", "ours")) == "OK");
-  const auto ours = host.store.records.at(core::encode_key("k"));
-  auto theirs = from_peer(host.now.wall.ms + 100, "theirs");
-  const auto& journal = host.store.conflicts;
-  SUBCASE("directly") { theirs.record.head.stamp.origin = {1}; }
-  SUBCASE("and then another member") {
-    theirs.record.context = {{{ours.head.stamp.hlc.value + 1}, {1}}};
-  }
-  SUBCASE("but not what a member has seen and replaced") {
-    theirs.record.context = {ours.head.stamp};
-    hear(host, theirs);
-    CHECK(answer(host.get("k")) == "theirs");
-    CHECK(journal.empty());
-    return;
-  }
-  hear(host, theirs);
-  CHECK(answer(host.get("k")) == "theirs");
-  REQUIRE(journal.size() == 1);
-  CHECK(journal[0].loser == ours);
-}
-
-TEST_CASE("the same after this node has taken a new id, and only for what it wrote as a copy") {
-  Persisted persisted;
-  persisted.roster =
-      testing::make_roster(
-          {{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}, {{7}, "n1", "host-1:1"}})
-          .encode();
-  persisted.shared_since = {{1002}, {7}};
-  FakeHost host{1, {}, persisted};
-  for (const auto& [name, hlc] : {std::pair{"before", 1001}, std::pair{"since", 1003}}) {
-    host.store.records[core::encode_key(name)] =
-        written(static_cast<std::uint64_t>(hlc), 7, "ours");
-  }
-  host.start();
-  host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-  host.pass(node::limits::clock_timeout);
-  for (const auto* name : {"before", "since"}) {
-    hear(host, {core::encode_key(name), written(1009, 7, "theirs")});
-    CHECK(answer(host.get(name)) == "theirs");
-  }
-  REQUIRE(host.store.conflicts.size() == 1);
-  CHECK(host.store.conflicts[0].key == core::encode_key("since"));
-}
-
 TEST_CASE("a corrupt loser is in the journal without its value") {
   const auto early = written(1001, 2, "early");
   const auto late = written(1002, 1, "late");
@@ -419,7 +259,7 @@ TEST_CASE("the TTL of a value from below the horizon can still change") {
   const auto terms = session_terms(horizon, false, true);
   std::uint64_t won = 0;
   current.replica.merger.merge({{the_key, bare_amendment(900, 1006, 78)}}, terms,
-                               [&](replica::Merger::Merged all) { won = all.taken; });
+                               [&](Merger::Merged all) { won = all.taken; });
   current.turn();
   CHECK(won == 1);
   CHECK(current.store.records.at(the_key).head.expiry_ms == 78);
@@ -455,7 +295,7 @@ TEST_CASE("a change of TTL that only a node behind had made is no loss") {
   const auto merge = [&](const core::Record& amendment, bool is_giver_current) {
     current.replica.merger.merge({{the_key, amendment}},
                                  session_terms(horizon, is_giver_current, true),
-                                 [](replica::Merger::Merged all) { CHECK(all.taken == 1); });
+                                 [](Merger::Merged all) { CHECK(all.taken == 1); });
     current.turn();
   };
   merge(bare_amendment(900, 950, 77), false);

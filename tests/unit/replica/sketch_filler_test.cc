@@ -5,16 +5,15 @@
 #include <algorithm>
 #include <variant>
 
-#include "core/limits.h"
-#include "fake_host.h"
+#include "merkle/hash.h"
 #include "support/bare_replica.h"
+#include "support/fake_store.h"
 
-namespace starling::node::sketch_filler_test {
+namespace starling::replica::sketch_filler_test {
 namespace {
 
-using testing::FakeHost;
 using testing::FakeStore;
-using testing::noon;
+using testing::noon_now;
 
 core::Bytes key_of(int number) { return core::encode_key("k" + std::to_string(number)); }
 
@@ -28,9 +27,10 @@ core::Record stamped(std::int64_t ms) {
 // A loaded replica. Its requests to the store are answered when the test says so.
 struct Filling {
   explicit Filling(int records, std::size_t cells = 1'024, bool is_loaded = true) {
-    for (int i = 0; i < records; ++i) store.records.emplace(key_of(i), stamped(noon.wall.ms - i));
+    for (int i = 0; i < records; ++i)
+      store.records.emplace(key_of(i), stamped(noon_now.wall.ms - i));
     options.sketch_cells = cells;
-    bare.emplace(store, replica::Persisted{}, options);
+    bare.emplace(store, Persisted{}, options);
     replica = &bare->replica;
     if (!is_loaded) return;
     for (const auto& [key, record] : store.records) replica->storage.index.load({key, record.head});
@@ -56,7 +56,7 @@ struct Filling {
     const auto key = key_of(number);
     replica->storage.when_readable({key}, ports::Want::values, key.size(), [this, key] {
       auto& transaction = replica->transaction;
-      transaction.begin(replica::Transaction::Role::admitted);
+      transaction.begin(Transaction::Role::admitted);
       transaction.write(key, {{}, "another"});
       REQUIRE(transaction.finish());
       transaction.commit();
@@ -70,15 +70,15 @@ struct Filling {
       expected.move(key.key_hash(record_key), {}, record.head.stamp.hlc);
     }
     replica->storage.index.advance(
-        core::Hlc::from_ms(static_cast<std::uint64_t>(noon.wall.ms) + 9'000));
+        core::Hlc::from_ms(static_cast<std::uint64_t>(noon_now.wall.ms) + 9'000));
     const auto cut = replica->storage.index.newest_cut();
     return replica->storage.index.sketch_part(0, options.sketch_cells, cut) == expected;
   }
 
-  replica::Options options = starling::testing::replica_options();
+  Options options = testing::replica_options();
   FakeStore store;
-  std::optional<starling::testing::BareReplica> bare;
-  replica::Replica* replica = nullptr;
+  std::optional<testing::BareReplica> bare;
+  Replica* replica = nullptr;
   int listings = 0;
   decltype(ListRange::done) done;
   ports::Listing listing;
@@ -117,16 +117,6 @@ TEST_CASE("nothing is listed for the sketch while a batch is out, or before the 
   filling.bare->end_turn();  // The store does not confirm the batch.
   filling.turn();
   CHECK_FALSE(filling.done);
-}
-
-TEST_CASE("a node that keeps a sketch reports it as complete soon after its start") {
-  auto options = FakeHost::options_of(1);
-  options.sketch_cells = core::limits::sketch_cells_suggested;
-  FakeHost host{options};
-  host.start();
-  const auto status = host.node.status(host.now);
-  CHECK(status.is_sketch_complete);
-  CHECK(status.sketch_bytes == core::limits::sketch_cells_suggested * sizeof(merkle::SketchCell));
 }
 
 TEST_CASE("a node that keeps no sketch lists nothing for it") {

@@ -1,0 +1,178 @@
+// Records of peers and own writes, as a whole node handles them.
+
+#include <doctest/doctest.h>
+
+#include <variant>
+
+#include "fake_pair.h"
+#include "node/limits.h"
+
+namespace starling::node::merging_test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::answer;
+using testing::FakeHost;
+using testing::FakePair;
+
+ports::KeyedRecord from_peer(std::int64_t ms, core::Bytes value) {
+  core::Record record{{}, std::move(value)};
+  record.head.stamp = {core::Hlc::from_ms(static_cast<std::uint64_t>(ms)), {2}};
+  record.head.value_hash = merkle::value_hash(record.value);
+  return {core::encode_key("k"), std::move(record)};
+}
+
+// A host in one roster with node 2, and linked to it.
+struct Member : FakeHost {
+  Member() : FakeHost{1, {}, in_roster()} {
+    start();
+    deliver(LinkUp{{2}, "host-2:1", "n2"});
+    pass(node::limits::clock_timeout);
+  }
+  static Persisted in_roster() {
+    Persisted persisted;
+    persisted.roster =
+        testing::make_roster({{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}}).encode();
+    return persisted;
+  }
+};
+
+void hear(FakeHost& host, ports::KeyedRecord record) {
+  host.deliver(FrameReceived{{2}, {{}, gossip::Rumours{1, {std::move(record)}}}});
+}
+
+TEST_CASE("a record from a peer is merged, and a local write is stamped above it") {
+  Member host;
+  hear(host, from_peer(host.now.wall.ms + 400, "theirs"));
+  CHECK(answer(host.get("k")) == "theirs");
+  CHECK(answer(host.set("k", "ours")) == "OK");
+  CHECK(answer(host.get("k")) == "ours");
+  CHECK(host.store.records.at(core::encode_key("k")).head.stamp.hlc.ms() >=
+        static_cast<std::uint64_t>(host.now.wall.ms + 400));
+}
+
+TEST_CASE("a record stamped too far ahead is held back and does not advance the clock") {
+  Member host;
+  hear(host, from_peer(host.now.wall.ms + 6'000, "future"));
+  CHECK(answer(host.get("k")) == "(none)");
+  auto status = host.node.status(host.now);
+  CHECK(status.future_records == 1);
+  CHECK(status.hlc.ms() == static_cast<std::uint64_t>(host.now.wall.ms));
+  host.pass(5'499ms);
+  CHECK(answer(host.get("k")) == "(none)");
+  host.pass(1ms);
+  CHECK(answer(host.get("k")) == "future");
+  CHECK(host.node.status(host.now).future_records == 0);
+}
+
+TEST_CASE("a record from a clock far ahead is not held: it must not win when its time comes") {
+  Member host;
+  hear(host, from_peer(host.now.wall.ms + 60'000, "future"));
+  const auto status = host.node.status(host.now);
+  CHECK(status.future_records == 0);
+  CHECK(status.counters.future_records == 1);
+  host.pass(61s);
+  CHECK(answer(host.get("k")) == "(none)");
+}
+
+TEST_CASE("a record whose value does not match its hash is dropped and counted") {
+  Member host;
+  auto bent = from_peer(host.now.wall.ms, "value");
+  bent.record.value = "valve";
+  hear(host, bent);
+  CHECK(answer(host.get("k")) == "(none)");
+  CHECK(host.node.status(host.now).counters.corrupt_received == 1);
+}
+
+TEST_CASE("two different records under one stamp raise an alarm, and the larger stays") {
+  Member host;
+  hear(host, from_peer(host.now.wall.ms, "x"));
+  hear(host, from_peer(host.now.wall.ms, "y"));
+  CHECK(host.node.status(host.now).counters.same_stamp_conflicts == 1);
+  CHECK(std::ranges::any_of(host.notices, [](const core::Notice& notice) {
+    return notice.severity == core::Severity::alarm && notice.topic == "conflict";
+  }));
+}
+
+TEST_CASE("a write is sent to peers only when its writer cannot lose it any more") {
+  FakePair pair;
+  pair.start();
+  pair.a.answers_syncs = false;
+  pair.a.set("k", "v");
+  pair.a.pass(20ms);
+  CHECK(pair.a.frames.empty());
+  REQUIRE(pair.a.unsynced.size() == 1);
+  pair.a.deliver(Synced{pair.a.unsynced[0].sync});
+  REQUIRE(pair.a.frames.size() == 1);
+  CHECK(std::holds_alternative<gossip::Rumours>(pair.a.frames[0].frame.body));
+}
+
+TEST_CASE("the clock lease is renewed when half of it is used, not with every write") {
+  FakeHost host{1};
+  host.start();
+  host.set("k", "1");
+  const auto lease = host.store.meta.at(ports::Meta::clock_lease);
+  host.pass(100ms);
+  host.set("k", "2");
+  CHECK(host.store.meta.at(ports::Meta::clock_lease) == lease);
+  host.pass(100ms);
+  host.set("k", "3");
+  CHECK(host.store.meta.at(ports::Meta::clock_lease) != lease);
+}
+
+// ---- which records the horizon allows -----------------------------------------------------------
+
+core::Record written(std::uint64_t hlc, std::uint64_t origin, core::Bytes value) {
+  const core::RecordHead head{.stamp = {{hlc}, {origin}}, .value_hash = merkle::value_hash(value)};
+  return {head, std::move(value)};
+}
+
+TEST_CASE("what a process with a copy of the store replaces under the same id is in the journal") {
+  Member host;
+  CHECK(answer(host.set("k", "first")) == "OK");
+  CHECK(answer(host.set("k", "ours")) == "OK");
+  const auto ours = host.store.records.at(core::encode_key("k"));
+  auto theirs = from_peer(host.now.wall.ms + 100, "theirs");
+  const auto& journal = host.store.conflicts;
+  SUBCASE("directly") { theirs.record.head.stamp.origin = {1}; }
+  SUBCASE("and then another member") {
+    theirs.record.context = {{{ours.head.stamp.hlc.value + 1}, {1}}};
+  }
+  SUBCASE("but not what a member has seen and replaced") {
+    theirs.record.context = {ours.head.stamp};
+    hear(host, theirs);
+    CHECK(answer(host.get("k")) == "theirs");
+    CHECK(journal.empty());
+    return;
+  }
+  hear(host, theirs);
+  CHECK(answer(host.get("k")) == "theirs");
+  REQUIRE(journal.size() == 1);
+  CHECK(journal[0].loser == ours);
+}
+
+TEST_CASE("the same after this node has taken a new id, and only for what it wrote as a copy") {
+  Persisted persisted;
+  persisted.roster =
+      testing::make_roster(
+          {{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}, {{7}, "n1", "host-1:1"}})
+          .encode();
+  persisted.shared_since = {{1002}, {7}};
+  FakeHost host{1, {}, persisted};
+  for (const auto& [name, hlc] : {std::pair{"before", 1001}, std::pair{"since", 1003}}) {
+    host.store.records[core::encode_key(name)] =
+        written(static_cast<std::uint64_t>(hlc), 7, "ours");
+  }
+  host.start();
+  host.deliver(LinkUp{{2}, "host-2:1", "n2"});
+  host.pass(node::limits::clock_timeout);
+  for (const auto* name : {"before", "since"}) {
+    hear(host, {core::encode_key(name), written(1009, 7, "theirs")});
+    CHECK(answer(host.get(name)) == "theirs");
+  }
+  REQUIRE(host.store.conflicts.size() == 1);
+  CHECK(host.store.conflicts[0].key == core::encode_key("since"));
+}
+
+}
+}
