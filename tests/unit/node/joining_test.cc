@@ -100,6 +100,27 @@ TEST_CASE("a restart dials the members that the roster remembers") {
   CHECK(host.dialled == std::vector<std::string>{"host-2:1"});
 }
 
+TEST_CASE("a node that rejoins a large cluster wakes up for its next round of dials") {
+  std::vector<membership::Contact> members;
+  std::vector<std::string> addresses;
+  for (std::uint64_t id = 2; id < 20; ++id) {
+    const auto options = FakeHost::options_of(id);
+    members.push_back({options.id, options.name, options.address});
+    addresses.push_back(options.address);
+  }
+  Persisted persisted;
+  persisted.introducers = testing::make_roster(members).encode();
+  FakeHost host{1, addresses, persisted};
+  host.start();
+  // Dials and probes get out of step: the second round of dials comes 300 ms late.
+  for (const auto step : {1'700ms, 600ms}) host.pass(step);
+  REQUIRE(host.dialled.size() == 4);
+  const auto due = host.now.instant + 2s;
+  while (host.now.instant < due) host.pass(*host.node.next_deadline() - host.now.instant);
+  CHECK(host.now.instant == due);
+  CHECK(host.dialled.size() == 6);
+}
+
 TEST_CASE("a member that has left is dialled further, because it will be back") {
   FakePair pair;
   pair.start();
