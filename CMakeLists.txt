@@ -62,4 +62,5 @@ real_processes(tests/e2e ALONE healthy_load memory BUSY against_redis demonstrat
 chaos(tests/chaos starlingd src/app/starlingd_main.cc)
 source_rules(tools/tidy/selftest.py)
 benchmarks(tools/bench)
+commands_for_editors(starlingd)
 include(tools/cmake/install.cmake)

@@ -199,3 +199,16 @@ function(benchmarks folder)
     add_dependencies(benchmarks starling_bench_${short})
   endforeach()
 endfunction()
+
+# commands_for_editors(TARGET): if the preset names a file in STARLING_EDITOR_COMMANDS, building TARGET also writes a
+# compilation database there that has every source.
+function(commands_for_editors target)
+  if(NOT STARLING_EDITOR_COMMANDS)
+    return()
+  endif()
+  set(inputs ${CMAKE_SOURCE_DIR}/tools/cmake/compile_commands.py ${CMAKE_BINARY_DIR}/compile_commands.json)
+  add_custom_command(OUTPUT ${STARLING_EDITOR_COMMANDS} COMMAND python3 ${inputs} ${STARLING_EDITOR_COMMANDS}
+    DEPENDS ${inputs} ${CMAKE_BINARY_DIR}/build.ninja)
+  add_custom_target(compile_commands DEPENDS ${STARLING_EDITOR_COMMANDS})
+  add_dependencies(${target} compile_commands)
+endfunction()
