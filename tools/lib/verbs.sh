@@ -38,6 +38,7 @@ tools/dev VERB [ARGUMENTS]
   bench against COMMIT      compare this build with that of another commit: throughput, and instructions
                             for each command; exit code 1 if it is slower
   tidy                      check the rules for sources, and list the longest functions and files
+  tidy --deep [FOLDER...]   run clang-tidy's bugprone checks on all or some folders of src/
   format                    format all sources
   clean [--all]             remove build products (--all: also the toolchain and caches)
   help                      show this text
@@ -350,7 +351,20 @@ verb_bench() {
   [ -z "$failed" ] || { say "missed a bar, or failed:$failed"; exit 1; }
 }
 
-verb_tidy() { cd "$top" && python3 tools/tidy/tidy.py --look "$@"; }
+verb_tidy() {
+  cd "$top" || exit
+  case ${1:-} in
+    "") python3 tools/tidy/tidy.py --look ;;
+    --deep)
+      shift
+      build_stage "compiling the schema" release starling_schema
+      need_packages clang-tidy
+      command -v clang-tidy > /dev/null || give_up "tidy --deep needs clang-tidy; type: apt-get install clang-tidy"
+      python3 tools/tidy/deep.py "$@"
+      ;;
+    *) give_up "unknown option '$1'; type tools/dev tidy, or tools/dev tidy --deep [FOLDER...]" ;;
+  esac
+}
 
 verb_format() {
   cd "$top" || exit
