@@ -75,7 +75,7 @@ class Driver {
   template <typename Listing>
     requires requires(const Listing& effect, const ports::Snapshot& from) { effect.read(from); }
   void perform(Listing&& effect) {
-    on_worker([snapshot = store_.snapshot(), effect = std::move(effect)]() mutable {
+    on_worker([snapshot = store_.snapshot(), effect = std::forward<Listing>(effect)]() mutable {
       auto found = effect.read(*snapshot);
       return replica::answer_to(std::move(effect), std::move(found));
     });

@@ -14,9 +14,8 @@ namespace {
 template <typename Number>
 std::optional<Number> parse_whole(std::string_view text, int base) {
   Number number{};
-  const auto* const end = text.data() + text.size();
-  const auto [stopped, error] = std::from_chars(text.data(), end, number, base);
-  if (error != std::errc{} || stopped != end) return {};
+  const auto [stopped, error] = std::from_chars(text.begin(), text.end(), number, base);
+  if (error != std::errc{} || stopped != text.end()) return {};
   return number;
 }
 

@@ -24,10 +24,10 @@ inline char* put_little_endian(char* out, std::uint64_t number) {
   return out + sizeof number;
 }
 
-// Reads the 8 bytes at `in`.
-inline std::uint64_t little_endian_at(const char* in) {
+// Reads the 8 bytes at `offset`. The caller has checked that they exist.
+inline std::uint64_t little_endian_at(BytesView bytes, std::size_t offset = 0) {
   std::uint64_t number = 0;
-  std::memcpy(&number, in, sizeof number);
+  std::memcpy(&number, bytes.data() + offset, sizeof number);
   return std::endian::native == std::endian::big ? std::byteswap(number) : number;
 }
 

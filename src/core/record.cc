@@ -22,7 +22,7 @@ enum Flag : std::uint8_t {
 
 std::uint64_t number_at(BytesView bytes, std::size_t offset) {
   STARLING_ASSERT(offset + 8 <= bytes.size());
-  return little_endian_at(bytes.data() + offset);
+  return little_endian_at(bytes, offset);
 }
 
 Stamp stamp_at(BytesView bytes, std::size_t offset) {

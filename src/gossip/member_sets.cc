@@ -16,7 +16,7 @@ bool MemberSet::unite(const MemberSet& other) {
   bits.resize(std::max(bits.size(), other.bits.size()));
   for (std::size_t i = 0; i < other.bits.size(); ++i) {
     has_grown = has_grown || (other.bits[i] & ~bits[i]) != 0;
-    bits[i] |= other.bits[i];
+    bits[i] = static_cast<char>(bits[i] | other.bits[i]);
   }
   return has_grown;
 }

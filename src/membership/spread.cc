@@ -34,7 +34,7 @@ void Spread::offer(MemberUpdate update) {
   if (news_.size() >= core::limits::roster_members_max) forget(order_.rbegin()->id);
   const Place place{0, --offered_, update.id};
   order_.insert(place);
-  news_.emplace(update.id, News{std::move(update), place});
+  news_.emplace(place.id, News{std::move(update), place});
 }
 
 void Spread::forget(core::NodeId id) {

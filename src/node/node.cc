@@ -62,7 +62,7 @@ void Node::start(core::Now now) {
 
 void Node::handle(Event event, core::Now now) {
   shared_.set_now(now);
-  std::visit([this](auto&& one) { on(std::move(one)); }, std::move(event));
+  std::visit([this](auto& one) { on(std::move(one)); }, event);
 }
 
 std::optional<Ran> Node::run(LocalCall& call, core::Now now) {
@@ -271,8 +271,8 @@ void Node::on(FrameReceived&& event) {
   clock_guard_.on_heard(event.peer, event.frame.hlc, event.frame.lead, true);
   sessions_.on_heard(event.peer);
   members_.on_heard(event.peer, clock_.instant());
-  const auto result = std::visit([&](auto&& body) { return on_body(event.peer, std::move(body)); },
-                                 std::move(event.frame.body));
+  const auto result = std::visit([&](auto& body) { return on_body(event.peer, std::move(body)); },
+                                 event.frame.body);
   if (result) return;
   ++counters_.protocol_errors;
   out_.at_once(DropLink{event.peer, result.error().detail});

@@ -187,7 +187,7 @@ core::Bytes index_key(core::BytesView begin, std::uint64_t rank, core::BytesView
 
 IndexEntry split_index_entry(core::BytesView begin, const Row& row) {
   const auto rest = row.key.substr(begin.size());
-  return {std::byteswap(core::little_endian_at(rest.substr(0, 8).data())),
+  return {std::byteswap(core::little_endian_at(rest)),
           row.value.empty() ? rest.substr(8) : row.value};
 }
 

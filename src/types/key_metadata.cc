@@ -199,7 +199,7 @@ KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
   const auto take = [&] {
     is_whole &= bytes.size() >= 8;
     if (!is_whole) return std::uint64_t{0};
-    const auto number = core::little_endian_at(bytes.data());
+    const auto number = core::little_endian_at(bytes);
     bytes.remove_prefix(8);
     return number;
   };

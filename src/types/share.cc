@@ -49,7 +49,7 @@ std::optional<Share> Share::decode(core::BytesView payload) {
     return std::nullopt;
   }
   const auto word = [&](std::size_t at) {
-    return 8 * at < size ? core::little_endian_at(payload.data() + 8 * at) : 0;
+    return 8 * at < size ? core::little_endian_at(payload, 8 * at) : 0;
   };
   const auto sum_at = [&](std::size_t at) {
     return Decimal::from_bits(Decimal::Bits{word(at + 1)} << 64 | word(at));

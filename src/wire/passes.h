@@ -47,6 +47,7 @@ constexpr auto number_of(Enum enumerator) {
   return static_cast<std::uint16_t>(enumerator);
 }
 
+// NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): the argument outlives the result.
 inline const core::Bytes& bytes_of(const core::Bytes& bytes) { return bytes; }
 inline core::Bytes bytes_of(const core::Record& record) { return core::encode_record(record); }
 inline core::Bytes bytes_of(const core::RecordHead& head) {

@@ -51,7 +51,7 @@ class Outgoing {
   }
 
   static Effect effect_of(replica::Request request) {
-    return std::visit([](auto&& one) -> Effect { return std::move(one); }, std::move(request));
+    return std::visit([](auto& one) -> Effect { return std::move(one); }, request);
   }
 
  private:

@@ -168,8 +168,7 @@ void Compares::on_step(std::uint64_t number, CompareStep step) {
 }
 
 void Compares::send_step(const ReplyTo& reply_to, CompareStep step) {
-  std::visit([&](auto&& one) { out_.at_once(Reply{reply_to.answer, std::move(one)}); },
-             std::move(step));
+  std::visit([&](auto& one) { out_.at_once(Reply{reply_to.answer, std::move(one)}); }, step);
 }
 
 void Compares::gather(Walk& walk, CompareEntry entry) {

@@ -214,8 +214,9 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
   if (!storage_.is_loaded()) return tell({.holding = Holding::loading}, std::move(done));
   if (storage_.pending_reads().is_full()) return tell({.holding = Holding::busy}, std::move(done));
   auto keys = std::vector{key};
+  const auto bytes = key.size();
   storage_.when_readable(
-      std::move(keys), ports::Want::values, key.size(),
+      std::move(keys), ports::Want::values, bytes,
       [this, tell, key = std::move(key), done = std::move(done)]() mutable {
         const auto& stored = storage_.records.pinned(key);
         if (stored.presence == ports::Presence::corrupt) {

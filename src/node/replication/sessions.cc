@@ -154,7 +154,7 @@ void Sessions::answer(const reconcile::Done<Result...>& done, Result... result) 
 
 void Sessions::perform(reconcile::Effects effects) {
   for (auto& effect : effects) {
-    std::visit([this](auto&& one) { perform(std::move(one)); }, std::move(effect));
+    std::visit([this](auto& one) { perform(std::move(one)); }, effect);
   }
 }
 

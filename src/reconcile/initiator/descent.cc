@@ -30,6 +30,7 @@ bool holds(const core::Range& outer, const core::Range& inner) {
   return outer.begin <= inner.begin && inner.end <= outer.end;
 }
 
+// NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): the argument outlives the result.
 const core::Range& range_of(const core::Range& range) { return range; }
 const core::Range& range_of(const Piece& piece) { return piece.range; }
 

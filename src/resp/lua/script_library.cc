@@ -183,7 +183,9 @@ void add_replacement(lua_State* lua, core::BytesView text, const LuaMatch& match
     for (std::size_t at = 0; at < form.size(); ++at) {
       // One match may make a long text: "%0" can stand in the form many times.
       if (result.size() > work.memory_max) stop_for_memory(lua);
-      if (form[at] != '%' || ++at == form.size()) {
+      const bool is_escape = form[at] == '%';
+      if (is_escape) ++at;
+      if (!is_escape || at == form.size()) {
         result += at == form.size() ? '\0' : form[at];
         continue;
       }

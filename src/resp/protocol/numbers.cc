@@ -15,9 +15,8 @@ std::optional<Number> parse(core::BytesView text, core::BytesView digits) {
   const bool is_canonical = !digits.empty() && (digits[0] != '0' || text == "0");
   if (!is_canonical || digits[0] < '0' || digits[0] > '9') return std::nullopt;
   Number number{};
-  const auto* end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc{} || stop != end) return std::nullopt;
+  const auto [stop, error] = std::from_chars(text.begin(), text.end(), number);
+  if (error != std::errc{} || stop != text.end()) return std::nullopt;
   return number;
 }
 
@@ -34,9 +33,8 @@ std::optional<std::uint64_t> parse_unsigned(core::BytesView text) {
 std::optional<double> parse_double(core::BytesView text) {
   if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
   double number = 0;
-  const auto* end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc{} || stop != end || std::isnan(number)) return std::nullopt;
+  const auto [stop, error] = std::from_chars(text.begin(), text.end(), number);
+  if (error != std::errc{} || stop != text.end() || std::isnan(number)) return std::nullopt;
   return number;
 }
 

@@ -74,7 +74,7 @@ template <typename Take>
 bool pass_whole(core::BytesView& input, Take take) {
   constexpr std::size_t arguments_max = 8;
   const char* const end = input.data() + input.size();
-  auto [at, arguments] = pass_count(input.data(), end, '*');
+  auto [at, arguments] = pass_count(input.begin(), end, '*');
   if (arguments == 0 || arguments > arguments_max) return false;
   for (; arguments > 0; --arguments) {
     const auto [begin, bytes] = pass_count(at, end, '$');
