@@ -25,7 +25,8 @@ const oldestProtocolVersion :UInt16 = 10;
 #                  whose hlc is at or below that second
 #   digest version how records are digested and where the tree is divided
 #   key            an encoded key: 'u' + database, the user's key with 0x00 written as 0x00 0xFF, then
-#                  0x00 0x01 and one byte for the kind; the user's key is at most 4 KiB
+#                  0x00 0x01 and one byte for the kind; the user's key is at most 4 KiB. Keys of siblings
+#                  and elements contain such a key: see src/core/key.h
 
 struct Range {
   # A half-open, non-empty range of encoded keys, within all key spaces, ["u", 0x88). An end

@@ -114,13 +114,13 @@ struct Publication {
 struct Survey {
   # A question to all members. Each node passes it on once over all its links, and replies to the
   # neighbour from which it came first. A node with another roster passes it on, but adds no answer.
-  asker @0 :UInt64;
+  requester @0 :UInt64;
   number @1 :UInt64;
-  # Larger in each survey of the asker. It ends the one before it of the same topic.
+  # Larger in each survey of the requester. It ends the one before it of the same topic.
   heartbeat @2 :Gossip.Heartbeat;
-  # The asker's heartbeat. For other topics than the root, only the hash of the roster is set.
+  # The requester's heartbeat. For other topics than the root, only the hash of the roster is set.
   dialler @3 :UInt64;
-  # Not 0: nothing is asked, but this member is to dial the asker, which cannot reach it.
+  # Not 0: nothing is asked, but this member is to dial the requester, which cannot reach it.
   topic @4 :Topic;
   key @5 :Data;
   # Null unless the topic is a key.
@@ -136,10 +136,10 @@ enum Topic {
 
 struct SurveyReply {
   # The results so far of the sender and the nodes behind it. Sent again when they grow.
-  asker @0 :UInt64;
+  requester @0 :UInt64;
   number @1 :UInt64;
   equal @2 :Data;
-  # A set of members of the asker's roster, as in Gossip.Level.
+  # A set of members of the requester's roster, as in Gossip.Level.
   different @3 :Data;
   versions @4 :List(KeyVersion);
   # The newest 16 at most. Members that hold a further one are in `different`.
@@ -157,7 +157,7 @@ struct KeyVersion {
 struct MemberMetrics {
   # The values saturate at 2^32 - 1.
   place @0 :UInt32;
-  # The member's index in the asker's roster, from 0.
+  # The member's index in the requester's roster, from 0.
   keys @1 :UInt32;
   tombstones @2 :UInt32;
   conflictsLastHour @3 :UInt32;

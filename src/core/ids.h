@@ -9,7 +9,7 @@
 
 namespace starling::core {
 
-// Drawn at random when a store is created. Zero is never drawn and means "no node".
+// The first 8 bytes of the hash of the node's first key. Zero means "no node".
 struct NodeId {
   std::uint64_t value = 0;
 

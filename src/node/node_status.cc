@@ -187,7 +187,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.heard_ago = now - member.since;
     if (member.state == membership::MemberState::alive) {
       row.heard_ago.reset();
-      if (const auto since = neighbours_.cut_off_since()) {
+      if (const auto since = neighbours_.isolated_since()) {
         row.state = membership::MemberState::suspect;
         row.heard_ago = now - *since;
       }

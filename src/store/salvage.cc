@@ -379,7 +379,7 @@ core::Result<Salvage> salvage(const RocksOptions& options, const Progress& progr
   auto damaged_store = DamagedStore::open(options);
   if (!damaged_store) return std::unexpected(damaged_store.error());
   auto beside = options;
-  beside.path = mended_metadata(options.path);
+  beside.path = mended_directory(options.path);
   const auto copy = [&]() -> core::Result<Salvage> {
     auto fresh = RocksStore::open(beside);
     if (!fresh) return std::unexpected(fresh.error());

@@ -91,7 +91,7 @@ core::Result<void> move_in(const fs::path& from, const fs::path& directory) {
 
 }
 
-std::string mended_metadata(const std::string& directory) {
+std::string mended_directory(const std::string& directory) {
   return (fs::path{directory} / "mended").string();
 }
 
@@ -111,7 +111,7 @@ core::Result<void> declare_whole(const std::string& directory,
                                  const std::vector<std::string>& damaged) {
   std::string text;
   for (const auto& name : damaged) text += name + "\n";
-  const fs::path mended = mended_metadata(directory);
+  const fs::path mended = mended_directory(directory);
   const auto written = mended / (std::string{whole_name} + ".tmp");
   if (auto done = write_file(written, text); !done) return done;
   std::error_code error;
@@ -123,13 +123,13 @@ core::Result<void> declare_whole(const std::string& directory,
 
 bool is_being_taken_over(const std::string& directory) {
   std::error_code error;
-  return fs::exists(mended_metadata(directory), error) ||
+  return fs::exists(mended_directory(directory), error) ||
          fs::exists(fs::path{directory} / "moving", error);
 }
 
 core::Result<void> take_over(const std::string& directory) {
   const fs::path path{directory};
-  const fs::path mended = mended_metadata(directory);
+  const fs::path mended = mended_directory(directory);
   const auto moving = path / "moving";
   std::error_code error;
   if (fs::exists(mended / whole_name, error)) {

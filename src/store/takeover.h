@@ -17,9 +17,9 @@
 namespace starling::store {
 
 // Directory of the fresh store.
-std::string mended_metadata(const std::string& directory);
+std::string mended_directory(const std::string& directory);
 
-// All functions below block. No process may have a store open here or in mended_metadata().
+// All functions below block. No process may have a store open here or in mended_directory().
 core::Result<void> mark_damaged(const std::string& directory, const std::string& why);
 bool is_marked_damaged(const std::string& directory);
 // Declares the fresh store complete. `damaged` lists the unreadable files of the old store.

@@ -136,7 +136,7 @@ void fields(auto& pass, Is<node::PublicationAck> auto& ack) { pass(FIELD(Bytes),
 // ---- surveys ------------------------------------------------------------------------------------
 
 void fields(auto& pass, Is<node::Survey> auto& survey) {
-  pass(FIELD(Asker), survey.asker);
+  pass(FIELD(Requester), survey.requester);
   pass(FIELD(Number), survey.number);
   pass(FIELD(Heartbeat), survey.heartbeat);
   pass(FIELD(Dialler), survey.dialler, or_none);
@@ -147,7 +147,7 @@ void fields(auto& pass, Is<node::Survey> auto& survey) {
 }
 
 void fields(auto& pass, Is<node::SurveyReply> auto& reply) {
-  pass(FIELD(Asker), reply.asker);
+  pass(FIELD(Requester), reply.requester);
   pass(FIELD(Number), reply.number);
   pass(FIELD(Equal), reply.equal.bits, member_set);
   pass(FIELD(Different), reply.different.bits, member_set);

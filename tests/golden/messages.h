@@ -217,12 +217,12 @@ inline std::vector<NamedFrame> frames() {
   add("node/survey",
       node::Survey{{91}, 92, {.cut = {1'700'000'002}, .root = {93, {94, 95}}}, {96}});
   add("node/survey_reply", node::SurveyReply{{97}, 98, {"\x03"}, {"\x04"}});
-  add("node/survey_of_key", node::Survey{.asker = {101},
+  add("node/survey_of_key", node::Survey{.requester = {101},
                                          .number = 102,
                                          .topic = node::Survey::Topic::key,
                                          .key = core::encode_key("k")});
   add("node/survey_reply_with_answers",
-      node::SurveyReply{.asker = {103},
+      node::SurveyReply{.requester = {103},
                         .number = 104,
                         .versions = {{{.is_frozen = true, .elements = 105}, {"\x05"}}},
                         .metrics = {{106, 107, 108, 109, 110, 111, 112}}});

@@ -47,9 +47,9 @@ struct Disk {
   std::map<core::Bytes, core::Bytes> leaves;
 };
 
-class Life {
+class Process {
  public:
-  Life(Disk disk, core::Prng& prng) : prng_{prng}, disks_{std::move(disk)} {
+  Process(Disk disk, core::Prng& prng) : prng_{prng}, disks_{std::move(disk)} {
     std::vector<SavedLeaf> leaves;
     for (const auto& [begin, bytes] : disks_.back().leaves) {
       leaves.push_back(decode_saved(begin, bytes).value());
@@ -185,12 +185,12 @@ TEST_CASE("after any crash the restored tree equals that of the remaining record
     core::Prng prng{seed};
     Disk disk;
     for (int lives = 0; lives < 4; ++lives) {
-      Life life{std::move(disk), prng};
-      for (auto steps = prng.below(150); steps > 0; --steps) life.step();
-      disk = life.crash();
-      life.check();
+      Process process{std::move(disk), prng};
+      for (auto steps = prng.below(150); steps > 0; --steps) process.step();
+      disk = process.crash();
+      process.check();
     }
-    Life{std::move(disk), prng}.check();
+    Process{std::move(disk), prng}.check();
   };
   CHECK(rc::check("restored and counted, it is exact", law));
 }

@@ -16,9 +16,9 @@ void ConflictWatch::look(std::uint64_t total, core::Instant now) {
 }
 
 bool ConflictWatch::take_due(core::Instant now) {
-  const bool is_quiet = told_at_ && now - *told_at_ < 1h;
+  const bool is_quiet = logged_at_ && now - *logged_at_ < 1h;
   if (alarm_ == 0 || last_hour() < alarm_ || is_quiet) return false;
-  told_at_ = now;
+  logged_at_ = now;
   return true;
 }
 

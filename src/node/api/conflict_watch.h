@@ -31,7 +31,7 @@ class ConflictWatch {
   Seen latest_;
   Seen hour_ago_;           // The newest sample that is at least an hour old; at first zero.
   std::deque<Seen> since_;  // About one sample for each minute since then.
-  std::optional<core::Instant> told_at_;
+  std::optional<core::Instant> logged_at_;
 };
 
 }

@@ -103,10 +103,11 @@ struct LinkUse {
 struct Survey {
   enum class Topic : std::uint8_t { root, key, metrics };
 
-  core::NodeId asker;
-  std::uint64_t number = 0;       // Larger in each survey of the asker.
+  core::NodeId requester;
+  std::uint64_t number = 0;       // Larger in each survey of the requester.
   gossip::Heartbeat heartbeat{};  // For other topics than the root, only the hash of the roster.
-  core::NodeId dialler{};  // If set, this is no question: it asks that member to dial the asker.
+  core::NodeId
+      dialler{};  // If set, this is no question: it asks that member to dial the requester.
   Topic topic = Topic::root;
   core::Bytes key{};  // Encoded; only for that topic.
   friend bool operator==(const Survey&, const Survey&) = default;
@@ -117,9 +118,9 @@ struct KeyVersion {
   friend bool operator==(const KeyVersion&, const KeyVersion&) = default;
 };
 // The answers that the sender and the nodes behind it have collected so far. Members are numbered
-// in the order of the asker's roster.
+// in the order of the requester's roster.
 struct SurveyReply {
-  core::NodeId asker;
+  core::NodeId requester;
   std::uint64_t number = 0;
   gossip::MemberSet equal{};
   gossip::MemberSet different{};  // From the root; for a key: from all of `versions`.

@@ -35,24 +35,24 @@ class FrontierGossip {
   std::vector<core::NodeId> receivers_of(gossip::FullHeartbeat full,
                                          std::span<const core::NodeId> neighbours) {
     constexpr std::size_t round_cuts = 8;
-    constexpr std::uint64_t told_again_after = 8;  // Cuts.
-    const bool tells_again = full.heartbeat.cut.second % told_again_after == 0;
+    constexpr std::uint64_t resend_interval = 8;  // Cuts.
+    const bool resends = full.heartbeat.cut.second % resend_interval == 0;
     full.heartbeat = {.horizon = full.heartbeat.horizon, .roster_hash = full.heartbeat.roster_hash};
     std::vector<core::NodeId> receivers;
     for (auto tries = neighbours.size();
          tries > 0 && receivers.size() * round_cuts < neighbours.size(); --tries) {
       const auto peer = neighbours[turns_++ % neighbours.size()];
-      if (told_[peer] == full && !tells_again) continue;
-      told_[peer] = full;
+      if (sent_[peer] == full && !resends) continue;
+      sent_[peer] = full;
       receivers.push_back(peer);
     }
     return receivers;
   }
-  void on_link_ended(core::NodeId peer) { told_.erase(peer); }
+  void on_link_ended(core::NodeId peer) { sent_.erase(peer); }
 
  private:
   core::Cut needed_until_;
-  std::map<core::NodeId, gossip::FullHeartbeat> told_;
+  std::map<core::NodeId, gossip::FullHeartbeat> sent_;
   std::size_t turns_ = 0;
 };
 

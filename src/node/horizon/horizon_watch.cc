@@ -39,13 +39,13 @@ void HorizonWatch::look(const Observation& observation, core::Instant now) {
   auto holder = holder_of(observation);
   if (holder) holder->since = held_ ? held_->since : now;
   held_ = holder;
-  if (!held_) told_at_.reset();
+  if (!held_) logged_at_.reset();
 }
 
 bool HorizonWatch::take_due(core::Instant now) {
   if (!held_ || now < held_->since + core::limits::horizon_held_logged_after) return false;
-  if (told_at_ && now < *told_at_ + limits::horizon_held_logged_again) return false;
-  told_at_ = now;
+  if (logged_at_ && now < *logged_at_ + limits::horizon_held_logged_again) return false;
+  logged_at_ = now;
   return true;
 }
 

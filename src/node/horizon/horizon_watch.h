@@ -44,7 +44,7 @@ class HorizonWatch {
 
  private:
   std::optional<Held> held_;
-  std::optional<core::Instant> told_at_;
+  std::optional<core::Instant> logged_at_;
 };
 
 }

@@ -121,7 +121,7 @@ void Compares::walk(std::variant<ReplyTo, Peer> reply_to, const Side& peer,
                     const core::Range& range) {
   const auto number = ++numbers_;
   walks_.emplace(
-      number, Walk{.reply_to = std::move(reply_to), .peer = peer.id, .told_at = clock_.instant()});
+      number, Walk{.reply_to = std::move(reply_to), .peer = peer.id, .sent_at = clock_.instant()});
   when_linked(peer.id, {}, [this, number, peer, range] {
     if (walks_.contains(number)) begin_walk(number, peer, range);
   });
@@ -184,7 +184,7 @@ void Compares::send_gathered(Walk& walk, std::optional<CompareSummary> summary) 
     summary->trouble.resize(core::limits::reason_bytes_max);
   }
   walk.gathered_bytes = 0;
-  walk.told_at = clock_.instant();
+  walk.sent_at = clock_.instant();
   out_.at_once(SendFrame{peer.id,
                          {clock_.hlc(), CompareReply{peer.number, std::exchange(walk.gathered, {}),
                                                      std::move(summary)}}});
@@ -299,7 +299,7 @@ void Compares::on_time() {
     const auto* reply_to = std::get_if<Peer>(&walk.reply_to);
     if (reply_to == nullptr) continue;
     neighbours_.visit(reply_to->id);
-    if (now >= walk.told_at + limits::compare_keepalive) send_gathered(walk, {});
+    if (now >= walk.sent_at + limits::compare_keepalive) send_gathered(walk, {});
   }
   forwarded_.on_time(now, [&](std::uint64_t number, const Forwarded& forwarded, core::NodeId) {
     cancel_forwarded(number, forwarded);
@@ -311,7 +311,7 @@ std::optional<core::Instant> Compares::next_deadline() const {
   auto earliest = forwarded_.next_deadline();
   for (const auto& [number, walk] : walks_) {
     if (!std::holds_alternative<Peer>(walk.reply_to)) continue;
-    core::take_earlier(earliest, std::optional{walk.told_at + limits::compare_keepalive});
+    core::take_earlier(earliest, std::optional{walk.sent_at + limits::compare_keepalive});
   }
   for (const auto& waiting : unlinked_) {
     const auto wait = waiting.has_called ? core::Duration{limits::neighbour_timeout} : call_after;

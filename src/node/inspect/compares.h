@@ -64,7 +64,7 @@ class Compares {
     std::uint64_t session = 0;             // The result of Sessions::compare.
     std::vector<CompareEntry> gathered{};  // Not sent yet; only if a peer asked.
     std::size_t gathered_bytes = 0;
-    core::Instant told_at{};
+    core::Instant sent_at{};
   };
   // A comparison that waits for a link to a member that is no neighbour.
   struct Unlinked {

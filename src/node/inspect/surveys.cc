@@ -34,7 +34,8 @@ void Surveys::ask_for_root(const gossip::Heartbeat& ours) {
 }
 
 void Surveys::ask_for_key(core::Bytes key, OnAnswers done) {
-  ask({.asker = shared_.options.id, .topic = Topic::key, .key = std::move(key)}, std::move(done));
+  ask({.requester = shared_.options.id, .topic = Topic::key, .key = std::move(key)},
+      std::move(done));
 }
 
 void Surveys::on_local(LocalSurvey call) {
@@ -46,7 +47,7 @@ void Surveys::on_local(LocalSurvey call) {
   }
   metrics_wanted_.push_back(std::move(call.reply_to.answer));
   if (metrics_wanted_.size() > 1) return;
-  ask({.asker = shared_.options.id, .topic = Topic::metrics}, [this](auto roster, auto found) {
+  ask({.requester = shared_.options.id, .topic = Topic::metrics}, [this](auto roster, auto found) {
     metrics_ = {std::move(roster), std::move(found.metrics)};
     // A result with few answers is not reused: just after a start the links may be missing.
     if (metrics_.answers.size() > limits::small_cluster_members_max) {
@@ -68,7 +69,7 @@ void Surveys::ask(Survey survey, OnAnswers done) {
 }
 
 void Surveys::call(core::NodeId member) {
-  pass_on({.asker = shared_.options.id, .number = neighbours_.next_number(), .dialler = member},
+  pass_on({.requester = shared_.options.id, .number = neighbours_.next_number(), .dialler = member},
           {});
 }
 
@@ -76,13 +77,13 @@ void Surveys::call(core::NodeId member) {
 
 void Surveys::on_survey(core::NodeId from, const Survey& survey) {
   const auto& roster = shared_.replica.storage.stability.membership_history();
-  if (survey.asker == shared_.options.id || !roster.contains(survey.asker)) return;
+  if (survey.requester == shared_.options.id || !roster.contains(survey.requester)) return;
   if (!roster.contains(from)) return;
-  const Series series{survey.asker, survey.topic};
+  const Series series{survey.requester, survey.topic};
   auto& newest = newest_[series];
   if (survey.number <= newest) return;
   newest = survey.number;
-  if (survey.dialler == shared_.options.id) return neighbours_.visit(survey.asker);
+  if (survey.dialler == shared_.options.id) return neighbours_.visit(survey.requester);
   if (survey.dialler) return pass_on(survey, from);
   std::erase_if(open_, [this](const auto& one) {
     return one.second.parent && instant() >= one.second.until;
@@ -95,8 +96,8 @@ void Surveys::on_survey(core::NodeId from, const Survey& survey) {
 
 void Surveys::open(core::NodeId parent, const Survey& survey) {
   const auto lasts = survey.topic == Topic::root ? root_survey_lasts : limits::survey_timeout;
-  open_[{survey.asker, survey.topic}] = {
-      parent, survey.heartbeat, instant() + lasts, {survey.asker, survey.number}};
+  open_[{survey.requester, survey.topic}] = {
+      parent, survey.heartbeat, instant() + lasts, {survey.requester, survey.number}};
   pass_on(survey, parent);
 }
 
@@ -117,7 +118,7 @@ void Surveys::answer(const Survey& survey) {
       std::ranges::lower_bound(roster, shared_.options.id) - roster.begin());
   gossip::MemberSet self;
   self.insert(place);
-  SurveyReply ours{survey.asker, survey.number};
+  SurveyReply ours{survey.requester, survey.number};
   switch (survey.topic) {
     case Topic::root:
       if (const auto is_equal = callbacks_.has_root(survey.heartbeat)) {
@@ -142,13 +143,13 @@ void Surveys::answer(const Survey& survey) {
 
 void Surveys::on_reply(const SurveyReply& reply) {
   const auto found = std::ranges::find_if(open_, [&](const auto& one) {
-    return one.first.first == reply.asker && one.second.found.number == reply.number;
+    return one.first.first == reply.requester && one.second.found.number == reply.number;
   });
   if (found == open_.end()) return;
   auto& open = found->second;
   add(open, reply);
   if (!open.has_news || reply_at_) return;
-  // In a small cluster nearly all members answer the asker directly.
+  // In a small cluster nearly all members answer the requester directly.
   reply_at_ = instant() + (neighbours_.is_large() ? between_replies : core::Duration{});
 }
 

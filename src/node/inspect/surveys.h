@@ -4,7 +4,8 @@
 // replies to the neighbour from which it came first, and again when the nodes behind it have added
 // answers. So no node waits for another, and a failed node loses only the answers of its branch.
 //
-//   asker ──Survey──▶ a ──Survey──▶ b          asker ◀──{a}── a,  then  ◀──{a, b}── a ◀──{b}── b
+//   requester ──Survey──▶ a ──Survey──▶ b          requester ◀──{a}── a,  then  ◀──{a, b}── a
+//   ◀──{b}── b
 //
 // A node has one survey of each topic at a time. The result is for people. No rule depends on it.
 
@@ -60,7 +61,7 @@ class Surveys {
 
  private:
   using Topic = Survey::Topic;
-  using Series = std::pair<core::NodeId, Topic>;  // The asker and the topic.
+  using Series = std::pair<core::NodeId, Topic>;  // The requester and the topic.
   struct Open {
     core::NodeId parent;  // Zero: this node asks.
     gossip::Heartbeat heartbeat;

@@ -93,17 +93,17 @@ std::vector<core::NodeId> DatagramPaths::take_due(core::Instant now) {
 }
 
 std::vector<core::NodeId> DatagramPaths::take_news(core::Instant now) {
-  if (told_at_ && now < *told_at_ + told_again) return {};
+  if (logged_at_ && now < *logged_at_ + told_again) return {};
   std::vector<core::NodeId> news;
   bool is_due = false;
   for (const auto& [peer, path] : linked_) {
-    if (!path.is_blocked() || told_.contains(peer)) continue;
+    if (!path.is_blocked() || logged_.contains(peer)) continue;
     news.push_back(peer);
     is_due = is_due || now >= path.since + first_told;
   }
   if (!is_due) return {};
-  told_.insert(news.begin(), news.end());
-  told_at_ = now;
+  logged_.insert(news.begin(), news.end());
+  logged_at_ = now;
   return news;
 }
 

@@ -75,8 +75,8 @@ class DatagramPaths {
   std::map<core::NodeId, Linked> linked_;  // Only peers with unanswered questions.
   std::map<core::NodeId, int> unheard_;    // Messages sent over the link since it was heard.
   std::map<core::NodeId, Unlinked> unlinked_;
-  std::set<core::NodeId> told_;  // Blocked peers that were logged.
-  std::optional<core::Instant> told_at_;
+  std::set<core::NodeId> logged_;  // Blocked peers that were logged.
+  std::optional<core::Instant> logged_at_;
 };
 
 }

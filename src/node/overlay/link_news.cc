@@ -8,7 +8,7 @@ namespace starling::node {
 
 std::optional<core::Notice> LinkNews::on_up(core::NodeId peer, const std::string& name) {
   down_.erase(peer);
-  const bool was_missing = told_.erase(peer) > 0;
+  const bool was_missing = logged_.erase(peer) > 0;
   if (met_.size() >= 2 * core::limits::links_max) met_.clear();
   const bool is_first = met_.insert(peer).second;
   if (!is_first && !was_missing) return std::nullopt;

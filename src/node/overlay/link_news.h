@@ -28,9 +28,9 @@ class LinkNews {
     std::string reason;
   };
   // Returns the links that have been down for `timeout`. The caller logs those whose members are
-  // alive, and calls on_told() for each of them.
+  // alive, and calls on_logged() for each of them.
   std::vector<Missing> take_missing(core::Instant now);
-  void on_told(core::NodeId peer) { told_.insert(peer); }
+  void on_logged(core::NodeId peer) { logged_.insert(peer); }
 
  private:
   struct Down {
@@ -38,7 +38,7 @@ class LinkNews {
     std::string reason;
   };
   std::map<core::NodeId, Down> down_;  // Not taken yet.
-  std::set<core::NodeId> told_;        // Peers whose links were logged as missing.
+  std::set<core::NodeId> logged_;      // Peers whose links were logged as missing.
   std::set<core::NodeId> met_;         // Peers to which this process has had a link.
 };
 

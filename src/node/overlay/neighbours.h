@@ -64,7 +64,7 @@ class Neighbours {
   std::vector<core::NodeId> receivers() const;
   std::uint64_t version() const { return version_; }
   // Since when this node has had no link in a large cluster. It hears nothing of any member then.
-  std::optional<core::Instant> cut_off_since() const {
+  std::optional<core::Instant> isolated_since() const {
     return is_large_ && linked_.empty() ? std::optional{linked_at_} : std::nullopt;
   }
   // Returns a number for a message to all members, larger than any that this node has used.

@@ -63,11 +63,11 @@ std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
   if (!peers_.contains(refused.address)) make_room(was_dialled);
   auto& peer = peers_[refused.address];
   const auto reason = text_of(refused);
-  if (was_dialled && peer.reason != reason) peer.told_at.reset();
-  peer = {was_dialled, name, reason, now, peer.told_at};
+  if (was_dialled && peer.reason != reason) peer.logged_at.reset();
+  peer = {was_dialled, name, reason, now, peer.logged_at};
   const bool is_too_early = !was_dialled && now < next_log_at_;
-  if (is_too_early || (peer.told_at && now < *peer.told_at + log_again_after)) return {};
-  peer.told_at = now;
+  if (is_too_early || (peer.logged_at && now < *peer.logged_at + log_again_after)) return {};
+  peer.logged_at = now;
   if (!was_dialled) next_log_at_ = now + log_pause;
   const auto whom = name.empty() ? refused.address : name + " at " + refused.address;
   return core::Notice{core::Severity::warning, "link", "no link to " + whom + ": " + reason};

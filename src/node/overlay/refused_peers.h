@@ -34,7 +34,7 @@ class RefusedPeers {
     std::string name;
     std::string reason;
     core::Instant heard_at;
-    std::optional<core::Instant> told_at{};
+    std::optional<core::Instant> logged_at{};
   };
   void make_room(bool is_dialled);
 

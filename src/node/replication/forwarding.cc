@@ -111,9 +111,9 @@ void Forwarding::on_cut(core::Cut newest) {
 // Tree updates go first. An update may say that this node has lost its parent, and a message of the
 // same turn that it has a new one. A child must receive the two in this order.
 void Forwarding::end_turn() {
-  auto all_wishes = trees_.take_updates();
-  if (!neighbours_.is_large()) all_wishes.clear();
-  for (auto& [peer, update] : all_wishes) {
+  auto updates = trees_.take_updates();
+  if (!neighbours_.is_large()) updates.clear();
+  for (auto& [peer, update] : updates) {
     shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(update)}});
   }
   if (shared_.is_frozen()) return;

@@ -35,17 +35,17 @@ bool is_listed_in_time(const core::RecordHead& head) {
 
 void ExpiryWatch::set_on(bool is_on) {
   if (is_on == this->is_on()) return;
-  told_.reset();
+  reported_.reset();
   next_.reset();
   listed_late_.clear();
   forgotten_.reset();
   if (!is_on) return;
-  told_ = core::PurgePoint::end_of(core::Hlc::from_ms(clock_.expiry_now().ms()));
+  reported_ = core::PurgePoint::end_of(core::Hlc::from_ms(clock_.expiry_now().ms()));
   next_ = core::Hlc{};
 }
 
 bool ExpiryWatch::is_reported(const core::Bytes& key, const core::RecordHead& head) const {
-  return is_listed_in_time(head) ? told_->has_passed(key, head)
+  return is_listed_in_time(head) ? reported_->has_passed(key, head)
                                  : !listed_late_.contains({head.expiry_ms, key});
 }
 
@@ -63,7 +63,7 @@ void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::R
     listed_late_.erase({before->expiry_ms, key});
   }
   if (!has_ttl(key, after)) return;
-  if (is_listed_in_time(after) && !told_->has_passed(key, after)) {
+  if (is_listed_in_time(after) && !reported_->has_passed(key, after)) {
     core::take_earlier(next_, core::purgeable_from(after));
   } else if (after.is_expired(since)) {
     if (after.tombstone ? !has_ended : was_live) report(key, after);
@@ -104,7 +104,7 @@ void ExpiryWatch::end_turn(std::uint64_t since) {
   if (!next_ || *next_ > up_to || now < may_list_at_ || !storage_.may_list_purgeable()) return;
   may_list_at_ = now + pause;
   next_.reset();
-  storage_.list_purgeable(*told_, up_to, limits::horizon_part_entries,
+  storage_.list_purgeable(*reported_, up_to, limits::horizon_part_entries,
                           [this, up_to](ports::PurgeListing listing) {
                             on_listed(core::PurgePoint::end_of(up_to), std::move(listing));
                           });
@@ -112,7 +112,7 @@ void ExpiryWatch::end_turn(std::uint64_t since) {
 
 void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
   const auto changed = storage_.records.end_watch();
-  if (!told_) return;
+  if (!reported_) return;
   if (!changed) {
     next_ = core::Hlc{};
     return;
@@ -120,12 +120,13 @@ void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
   for (const auto& [key, head] : listing.records) {
     // If the record has changed since, on_changed() has reported its expiry.
     const bool is_news = has_ttl(key, head) && !changed->contains(key) && is_listed_in_time(head) &&
-                         !told_->has_passed(key, head);
+                         !reported_->has_passed(key, head);
     if (!is_news) continue;
     report(key, head);
     may_list_at_ += pause_for_each;
   }
-  told_ = std::max(*told_, listing.is_complete ? std::move(end) : std::move(listing.covered));
+  reported_ =
+      std::max(*reported_, listing.is_complete ? std::move(end) : std::move(listing.covered));
   core::take_earlier(next_, listing.is_complete ? listing.next : core::Hlc{});
 }
 

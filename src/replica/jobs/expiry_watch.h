@@ -29,7 +29,7 @@ class ExpiryWatch {
 
   // Records that expired before the watch was switched on are not reported.
   void set_on(bool is_on);
-  bool is_on() const { return told_.has_value(); }
+  bool is_on() const { return reported_.has_value(); }
   // More records have expired than fit into one listing. They must not be purged yet.
   bool is_behind() const { return is_on() && next_ == core::Hlc{}; }
 
@@ -54,8 +54,8 @@ class ExpiryWatch {
   Storage& storage_;
   Clock& clock_;
   OnExpired on_expired_;
-  std::optional<core::PurgePoint> told_;  // Reported up to here; none: the watch is off.
-  std::optional<core::Hlc> next_;         // No record that is listed in time expires earlier.
+  std::optional<core::PurgePoint> reported_;  // Reported up to here; none: the watch is off.
+  std::optional<core::Hlc> next_;             // No record that is listed in time expires earlier.
   std::set<std::pair<std::uint64_t, core::Bytes>> listed_late_;  // In order of expiry.
   std::optional<std::uint64_t> forgotten_;  // The earliest expiry that did not fit.
   bool has_missed_ = false;

@@ -22,23 +22,23 @@ constexpr std::uint64_t bytes_per_answer = 16 * 1024 * 1024;
 }
 
 bool Scrub::verify(core::Range range, bool repairs, OnVerified done) {
-  if (order_) return false;
-  order_ = Verification{std::move(range), repairs, std::move(done), {}};
+  if (verification_) return false;
+  verification_ = Verification{std::move(range), repairs, std::move(done), {}};
   return true;
 }
 
 void Scrub::cancel() {
-  order_.reset();
-  if (job_) job_->is_ordered = false;
+  verification_.reset();
+  if (job_) job_->is_for_operator = false;
 }
 
 void Scrub::end_turn() {
   if (!storage_.is_loaded() || storage_.lifecycle() == Lifecycle::stopping) return;
-  const bool is_of_metadata = order_ && core::is_derived(order_->range.begin);
-  if (is_of_metadata && !order_->metadata_check) begin_metadata_check();
+  const bool is_of_metadata = verification_ && core::is_derived(verification_->range.begin);
+  if (is_of_metadata && !verification_->metadata_check) begin_metadata_check();
   if (!job_) {
-    if (order_ && !is_of_metadata) {
-      begin(order_->range.begin, true);
+    if (verification_ && !is_of_metadata) {
+      begin(verification_->range.begin, true);
     } else if (take_due()) {
       begin(next_, false);
     }
@@ -46,22 +46,24 @@ void Scrub::end_turn() {
   if (job_ && !job_->is_asked) read_on();
 }
 
-void Scrub::begin(core::BytesView key, bool is_ordered) {
+void Scrub::begin(core::BytesView key, bool is_for_operator) {
   auto [leaf, summary] = storage_.index.leaf_at(key);
   auto first = leaf.begin;
   job_ = Job{.leaf = std::move(leaf),
-             .told = summary,
+             .expected = summary,
              .next = std::move(first),
              .found = {},
-             .is_ordered = is_ordered,
-             .metrics = {.leaves = 1}};
+             .is_for_operator = is_for_operator,
+             .result = {.leaves = 1}};
 }
 
 void Scrub::begin_metadata_check() {
-  order_->metadata_check = check_metadata(
-      storage_, clock_, order_->range, order_->repairs, [this](CheckedCounts checked) {
-        auto order = *std::exchange(order_, std::nullopt);
-        order.done({.counts = checked.keys, .counts_wrong = checked.wrong, .rest = checked.rest});
+  verification_->metadata_check = check_metadata(
+      storage_, clock_, verification_->range, verification_->repairs,
+      [this](CheckedCounts checked) {
+        auto finished = *std::exchange(verification_, std::nullopt);
+        finished.done(
+            {.counts = checked.keys, .counts_wrong = checked.wrong, .rest = checked.rest});
       });
 }
 
@@ -91,20 +93,20 @@ void Scrub::on_listed(const ports::Listing& listing) {
   const auto& index = storage_.index;
   for (const auto& [key, record, bytes] : listing.records) {
     if (!index.has_passed(key, record.head)) job.found += index.digest_key().item(key, record.head);
-    job.metrics.bytes += bytes;
+    job.result.bytes += bytes;
   }
   storage_.counters.scrubbed_records += listing.records.size();
-  job.metrics.records += listing.records.size();
-  job.metrics.corrupt += listing.corrupt.size();
+  job.result.records += listing.records.size();
+  job.result.corrupt += listing.corrupt.size();
   job.is_asked = false;
   job.next = listing.covered.end;
   if (job.next < job.leaf.end) return;
   auto done = *std::exchange(job_, std::nullopt);
   if (is_wrong(done)) {
-    done.metrics.leaves_wrong = 1;
-    if (!done.is_ordered || order_->repairs) mend(done);
+    done.result.leaves_wrong = 1;
+    if (!done.is_for_operator || verification_->repairs) mend(done);
   }
-  if (done.is_ordered) return report(done);
+  if (done.is_for_operator) return report(done);
   const bool is_last = done.leaf.end >= core::keys_end;
   next_ = is_last ? core::Bytes{core::keys_begin} : done.leaf.end;
   if (is_last) completed_at_ = clock_.instant();
@@ -113,8 +115,9 @@ void Scrub::on_listed(const ports::Listing& listing) {
 // No verdict is possible if the leaf has changed during the check or has an unreadable record.
 bool Scrub::is_wrong(const Job& job) const {
   const auto [leaf, summary] = storage_.index.leaf_at(job.leaf.begin);
-  const bool has_changed = leaf != job.leaf || summary != job.told;
-  return !has_changed && job.metrics.corrupt == 0 && job.found != job.told && storage_.is_loaded();
+  const bool has_changed = leaf != job.leaf || summary != job.expected;
+  return !has_changed && job.result.corrupt == 0 && job.found != job.expected &&
+         storage_.is_loaded();
 }
 
 void Scrub::mend(const Job& job) {
@@ -125,18 +128,18 @@ void Scrub::mend(const Job& job) {
 }
 
 void Scrub::report(const Job& job) {
-  auto& [range, repairs, done, metrics, metadata_check] = *order_;
-  metrics.leaves += job.metrics.leaves;
-  metrics.leaves_wrong += job.metrics.leaves_wrong;
-  metrics.records += job.metrics.records;
-  metrics.bytes += job.metrics.bytes;
-  metrics.corrupt += job.metrics.corrupt;
+  auto& [range, repairs, done, result, metadata_check] = *verification_;
+  result.leaves += job.result.leaves;
+  result.leaves_wrong += job.result.leaves_wrong;
+  result.records += job.result.records;
+  result.bytes += job.result.bytes;
+  result.corrupt += job.result.corrupt;
   range.begin = job.leaf.end;
-  const bool is_enough = metrics.leaves >= leaves_per_answer || metrics.bytes >= bytes_per_answer;
+  const bool is_enough = result.leaves >= leaves_per_answer || result.bytes >= bytes_per_answer;
   if (!range.is_empty() && !is_enough) return;
-  if (!range.is_empty()) metrics.rest = std::move(range);
-  auto order = *std::exchange(order_, std::nullopt);
-  order.done(std::move(order.metrics));
+  if (!range.is_empty()) result.rest = std::move(range);
+  auto finished = *std::exchange(verification_, std::nullopt);
+  finished.done(std::move(finished.result));
 }
 
 }

@@ -50,23 +50,23 @@ class Scrub {
   // The leaf that is being checked.
   struct Job {
     core::Range leaf;
-    merkle::Summary told;  // The tree's summary when the check began.
-    core::Bytes next;      // The next part to read begins here.
+    merkle::Summary expected;  // The tree's summary when the check began.
+    core::Bytes next;          // The next part to read begins here.
     merkle::Summary found;
-    bool is_asked = false;    // A part of the leaf is being listed.
-    bool is_ordered = false;  // For the operator's check.
-    Verified metrics;
+    bool is_asked = false;         // A part of the leaf is being listed.
+    bool is_for_operator = false;  // For the operator's check.
+    Verified result;
   };
   // The operator's check.
   struct Verification {
     core::Range range;  // Still to be checked.
     bool repairs;
     OnVerified done;
-    Verified metrics;
+    Verified result;
     std::shared_ptr<void> metadata_check{};
   };
 
-  void begin(core::BytesView key, bool is_ordered);
+  void begin(core::BytesView key, bool is_for_operator);
   // Whether the next leaf is due. If so, that one counts as begun.
   bool take_due();
   void read_on();
@@ -79,7 +79,7 @@ class Scrub {
   Storage& storage_;
   Clock& clock_;
   std::optional<Job> job_;
-  std::optional<Verification> order_;
+  std::optional<Verification> verification_;
   core::Bytes next_{core::keys_begin};  // The background check continues at this key's leaf.
   std::optional<core::Instant> completed_at_;
   core::Instant looked_at_;

@@ -24,7 +24,7 @@ TEST_CASE("a link that returns soon is no news, and one that stays away is") {
   CHECK(missing[0].reason == "closed");
   CHECK(news.take_missing(noon + 1h).empty());  // Once.
   SUBCASE("if the log shows that, it shows the return, too") {
-    news.on_told(peer);
+    news.on_logged(peer);
     CHECK(news.on_up(peer, "n7")->text == "connected to n7 again");
     CHECK_FALSE(news.on_up(peer, "n7"));
   }

@@ -53,8 +53,7 @@ TEST_CASE_FIXTURE(Fixture, "the scrub reads every record exactly once per period
   CHECK(status().counters.leaves_mended == 0);
 }
 
-TEST_CASE_FIXTURE(
-    Fixture, "verify finds a wrong count and a missing entry of the directory, and mends both") {
+TEST_CASE_FIXTURE(Fixture, "verify finds a wrong count and missing key metadata, and mends both") {
   const auto metadata = core::metadata_of(core::all_databases());
   for (const auto* name : {"lost", "right", "wrong"}) {
     const auto base = core::encode_key(name);
