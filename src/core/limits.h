@@ -64,8 +64,6 @@ inline constexpr std::uint64_t branch_fanout_mean = 32;
 inline constexpr int tree_levels = 6;
 
 // ---- the kept sketch --------------------------------------------------------------------------
-// 65,536 cells of 24 bytes can decode about 50,000 differences. Each change updates some 20 cells.
-inline constexpr std::size_t sketch_cells_suggested = 64 * 1024;
 // Above this size walking the tree is cheaper than sending cells. The limit also bounds a peer's
 // answer.
 inline constexpr std::size_t sketch_cells_max = 128 * 1024;

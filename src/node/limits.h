@@ -12,6 +12,8 @@ namespace starling::node::limits {
 using namespace std::chrono_literals;
 
 // ---- clock ------------------------------------------------------------------------------------
+// The first write after a start waits this long for a peer that can judge this node's clock.
+inline constexpr auto clock_timeout = 2s;
 // A node whose stamps are ahead of its clock listens to the other members this long before it
 // decides whose clock was wrong. Links are up by then.
 inline constexpr auto clock_vote_timeout = 5s;
@@ -34,6 +36,10 @@ inline constexpr std::uint64_t host_expected_ms = std::uint64_t{24} * 3600 * 100
 inline constexpr auto horizon_held_logged_again = 1h;
 
 // ---- sessions ---------------------------------------------------------------------------------
+// The limits of `repair_rate = "auto"`, in bytes a second.
+inline constexpr std::uint64_t repair_rate_least = 256 * 1024;
+inline constexpr std::uint64_t repair_rate_start = 4 * 1024 * 1024;
+inline constexpr std::uint64_t repair_rate_most = 1024 * 1024 * 1024;
 // Comparisons that this node runs at the same time on request of one peer. Further requests are
 // refused.
 inline constexpr std::size_t compares_for_peer_max = 3;
@@ -53,12 +59,6 @@ inline constexpr auto key_report_timeout = 2s;
 inline constexpr std::size_t rescue_chunk_records = 64;
 // Jobs at the same time, each on a worker. The same limit holds for look-ups of single keys.
 inline constexpr std::size_t rescue_jobs_max = 64;
-// The first write after a start waits this long for a peer that can judge this node's clock.
-inline constexpr auto clock_timeout = 2s;
-// The limits of `repair_rate = "auto"`, in bytes a second.
-inline constexpr std::uint64_t repair_rate_least = 256 * 1024;
-inline constexpr std::uint64_t repair_rate_start = 4 * 1024 * 1024;
-inline constexpr std::uint64_t repair_rate_most = 1024 * 1024 * 1024;
 
 // ---- links ------------------------------------------------------------------------------------
 // `starling status` shows this many refused nodes that this node has dialled, and as many others.

@@ -13,6 +13,7 @@
 
 #include "core/key.h"
 #include "core/limits.h"
+#include "merkle/limits.h"
 #include "support/reconcile_pair.h"
 
 namespace starling {
@@ -102,7 +103,7 @@ void measure(const Case& of, const Records& all, std::size_t draws) {
   Cost walk;
   for (std::size_t i = 0; i < draws; ++i) {
     const auto stores = draw_stores(of, all, prng);
-    with_sketch.add(stores, core::limits::sketch_cells_suggested);
+    with_sketch.add(stores, merkle::limits::sketch_cells_suggested);
     walk.add(stores, 0);
   }
   std::printf("%-10s %7zu", of.name, of.differing);

@@ -12,6 +12,7 @@
 #include "core/prng.h"
 #include "measures.h"
 #include "merkle/index.h"
+#include "merkle/limits.h"
 #include "merkle/sketch.h"
 #include "reconcile/common/estimate.h"
 #include "reconcile/initiator/sketch_decoder.h"
@@ -80,7 +81,7 @@ struct Overwriting {
 
 void measure_index(std::size_t records) {
   Overwriting without{records, 0};
-  Overwriting with{records, core::limits::sketch_cells_suggested};
+  Overwriting with{records, merkle::limits::sketch_cells_suggested};
   without.run(records);
   with.run(records);
   double alone = 0;

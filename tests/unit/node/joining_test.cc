@@ -101,15 +101,15 @@ TEST_CASE("a restart dials the members that the roster remembers") {
 }
 
 TEST_CASE("a node that rejoins a large cluster wakes up for its next round of dials") {
-  std::vector<membership::Contact> members;
+  membership::Roster members;
   std::vector<std::string> addresses;
   for (std::uint64_t id = 2; id < 20; ++id) {
     const auto options = FakeHost::options_of(id);
-    members.push_back({options.id, options.name, options.address});
+    members = members.with(testing::make_roster({{options.id, options.name, options.address}}));
     addresses.push_back(options.address);
   }
   Persisted persisted;
-  persisted.introducers = testing::make_roster(members).encode();
+  persisted.introducers = members.encode();
   FakeHost host{1, addresses, persisted};
   host.start();
   // Dials and probes get out of step: the second round of dials comes 300 ms late.
