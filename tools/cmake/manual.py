@@ -72,4 +72,5 @@ def main():
         script.write_text(completion(name, texts))
 
 
-main()
+if __name__ == "__main__":
+    main()

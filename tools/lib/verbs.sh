@@ -40,6 +40,7 @@ tools/dev VERB [ARGUMENTS]
   tidy                      check the rules for sources, and list the longest functions and files
   tidy --deep [FOLDER...]   run clang-tidy's bugprone checks on all or some folders of src/
   format                    format all sources
+  manual                    generate the reference pages of the manual from the tables in the code
   clean [--all]             remove build products (--all: also the toolchain and caches)
   help                      show this text
 Builds happen in build/, which git ignores.
@@ -235,6 +236,11 @@ step_prepare_image() { build_stage "building daemon and client" release starling
 step_show_up() {
   cd "$top" || exit
   PATH=$top/build/release/bin:$PATH python3 tools/demo/demo.py up
+}
+
+verb_manual() {
+  build_stage "building daemon and client" release starlingd starling
+  isolated python3 -B "$top/tools/manual/reference.py"
 }
 
 verb_sim() {

@@ -1,0 +1,203 @@
+#!/usr/bin/env python3
+"""Writes the generated pages of deploy/manual/reference. Run it with: tools/dev manual
+
+It asks the built programs for their tables. Rows that no program prints in full are read from the source.
+tests/e2e/test_manual.py fails if a page is out of date.
+"""
+import collections
+import itertools
+import json
+import pathlib
+import re
+import sys
+import tempfile
+import tomllib
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+sys.path += [str(TOP / "tools" / folder) for folder in ("harness", "bench", "cmake")]
+
+from cluster import Cluster  # noqa: E402
+from manual import commands_in, help_of, options_in  # noqa: E402
+from redis_compare import redis_server  # noqa: E402
+from resp import Connection, ReplyError  # noqa: E402
+
+FOLDER = TOP / "deploy/manual/reference"
+LITERAL = r'\s*("(?:\\.|[^"\\])*")'
+PER_NODE = re.compile(r"Decided on this node alone:.*")  # resp::per_node_note
+NEVER_QUEUED = ("quit", "reset")  # They run at once after MULTI, as in Redis.
+GROUPS = {"string": "Strings and counters", "generic": "Keys", "hash": "Hashes", "set": "Sets", "sorted-set": "Sorted sets",
+          "geo": "Geospatial indexes", "transactions": "Transactions", "scripting": "Scripts", "pubsub": "Publish and subscribe",
+          "connection": "Connection", "server": "Server", "list": "Lists", "stream": "Streams", "bitmap": "Bitmaps",
+          "hyperloglog": "HyperLogLogs", "cluster": "Redis Cluster", "starling": "Commands of Starling"}
+
+COMMANDS = """\
+Every command of Redis 8.0, without those of modules. A command **works** as in Redis, works but **differs** in the way that
+its row says, or is **refused** with an error. Try one with `starling redis COMMAND`.
+
+{contents}
+
+## Differences that apply to all commands
+
+- A command runs on the data of its own host. Writes reach the other hosts later, and
+  [merge with theirs](../applications/data-types.md).
+- *Decided per host* marks commands that can read before they write. They are atomic on one node only: two hosts may both
+  succeed with `SET NX`, or pop the same member. So a lock holds only among the clients of one host.
+- A key has at most 4 KiB. A value has at most 1 MiB, or up to 16 MiB with the [setting](settings.md) `value_max`.
+- One call changes at most 32,768 records, and fewer if their names are long or `memory` is small. A member of a sorted set
+  takes two records. With `memory = "96MiB"`, a call reads about 100,000 small elements; the values of a hash count even for
+  `HKEYS`. A larger command is refused as a whole: use `HSCAN`, `SSCAN` or `ZSCAN`.
+- A database with a [maximum TTL](../applications/expiry.md) takes only strings, refuses `INCR`, and limits every TTL.
+- A node refuses writes while its clock is wrong, its disk is almost full, or a rule of the fleet forbids them.
+- Inline commands other than `PING` work only on the unix socket.
+"""
+SETTINGS = """\
+`starlingd` reads its settings from the file given with `--config`, from the environment, and from flags. Flags override the
+environment, and the environment overrides the file. `ack` under `[resp]` is also `STARLING_RESP_ACK` and `--resp-ack`; all
+settings follow this pattern. [`starling.toml`](../../starling.toml) is a sample file.
+
+`starlingd --print-config` shows each value and its origin, and `starlingd check-config` finds mistakes.
+`systemctl reload starlingd` applies the settings marked *reload*, except that removing the password needs a restart.
+"""
+METRICS = """\
+Prometheus reads the metrics from `/metrics` on the admin port, by default <http://127.0.0.1:7380/metrics>.
+`starling metrics` and `starling status --json` show them under the names in the second column, with durations in milliseconds.
+A name that ends in `_total` is a counter, which starts at zero with the process. The others are gauges. `/metrics` leaves out
+a metric whose value is unknown. See also [monitoring](../operations/monitoring.md) and [concepts](../concepts.md).
+"""
+
+Command = collections.namedtuple("Command", "group summary flags")
+
+
+def page(title, source, *parts):
+    return "\n".join([f"# {title}\n", f'<!-- Do not edit: "tools/dev manual" generates this page from {source}. -->\n', *parts])
+
+
+def table(header, rows):
+    return "".join("| " + " | ".join(cell.replace("|", "\\|") for cell in row) + " |\n"
+                   for row in (header, ["---"] * len(header), *rows))
+
+
+def source_of(path):
+    """The text of a C++ file, with string literals joined that continue on the next line."""
+    return re.sub(r'"\n\s*"', "", (TOP / path).read_text())
+
+
+def commands_of(ask):
+    """{name: Command} of a server. A container such as CLIENT is replaced by its subcommands: "client|id"."""
+    found, rows = {}, ask("COMMAND")
+    while rows:
+        name, arity, flags, *_, subcommands = rows.pop()
+        rows += subcommands
+        if not subcommands or arity == -1:
+            docs = dict(itertools.batched(ask("COMMAND", "DOCS", name)[1], 2))
+            found[name.decode()] = Command(docs[b"group"].decode(), docs.get(b"summary", b"").decode(), flags)
+    return {name: command for name, command in found.items() if command.group != "module"}
+
+
+def why_refused(node, name):
+    try:
+        node.redis(*name.split("|"))
+    except ReplyError as error:
+        reason = str(error).removeprefix("ERR ").split(" is not supported: ")[-1]
+        if "STARLING HELP types" in reason:
+            return "Starling does not have this type: it would need its own rules to merge concurrent writes."
+        return "Not implemented." if reason.startswith("unknown ") else reason[0].upper() + reason[1:] + "."
+    sys.exit(f"{name} works, but COMMAND does not list it")
+
+
+def differences(ours, theirs):
+    """{name: notes} of the commands that differ from Redis."""
+    notes = collections.defaultdict(list)
+    for name in ours.keys() & theirs.keys():
+        if PER_NODE.search(ours[name].summary):
+            notes[name].append("*Decided per host.*")
+        if "no_multi" in ours[name].flags and "no_multi" not in theirs[name].flags and name not in NEVER_QUEUED:
+            notes[name].append("Not allowed after `MULTI`.")
+    for names, note in tomllib.loads((TOP / "tools/manual/differences.toml").read_text()).items():
+        for name in names.split():
+            assert name in ours, f"differences.toml names {name}, which is not in the command table"
+            notes[name].append(note)
+    return notes
+
+
+def commands_page(node, theirs):
+    ours = commands_of(node.redis)
+    notes = differences(ours, theirs)
+    containers = {name.split("|")[0] for name in ours}
+    rows = {group: [] for group in GROUPS}
+    refused = {group: collections.defaultdict(set) for group in GROUPS}
+    for name, command in sorted((ours | theirs).items()):
+        if name.split("|")[0] not in containers:
+            name = name.split("|")[0]  # All its subcommands are refused.
+        shown = f"`{name.upper().replace('|', ' ')}`"
+        if name in ours:
+            text = " ".join([PER_NODE.sub("", ours[name].summary), *notes.get(name, [])])
+            rows[command.group].append([shown, "works, differs" if name in notes else "works", " ".join(text.split())])
+        else:
+            refused[command.group][why_refused(node, name)].add(shown)
+    sections = []
+    for group, title in GROUPS.items():
+        rows[group] += [[", ".join(sorted(names)), "**refused**", why] for why, names in refused[group].items()]
+        sections += [f"## {title}\n", table(["command", "status", "notes"], rows[group])]
+    contents = " ·\n".join(f"[{title}](#{title.lower().replace(' ', '-')})" for title in GROUPS.values())
+    return page("Redis commands", "the tables of src/resp and tools/manual/differences.toml",
+                COMMANDS.format(contents=contents), *sections)
+
+
+def cli_page(program):
+    overview = help_of(program)
+    groups = [(block.split(":")[0], commands_in(block)) for block in overview.split("\n\n") if commands_in(block)]
+    parts = [table(["purpose", "commands"],
+                   [[title, ", ".join(f"[{name}](#starling-{name})" for name in names)] for title, names in groups]),
+             f"```text\n{overview}\n```\n"]
+    for title, names in groups:
+        parts.append(f"## {title}\n")
+        parts += [f"### starling {name}\n\n```text\n{help_of(program, name)}\n```\n" for name in names]
+    return re.sub(r" +\n", "\n", page("The command line client", "tools/starling/command_line.cc", *parts))
+
+
+def settings_page(daemon):
+    path = "src/config/catalogue.cc"
+    sections, flags = collections.defaultdict(list), {"--config", "--print-config", "--help", "--version"}
+    for row in source_of(path).split("Setting{")[1:]:
+        fields = re.match(rf"{LITERAL},{LITERAL},\s*Shape::\w+,{LITERAL},{LITERAL},{LITERAL}", row)
+        section, key, default, allowed, meaning = map(json.loads, fields.groups())
+        applied_by = "reload" if re.search(r"},\s*true},", row) else "restart"
+        sections[section].append([f"`{key}`", f"`{default}`" if default else "", meaning + ".", allowed, applied_by])
+        flags.add("--" + f"{section}_{key}".strip("_").replace("_", "-"))
+    assert flags == set(options_in(help_of(daemon))), f"the rows read from {path} differ from starlingd --help"
+    return page("Settings", path, SETTINGS, *(
+        f"## {f'`[{section}]`' if section else 'Top level'}\n\n" + table(["setting", "default", "meaning", "values", "applied by"], rows)
+        for section, rows in sections.items()))
+
+
+def metrics_page(node):
+    rows = []
+    catalogue = json.loads(node.cli("metrics", "--json", check=True).stdout)["figures"]
+    for (name, meaning), series in itertools.groupby(catalogue, lambda one: (one["metric"], one["help"])):
+        names = [f"`{one['name']}`" + (f" ({one['label']})" if one["label"] else "") for one in series]
+        rows.append([f"`{name}`", "<br>".join(names), meaning])
+    path = "src/observe/metrics_page.cc"
+    for name, meaning in re.findall(rf'\("(starling_\w+)",{LITERAL}', source_of(path)):
+        rows.append([f"`{name}`", "", json.loads(meaning)])
+    missing = {f"`{name.split('{')[0]}`" for name in node.metrics()} - {row[0] for row in rows}
+    assert not missing, f"/metrics has {missing}, which were not found in {path}"
+    return page("Metrics", f"src/views/catalogue.cc and {path}", METRICS, table(["Prometheus", "CLI and JSON (label)", "meaning"], rows))
+
+
+def pages():
+    """{path: text}"""
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+        with redis_server(pathlib.Path(folder, "redis")) as (port, _), Connection(port) as redis:
+            theirs = commands_of(redis.command)
+        with Cluster(pathlib.Path(folder, "c"), 1) as cluster:
+            return {FOLDER / "commands.md": commands_page(cluster.nodes[0], theirs),
+                    FOLDER / "cli.md": cli_page(cluster.binary("starling")),
+                    FOLDER / "settings.md": settings_page(cluster.binary("starlingd")),
+                    FOLDER / "metrics.md": metrics_page(cluster.nodes[0])}
+
+
+if __name__ == "__main__":
+    for path, text in pages().items():
+        path.write_text(text)
+        print(f"wrote {path.relative_to(TOP)}")
