@@ -14,6 +14,8 @@ import sys
 import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/tidy"))
+import documents  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import TOP, wait_until  # noqa: E402
 
@@ -57,6 +59,12 @@ def main(folder):
         equal(run("dpkg-deb", "--field", package, "Depends"), "passwd\n")
         contains(run("dpkg-deb", "--contents", package), "man1/starling.1.gz", "man8/starlingd.8.gz",
                  "system/starlingd.service", "completions/starling")
+    with checks.case("the package has every page of the manual, and their links work"):
+        run("dpkg-deb", "--extract", package, f"{folder}/unpacked")
+        installed = pathlib.Path(folder, "unpacked/usr/share/doc/starling")
+        equal({page.relative_to(installed) for page in installed.glob("manual/**/*.md")},
+              {page.relative_to(TOP / "deploy") for page in TOP.glob("deploy/manual/**/*.md")})
+        equal(list(documents.broken_links(installed.glob("*/**/*.md"))), [])
 
     kept = pathlib.Path("/var/tmp", package.name)  # Visible in the copy.
     shutil.copy(package, kept)

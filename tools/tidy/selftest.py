@@ -64,6 +64,13 @@ PLANTS = [
     ("schema/planted.capnp", "struct PlantedOne {}", "no type of this name"),
     ("schema/planted.capnp", "struct PlantedTwo {}", "no description"),
     ("schema/planted.capnp", "struct PlantedThree {}", "no golden bytes"),
+    # Documents.
+    ("README.md", "é" * 4500, "has 9,001 bytes"),
+    ("deploy/planted.md", "[a text of\ntwo lines](missing.md)", "missing.md does not exist"),
+    (".github/planted.md", "![`picture`](missing.png)", "missing.png does not exist"),
+    ("planted.md", "[name]: missing.md", "missing.md does not exist"),
+    ("deploy/planted.md", "[text](../src/README.md#missing)", "names no heading"),
+    ("deploy/planted.md", "```sh\n# Comment\n```\n[text](#comment)", "names no heading"),
 ]
 
 # Files that look like violations but are allowed.
@@ -76,6 +83,8 @@ INNOCENT = [
     ("src/app/planted.cc", "#include <thread>"),
     ("src/resp/planted.cc", "using namespace std::literals;"),
     ("src/core/planted.cc", "#include <expected>"),
+    ("deploy/planted.md", "# The `max_ttl`, again\n# A\n# A\n[a](#the-max_ttl-again) [b](#a-1) [c](../src)"),
+    ("deploy/planted.md", "[a](https://example.org/a#b) `[b](code)`\n```\n[c](code)\n```"),
 ]
 OTHERWISE = ("no file includes", "not formatted")  # Messages that do not matter for these files.
 

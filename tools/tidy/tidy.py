@@ -6,7 +6,7 @@
 import pathlib, re, shutil, subprocess, sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-import includes, layers, layout
+import documents, includes, layers, layout
 
 CODE = ("src", "tests", "tools")
 
@@ -96,7 +96,7 @@ def structs_without_counterpart(root):
 
 
 RULES = [layers.violations, *layout.RULES, includes.violations, headers_nobody_includes, not_formatted,
-         structs_without_counterpart]
+         structs_without_counterpart, documents.violations]
 
 
 def functions(path):
