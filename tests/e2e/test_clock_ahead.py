@@ -122,7 +122,7 @@ def main():
             wait_until(lambda: a.redis("GET", "configuration") == b"late", 10, "the late write on a")
             b.redis("SET", "short", "lived", "PX", "1500")
             equal(b.redis("EXISTS", "short"), 1)
-            wait_until(lambda: b.redis("EXISTS", "short") == 0, 3, "the end of a life time")
+            wait_until(lambda: b.redis("EXISTS", "short") == 0, 3, "the end of a TTL")
             equal([node.status()["id"] for node in cluster.nodes], ids)
     checks.end()
 

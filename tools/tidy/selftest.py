@@ -20,6 +20,24 @@ PLANTS = [
     ("src/core/planted.h", '#include "stamp.h"', "write the full path from src/"),
     ("src/elsewhere/planted.h", "", "belongs to no layer"),
     ("src/core/deep/planted.h", "", "belongs to no layer"),
+    # Within folders.
+    ("src/node/api/planted.h", '#include "node/context/shared.h"', "api/ may include only lower"),
+    ("src/node/calls/planted.h", '#include "node/overlay/router.h"', "calls/ may include only lower"),
+    ("src/node/inspect/planted.h", '#include "node/node.h"', "inspect/ may include only lower"),
+    ("tools/starling/format/planted.h", '#include "tools/starling/client/client.h"', "format/ may include only lower"),
+    ("src/resp/planted.cc", '#include "node/node.h"', "only app/ may include more of node/"),
+    ("src/replica/jobs/planted.h", "class Replica;", "never its owner"),
+    ("src/replica/planted.cc", '#include "replica/replica.h"', "never its owner"),
+    ("src/node/planted.cc", "auto stamp = replica_.hlc();", "ask Shared::clock"),
+    ("src/node/node.h", "SendFrame frame;", "Node builds no message"),
+    ("src/node/node.cc", "\n" * 550, "more than 550 lines"),
+    ("src/core/limits.h", "inline constexpr int waits_max = 1;", "waits_max is not shared"),
+    ("src/core/z_planted.cc", "", "more than 40 C++ files"),  # With the other files that are planted there.
+    # Words.
+    ("src/app/planted.cc", "int link_patience;", "say timeout"),
+    ("deploy/planted.md", "Life times end.", "say TTL"),
+    ("tests/planted.py", "# See Answerer.", "say Responder"),
+    ("src/app/planted.cc", "struct Book {};", "say Documents"),
     # Owners of foreign libraries.
     ("src/core/planted.cc", "#include <xxhash.h>", "xxhash.h belongs to src/merkle/*.cc only"),
     ("src/merkle/planted.h", "#include <xxhash.h>", "xxhash.h belongs to src/merkle/*.cc only"),
@@ -75,6 +93,9 @@ PLANTS = [
 
 # Files that look like violations but are allowed.
 INNOCENT = [
+    ("src/node/roster/planted.cc", '#include "node/limits.h"\n#include "node/overlay/router.h"'),
+    ("src/resp/planted.cc", '#include "node/api/event.h"'),
+    ("deploy/planted.md", "Opening a store sets `life_time_only`."),
     ("src/core/planted.cc", '// now() and throw\nconst char* text = "new double()";'),
     ("src/core/planted.cc", "/* using namespace std;\n   double */"),
     ("src/merkle/planted.cc", "#include <xxhash.h>"),
@@ -86,7 +107,7 @@ INNOCENT = [
     ("deploy/planted.md", "# The `max_ttl`, again\n# A\n# A\n[a](#the-max_ttl-again) [b](#a-1) [c](../src)"),
     ("deploy/planted.md", "[a](https://example.org/a#b) `[b](code)`\n```\n[c](code)\n```"),
 ]
-OTHERWISE = ("no file includes", "not formatted")  # Messages that do not matter for these files.
+OTHERWISE = ("no file includes", "not formatted", "more than 40")  # Messages that do not matter for these files.
 
 
 def findings(root, planted):

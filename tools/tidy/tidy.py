@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Checks the rules for sources. Prints each violation and fails if there is one.
 
---look also prints the five longest functions and files. Length is never a violation.
+--look also prints the five longest functions and files. Their length is no violation.
 """
 import pathlib, re, shutil, subprocess, sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-import documents, includes, layers, layout
+import documents, includes, layers, layout, words
 
 CODE = ("src", "tests", "tools")
 
@@ -96,7 +96,7 @@ def structs_without_counterpart(root):
 
 
 RULES = [layers.violations, *layout.RULES, includes.violations, headers_nobody_includes, not_formatted,
-         structs_without_counterpart, documents.violations]
+         structs_without_counterpart, documents.violations, words.retired_words]
 
 
 def functions(path):
