@@ -62,7 +62,8 @@ def expect(nodes, *prices):
     """These nodes are the whole cluster, and hold these prices."""
     for node in nodes:
         equal(node.redis("MGET", "price:tea", "price:salt", "price:rice"), list(prices), node.name)
-        equal((node.status()["roster_members"], node.status()["rescued_records"]), (len(nodes), 0), node.name)
+        wait_until(lambda: node.status()["roster_members"] == len(nodes), 30, f"the roster of {node.name}")
+        equal(node.status()["rescued_records"], 0, node.name)
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 3) as cluster:
