@@ -206,11 +206,11 @@ bool Host::join(Host& member) {
 std::vector<core::Bytes> Host::accepted_keys(const Host& peer) const {
   const auto& node = process_->node;
   const auto& theirs = peer.keys_.present();
-  const auto standing = node.trust_of(peer.id(), theirs.key.hash());
-  if (standing == node::PeerTrust::member) return {theirs.key.hash()};
-  if (standing == node::PeerTrust::forgotten) return {};
+  const auto trust = node.trust_of(peer.id(), theirs.key.hash());
+  if (trust == node::PeerTrust::member) return {theirs.key.hash()};
+  if (trust == node::PeerTrust::forgotten) return {};
   return identity::keys_vouched_for(
-      peer.id(), theirs.key.hash(), theirs.vouchers, standing == node::PeerTrust::other_key,
+      peer.id(), theirs.key.hash(), theirs.vouchers, trust == node::PeerTrust::other_key,
       [&](const identity::Signer& signer) {
         return node.trust_of(signer.id, signer.key) == node::PeerTrust::member;
       });
@@ -265,14 +265,13 @@ bool Host::knows(const Host& peer) const { return !accepted_keys(peer).empty(); 
 // As transport/peer_link.cc does.
 node::Verdict Host::judge(const Host& peer) {
   const auto& theirs = peer.keys_.present();
-  return process_->greetings.judge(
-      {.id = peer.id(),
-       .run = peer.run(),
-       .trust = process_->node.trust_of(peer.id(), theirs.key.hash()),
-       .is_id_of_key = theirs.key.id() == peer.id(),
-       .is_vouched_for = !accepted_keys(peer).empty(),
-       .alive_after = timeline_.time()},
-      timeline_.time());
+  return process_->greetings.judge({.id = peer.id(),
+                                    .run = peer.run(),
+                                    .trust = process_->node.trust_of(peer.id(), theirs.key.hash()),
+                                    .is_id_of_key = theirs.key.id() == peer.id(),
+                                    .is_vouched_for = !accepted_keys(peer).empty(),
+                                    .alive_after = timeline_.time()},
+                                   timeline_.time());
 }
 
 node::Verdict Host::judge_stranger(core::NodeId id, std::uint64_t run) {

@@ -459,7 +459,7 @@ void World::heal() {
   }
   forget_retired();
   timeline_.after(an_operator_looks_after, [this] {
-    reunite_apart();
+    meet_apart();
     invite_missing();
     adopt_fullest();
   });

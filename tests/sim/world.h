@@ -160,7 +160,7 @@ class World final : private Receiver, private Surroundings {
   bool invite(std::size_t host);
   void follow_advice();
   void join_again(std::size_t host, std::size_t through);
-  void reunite_apart();
+  void meet_apart();
   void invite_missing();
   bool is_distant_member(std::size_t host, std::size_t through);
   bool sees(std::size_t host, std::size_t other);

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 constexpr core::Duration looks_every = 4s;
 constexpr core::Duration order_again_after = 2s;  // After a command that failed.
-constexpr core::Duration reunite_again_after = 8s;
+constexpr core::Duration meet_again_after = 8s;
 
 }
 
@@ -139,7 +139,7 @@ void World::invite_missing() {
     tell(std::format("host {} is missing, and told to join through {}", i, *through));
     join_again(i, *through);
   }
-  if (!is_done) timeline_.after(reunite_again_after, [this] { invite_missing(); });
+  if (!is_done) timeline_.after(meet_again_after, [this] { invite_missing(); });
 }
 
 // A cluster with another history does not know which deletes this host has purged. Nor does one
@@ -157,7 +157,7 @@ void World::join_again(std::size_t host, std::size_t through) {
 
 // Two clusters with separate histories have met: the operator tells every host of one cluster to
 // join the other, and repeats this until one cluster is left.
-void World::reunite_apart() {
+void World::meet_apart() {
   if (!have_lived_apart_) return;
   const auto through = home();
   if (!through) return;
@@ -173,7 +173,7 @@ void World::reunite_apart() {
         node::LocalMeet{hosts_[i]->reply_to(operator_id, ++orders_), hosts_[*through]->place()});
   }
   settle_losses();  // The other cluster does not know the deletes that the joiners have purged.
-  if (!is_done) timeline_.after(reunite_again_after, [this] { reunite_apart(); });
+  if (!is_done) timeline_.after(meet_again_after, [this] { meet_apart(); });
 }
 
 // ---- forgetting ---------------------------------------------------------------------------------
