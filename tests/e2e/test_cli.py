@@ -135,6 +135,11 @@ def redis(node):
         equal((done.returncode, done.stdout), (TROUBLE, ""))
         contains(done.stderr, "'lpush' is not supported")
         contains(node.cli("redis", "GET", "k", "--json").stderr, "put options before")
+        contains(node.cli("redis", "DEL", "k", "-h").stderr, "put options before")
+        contains(node.cli("redis", "-h", "127.0.0.1", "PING").stderr, "--addr HOST:PORT")
+        unreadable = subprocess.run(["sh", "-c", '"$@" -x SET unread < /', "sh", *program], capture_output=True, text=True)
+        contains(unreadable.stderr, "cannot read standard input")
+        equal(node.redis("EXISTS", "unread"), 0)
         contains(node.cli("redis", "SELECT", "1").stderr, "--db N")
         cli(node, "redis", "--timeout", "300ms", "SUBSCRIBE", "silent", code=TROUBLE)
     with checks.case("redis: a subscriber prints each message at once"):

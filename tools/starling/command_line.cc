@@ -162,10 +162,15 @@ class CommandLine {
     const auto first = skip_options(words, at, redis);
     redis_.words.assign(words.data() + first, words.data() + words.size());
     words.resize(first);
+    // A script made for redis-cli would print the help, and seem to succeed.
+    if (!redis_.words.empty() && std::ranges::contains(words, std::string_view{"-h"})) {
+      return trouble("redis: -h names no host here; nothing was sent",
+                     "starling --addr HOST:PORT redis COMMAND");
+    }
     if (words.back() == std::string_view{"--"}) return {};
     // Otherwise "DEL k --db 3" would delete three keys of database 0.
     for (const auto& word : redis_.words) {
-      if (!word.starts_with("--") || find_option(word, redis) == nullptr) continue;
+      if (!word.starts_with('-') || find_option(word, redis) == nullptr) continue;
       return trouble(
           "redis: " + escaped(word) + " follows the Redis command; nothing was sent",
           "put options before the command, or send the word as data: starling redis -- COMMAND");

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
 #include <fstream>
 #include <iostream>
@@ -75,6 +76,10 @@ Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max) 
   while (from && text.size() <= bytes_max) {
     from.read(piece.data(), piece.size());
     text.append(piece.data(), static_cast<std::size_t>(from.gcount()));
+  }
+  // std::cin takes a read error for the end of the input.
+  if (path == "-" && std::ferror(stdin) != 0) {
+    return trouble(std::string{"cannot read standard input: "} + std::strerror(errno));
   }
   if (from.bad() || (path != "-" && !file.is_open())) {
     return trouble("cannot read " + escaped(path), "ls -l " + shell_word(path));
