@@ -15,7 +15,11 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME files)
 install(FILES deploy/systemd/starlingd.service DESTINATION lib/systemd/system)
 install(FILES deploy/systemd/starling.sysusers DESTINATION lib/sysusers.d RENAME starling.conf)
 install(FILES deploy/systemd/starling.tmpfiles DESTINATION lib/tmpfiles.d RENAME starling.conf)
-install(FILES LICENSE CHANGELOG.md SECURITY.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS SECURITY.md)
+file(READ SECURITY.md security)
+string(REPLACE "](deploy/" "](" security "${security}") # The manual is installed beside it.
+file(WRITE ${CMAKE_BINARY_DIR}/SECURITY.md "${security}")
+install(FILES LICENSE CHANGELOG.md ${CMAKE_BINARY_DIR}/SECURITY.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 # The manual and the files to which it links, laid out as in deploy/, so that its links work.
 install(DIRECTORY deploy/manual deploy/ansible deploy/compose deploy/kubernetes deploy/monitoring deploy/specs
   DESTINATION ${CMAKE_INSTALL_DOCDIR})

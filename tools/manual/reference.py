@@ -48,6 +48,8 @@ its row says, or is **refused** with an error. Try one with `starling redis COMM
   `HKEYS`. A larger command is refused as a whole: use `HSCAN`, `SSCAN` or `ZSCAN`.
 - A database with a [maximum TTL](../applications/expiry.md) takes only strings, refuses `INCR`, and limits every TTL.
 - A node refuses writes while its clock is wrong, its disk is almost full, or a rule of the fleet forbids them.
+- Fields and members come in the byte order of their names, not in the order of insertion or of numbers.
+- An expiry must lie before the year 10889.
 - Inline commands other than `PING` work only on the unix socket.
 """
 SETTINGS = """\

@@ -211,7 +211,7 @@ Rows script_rows() {
        "Runs a script that does not write, by its SHA-1.", evalsha},
       {"script", -2, flag_container, no_keys, "scripting", "2.6.0", "Commands about scripts."},
       {"script|load", 3, 0, no_keys, "scripting", "2.6.0",
-       "Keeps a script on this node until it restarts, and returns its SHA-1.", script_load},
+       "Keeps a script on this node, and returns its SHA-1.", script_load},
       {"script|exists", -3, 0, no_keys, "scripting", "2.6.0",
        "Returns for each SHA-1 whether this node knows the script.", script_exists},
       {"script|flush", -2, 0, no_keys, "scripting", "2.6.0", "Forgets all scripts.", script_flush},
