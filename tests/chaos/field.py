@@ -151,7 +151,7 @@ class Field(abc.ABC):
 
     @abc.abstractmethod
     def pause(self, node):
-        """Suspends the process. Cuts remain in effect."""
+        """Suspends the process. Partitions remain in effect."""
 
     @abc.abstractmethod
     def resume(self, node):

@@ -1,7 +1,7 @@
 """Injects the faults of a plan, ends them, and counts their effects.
 
 Each fault is a generator. The code before its first `yield` begins the fault. Each `yield` returns True when some time
-has passed, and False when the fault must end; the code after that ends it. Cuts, loss, delay and rate need no code to
+has passed, and False when the fault must end; the code after that ends it. Partitions, loss, delay and rate need no code to
 end them: field.heal() does.
 """
 import contextlib

@@ -26,7 +26,7 @@ from resp import Connection
 ETHERNET_HEAD = 14
 
 
-def figure(host, name):
+def counter(host, name):
     return next(one["value"] for one in json.loads(host.redis("STARLING", "METRICS"))["figures"] if one["name"] == f"counters.{name}")
 
 
@@ -92,7 +92,7 @@ def measure(hosts):
             hosts[number % min(20, count)].redis("SET", f"key:{first + number:08}", "v" * 100)
 
     def received():
-        return sum(figure(host, "rumours_taken") + figure(host, "rumours_known") for host in hosts)
+        return sum(counter(host, "rumours_taken") + counter(host, "rumours_known") for host in hosts)
     before = sent_by(hosts)
     write(0, 20)
     first = received()
@@ -209,7 +209,7 @@ def main():
         assert len(load.written) > 100
         for host in hosts:
             assert host.redis("MGET", *load.written) == list(load.written.values()), f"{host.name} lacks a write"
-            assert figure(host, "protocol_errors") == 0, host.log_tail()
+            assert counter(host, "protocol_errors") == 0, host.log_tail()
         print(f"{checked.stdout.strip()}; all {len(load.written)} acknowledged writes are on all hosts")
         assert not wrong, f"the simulator is wrong about: {wrong}"
 

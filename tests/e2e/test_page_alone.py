@@ -238,14 +238,14 @@ def states(browser, server):
         clean(page)
         page.close()
 
-    with checks.case("the first figures appear within 300 ms, in one of 30 attempts, because others use this host"):
+    with checks.case("the first metrics appear within 300 ms, in one of 30 attempts, because others use this host"):
         best = math.inf
         attempts = 30
         while best >= 300 and attempts > 0:
             attempts -= 1
             page = browser.open(server.url)
-            page.wait("performance.getEntriesByName('first figures').length")
-            best = min(best, page.evaluate("performance.getEntriesByName('first figures')[0].startTime"))
+            page.wait("performance.getEntriesByName('first metrics').length")
+            best = min(best, page.evaluate("performance.getEntriesByName('first metrics')[0].startTime"))
             page.close()
         print(f"      {best:.0f} ms")
         assert best < 300, best
@@ -373,12 +373,12 @@ def paths(value, before=()):
 
 def incomplete(browser, server):
     server.answers["monitor"] = {"type": "monitor"}
-    with checks.case("an answer without any figure: unknown values are ?, never 0"):
+    with checks.case("an answer without any metric: unknown values are ?, never 0"):
         page = browser.open(server.url)
         page.wait(heading("It is not known whether the members hold the same data"))
-        figures = page.evaluate("[...document.querySelectorAll('#figures dd, #this dd')].map(each => each.textContent)")
-        assert len(figures) > 10 and all("?" in value for value in figures), figures
-        assert not re.search(r"\b(0|NaN|null|undefined)\b", "".join(figures)), figures
+        metrics = page.evaluate("[...document.querySelectorAll('#metrics dd, #this dd')].map(each => each.textContent)")
+        assert len(metrics) > 10 and all("?" in value for value in metrics), metrics
+        assert not re.search(r"\b(0|NaN|null|undefined)\b", "".join(metrics)), metrics
         clean(page)
     with checks.case("each field in turn is null, absent, or of another type"):
         broken = 0
@@ -403,7 +403,7 @@ def incomplete(browser, server):
 
 def silence(browser, server):
     server.answers["monitor"] = differing()
-    with checks.case("the daemon stops answering: the page says so and keeps the old figures; then it comes back"):
+    with checks.case("the daemon stops answering: the page says so and keeps the old metrics; then it comes back"):
         page = browser.open(server.url)
         page.wait(heading("edge-d differs"))
         server.is_silent = True

@@ -40,7 +40,7 @@ constexpr std::size_t load_batch = 256;
 constexpr std::size_t sketch_cells = 65'536;
 constexpr std::uint64_t start_ms = 1'700'000'000'000;
 constexpr std::uint64_t writes_per_ms = 50;
-// As in node/leaf_saver.cc: one leaf is saved for this many bytes written.
+// As in replica/jobs/leaf_saver.cc: one leaf is saved for this many bytes written.
 constexpr std::size_t written_bytes_per_leaf = 5'000;
 
 // 31 bytes, as in the other benchmarks; sorted by number.

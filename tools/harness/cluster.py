@@ -15,7 +15,7 @@ As a program, for a cluster that is running:
     cluster.py --dir FOLDER kill edge-a [--signal KILL] | start edge-a
 
 Node i listens for peers on 127.0.0.(101+i):7381, for Redis clients on 127.0.0.1:(7379 + 100 i) and
-on FOLDER/<name>/resp.sock, for HTTP on 127.0.0.1:(7380 + 100 i). Cuts need
+on FOLDER/<name>/resp.sock, for HTTP on 127.0.0.1:(7380 + 100 i). Partitions need
 NET_ADMIN in a separate network namespace: tools/harness/isolate.py provides one (tools/dev uses it). The commands also
 work on the containers that `tools/dev up` has started (compose_cluster.py).
 """

@@ -482,36 +482,36 @@ function say(first, monitor) {
   at("spoken").textContent = words;
 }
 
-function figures_view(monitor) {
-  const figures = object(monitor.figures);
+function metrics_view(monitor) {
+  const metrics = object(monitor.figures);
   const members = object(monitor.members);
   const others = others_of(members);
   const equal = number(members.equal);
-  const oldest = figures.oldest_unacknowledged_write_ms;
+  const oldest = metrics.oldest_unacknowledged_write_ms;
   const states = ["alive", "suspect", "dead", "left"].filter(state => state === "alive" || members[state] !== 0)
     .map(state => `${count(members[state])} ${state}`);
   return facts([
     ["Members", states.join(", ")],
     ["Same data", `${count(equal === null ? null : equal + 1)} of ${count(others === null ? null : others + 1)}`],
     ["Keys that differ", count(object(monitor.difference).keys)],
-    ["Record lag", `${age(figures.record_lag_p50_ms)}`, `p99 ${age(figures.record_lag_p99_ms)}`],
+    ["Record lag", `${age(metrics.record_lag_p50_ms)}`, `p99 ${age(metrics.record_lag_p99_ms)}`],
     ["Unacknowledged write", oldest === 0 ? "none" : age(oldest)],
-    ["Largest clock offset", age(figures.clock_offset_max_ms)],
+    ["Largest clock offset", age(metrics.clock_offset_max_ms)],
   ]);
 }
 
 function node_view(monitor) {
-  const figures = object(monitor.figures);
+  const metrics = object(monitor.figures);
   const held = object(monitor.horizon_held_by);
   const holder = text(held.name) || text(held.id) ? link(held) : "no member";
   return [make("h2", null, "This node"), facts([
-    ["Keys", count(figures.keys),
-     (figures.elements > 0 ? `${count(figures.elements)} elements, ` : "") + `${count(figures.tombstones)} deletes kept`],
+    ["Keys", count(metrics.keys),
+     (metrics.elements > 0 ? `${count(metrics.elements)} elements, ` : "") + `${count(metrics.tombstones)} deletes kept`],
     ["Deletes wait for", monitor.horizon_held_by === undefined ? "?" : holder, text(held.id) && age(held.held_ms)],
-    ["Conflicts, last hour", count(figures.conflicts_last_hour)],
-    ["Open repair sessions", count(figures.sessions_open)],
-    ["Disk free", percent(figures.disk_free_ratio)],
-    ["Memory", bytes(figures.resident_bytes)],
+    ["Conflicts, last hour", count(metrics.conflicts_last_hour)],
+    ["Open repair sessions", count(metrics.sessions_open)],
+    ["Disk free", percent(metrics.disk_free_ratio)],
+    ["Memory", bytes(metrics.resident_bytes)],
   ])];
 }
 
@@ -939,7 +939,7 @@ function render() {
   if (seen.trouble) {
     const who = seen.monitor ? name_of(object(seen.monitor.node)) : `The daemon at ${location.host}`;
     const words = seen.answered_at === null ? `${who} has not answered yet: ${seen.trouble}. This page keeps asking.`
-      : `${who} does not answer: ${seen.trouble}. The last answer came at ${moment(seen.answered_at)}; the figures ` +
+      : `${who} does not answer: ${seen.trouble}. The last answer came at ${moment(seen.answered_at)}; the metrics ` +
         "below are from then. This page keeps asking. On that host, type: systemctl status starlingd";
     if (trouble.textContent !== words) trouble.textContent = words;
     at("spoken").dataset.kind = "";  // The next verdict is news again.
@@ -954,15 +954,15 @@ function render() {
     show("member", member_view(id));
     return;
   }
-  const views = {verdict: verdict_view, figures: figures_view, members: members_view, this: node_view,
+  const views = {verdict: verdict_view, metrics: metrics_view, members: members_view, this: node_view,
                  conflicts: conflicts_view, rules: rules_view};
   for (const [place, view] of Object.entries(views)) {
     const content = view(seen.monitor);
     at(place).hidden = !content;
     show(place, content);
   }
-  if (performance.getEntriesByName("first figures").length === 0) {
-    performance.mark("first figures");
+  if (performance.getEntriesByName("first metrics").length === 0) {
+    performance.mark("first metrics");
     load_charts();
   }
   at("all").hidden = !seen.lists_all;
@@ -1025,7 +1025,7 @@ function repeat(task, ms) {
   return run;
 }
 
-// Called after the first figures, because charts are drawn only beside them, and the library for charts is larger than
+// Called after the first metrics, because charts are drawn only beside them, and the library for charts is larger than
 // the rest of the page.
 function load_charts() {
   document.head.append(make("link", {rel: "stylesheet", href: "dygraph.min.css"}));

@@ -84,7 +84,7 @@ struct Fleet : testing::FakeTrio {
   }
 };
 
-TEST_CASE_FIXTURE(Fleet, "no value outlives its write by more than life_max, on any node") {
+TEST_CASE_FIXTURE(Fleet, "no value outlives its write by more than max_ttl, on any node") {
   declare(a, 60s);
   carry();
   const auto k = key_of("k");
@@ -118,7 +118,7 @@ TEST_CASE_FIXTURE(Fleet, "a database with a max_ttl refuses elements and increme
   CHECK(answer(put_field(a, core::encode_key("h"))) == "");
 }
 
-TEST_CASE_FIXTURE(Fleet, "while a host is away for three weeks, dead records stay for life_max") {
+TEST_CASE_FIXTURE(Fleet, "while a host is away for three weeks, dead records stay for max_ttl") {
   declare(a, 48h);
   put(a, key_of("deleted"));
   a.set("other", "v");
