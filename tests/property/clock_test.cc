@@ -10,7 +10,7 @@
 #include "core/common_clock.h"
 #include "core/hybrid_clock.h"
 
-namespace starling::core::hybrid_clock_test {
+namespace starling::core::clock_test {
 namespace {
 
 constexpr ClockOptions options{.ahead_ms_max = 500, .lease_ms = 250};
