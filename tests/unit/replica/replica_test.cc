@@ -7,7 +7,6 @@
 #include "merkle/hash.h"
 #include "support/bare_replica.h"
 #include "support/fake_store.h"
-#include "support/rosters.h"
 
 namespace starling::replica::replica_test {
 namespace {
@@ -21,8 +20,10 @@ struct Bare {
   // `acknowledged`, `shared`: see Persisted.
   explicit Bare(core::Hlc completeness, core::Hlc acknowledged = {}, core::NodeId shared = {})
       : bare{store, persisted(completeness, acknowledged, shared)} {
-    replica.storage.stability.set_membership_history(
-        testing::make_roster({{{1}, "n1", ""}, {{2}, "n2", ""}}).membership_history());
+    stability::MembershipHistory members;
+    members.add({.id = {1}});
+    members.add({.id = {2}});
+    replica.storage.stability.set_membership_history(members);
   }
   static Persisted persisted(core::Hlc completeness, core::Hlc acknowledged, core::NodeId shared) {
     Persisted recalled;
