@@ -140,6 +140,8 @@ def redis(node):
         unreadable = subprocess.run(["sh", "-c", '"$@" -x SET unread < /', "sh", *program], capture_output=True, text=True)
         contains(unreadable.stderr, "cannot read standard input")
         equal(node.redis("EXISTS", "unread"), 0)
+        contains(node.cli("redis", "WAIT", "1", "1").stderr, "starling check --all")
+        contains(node.cli("redis", "STARLING", "ACK", "durable").stderr, "later calls")
         contains(node.cli("redis", "SELECT", "1").stderr, "--db N")
         cli(node, "redis", "--timeout", "300ms", "SUBSCRIBE", "silent", code=TROUBLE)
     with checks.case("redis: a subscriber prints each message at once"):

@@ -90,13 +90,20 @@ Outcome<Exit> run(const Redis& command, Context context) {
     if (!last) return std::unexpected(last.error());
     words.push_back(*std::move(last));
   }
+  const auto name = upper_case(words.front());
+  if (name == "WAIT") {  // It would succeed at once, and so confirm copies that may not exist.
+    return trouble("WAIT covers only the writes of its own connection, and each call has a new one",
+                   "starling check --all --within 30s");
+  }
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
   if (auto sent = client->send(words); !sent) return std::unexpected(sent.error());
-  const auto name = upper_case(words.front());
   if (name == "SELECT" || name == "MULTI" || name == "WATCH") {
     context.output.note(name + " does not apply to later calls; use " +
                         (name == "SELECT" ? "--db N" : "EVAL for an atomic change"));
+  }
+  if (name == "STARLING" && words.size() > 1 && upper_case(words[1]) == "ACK") {
+    context.output.note("STARLING ACK does not apply to later calls: each has its own connection");
   }
   for (;;) {
     const auto reply = command.has_timeout ? client->receive() : receive_without_timeout(*client);
