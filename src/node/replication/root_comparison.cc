@@ -1,0 +1,58 @@
+// The receiving half of HeartbeatExchange: compares a peer's Merkle root with this node's, and acts
+// on the result.
+
+#include <utility>
+
+#include "node/replication/heartbeat_exchange.h"
+
+namespace starling::node {
+
+void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat& heartbeat,
+                                     std::vector<core::Cut> frontier) {
+  // An early heartbeat may have waited since before the member was forgotten.
+  if (joining_.is_forgotten(peer)) return heartbeats_.forget(peer);
+  const auto* known = heartbeats_.peer(peer);
+  const bool was_equal = known != nullptr && known->equal_at && !known->differs;
+  const auto comparison =
+      heartbeats_.on_heartbeat(peer, heartbeat, heartbeat_at(heartbeat.cut), storage_.index,
+                               may_send_roots(), storage_.first_sendable());
+  if (comparison == gossip::RootVerdict::unrelated) {
+    ++shared_.counters.heartbeats_foreign;
+    if (heartbeat.roster_hash != storage_.stability.roster_hash()) joining_.on_other_roster(peer);
+  } else if (heartbeat.keys_hash != joining_.hash_of_keys()) {
+    joining_.on_other_roster(peer);
+  }
+  if (comparison == gossip::RootVerdict::equal) {
+    // A node sends only durable roots, so the peer holds these records durably.
+    tracker_.on_equal(peer, heartbeat.cut, std::move(frontier));
+    rumours_.on_equal(peer, heartbeat.cut);
+  }
+  const bool may_repair = !shared_.is_frozen() && !heartbeat.frozen && shared_.links.is_up(peer);
+  if (comparison != gossip::RootVerdict::differs || !may_repair) return;
+  rumours_.on_differs(peer);
+  // Under a conflict rule, a write moves earlier ones to or from their places as siblings, in all
+  // cuts at once. So roots differ until it has reached both nodes; the next root will tell.
+  if (was_equal && !storage_.conflict_rules().by_prefix.empty()) return;
+  if (may_repair_now(peer, heartbeat.catching_up)) {
+    sessions_.on_root_heard(peer, heartbeat.cut, heartbeat.root);
+  }
+}
+
+// A repair is unnecessary if rumours on their way bring all missing records. But if the two nodes
+// were never equal since this process started, rumours may have been lost at a restart.
+bool HeartbeatExchange::may_repair_now(core::NodeId peer, bool is_peer_catching_up) const {
+  const auto* known = heartbeats_.peer(peer);
+  const bool are_strangers = known == nullptr || !known->equal_at;
+  return rumours_.needs_repair(peer, is_peer_catching_up) || are_strangers;
+}
+
+std::optional<bool> HeartbeatExchange::has_root_of(const gossip::Heartbeat& theirs) const {
+  const auto ours = heartbeat_at(theirs.cut);
+  const bool can_tell = may_send_roots() && storage_.index.is_kept(theirs.cut) &&
+                        theirs.cut >= storage_.first_sendable() && ours.horizon == theirs.horizon &&
+                        ours.roster_hash == theirs.roster_hash &&
+                        ours.digest_version == theirs.digest_version;
+  return can_tell ? std::optional{ours.root == theirs.root} : std::nullopt;
+}
+
+}
