@@ -49,7 +49,7 @@ def reading(a):
     with checks.case("scan chooses by type"):
         equal([says(a, "scan", "--type", kind).split() for kind in ("string", "hash", "set", "zset")],
               [["hits", "plain"], ["user"], ["tags"], ["board"]])
-    with checks.case("the figures count keys and elements apart"):
+    with checks.case("the metrics count keys and elements apart"):
         wait_until(lambda: (a.status()["keys"], a.status()["elements"]) == (5, 7), 5, a.status)
         contains(a.redis("INFO", "keyspace").decode(), "db0:keys=5,")
         contains(says(a, "status"), "5 live, 7 elements")
@@ -65,7 +65,9 @@ def reading(a):
 
 def differences(cluster, a, b):
     run(a, "HSET d:hash same 1 other 1", "SADD d:set m", "INCR d:count", "SADD d:brief m", "HSET c:gone old 1")
-    cluster.wait_equal()
+    # Node b itself must have compared the roots. Otherwise its DEL cannot tell that it has seen the field "old", and
+    # journals it: see "The later write wins" in the manual's guarantees.
+    says(b, "check", "--all", "--within", "60s")
     says(b, "freeze")
     run(a, "HSET d:hash other 2", "SREM d:set m", "INCR d:count", "ZADD d:board 1 m", "EXPIRE d:brief 1000", "SADD outside m",
         "HSET c:hash f lost g lost", "ZADD c:board 1.5 m", "HSET c:gone unseen lost", "INCRBY c:count 7", "SADD c:mixed m",
