@@ -1,12 +1,14 @@
 """Injects faults into a cluster by a plan, heals it, and judges the replies that its clients got.
 
-    chaos.py [PLAN] [--minutes N] [--seed S] [--nodes N] [--rate OPS] [--field KIND] [--json]
+    chaos.py [PLAN] [--minutes N] [--seed S] [--nodes N] [--rate OPS] [--field KIND] [--sanitized] [--json]
     chaos.py --list
     chaos.py --check FILE          judges the recorded history of an earlier run again
 
-Exit code: 0 passed, 1 violated, 2 an error, or a run that proves nothing.
+Exit code: 0 passed, 1 violated, 2 an error, or a run that proves nothing. The last line is a summary.
 """
 import argparse
+import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -20,7 +22,7 @@ import checker  # noqa: E402
 import history as histories  # noqa: E402
 import plans  # noqa: E402
 import report as reports  # noqa: E402
-from field import FieldError  # noqa: E402
+from field import NODES_MAX, FieldError  # noqa: E402
 from run import NotAvailable, Run  # noqa: E402
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
@@ -32,31 +34,43 @@ def parse():
     parser.add_argument("--list", action="store_true", help="list the plans")
     parser.add_argument("--minutes", type=float, metavar="N", help="repeat the steps of the plan for this time; default: run them once")
     parser.add_argument("--seed", type=int, metavar="S", help="default: a random one, which is printed")
-    parser.add_argument("--nodes", type=int, default=5, metavar="N", help="number of nodes, 3 to 9; default: 5")
-    parser.add_argument("--rate", type=int, default=400, metavar="OPS", help="operations per second of all clients together; default: 400")
+    parser.add_argument("--nodes", type=int, metavar="N", help=f"number of nodes, 3 to {NODES_MAX}; default: 5, and 12 for a walk")
+    parser.add_argument("--rate", type=int, default=200, metavar="OPS", help="calls per second of all clients together; default: 200")
     parser.add_argument("--field", choices=("namespaces", "compose"), default=os.environ.get("STARLING_FIELD", "namespaces"),
                         help="run the nodes in network namespaces or in containers")
+    parser.add_argument("--sanitized", action="store_true",
+                        help="the programs in STARLING_BIN have a sanitizer: its reports are violations, time and memory are not judged")
     parser.add_argument("--json", action="store_true", help="print the report as one JSON object")
     parser.add_argument("--quiet", action="store_true", help="print no progress")
     parser.add_argument("--check", type=pathlib.Path, metavar="FILE", help="judge the recorded history of an earlier run again")
     options = parser.parse_args()
-    if not 3 <= options.nodes <= 9:
-        parser.error("--nodes must be 3 to 9")
+    if options.nodes is not None and not 3 <= options.nodes <= NODES_MAX:
+        parser.error(f"--nodes must be 3 to {NODES_MAX}")
     return options
 
 
 def show_list(is_json):
     if is_json:
-        print(json.dumps([{"plan": plan.name, "about": plan.about, "covers": plan.covers} for plan in plans.PLANS]))
+        print(json.dumps([{"plan": plan.name, "seconds": plan.expected_seconds, "nodes": plan.nodes, "about": plan.about,
+                           "covers": plan.covers} for plan in plans.PLANS]))
         return 0
     for plan in plans.PLANS:
-        print(f"{plan.name:10} {plan.about}")
+        print(f"{plan.name:10} {plan.expected_seconds:4} s  {plan.about}")
     return 0
 
 
 def show(report, is_json):
     print(json.dumps(reports.as_json(report)) if is_json else reports.as_text(report), flush=True)
     return reports.EXIT_CODES[report.verdict]
+
+
+def make_folder(name):
+    """A new folder. Another run with the same seed keeps its own."""
+    for number in itertools.count(1):
+        folder = TOP / "build/chaos" / (name if number == 1 else f"{name}.{number}")
+        with contextlib.suppress(FileExistsError):
+            folder.mkdir(parents=True)
+            return folder
 
 
 def main():
@@ -71,11 +85,11 @@ def main():
         print(f"chaos: there is no plan '{options.plan}'; list the plans with tools/dev chaos --list", file=sys.stderr)
         return 2
     options.seed = random.SystemRandom().randrange(1_000_000) if options.seed is None else options.seed
-    options.bin_folder = pathlib.Path(os.environ.get("STARLING_BIN") or TOP / "build/release/bin")
+    options.bin_folder = pathlib.Path(os.environ.get("STARLING_BIN") or TOP / "build/release/bin").resolve()
     second = options.bin_folder / "next"
     options.second_build = second if (second / "starlingd").exists() else None
-    options.folder = TOP / "build/chaos" / f"{plan.name}-{options.seed}"
-    options.is_quiet = options.quiet
+    options.nodes = options.nodes or plan.nodes
+    options.folder = make_folder(f"{plan.name}-{options.seed}")
     if not options.quiet:
         print(f"chaos: {plan.name} ({plan.about}), seed {options.seed}, {options.nodes} nodes, {options.field}", file=sys.stderr)
     try:
@@ -85,7 +99,7 @@ def main():
               else f"{plan.name}: not available: {reason}")
         return 2
     except FieldError as error:
-        print(f"chaos: {error}", file=sys.stderr)
+        print(f"chaos: {error}\n{plan.name}, seed {options.seed}: UNKNOWN, the nodes could not be run", file=sys.stderr)
         return 2
 
 

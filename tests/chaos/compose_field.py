@@ -17,7 +17,7 @@ import signal as signals
 import subprocess
 import tarfile
 
-from field import RESP_PORT, FieldError  # First: it knows the way to the rest.
+from field import RESP_PORT, TIMEOUT, FieldError  # First: it knows the way to the rest.
 
 import weather
 from engine import Engine, EngineError
@@ -122,7 +122,7 @@ class ComposeField(HostsField):
         return f"{DISK}/data"
 
     @as_field_errors
-    def run(self, node, *words, check=True, timeout=60):
+    def run(self, node, *words, check=True, timeout=TIMEOUT):
         done = self.engine.execute(self._container(f"host-{node}"), words, timeout)
         if check and done.returncode:
             raise FieldError(f"{' '.join(map(str, words))[:400]}: {done.stderr.strip() or done.stdout.strip()}")
@@ -165,7 +165,7 @@ class ComposeField(HostsField):
         for path in programs:
             if not path.exists():
                 raise FieldError(f"{path} is not there")
-        name = "starling:" + hashlib.sha256(b"".join(path.read_bytes() for path in programs)).hexdigest()[:12]
+        name = f"{self.id}:{hashlib.sha256(bytes(bin_folder)).hexdigest()[:12]}"
         with contextlib.suppress(EngineError):
             return self.engine.image(name) and name
         context = io.BytesIO()
@@ -199,16 +199,12 @@ class ComposeField(HostsField):
                     raise
 
     @as_field_errors
-    def rss(self, node):
-        return self.engine.resident_bytes(self._container(node))
-
-    @as_field_errors
     def log(self, node):
         self._host(node)
         now = self.engine.log(self.containers[node])[1] if node in self.containers else ""
         return self.old_logs.get(node, "") + now
 
-    def cli(self, node, *words, timeout=60):
+    def cli(self, node, *words, timeout=TIMEOUT):
         words = [self.bin_folder / "starling", "--addr", f"{self._host(node).address}:{RESP_PORT}", *words]
         try:
             return self.run(node, *words, check=False, timeout=timeout)
@@ -231,7 +227,7 @@ class ComposeField(HostsField):
         if self.has_network:
             with contextlib.suppress(EngineError):
                 self.engine.remove_network(self.id)
-        for name in self.built:  # Another field may use it still.
+        for name in self.built:
             with contextlib.suppress(EngineError):
                 self.engine.remove_image(name)
         self.containers, self.built, self.has_network = {}, [], False

@@ -2,7 +2,7 @@
 
     with open_field("namespaces", folder) as field:     # or "compose"; stopped and removed at the end
         field.start(5, {"*": {"resp.ack": "durable"}}, clocks=True)
-        field.partition("edge-a", "edge-b")
+        field.partition(["edge-a"], "edge-b")
         field.heal()
         assert field.fault_counters()["partition"] > 0
 
@@ -20,8 +20,10 @@ import sys
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TOP / "tools/harness"))
 FAULTS = ("partition", "loss", "delay", "reorder", "rate", "kill", "pause", "clock", "fill_disk", "wipe",
-          "put_back", "clone", "corrupt_sst", "upgrade")
+          "put_back", "corrupt_sst", "upgrade")
 RESP_PORT, HTTP_PORT, PEER_PORT = 7379, 7380, 7381
+NODES_MAX = 60
+TIMEOUT = 180  # Seconds to wait for anything that must happen. Only a hang takes this long, even on a busy machine.
 
 
 class FieldError(Exception):
@@ -48,7 +50,7 @@ class Field(abc.ABC):
     name = ""          # "compose" | "namespaces"
 
     def __init__(self):
-        self.nodes = []  # Names of all nodes, running or not, by address; clones come last.
+        self.nodes = []  # Names of all nodes, running or not, by address.
 
     def __enter__(self):
         return self
@@ -59,7 +61,7 @@ class Field(abc.ABC):
     # ---- life ---------------------------------------------------------------------------------
     @abc.abstractmethod
     def start(self, count, settings=None, *, clocks=False, disk_mib=None):
-        """Starts `count` nodes (1 to 9) that know of each other, waits until all are ready (≤ 60 s).
+        """Starts `count` nodes (1 to NODES_MAX) that know of each other, waits until all are ready.
         `settings`: {node or "*": {"section.key": value}}, as in the configuration file. `clocks`: clock()
         will be used, which must be known at the start. `disk_mib`: data lies on a disk of that size (an int
         for all nodes, or {node: MiB}), which fill_disk() needs."""
@@ -77,7 +79,7 @@ class Field(abc.ABC):
         """"HOST:PORT" at which peers reach the node, as `starling join` wants it."""
 
     @abc.abstractmethod
-    def cli(self, node, *words, timeout=60):
+    def cli(self, node, *words, timeout=TIMEOUT):
         """Runs `starling WORDS…` against the node; CompletedProcess with text in stdout and stderr. A node that
         is down gives exit code 2; so does a command that takes longer than `timeout` seconds."""
 
@@ -86,7 +88,7 @@ class Field(abc.ABC):
         """Whether the node's process exists; a paused one does."""
 
     @abc.abstractmethod
-    def wait_ready(self, node, timeout=60):
+    def wait_ready(self, node, timeout=TIMEOUT):
         """Waits until /readyz of the node answers 200. FieldError after `timeout` seconds."""
 
     @abc.abstractmethod
@@ -94,7 +96,7 @@ class Field(abc.ABC):
         """Whether /readyz answers 200 now; False for a node that is down or paused."""
 
     @abc.abstractmethod
-    def http(self, node, path, timeout=5):
+    def http(self, node, path, timeout=TIMEOUT):
         """(status, body as text). FieldError when the node does not answer."""
 
     @abc.abstractmethod
@@ -106,8 +108,8 @@ class Field(abc.ABC):
         """The status of /api/v1/status. FieldError when the node does not answer."""
 
     @abc.abstractmethod
-    def rss(self, node):
-        """Resident bytes of the node's process. FieldError when it does not run."""
+    def ask(self, node, *words):
+        """The reply to the Redis command STARLING WORDS…. FieldError when the node refuses or does not answer."""
 
     @abc.abstractmethod
     def log(self, node):
@@ -115,8 +117,8 @@ class Field(abc.ABC):
 
     # ---- network ------------------------------------------------------------------------------
     @abc.abstractmethod
-    def partition(self, source, destination):
-        """Drops all packets from `source` to `destination`. The other direction needs its own partition."""
+    def partition(self, sources, destination):
+        """Drops all packets from the nodes `sources` to `destination`. The other direction needs its own partition."""
 
     @abc.abstractmethod
     def heal(self):
@@ -140,7 +142,7 @@ class Field(abc.ABC):
     # ---- process ------------------------------------------------------------------------------
     @abc.abstractmethod
     def kill(self, node, signal=signals.SIGKILL):
-        """Sends the signal; for KILL, TERM, INT and ABRT returns when the process has ended (≤ 30 s). Nothing
+        """Sends the signal; for KILL, TERM, INT and ABRT returns when the process has ended. Nothing
         happens to a node that is down."""
 
     @abc.abstractmethod
@@ -190,11 +192,6 @@ class Field(abc.ABC):
         """Replaces the directory of a stopped node by a copy from copy_data(), of this node or another."""
 
     @abc.abstractmethod
-    def clone(self, node, as_name):
-        """Starts a second node from a copy of this one's directory, under another name and address; does not wait
-        until it is ready (it may refuse). It is in `nodes` from then on."""
-
-    @abc.abstractmethod
     def corrupt_sst(self, node, flips=8):
         """Flips bits at random places of one table file of a node that is down; returns how many. FieldError when
         it has no table file yet (a node writes one when it stops by SIGTERM or its memtable is full)."""
@@ -204,7 +201,7 @@ class Field(abc.ABC):
         """Path of the data directory, as seen by run()."""
 
     @abc.abstractmethod
-    def run(self, node, *words, check=True, timeout=60):
+    def run(self, node, *words, check=True, timeout=TIMEOUT):
         """Runs a command on the node's host: its network, its disk, as root; CompletedProcess with text."""
 
     # ---- proof --------------------------------------------------------------------------------
@@ -212,7 +209,7 @@ class Field(abc.ABC):
     def fault_counters(self):
         """{fault: number} over the life of the field, for each of FAULTS. Packets dropped (partition, loss), delayed
         (delay), that overtook (reorder) or that had to wait (rate); processes killed, paused; clock changes;
-        bytes filled (fill_disk); directories emptied, put back, cloned; bits flipped (corrupt_sst); upgrades.
+        bytes filled (fill_disk); directories emptied, put back; bits flipped (corrupt_sst); upgrades.
         heal() and restarts do not reset the counters."""
 
     @abc.abstractmethod

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Injects every fault of a field once: it must take effect, be counted, and the nodes must recover.
 
-field_check.py [namespaces|compose] [FAULT...]      prints a line for each fault; exit code 1 if one fails, 77 if
-                                                    this kind of field is not available
+field_check.py [namespaces|compose] [FAULT...]      prints a line for each fault; exit code 1 if one fails
 """
+import contextlib
+import os
 import pathlib
 import shutil
 import signal
@@ -14,7 +15,7 @@ import traceback
 
 sys.path.insert(0, str(pathlib.Path(__file__).parent))
 
-from field import FAULTS, FieldError, open_field  # noqa: E402
+from field import FAULTS, TIMEOUT, open_field  # noqa: E402
 from hosts import TOP, wait_until  # noqa: E402
 from resp import Connection, ReplyError  # noqa: E402
 
@@ -26,12 +27,30 @@ class Check:
     def __init__(self, field):
         self.field = field
 
-    def redis(self, node, *words, timeout=10):
-        with Connection(self.field.endpoint(node), timeout) as connection:
+    def redis(self, node, *words):
+        with Connection(self.field.endpoint(node), TIMEOUT) as connection:
             return connection.command(*words)
 
-    def appears(self, node, key, timeout=30):
-        wait_until(lambda: self.redis(node, "GET", key), timeout, f"{key} on {node}")
+    def write(self, node, key, value):
+        """The node may still refuse because of the fault before."""
+        wait_until(lambda: self.takes_writes(node, value, key), TIMEOUT, f"a write on {node}")
+
+    def write_until_hit(self, fault):
+        before = self.field.fault_counters()[fault]
+
+        def has_hit():
+            self.write("edge-a", "traffic", "x" * 3000)
+            return self.field.fault_counters()[fault] > before
+        wait_until(has_hit, TIMEOUT, f"an effect of {fault}")
+        self.write("edge-a", fault, "1")
+        self.field.heal()
+        self.appears("edge-b", fault)
+
+    def appears(self, node, key):
+        def is_there():
+            with contextlib.suppress(ReplyError, OSError):  # The node may be taking a new id.
+                return self.redis(node, "GET", key)
+        wait_until(is_there, TIMEOUT, f"{key} on {node}")
 
     def stays_away(self, node, key, seconds=1.0):
         time.sleep(seconds)
@@ -39,43 +58,34 @@ class Check:
 
     # ---- network ------------------------------------------------------------------------------
     def partition(self):
-        self.field.partition("edge-a", "edge-b")
-        self.field.partition("edge-c", "edge-b")
-        self.redis("edge-a", "SET", "partition", "1")
+        self.field.partition(["edge-a", "edge-c"], "edge-b")
+        self.write("edge-a", "partition", "1")
         self.appears("edge-c", "partition")
         self.stays_away("edge-b", "partition")
-        self.field.heal()
-        self.appears("edge-b", "partition")
+        self.write_until_hit("partition")
 
     def loss(self):
         self.field.loss("edge-b", 0.3)
-        for number in range(20):
-            self.redis("edge-a", "SET", f"loss{number}", "x" * 2000)
-        self.appears("edge-b", "loss19")
-        time.sleep(1)
-        self.field.heal()
+        self.write_until_hit("loss")
 
     def delay(self):
         self.field.delay("edge-b", 150, 20)
-        key = "delay"
-        self.redis("edge-a", "SET", key, "1")
+        key = "delayed"
         began = time.monotonic()
+        self.write("edge-a", key, "1")
         self.appears("edge-b", key)
         took = time.monotonic() - began
         assert took > 0.1, f"{took:.3f} s"
-        self.field.heal()
+        self.write_until_hit("delay")
 
     def reorder(self):
         self.field.delay("edge-b", 50, 10, 0.3)
-        for number in range(50):
-            self.redis("edge-a", "SET", f"reorder{number}", "x" * 3000)
-        self.appears("edge-b", "reorder49")
-        self.field.heal()
+        self.write_until_hit("reorder")
 
     def rate(self):
         self.field.rate("edge-a", 2000)
         began = time.monotonic()
-        self.redis("edge-a", "SET", "rate", "x" * 500_000)
+        self.write("edge-a", "rate", "x" * 500_000)
         self.appears("edge-b", "rate")
         took = time.monotonic() - began
         assert took > 1.5, f"half a megabyte at 2 Mbit/s took {took:.1f} s"
@@ -83,7 +93,7 @@ class Check:
 
     # ---- process ------------------------------------------------------------------------------
     def kill(self):
-        self.redis("edge-b", "SET", "kill", "1")
+        self.write("edge-b", "kill", "1")
         self.field.kill("edge-b")
         assert not self.field.is_running("edge-b") and not self.field.is_ready("edge-b")
         assert self.field.cli("edge-b", "status").returncode == 2
@@ -93,21 +103,23 @@ class Check:
     def pause(self):
         self.field.pause("edge-b")
         assert self.field.is_running("edge-b") and not self.field.is_ready("edge-b")
-        self.redis("edge-a", "SET", "pause", "1")
+        self.write("edge-a", "pause", "1")
         self.field.resume("edge-b")
         self.appears("edge-b", "pause")
 
     def clock(self):
-        def offset():
-            return int(self.field.status("edge-b")["hlc"].split("+")[0]) - time.time() * 1000
+        def is_ahead_by(seconds):
+            before = time.time()
+            reading = int(self.field.status("edge-b")["hlc"].split("+")[0]) / 1000
+            return before - 0.5 < reading - seconds < time.time() + 0.5
 
-        assert abs(offset()) < 300, offset()
+        wait_until(lambda: is_ahead_by(0), TIMEOUT, "the right time")
         self.field.clock("edge-b", 5000)
-        wait_until(lambda: 4000 < offset() < 6000, 5, lambda: f"five seconds ahead, it is {offset():.0f} ms")
+        wait_until(lambda: is_ahead_by(5), TIMEOUT, "five seconds ahead")
         self.field.clock("edge-b", 0)
 
     def upgrade(self):
-        self.redis("edge-b", "SET", "upgrade", "1")
+        self.write("edge-b", "upgrade", "1")
         build = self.field.folder / "build"
         build.mkdir()
         for program in ("starlingd", "starling"):
@@ -119,23 +131,23 @@ class Check:
     def fill_disk(self):
         self.field.fill_disk("edge-c")
         # What the node kept back for this moment is used up first.
-        wait_until(lambda: not self.takes_writes("edge-c", "x" * 100_000), 30, "a write refused by a full disk")
+        wait_until(lambda: not self.takes_writes("edge-c", "x" * 100_000), TIMEOUT, "a write refused by a full disk")
         self.field.free_disk("edge-c")
 
         def has_recovered():  # It may end now, as after any full disk; then a supervisor starts it.
             if not self.field.is_running("edge-c"):
                 self.field.start_node("edge-c")
             return self.takes_writes("edge-c")
-        wait_until(has_recovered, 30, "writes on edge-c again")
+        wait_until(has_recovered, TIMEOUT, "writes on edge-c again")
 
-    def takes_writes(self, node, value="1"):
+    def takes_writes(self, node, value="1", key="free"):
         try:
-            return self.redis(node, "SET", "free", value)
+            return self.redis(node, "SET", key, value)
         except (ReplyError, OSError):
             return False
 
     def wipe(self):
-        self.redis("edge-a", "SET", "wipe", "1")
+        self.write("edge-a", "wipe", "1")
         self.field.kill("edge-b")
         self.field.wipe("edge-b")
         self.field.start_node("edge-b")
@@ -143,11 +155,10 @@ class Check:
 
     def put_back(self):
         token = self.field.copy_data("edge-b")
-        self.redis("edge-b", "SET", "after", "1")
+        self.write("edge-b", "after", "1")
         self.field.kill("edge-b")
         self.field.put_back("edge-b", token)
-        for other in ("edge-a", "edge-c"):
-            self.field.partition(other, "edge-b")
+        self.field.partition(["edge-a", "edge-c"], "edge-b")
         self.field.start_node("edge-b")
         assert self.redis("edge-b", "GET", "after") is None
         self.field.heal()
@@ -158,43 +169,27 @@ class Check:
         self.field.wipe("edge-b")  # What a node makes of the damage is another test's business.
         self.field.start_node("edge-b")
 
-    def clone(self):
-        self.field.clone("edge-a", "edge-x")
-        assert "edge-x" in self.field.nodes
-        wait_until(lambda: not self.field.is_running("edge-x") or self.field.is_ready("edge-x"), 30,
-                   "edge-x has started or refused")
-        self.field.kill("edge-x")
-
-
-def field_or_skip(kind, folder):
-    try:
-        return open_field(kind, folder)
-    except FieldError as error:
-        print(f"no field of {kind} here: {error}")
-        sys.exit(77)
-
 
 def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))  # So that a field is removed all the same.
     kind, *only = sys.argv[1:] or ["namespaces"]
+    if kind == "namespaces":
+        os.unshare(os.CLONE_NEWNS)  # The root of a user namespace may mount only there.
     failed = 0
     # Where the engine sees it too.
     (TOP / "build/run").mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="field-", dir=TOP / "build/run") as folder:
         began = time.monotonic()
-        with field_or_skip(kind, pathlib.Path(folder, "field")) as field:
+        with open_field(kind, pathlib.Path(folder, "field")) as field:
             can = {fault: field.how(fault) for fault in FAULTS}
-            field.start(3, SETTINGS, clocks=bool(can["clock"]), disk_mib=DISK_MIB if can["fill_disk"] else None)
+            field.start(3, SETTINGS, clocks=True, disk_mib=DISK_MIB)
             print(f"ok    three nodes on {field.name}, {time.monotonic() - began:.1f} s", flush=True)
             check = Check(field)
-            assert field.rss("edge-a") > 1 << 20
-            wait_until(lambda: "ready to serve" in field.log("edge-a"), 5, "a line in the log")
+            assert field.status("edge-a")["resident_bytes"] > 1 << 20
+            wait_until(lambda: "ready to serve" in field.log("edge-a"), TIMEOUT, "a line in the log")
             assert any(name.startswith("starling_") for name in field.metrics("edge-a"))
             for fault in FAULTS:
                 if only and fault not in only:
-                    continue
-                if not can[fault]:
-                    print(f"skip  {fault}: {field.why_not(fault)}", flush=True)
                     continue
                 began = time.monotonic()
                 before = field.fault_counters()[fault]

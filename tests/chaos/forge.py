@@ -28,13 +28,18 @@ class Forge:
         self.healed_at, self.equal_at = None, None
         self.sessions = {}  # node -> sessions in each second of quiet
         self.rss = 30 << 20
+        self.is_refusal_a_fault = True  # A write that fails comes with a fault of its node.
         self.edits = []  # What a test does to the finished history.
 
     # ---- operations ---------------------------------------------------------------------------
     def write(self, node, kind, key, outcome="ok", **fields):
-        index = self.count[key] = self.count.get(key, 0) + 1
-        took = NEVER if outcome == "unknown" else self.now + 0.01
-        operation = Operation(f"{node}0", node, kind, key, self.now, took, outcome, index=index, **fields)
+        self.count[key] = self.count.get(key, 0) + 1
+        index = fields.setdefault("index", self.count[key])
+        fields.setdefault("completed", NEVER if outcome == "unknown" else self.now + 0.01)
+        operation = Operation(node, kind, key, self.now, outcome=outcome, **fields)
+        if outcome in ("fail", "unknown") and self.is_refusal_a_fault:
+            self.event("begin", fault="kill", nodes=[node])
+            self.event("end", fault="kill", nodes=[node])
         self.operations.append(operation)
         self.now += 0.02
         return index
@@ -43,25 +48,29 @@ class Forge:
         return self.write(node, "set", key, outcome, **fields)
 
     def setex(self, node, key, ttl, **fields):
-        return self.write(node, "setex", key, ttl=ttl, **fields)
+        return self.write(node, "set", key, ttl=ttl, **fields)
 
     def delete(self, node, key, outcome="ok", **fields):
         return self.write(node, "del", key, outcome, **fields)
 
-    def get(self, node, key, found, outcome="ok"):
-        self.operations.append(Operation(f"{node}1", node, "get", key, self.now, self.now + 0.01, outcome, found=found))
+    def get(self, node, key, found, **fields):
+        self.operations.append(Operation(node, "get", key, self.now, self.now + 0.01, "ok", found=found, **fields))
         self.now += 0.02
 
     def sleep(self, seconds):
         self.now += seconds
 
+    def settle(self):
+        """Waits until all nodes have shown one root for all writes so far."""
+        self.sleep(4)
+
     # ---- events and states --------------------------------------------------------------------
     def event(self, what, **fields):
         self.events.append(Event(self.now, what, **fields))
 
-    def heal(self, took=2.5, **fields):
+    def heal(self, took=2.5, fault="kill", **fields):
         """All faults are over now; all nodes show one root `took` seconds later (None: never)."""
-        self.event("healed", fault="partition", **fields)
+        self.event("healed", fault=fault, **fields)
         self.healed_at, self.equal_at = self.now, None if took is None else self.now + took
 
     def ends(self, **state):
@@ -74,8 +83,8 @@ class Forge:
     def history(self):
         quiet = self.now + 10
         for node in NODES:  # What else they served meanwhile.
-            self.operations += [Operation(f"{node}2", node, "get", "else", i / 200, i / 200, "ok") for i in range(200)]
-        self.events.append(Event(quiet, "quiet"))
+            self.operations += [Operation(node, "get", "else", i / 200, i / 200, "ok") for i in range(200)]
+        self.events += [Event(quiet, "final"), Event(quiet, "quiet")]
         history = History(1, "forged", list(NODES), self.clock_bound, self.operations, self.events,
                           finals=self.finals, evidence=self.evidence, began_unix=BEGAN)
         for number, node in enumerate(NODES):
@@ -102,9 +111,11 @@ class Case(unittest.TestCase):
         self.assertEqual(list(report.counts), [rule], [finding.text for finding in report.findings])
         self.assertEqual(report.verdict, "violated")
 
-    def passes(self):
+    def passes(self, *excused):
+        """The exemptions `excused` were needed, and no other known defect."""
         report = self.h.report()
         self.assertEqual((report.verdict, report.doubts), ("passed", []), [f.text for f in report.findings])
+        self.assertEqual({one for one in report.excused if one.is_defect or one in excused}, set(excused))
 
     def is_unknown(self, words):
         report = self.h.report()

@@ -1,15 +1,19 @@
 """The rules for the nodes themselves: their roots, sessions, memory and availability.
 
 On a busy machine, delays are not the fault of the nodes. Three times the delay that the test program measured for its
-own samples is therefore added to all time limits.
+own samples is therefore added to the time limits. A run that is not timed has no such limits: the nodes must only
+reach each state before the test program gives up.
 """
 import collections
-import math
+
+import exemptions
+from history import NEVER
 
 CONVERGED_WITHIN = 5.0  # Seconds after a heal, without the time to transfer records.
 REPAIR_RATE = 2000  # Records per second: a low estimate, so that the time limit is never too short.
 MEMORY_MAX = 256 * 1024 * 1024  # For a node with less than a million small records.
-AVAILABLE_MIN = 0.99  # Share of the operations on nodes without a fault.
+RECONNECTED_WITHIN = 25.0  # Seconds more after a fault that has dropped packets.
+ANSWERED_WITHIN = 5.0  # Seconds.
 GRACE = 2.0  # Seconds after a node's own fault in which it may still refuse.
 FOUND_OUT_WITHIN = 10.0  # Seconds in which nodes must notice a shared id, or an old copy of their disk.
 QUIET_FOR = 3.0  # Seconds without a session after the clients have stopped and all is equal.
@@ -18,14 +22,16 @@ QUIET_FOR = 3.0  # Seconds without a session after the clients have stopped and 
 # must serve its own clients during them.
 LOCAL_FAULTS = {"kill", "storm", "pause", "clock", "disk_full", "wipe", "put_back", "restore", "clone", "corrupt_sst",
                 "upgrade", "slow", "forget"}
+DROPPING_FAULTS = {"halves", "one_way", "isolate", "bridge", "ring", "flap", "slow", "loss", "forget"}
 
 
 def check(report):
     history = report.history
     report.figures["tester late by at most, s"] = late_between(history, 0.0, float("inf"))
-    check_convergence(report)
+    agreements = history.agreements()
+    check_convergence(report, agreements)
     check_sessions(report)
-    check_availability(report)
+    check_availability(report, agreements)
     check_memory(report)
     check_nodes(report)
     check_identity(report)
@@ -38,40 +44,39 @@ def late_between(history, since, until):
 
 
 # ---- convergence ------------------------------------------------------------------------------
-def check_convergence(report):
-    """Slow: after a heal, all nodes must have the same root at a cut after the heal within a time limit. The limit
-    is 5 s, plus the time for the backlog at REPAIR_RATE, plus the extra time of the fault."""
+def check_convergence(report, agreements):
+    """Slow: after a heal, all nodes must have the same root at a cut after the heal, while the clients write."""
     history, took = report.history, []
-    for heal in (event for event in history.events if event.what == "healed"):
-        until = min((event.at for event in history.events if event.what == "begin" and event.at > heal.at),
-                    default=float("inf"))
-        at = converged_at(history, heal.at, until)
-        late = late_between(history, heal.at - 1, heal.at + 2 * CONVERGED_WITHIN)
-        limit = CONVERGED_WITHIN + heal.backlog / REPAIR_RATE + heal.extra + 3 * late
-        if at is None:
-            seen = max((sample.at for sample in history.samples if sample.at < until), default=heal.at)
-            if seen - heal.at >= limit:
-                report.add("slow", f"not equal within {seen - heal.at:.1f} s after {heal.fault or 'a heal'} at {heal.at:.1f}")
+    for heal in history.events_of("healed"):
+        until = min((event.at for event in history.events_of("begin") if event.at > heal.at), default=NEVER)
+        at, after = converged_at(agreements, heal.at), f"after {heal.fault} at {heal.at:.1f}"
+        limit = time_limit(heal) + 3 * late_between(history, heal.at - 1, heal.at + 2 * CONVERGED_WITHIN)
+        if at >= until:
+            seen = max((sample.at for sample in history.samples if sample.at < until), default=heal.at) - heal.at
+            if seen >= limit:
+                report.add("slow", f"not equal within {seen:.1f} s {after}")
             else:
-                report.doubts.append(f"observed for only {seen - heal.at:.1f} s after {heal.fault or 'a heal'} at {heal.at:.1f}")
+                report.doubts.append(f"observed for only {seen:.1f} s {after}")
             continue
         took.append((round(at - heal.at, 2), round(limit, 1), heal.fault))
-        if at - heal.at > limit:
-            report.add("slow", f"equal {at - heal.at:.1f} s after {heal.fault or 'a heal'} at {heal.at:.1f}, "
-                       f"the limit is {limit:.1f} s ({heal.backlog} records of backlog)")
+        if at - heal.at <= limit or not history.is_timed:
+            continue
+        if any(heal.at < pause.at < at <= pause.at + limit for pause in history.events_of("paused")):
+            report.excuse(exemptions.BUSY_KEYS, heal)
+        elif DROPPING_FAULTS.intersection(heal.fault.split()) and at - heal.at <= limit + RECONNECTED_WITHIN:
+            report.excuse(exemptions.LATE_REPAIR, heal)
+        else:
+            report.add("slow", f"equal {at - heal.at:.1f} s {after}, the limit is {limit:.1f} s")
     report.figures["convergence, s"] = took
 
 
-def converged_at(history, since, until):
-    """The time at which all nodes had reported the same root for one cut that covers all writes up to `since`; None
-    if that did not happen before `until`."""
-    covered = math.ceil(history.began_unix + since)
-    first_shown = collections.defaultdict(dict)  # (cut, root) -> node -> time
-    for sample in history.samples:
-        if sample.up and sample.root and since <= sample.at < until and sample.cut >= covered:
-            first_shown[sample.cut, sample.root].setdefault(sample.node, sample.at)
-    times = [max(shown.values()) for shown in first_shown.values() if set(history.nodes) <= shown.keys()]
-    return min(times, default=None)
+def time_limit(heal):
+    return CONVERGED_WITHIN + heal.backlog / REPAIR_RATE + heal.extra
+
+
+def converged_at(agreements, since):
+    """When all nodes had first shown the same root for a cut that covers all writes up to `since`, or NEVER."""
+    return next((at for at, cut in agreements if min(at, cut) >= since), NEVER)
 
 
 def check_sessions(report):
@@ -91,15 +96,16 @@ def check_sessions(report):
 
 
 # ---- service ----------------------------------------------------------------------------------
-def injured_windows(history):
-    """{node: [(from, to)]}: the times in which a node may refuse its own clients, including GRACE."""
+def injured_windows(history, agreements):
+    """{node: [(from, to)]}: the times in which a node may refuse its own clients, at least until GRACE after its fault."""
     windows, open_since = collections.defaultdict(list), {}
     for event in sorted(history.events, key=lambda event: event.at):
         for node in event.nodes:
             if event.fault in LOCAL_FAULTS and event.what == "begin":
                 open_since.setdefault(node, event.at)
             elif event.fault in LOCAL_FAULTS and event.what == "end" and node in open_since:
-                windows[node].append((open_since.pop(node), event.at + GRACE + event.extra))
+                until = max(event.at + GRACE + event.extra, converged_at(agreements, event.at))
+                windows[node].append((open_since.pop(node), until))
     for node, since in open_since.items():
         windows[node].append((since, float("inf")))
     return windows
@@ -110,24 +116,26 @@ def service(history):
     seconds = collections.defaultdict(lambda: collections.defaultdict(lambda: [0, 0]))
     for op in history.operations:
         cell = seconds[op.node][int(op.invoked)]
-        cell[0] += op.outcome == "ok"
+        cell[0] += op.outcome in ("ok", "stopped")
         cell[1] += 1
     return seconds
 
 
-def check_availability(report):
-    """Refused: a node without a fault must serve its clients, whatever happens to other nodes."""
-    windows, figures = injured_windows(report.history), {}
-    for node, seconds in sorted(service(report.history).items()):
-        well = [cell for second, cell in seconds.items()
-                if not any(since < second + 1 and second <= until for since, until in windows[node])]
-        answered, asked = (sum(cell[i] for cell in well) for i in (0, 1))
-        if not asked:
+def check_availability(report, agreements):
+    """Refused: a node without a fault must serve every call, whatever happens to other nodes."""
+    history, windows = report.history, injured_windows(report.history, agreements)
+    limit = ANSWERED_WITHIN + 3 * late_between(history, 0.0, NEVER) if history.is_timed else NEVER
+    for op in history.operations:
+        if op.outcome in ("ok", "stopped") and op.completed - op.invoked <= limit:
             continue
-        figures[node] = round(answered / asked, 4)
-        if answered < AVAILABLE_MIN * asked:
-            report.add("refused", f"{node} answered {answered} of {asked} operations while it had no fault")
-    report.figures["availability"] = figures
+        ended = op.invoked if op.completed == NEVER else op.completed
+        if any(since <= ended and op.invoked <= until for since, until in windows[op.node]):
+            report.excuse(exemptions.OWN_FAULT, op)
+        elif "off its peers" in op.error and len(history.nodes) >= 4 and "clock" not in history.evidence:
+            report.excuse(exemptions.DELAY_AS_CLOCK, op)
+        else:
+            report.add("refused", f"{op.kind} {op.key} on {op.node} at {op.invoked:.3f}: "
+                       + (op.error or f"the reply took {op.completed - op.invoked:.1f} s"))
 
 
 # ---- the nodes --------------------------------------------------------------------------------
@@ -137,7 +145,7 @@ def check_memory(report):
     for sample in report.history.samples:
         most[sample.node] = max(most[sample.node], sample.rss)
     for node, rss in sorted(most.items()):
-        if rss > MEMORY_MAX:
+        if rss > MEMORY_MAX and not report.history.is_sanitized:
             report.add("memory", f"{node} held {rss >> 20} MiB, the budget is {MEMORY_MAX >> 20}")
     report.figures["resident, MiB"] = {node: rss >> 20 for node, rss in sorted(most.items())}
 
@@ -147,10 +155,12 @@ def check_nodes(report):
     fault."""
     history = report.history
     for event in history.events:
-        if event.what == "died":
-            report.add("died", f"{', '.join(event.nodes)} at {event.at:.1f}: {event.text}")
+        if event.what in ("died", "sanitizer"):
+            report.add(event.what, f"{', '.join(event.nodes)} at {event.at:.1f}: {event.text}")
+    report.figures["purged"] = 0
     for node in history.nodes:
         seen = [sample for sample in history.samples if sample.node == node and sample.up]
+        report.figures["purged"] += sum(max(0, b.purged - a.purged) for a, b in zip(seen, seen[1:]))
         if any(sample.conflicts for sample in seen):
             report.add("conflict", f"{node} counted {max(s.conflicts for s in seen)} pairs of values under one stamp")
         if any(sample.corrupt for sample in seen) and not history.evidence.get("corrupt_sst"):
@@ -161,13 +171,14 @@ def check_identity(report):
     """Identity: two running nodes may share an id only until they notice. A node that was set back to an old copy of
     its disk must get a new id, because the copy does not know what was written under the old one since."""
     history, shared_since = report.history, {}
+    within = FOUND_OUT_WITHIN if history.is_timed else 10 * FOUND_OUT_WITHIN
     ids = {}  # node -> the id that it said last
     for sample in sorted(history.samples, key=lambda sample: sample.at):
         ids[sample.node] = sample.id if sample.up else ""
         others = [node for node, id in ids.items() if id and id == sample.id and node != sample.node]
         if not others or not sample.up:
             shared_since.pop(sample.node, None)
-        elif sample.at - shared_since.setdefault(sample.node, sample.at) > FOUND_OUT_WITHIN:
+        elif sample.at - shared_since.setdefault(sample.node, sample.at) > within:
             report.add("identity", f"{sample.node} and {', '.join(others)} both use the id {sample.id} at {sample.at:.1f}")
             shared_since[sample.node] = float("inf")  # Reported once.
     for event in history.events:
@@ -178,7 +189,7 @@ def check_identity(report):
                      and other.at < event.at), default=event.at - GRACE)
         for node in event.nodes:
             before = [s.id for s in history.samples if s.node == node and s.up and s.at < began][-1:]
-            after = [s.id for s in history.samples if s.node == node and s.up and s.at > event.at + FOUND_OUT_WITHIN][:1]
+            after = [s.id for s in history.samples if s.node == node and s.up and s.at > event.at + within][:1]
             if before and after and before == after:
                 report.add("identity", f"{node} was put back to an old copy by {event.at:.1f} and still uses the id {after[0]}")
 

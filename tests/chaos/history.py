@@ -5,16 +5,22 @@ each node reported about itself) and final states (each key, read on every node 
 object in each line, with a "type"; `load` reads it again. Times are seconds of the test program's monotonic clock since
 the start of the run.
 
-A value identifies its write: it contains the seed, the key, the index of the write, and a hash of the three.
+The value of a string identifies its write: it contains the seed, the key, the index of the write, and a hash of the three.
 """
+import collections
 import dataclasses
 import hashlib
 import json
 import threading
 import time
 
-WRITES = ("set", "setex", "del")  # A MULTI of two keys is two of these with the same `batch`.
 NEVER = float("inf")
+UNNAMED = 0  # The index of a write that a read cannot tell from others: SADD, PERSIST.
+ALIEN = -1  # The index of a value that no client wrote.
+
+
+def workload_of(key):
+    return key.partition(":")[0] if ":" in key else "string"
 
 
 def value_of(seed, key, index, size=0):
@@ -33,39 +39,65 @@ def index_of(seed, key, value):
     return int(number)
 
 
-@dataclasses.dataclass
+@dataclasses.dataclass(slots=True)
 class Operation:
-    """One command of one client about one key.
+    """What one call of a client did to one key or element. The operations of one call have the same `batch`.
 
-    `index` is the number of the write among all of its key (None for reads); deletes have one too.
-    `completed` is NEVER and `outcome` "unknown" when no reply came: it may or may not have happened.
-    `found` of a read: the index read, None for an absent key, -1 for a value that no client wrote.
-    `level`: fast or durable; `acks`: how many other nodes hold it, as WAIT said, which ended at `waited`.
-    `wrote`: False for a delete that found nothing to delete. `ttl`: seconds, of a setex.
+    `kind`: get, set, del; add and reset of a counter; touch of a session. The last three also read. A final state
+    becomes a read of the kind final.
+    `outcome`: ok; fail (an error reply, or never sent); stopped (a script that was meant to be refused); unknown.
+    `completed`: the time of the reply, or of the end of the connection; NEVER after a timeout.
+    `index` identifies a write among those of its key. `wrote`: False if the command found nothing to change.
+    `found`: None for an absent key, else the index read, {element: index} of a collection, or the value of a counter.
+    `ttl`: the seconds that a write gave. `expiry`: the time that a read found.
+    `level`: fast or durable. `acks`: how many other nodes hold the write, as WAIT said.
     """
-    client: str
     node: str
     kind: str
     key: str
     invoked: float
     completed: float = NEVER
-    outcome: str = "unknown"  # ok, fail (an error reply, or never sent), unknown
+    outcome: str = "unknown"
+    element: str = ""
     index: int | None = None
-    found: int | None = None
+    found: int | dict | None = None
     level: str = "fast"
     acks: int = 0
     wrote: bool = True
     ttl: float | None = None
+    expiry: float = NEVER
     batch: int | None = None
     error: str = ""
 
     @property
     def is_write(self):
-        return self.kind in WRITES
+        return self.kind not in ("get", "final")
 
     @property
     def is_delete(self):
         return self.kind == "del"
+
+    @property
+    def is_final(self):
+        return self.kind == "final"
+
+    @property
+    def is_possible(self):
+        return self.wrote and self.outcome in ("ok", "unknown")
+
+    @property
+    def has_ttl(self):
+        return self.expiry != NEVER
+
+    def elements(self):
+        """{element: index} of what was found. A key that is no collection has one element without a name."""
+        return self.found if isinstance(self.found, dict) else {} if self.found is None else {"": self.found}
+
+    def __str__(self):
+        name = self.element if self.index is None else self.index
+        facts = [f"{self.node} at {self.invoked:.3f}", self.level if self.outcome == "ok" else "no reply",
+                 self.acks and f"WAIT {self.acks}", self.ttl and f"TTL {self.ttl:g} s"]
+        return f"{self.kind} {name}".strip() + f" ({', '.join(filter(None, facts))})"
 
 
 @dataclasses.dataclass
@@ -76,9 +108,12 @@ class Event:
     "begin", "end"  of a fault
     "healed"        all faults of a step have ended: the nodes must become equal from now on
     "destroyed"     the disk of `nodes` has lost the writes since `since`
-    "floating"      writes to `nodes` since `since` may go to the rescue list and return under a new stamp
+    "rescued"       the step that began at `since` has put `records`, pairs of key and element, on a node's rescue list
+    "paused"        the clients stop writing until the nodes are equal
+    "final"         the final states are read
     "quiet"         the clients have stopped and all nodes are equal
     "died"          a process ended although nobody stopped it
+    "sanitizer"     the log of a node has a report of a sanitizer
     "trouble"       the test program failed: its data so far is judged, but the run proves nothing
     "note"          text only
     `backlog`: the number of keys written during the fault, which must be transferred.
@@ -91,6 +126,7 @@ class Event:
     backlog: int = 0
     extra: float = 0.0  # Seconds added to the time limit of convergence because of the fault.
     text: str = ""
+    records: list = dataclasses.field(default_factory=list)
 
 
 @dataclasses.dataclass
@@ -114,11 +150,16 @@ class Sample:
     refuses: str = ""
     late: float = 0.0
     id: str = ""
+    purged: int = 0  # Since the start of the process.
+
+
+# By the time `at`, all nodes had shown the same root for `cut`. Both are times of the run.
+Agreement = collections.namedtuple("Agreement", "at cut")
 
 
 @dataclasses.dataclass
 class History:
-    """The data of one run. `finals`: {node: {key: index, None or -1}}, as `found` of an operation; a node that
+    """The data of one run. `finals`: {node: {key: `found` of a read}}; a node that
     could not be read is missing. `evidence`: {fault: how often it hit}, of the faults in the plan."""
     seed: int
     plan: str
@@ -130,10 +171,38 @@ class History:
     finals: dict = dataclasses.field(default_factory=dict)
     evidence: dict = dataclasses.field(default_factory=dict)
     began_unix: float = 0.0  # Wall clock at time 0: roots name their cuts in seconds of it.
+    is_timed: bool = True  # The nodes must keep time limits.
+    is_sanitized: bool = False  # The nodes need more memory than their budget.
 
     def header(self):
-        return {"seed": self.seed, "plan": self.plan, "nodes": self.nodes, "clock_bound": self.clock_bound,
-                "began_unix": self.began_unix}
+        return {name: getattr(self, name)
+                for name in ("seed", "plan", "nodes", "clock_bound", "began_unix", "is_timed", "is_sanitized")}
+
+    def events_of(self, what):
+        return [event for event in self.events if event.what == what]
+
+    def reads(self):
+        """All operations that have read something, and one read for each different final state of a key."""
+        reads = [op for op in self.operations if op.outcome == "ok" and op.kind not in ("set", "del")]
+        at = max((event.at for event in self.events_of("final")), default=NEVER)
+        states = collections.defaultdict(list)
+        for node, state in self.finals.items():
+            for key, found in state.items():
+                if found not in states[key]:
+                    states[key].append(found)
+                    reads.append(Operation(node, "final", key, at, at, "ok", found=found))
+        return reads
+
+    def agreements(self):
+        """In the order of time."""
+        shown, agreements = collections.defaultdict(set), []
+        for sample in sorted(self.samples, key=lambda sample: sample.at):
+            nodes = shown[sample.cut, sample.root]
+            if sample.root and sample.node not in nodes:
+                nodes.add(sample.node)
+                if len(nodes) == len(self.nodes):
+                    agreements.append(Agreement(sample.at, sample.cut - self.began_unix))
+        return agreements
 
 
 KINDS = {"operation": Operation, "event": Event, "sample": Sample}
@@ -142,13 +211,13 @@ KINDS = {"operation": Operation, "event": Event, "sample": Sample}
 class Recorder:
     """Collects a history while it happens, from any thread. Ours until `history` is taken."""
 
-    def __init__(self, seed, plan, nodes, clock_bound):
+    def __init__(self, history):
         self._zero = time.monotonic()
-        self.history = History(seed, plan, list(nodes), clock_bound, began_unix=time.time())
+        self.history = dataclasses.replace(history, began_unix=time.time())
         self._lock = threading.Lock()
 
     def now(self):
-        return time.monotonic() - self._zero
+        return round(time.monotonic() - self._zero, 6)
 
     def operation(self, operation):
         with self._lock:
@@ -167,15 +236,14 @@ class Recorder:
     def keys_written(self, since):
         """How many keys were written since then: what at most has to travel."""
         with self._lock:
-            return len({op.key for op in self.history.operations
-                        if op.is_write and op.outcome != "fail" and op.completed >= since})
+            return len({op.key for op in self.history.operations if op.completed >= since and op.is_write and op.is_possible})
 
 
 def save(history, path):
     """Writes the whole history, one JSON object a line; absent fields are at their defaults."""
     def line(kind, record):
         fields = {f.name: getattr(record, f.name) for f in dataclasses.fields(record)
-                  if getattr(record, f.name) not in (f.default, [], NEVER) or f.name == "found"}
+                  if getattr(record, f.name) not in (f.default, [], NEVER)}
         return json.dumps({"type": kind, **fields})
 
     with open(path, "w") as file:

@@ -13,12 +13,14 @@ import signal as signals
 import sys
 import threading
 
-from field import FAULTS, HTTP_PORT, PEER_PORT, RESP_PORT, TOP, Field, FieldError  # First: it knows the way to the rest.
+# First: it knows the way to the rest.
+from field import FAULTS, HTTP_PORT, NODES_MAX, PEER_PORT, RESP_PORT, TIMEOUT, TOP, Field, FieldError
 
 import weather
 from cluster import HarnessError, config_text, wait_until
+from resp import Connection, ReplyError
 
-FIRST_ADDRESS, NODES_MAX = 64, 12  # Of the last byte; the nodes' network is the /26 from there on.
+FIRST_ADDRESS = 64  # Of the last byte; the nodes' network is the /26 from there on.
 FATAL = (signals.SIGKILL, signals.SIGTERM, signals.SIGINT, signals.SIGABRT)
 
 COMPILE_CLOCK = ["cc", "-shared", "-fPIC", "-O2", "-o", "clock.so", str(TOP / "tests/chaos/clock_shift.c")]
@@ -53,6 +55,7 @@ class Host:
     bin_folder: pathlib.Path
     disk_mib: int | None = None
     settings: dict = dataclasses.field(default_factory=dict)
+    has_data: bool = False  # The node was ready on this disk, so it needs no invitation.
     weather: object = None  # weather.Weather
 
 
@@ -109,8 +112,8 @@ class HostsField(Field):
 
     # ---- life ---------------------------------------------------------------------------------
     def start(self, count, settings=None, *, clocks=False, disk_mib=None):
-        if self.hosts or not 1 <= count <= NODES_MAX - 3:
-            raise FieldError(f"a field starts once, with 1 to {NODES_MAX - 3} nodes")
+        if self.hosts or not 1 <= count <= NODES_MAX:
+            raise FieldError(f"a field starts once, with 1 to {NODES_MAX} nodes")
         self._demand("clock", clocks)
         self._demand("fill_disk", disk_mib)
         self.clocks = clocks
@@ -118,7 +121,7 @@ class HostsField(Field):
         self._make_network()
         if clocks:
             self._build_clock()
-        names = [f"edge-{chr(ord('a') + index)}" for index in range(count)]
+        names = [f"edge-{chr(ord('a') + index % 26)}{index // 26 or ''}" for index in range(count)]
         for name in names:
             of_all, of_one = ((settings or {}).get(key, {}) for key in ("*", name))
             self._add_host(name, {**of_all, **of_one}, disk_mib.get(name) if isinstance(disk_mib, dict) else disk_mib)
@@ -149,7 +152,6 @@ class HostsField(Field):
         host.weather.prepare()
         self.hosts[name] = host
         self.nodes.append(name)
-        return host
 
     def _launch(self, host):
         settings = {
@@ -160,22 +162,18 @@ class HostsField(Field):
             "resp.insecure_clients": True,
             "admin.listen": f"{host.address}:{HTTP_PORT}",
             "peers.listen": f"{host.address}:{PEER_PORT}",
-            "peers.join": "" if self._has_data(host) else self.invitation(host.name),
+            "peers.join": "" if host.has_data else self.invitation(host.name),
             **host.settings,
         }
         (host.folder / "starling.toml").write_text(config_text(settings))
         self._start_process(host)
 
-    def _has_data(self, host):
-        return "CURRENT" in self.run(host.name, "ls", self.data_dir(host.name)).stdout
-
     def invitation(self, node):
         """A line with which this node can join the others; "" if none of them runs."""
         for other in self.nodes:
-            if other != node and self.is_running(other) and self.is_ready(other):
-                done = self.cli(other, "invite")
-                if done.returncode == 0:
-                    return done.stdout.split()[0]
+            if other != node and self.hosts[other].has_data:
+                with contextlib.suppress(FieldError):
+                    return self.ask(other, "INVITE").decode()
         return ""
 
     def endpoint(self, node):
@@ -185,20 +183,21 @@ class HostsField(Field):
         return f"{self._host(node).address}:{PEER_PORT}"
 
     # ---- asking -------------------------------------------------------------------------------
-    def wait_ready(self, node, timeout=60):
+    def wait_ready(self, node, timeout=TIMEOUT):
         def ready():
             if not self.is_running(node):
                 raise FieldError(f"{node} has ended:\n{self._log_tail(node)}")
             return self.is_ready(node)
 
         self._await(ready, timeout, lambda: f"{node} ready; its log ends with\n{self._log_tail(node)}")
+        self._host(node).has_data = True
 
     def is_ready(self, node):
         with contextlib.suppress(FieldError):
             return self.http(node, "/readyz", timeout=1)[0] == 200
         return False
 
-    def http(self, node, path, timeout=5):
+    def http(self, node, path, timeout=TIMEOUT):
         connection = http.client.HTTPConnection(self._host(node).address, HTTP_PORT, timeout=timeout)
         try:
             connection.request("GET", path)
@@ -216,13 +215,20 @@ class HostsField(Field):
     def status(self, node):
         return json.loads(self.http(node, "/api/v1/status")[1])
 
+    def ask(self, node, *words):
+        try:
+            with Connection(self.endpoint(node), TIMEOUT) as connection:
+                return connection.command("STARLING", *words)
+        except (OSError, ReplyError) as error:
+            raise FieldError(f"STARLING {words[0]} on {node}: {error}") from error
+
     def _log_tail(self, node, lines=15):
         return "\n".join(self.log(node).splitlines()[-lines:])
 
     # ---- network ------------------------------------------------------------------------------
-    def partition(self, source, destination):
+    def partition(self, sources, destination):
         self._demand("partition")
-        self._host(destination).weather.partition(self._host(source).address)
+        self._host(destination).weather.partition([self._host(source).address for source in sources])
 
     def heal(self):
         with field_errors():
@@ -248,7 +254,7 @@ class HostsField(Field):
             return
         self._signal(self._host(node), signal)
         if signal in FATAL:
-            self._await(lambda: not self.is_running(node), 30, f"the end of {node} after signal {signal}")
+            self._await(lambda: not self.is_running(node), TIMEOUT, f"the end of {node} after signal {signal}")
         self._count("kill")
 
     def start_node(self, node, wait=True, **settings):
@@ -283,7 +289,7 @@ class HostsField(Field):
         host = self._host(node)
         if self.is_running(node):
             self._signal(host, signals.SIGTERM)
-            self._await(lambda: not self.is_running(node), 30, f"{node} stopped for its upgrade")
+            self._await(lambda: not self.is_running(node), TIMEOUT, f"{node} stopped for its upgrade")
         host.bin_folder = pathlib.Path(build).resolve()
         self._launch(host)
         self.wait_ready(node)
@@ -313,7 +319,16 @@ class HostsField(Field):
     def wipe(self, node):
         self._demand_down(node)
         self.run(node, "find", self.data_dir(node), "-mindepth", "1", "-delete")
+        self._host(node).has_data = False
         self._count("wipe")
+
+    def restore(self, node, backup):
+        """Replaces the directory of a stopped node by a backup on its host."""
+        data = self.data_dir(node)
+        self.wipe(node)
+        self.run(node, "env", f"PATH={self.bin_folder}:/usr/bin:/bin", "starling", "restore", backup, "--data-dir", data)
+        self.run(node, "chown", "-R", f"--reference={data}", data)
+        self._host(node).has_data = True
 
     def copy_data(self, node):
         self.copies += 1
@@ -330,23 +345,10 @@ class HostsField(Field):
 
     def put_back(self, node, token):
         self._demand_down(node)
-        self._copy_in(node, token)
-        self._count("put_back")
-
-    def _copy_in(self, node, token):
         directory = self.data_dir(node)
         self.run(node, "find", directory, "-mindepth", "1", "-delete")
         self.run(node, "cp", "-a", f"{token}/.", directory)
-
-    def clone(self, node, as_name):
-        if as_name in self.hosts or len(self.hosts) == NODES_MAX:
-            raise FieldError(f"no {as_name}: there is one, or there are {NODES_MAX}")
-        token = self.copy_data(node)
-        host = self._add_host(as_name, {key: value for key, value in self._host(node).settings.items()
-                                        if key != "name"})
-        self._copy_in(as_name, token)
-        self._launch(host)
-        self._count("clone")
+        self._count("put_back")
 
     def corrupt_sst(self, node, flips=8):
         self._demand_down(node)
@@ -371,7 +373,7 @@ class HostsField(Field):
         return {
             "kill": "a signal", "clock": "a preloaded clock_gettime" if "cc" in self._words else None,
             "fill_disk": "a tmpfs of fixed size" if "mount" in self._words else None,
-            **dict.fromkeys(("wipe", "put_back", "clone"), "files copied or removed"),
+            **dict.fromkeys(("wipe", "put_back"), "files copied or removed"),
             "corrupt_sst": "bits of a file", "upgrade": "other programs"}
 
     def how(self, fault):
@@ -406,4 +408,4 @@ class HostsField(Field):
     @staticmethod
     def _await(condition, timeout, what):
         with field_errors():
-            wait_until(condition, timeout, what)
+            wait_until(condition, timeout, what, interval=0.1)

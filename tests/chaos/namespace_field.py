@@ -10,7 +10,7 @@ import shutil
 import signal as signals
 import subprocess
 
-from field import RESP_PORT, FieldError  # First: it knows the way to the rest.
+from field import RESP_PORT, TIMEOUT, FieldError  # First: it knows the way to the rest.
 
 import weather
 from hosts import COMPILE_CLOCK, HostsField
@@ -18,7 +18,7 @@ from hosts import COMPILE_CLOCK, HostsField
 NETWORKS = [f"10.98.{third}" for third in range(1, 255)]
 
 
-def text_of(words, check=True, timeout=60, **options):
+def text_of(words, check=True, timeout=TIMEOUT, **options):
     words = [str(word) for word in words]
     try:
         done = subprocess.run(words, capture_output=True, encoding="utf-8", errors="replace", timeout=timeout,
@@ -53,11 +53,13 @@ class NamespaceField(HostsField):
 
     def _make_network(self):
         taken = text_of(["ip", "-4", "-o", "address"]).stdout
-        self.network = next((network for network in NETWORKS if f" {network}." not in taken), None)
-        if not self.network:
+        for network in NETWORKS:
+            bridge = f"field{network.split('.')[2]}"  # Only one field can create it, and that field owns the network.
+            if f" {network}." not in taken and not text_of(["ip", "link", "add", bridge, "type", "bridge"], check=False).returncode:
+                self.network, self.bridge = network, bridge
+                break
+        else:
             raise FieldError("no free network for a bridge")
-        self.bridge = f"field{self.network.split('.')[2]}"
-        text_of(["ip", "link", "add", self.bridge, "type", "bridge"])
         text_of(["ip", "address", "add", f"{self.network}.1/24", "dev", self.bridge])
         text_of(["ip", "link", "set", self.bridge, "up"])
 
@@ -68,7 +70,7 @@ class NamespaceField(HostsField):
         holder = subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
         self.holders[host.name] = holder
         ours = os.readlink("/proc/self/ns/net")
-        self._await(lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != ours, 10, f"a network for {host.name}")
+        self._await(lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != ours, TIMEOUT, f"a network for {host.name}")
         outer = f"{self.bridge}-{host.index}"
         text_of(["ip", "link", "add", outer, "type", "veth", "peer", "name", weather.DEVICE, "netns", holder.pid])
         text_of(["ip", "link", "set", outer, "master", self.bridge, "up"])
@@ -85,7 +87,7 @@ class NamespaceField(HostsField):
     def data_dir(self, node):
         return str(self.folder / node / "disk/data")
 
-    def run(self, node, *words, check=True, timeout=60):
+    def run(self, node, *words, check=True, timeout=TIMEOUT):
         return text_of([*self._enter(node), *words], check, timeout)
 
     def _enter(self, node):
@@ -119,20 +121,14 @@ class NamespaceField(HostsField):
     def _freeze(self, host, is_frozen):
         self._signal(host, signals.SIGSTOP if is_frozen else signals.SIGCONT)
         stat = pathlib.Path(f"/proc/{self.processes[host.name].pid}/stat")
-        self._await(lambda: (stat.read_text().rpartition(")")[2].split()[0] == "T") == is_frozen, 10,
+        self._await(lambda: (stat.read_text().rpartition(")")[2].split()[0] == "T") == is_frozen, TIMEOUT,
                     f"{host.name} frozen: {is_frozen}")
-
-    def rss(self, node):
-        if not self.is_running(node):
-            raise FieldError(f"{node} does not run")
-        pages = int(pathlib.Path(f"/proc/{self.processes[node].pid}/statm").read_text().split()[1])
-        return pages * os.sysconf("SC_PAGESIZE")
 
     def log(self, node):
         path = self._host(node).folder / "log"
         return path.read_text(errors="replace") if path.exists() else ""
 
-    def cli(self, node, *words, timeout=60):
+    def cli(self, node, *words, timeout=TIMEOUT):
         return text_of([self._host(node).bin_folder / "starling", "--addr", f"{self._host(node).address}:{RESP_PORT}",
                         *words], check=False, timeout=timeout)
 

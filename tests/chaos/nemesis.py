@@ -7,28 +7,22 @@ end them: field.heal() does.
 import contextlib
 import json
 import math
-import pathlib
-import re
-import shutil
 import signal
 import time
 
 from field import FieldError
 
-# The faults of the field, and the commands of `starling`, that each fault needs.
+# The faults of the field that each fault needs.
 NEEDS = {
     "halves": ("partition",), "one_way": ("partition",), "isolate": ("partition",), "bridge": ("partition",), "ring": ("partition",), "flap": ("partition",),
     "slow": ("rate",), "loss": ("loss",), "delay": ("delay",),
     "kill": ("kill",), "storm": ("kill",), "pause": ("pause",), "clock": ("clock",), "disk_full": ("fill_disk",),
-    "wipe": ("wipe",), "put_back": ("put_back",), "clone": ("clone",), "corrupt_sst": ("corrupt_sst",),
+    "wipe": ("wipe",), "put_back": ("put_back",), "clone": ("put_back",), "corrupt_sst": ("corrupt_sst",),
     "upgrade": ("upgrade",), "forget": ("partition",), "restore": ("wipe",),
 }
-COMMANDS = {"forget": ("forget",), "restore": ("backup", "restore")}
+ON_PACKETS = {"partition", "rate", "loss", "delay"}  # These have no effect until a packet comes.
 # Seconds for a node to notice that it must give up its id, and to restart.
 ANEW = dict.fromkeys(("put_back", "restore", "clone", "forget"), 5.0)
-READY_WITHIN = 60  # Seconds after a start.
-ASIDE_WITHIN = 6  # Seconds after its return until its unknown records are on the rescue list.
-REJOINED_WITHIN = 20  # Seconds after the heal, for a node that was forgotten.
 STORM_PERIOD = 2.5
 FLAP_UP, FLAP_DOWN = 1.0, 2.0
 
@@ -46,12 +40,10 @@ class Nemesis:
         self.field, self.recorder, self.dice = field, recorder, dice
         self.first_build, self.second_build = builds
         self.down = set()
-        self.clones = []
         self.evidence = recorder.history.evidence
-        self.joined_late = lambda node: None  # Called for each node that a fault adds.
         self._active = []  # [fault, victims, generator]
         self._counters = {}
-        self._commands = None  # The commands of `starling`; read on first use.
+        self._to_forget = []
 
     # ---- what can be done ---------------------------------------------------------------------
     def why_not(self, kind):
@@ -59,38 +51,23 @@ class Nemesis:
         for need in NEEDS[kind]:
             if self.field.how(need) is None:
                 return f"{need}: {self.field.why_not(need)}"
-        for command in COMMANDS.get(kind, ()):
-            if reason := self.why_not_command(command):
-                return reason
         if kind == "upgrade" and not self.second_build:
             return "no second build: tools/dev build starlingd_next"
         return None
 
-    def why_not_command(self, command):
-        return None if self._has_command(command) else f"starling {command} is not available"
-
-    def _has_command(self, command):
-        if self._commands is None:
-            self._commands = re.findall(r"^  (\w+)", self.field.cli(self.field.nodes[0], "--help").stdout, re.M)
-        return command in self._commands
-
     # ---- a step -------------------------------------------------------------------------------
     def begin(self, step):
-        """Begins the available faults of a step; returns their kinds."""
         self._counters = self.field.fault_counters()
         for fault in step.faults:
-            if self.why_not(fault.kind):
-                continue
             victims = self._choose(fault.who)
             self.recorder.event("begin", fault=fault.kind, nodes=victims, text=str(fault))
             self.evidence.setdefault(fault.kind, 0)
             generator = getattr(self, "_" + fault.kind)(victims, **dict(fault.arguments))
             self._active.append((fault, victims, generator))
             next(generator)
-        return [fault.kind for fault, _, _ in self._active]
 
     def _choose(self, who):
-        nodes = [node for node in self.field.nodes if node not in self.clones]
+        nodes = self.field.nodes
         count = math.ceil(who * len(nodes)) if isinstance(who, float) else who
         return sorted(self.dice.sample(nodes, min(count, len(nodes))))
 
@@ -109,16 +86,22 @@ class Nemesis:
             more = abs(dict(fault.arguments).get("ms", 0)) / 1000 + 1 if fault.kind == "clock" else ANEW.get(fault.kind, 0)
             self.recorder.event("end", fault=fault.kind, nodes=victims, extra=more)
             extra = max(extra, more)
-        self._count()
+        for kind, count in self._effects().items():
+            self.evidence[kind] += count
         self._active = []
         return extra
 
-    def _count(self):
-        now = self.field.fault_counters()
+    def _effects(self):
+        """{kind: how often it has hit} for the faults of this step."""
+        now, effects = self.field.fault_counters(), {}
         for fault, _, _ in self._active:
-            needs = NEEDS[fault.kind][-1:] + (("reorder",) if dict(fault.arguments).get("reorder_ratio") else ())
-            if fault.kind not in COMMANDS:
-                self.evidence[fault.kind] += int(min(now.get(need, 0) - self._counters.get(need, 0) for need in needs))
+            needs = NEEDS[fault.kind] + (("reorder",) if dict(fault.arguments).get("reorder_ratio") else ())
+            effects[fault.kind] = int(min(now[need] - self._counters[need] for need in needs))
+        return effects
+
+    def may_end(self):
+        """Whether the faults that have to wait for something have had an effect."""
+        return not self._to_forget and all(count for kind, count in self._effects().items() if NEEDS[kind][0] in ON_PACKETS)
 
     @property
     def faults_on(self):
@@ -129,10 +112,12 @@ class Nemesis:
         return [node for node in self.field.nodes if node not in victims]
 
     def _apart(self, group, others):
-        for a in group:
-            for b in others:
-                self.field.partition(a, b)
-                self.field.partition(b, a)
+        self._drop(group, others)
+        self._drop(others, group)
+
+    def _drop(self, sources, destinations):
+        for destination in destinations:
+            self.field.partition(sources, destination)
 
     def _halves(self, _):
         group = self._choose(0.4)
@@ -141,9 +126,8 @@ class Nemesis:
 
     def _one_way(self, victims, back=False):
         """No node receives from the victim; with `back`, the victim receives from no node."""
-        for victim in victims:
-            for other in self._others(victims):
-                self.field.partition(*((other, victim) if back else (victim, other)))
+        others = self._others(victims)
+        self._drop(*((others, victims) if back else (victims, others)))
         yield from until_over()
 
     def _isolate(self, victims):
@@ -158,10 +142,8 @@ class Nemesis:
 
     def _ring(self, _):
         nodes = self.dice.sample(self.field.nodes, len(self.field.nodes))
-        for i, a in enumerate(nodes):
-            for j, b in enumerate(nodes):
-                if (i - j) % len(nodes) not in (0, 1, len(nodes) - 1):
-                    self.field.partition(a, b)
+        for at, node in enumerate(nodes):
+            self.field.partition(self._others([nodes[at - 1], node, nodes[(at + 1) % len(nodes)]]), node)
         yield from until_over()
 
     def _flap(self, victims):
@@ -204,7 +186,7 @@ class Nemesis:
                 self.field.start_node(node, wait=False)
         for node in nodes:
             try:
-                self.field.wait_ready(node, READY_WITHIN)
+                self.field.wait_ready(node)
                 self.down.discard(node)
             except FieldError as error:
                 self.recorder.event("died", nodes=[node], text=f"not ready after its start: …{str(error)[-600:]}")
@@ -281,12 +263,12 @@ class Nemesis:
         self._bring_up(victims)
 
     def _clone(self, victims):
-        for victim in victims:
-            name = f"edge-{chr(ord('x') + len(self.clones))}"
-            self.field.clone(victim, name)
-            self.clones.append(name)
-            self._bring_up([name])
-            self.joined_late(name)
+        """One host gets a copy of the other's disk. Both run, and both have clients."""
+        original, copy = self.dice.sample(victims, 2)
+        self._take_down([copy])
+        self.field.put_back(copy, self.field.copy_data(original))
+        self.recorder.event("destroyed", nodes=[copy], text=f"now a copy of {original}")
+        self._bring_up([copy])
         yield from until_over()
 
     def _corrupt_sst(self, victims):
@@ -303,86 +285,62 @@ class Nemesis:
         self._bring_up(victims)
 
     # ---- with commands ------------------------------------------------------------------------
-    def _starling(self, kind, node, *words):
-        """Runs a command of `starling` as part of a fault, and counts it if it succeeds."""
+    def _starling(self, node, *words):
+        """Runs a command of `starling`; returns whether it has succeeded."""
         done = self.field.cli(node, *words)
-        self.recorder.event("note", fault=kind, nodes=[node],
-                            text=f"starling {' '.join(map(str, words))}: {done.returncode} {(done.stdout + done.stderr)[:400]}")
-        if done.returncode == 0:
-            self.evidence[kind] += 1
-        return done
+        self.recorder.event("note", nodes=[node], text=f"starling {words[0]}: {done.returncode} {(done.stdout + done.stderr)[:400]}")
+        return done.returncode == 0
 
-    def _forget(self, victims):
-        """Stops a node, lets another node forget it, and starts it again."""
-        since = self.recorder.now()
+    def _members(self, node):
+        return [member for member in json.loads(self.field.ask(node, "MEMBERS"))["members"] if member["in_roster"]]
+
+    def _forget(self, victims, expel=False):
+        """Isolates a node, whose clients go on writing. A member forgets it. After the heal it joins with its data."""
         others = self._others(victims)
+        asked = self.dice.choice(others)
+        self._to_forget = [self.field.status(victim)["id"] for victim in victims]
         self._apart(victims, others)
-        began, is_forgotten = time.monotonic(), False
         while (yield):
-            if not is_forgotten and time.monotonic() > began + 10:
-                is_forgotten = True
-                for victim in victims:
-                    self._starling("forget", others[0], "forget", victim, "--expel", "--yes")
-        for victim in victims:
-            self._let_rejoin(victim)
-            self.field.wait_ready(victim, READY_WITHIN)
-            if self._has_command("rescue"):
-                time.sleep(ASIDE_WITHIN)
-                self._starling("forget", victim, "rescue", "list")
-                self._starling("forget", victim, "rescue", "apply", "--all", "--yes")
-            self.recorder.event("floating", nodes=[victim], since=since)
-
-    def forget_former(self):
-        """What the operator types whom each node that comes back under a new id tells so: else the dead ids
-        hold the horizon back, and when each node has come back once, none is left that is current."""
-        asked = next((node for node in self.field.nodes if node not in self.down), None)
-        if asked is None or not self._has_command("forget"):
-            return
-        done = self.field.cli(asked, "members", "--json")
-        members = json.loads(done.stdout)["members"] if done.returncode == 0 else []
-        alive = {member["name"] for member in members if member["in_roster"] and member["state"] == "alive"}
-        for member in members:
-            if member["in_roster"] and member["state"] == "dead" and member["name"] in alive:
-                done = self.field.cli(asked, "forget", member["id"], "--yes")
-                self.recorder.event("note", nodes=[asked], text=f"forget {member['name']} {member['id']}: {done.returncode}")
-
-    def _let_rejoin(self, node):
-        """Invites the node that was forgotten, and waits until it goes on under a new id."""
-        before, until = self.field.status(node)["id"], time.monotonic() + REJOINED_WITHIN
-        self.field.cli(node, "join", self.field.invitation(node), "--keep-data")
-        while time.monotonic() < until:
-            with contextlib.suppress(FieldError):
-                if self.field.status(node)["id"] != before:
-                    self.recorder.event("note", fault="forget", nodes=[node], text="goes on under a new id")
-                    return
-            time.sleep(0.2)
-        self.recorder.event("note", fault="forget", nodes=[node], text=f"still {before} {REJOINED_WITHIN} s after the heal")
+            for member in self._members(asked) if self._to_forget else []:
+                if member["id"] in self._to_forget and member["state"] == "dead":
+                    if self._starling(asked, "forget", member["id"], "--yes", *(["--expel"] if expel else [])):
+                        self._to_forget.remove(member["id"])
+        self._join(victims)
 
     def _restore(self, victims):
         """A backup, later the loss of the disk, and the backup put where it was."""
         since = self.recorder.now()
-        folders = {}
-        for victim in victims:
-            folders[victim] = f"{self.field.data_dir(victim).rstrip('/')}-backup-{int(since)}"
-            self._starling("restore", victim, "backup", folders[victim])
+        folders = {victim: f"{self.field.data_dir(victim)}-backup-{int(since)}" for victim in victims}
+        for victim, folder in folders.items():
+            self._starling(victim, "backup", folder)
         yield from until_over()
         self._take_down(victims, signal.SIGTERM)
         for victim, folder in folders.items():
-            self.field.wipe(victim)
-            self._restore_offline(victim, folder)
+            self.field.restore(victim, folder)
             self.recorder.event("destroyed", nodes=[victim], since=since)
         self._bring_up(victims)
-        for victim in victims:  # A backup does not contain the node's key.
-            self.field.cli(victim, "join", self.field.invitation(victim), "--keep-data")
+        self._join(victims)  # A backup does not contain the node's key.
 
-    def _restore_offline(self, node, folder):
-        """On the node's host, which sees the field's folder; who owned the data directory owns what is in it."""
-        data, programs = self.field.data_dir(node), pathlib.Path(self.field.folder) / "programs"
-        if not programs.exists():
-            programs.mkdir()
-            for name in ("starling", "starlingd"):  # The one asks the other.
-                shutil.copy(self.first_build / name, programs)
-        self.field.run(node, "env", f"PATH={programs}:/usr/sbin:/usr/bin:/sbin:/bin", "starling", "restore", folder,
-                       "--data-dir", data)
-        self.field.run(node, "chown", "-R", f"--reference={data}", data)
-        self.evidence["restore"] += 1
+    def _join(self, nodes):
+        for node in nodes:
+            self._starling(node, "join", self.field.invitation(node), "--keep-data")
+            self.field.wait_ready(node)
+
+    # ---- what an operator does after a fault --------------------------------------------------
+    def tidy_up(self, since):
+        """Empties the rescue lists, and forgets the ids that no node uses any more: they would hold back all purges."""
+        statuses = {node: json.loads(self.field.ask(node, "STATUS")) for node in self.field.nodes}
+        for node, status in statuses.items():
+            if status["rescued_records"]:
+                self.recorder.event("rescued", nodes=[node], since=since, records=list(self._rescued(node)))
+                self._starling(node, "rescue", "discard", "--all", "--yes")
+        asked, in_use = self.field.nodes[0], {status["id"] for status in statuses.values()}
+        for member in self._members(asked):
+            if member["id"] not in in_use and member["state"] in ("dead", "left"):
+                self._starling(asked, "forget", member["id"], "--yes")
+
+    def _rescued(self, node):
+        *entries, summary = map(json.loads, self.field.ask(node, "RESCUE", "LIST", "COUNT", 10_000))
+        if summary["shown"] < summary["left"]:
+            raise FieldError(f"the rescue list of {node} is too long: {summary}")
+        return ([entry["key"], entry.get("element", "")] for entry in entries)

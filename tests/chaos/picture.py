@@ -7,6 +7,7 @@ import collections
 import html
 
 import health
+import report as reports
 
 WIDTH, LEFT, RIGHT = 1120, 90, 20
 FAULT_ROW, NODE_ROW, BAR = 16, 64, 8
@@ -32,6 +33,7 @@ def page(report):
 <html lang="en"><meta charset="utf-8"><title>{html.escape(history.plan)} {report.verdict}</title><style>{STYLE}</style>
 <h1>{html.escape(history.plan)}, seed {history.seed}: <span style="color:{COLOURS[report.verdict]}">{report.verdict}</span></h1>
 {again}<ul class="bad">{bad}</ul><ul>{doubts}</ul>
+<pre>{html.escape(reports.tables(report))}</pre>
 {timeline(history)}
 <p class="legend">{legend()}</p>
 <table><tr><th>faults that hit</th><td>{html.escape(text_of(history.evidence))}</td></tr>{rows}</table></html>
@@ -68,15 +70,16 @@ def timeline(history):
         parts.append(f'<rect x="{x(since)}" y="{14 + row * FAULT_ROW}" width="{max(x(until) - x(since), 2):.1f}" '
                      f'height="12" rx="2" fill="#c9b6dd"/>'
                      f'<text x="{x(since) + 3}" y="{24 + row * FAULT_ROW}">{html.escape(label)}</text>')
+    agreements, service = history.agreements(), health.service(history)
     for event in history.events:
         if event.what == "healed":
-            at = health.converged_at(history, event.at, float("inf"))
+            at = health.converged_at(agreements, event.at)
             parts.append(f'<line x1="{x(event.at)}" x2="{x(event.at)}" y1="{top}" y2="{height - 20}" '
                          f'stroke="#999" stroke-dasharray="2 3"/>')
-            if at is not None:
+            if at <= end:
                 parts.append(f'<line x1="{x(at)}" x2="{x(at)}" y1="{top}" y2="{height - 20}" stroke="#2f7d4f"/>')
     for place, node in enumerate(history.nodes):
-        parts += node_row(history, node, top + place * NODE_ROW, x, across)
+        parts += node_row(history, node, service[node], top + place * NODE_ROW, x, across)
     return "".join(parts) + "</svg>"
 
 
@@ -101,10 +104,10 @@ def fault_bars(history, end):
     return bars
 
 
-def node_row(history, node, top, x, across):
+def node_row(history, node, served, top, x, across):
     base = top + NODE_ROW - 10
     yield f'<text x="4" y="{top + 20}">{html.escape(node)}</text>'
-    for second, (answered, asked) in sorted(health.service(history)[node].items()):
+    for second, (answered, asked) in sorted(served.items()):
         share = answered / asked
         colour = "#7fb08d" if share > 0.99 else "#e8d28a" if share > 0.5 else "#d9847d"
         yield f'<rect x="{x(second)}" y="{top + 4}" width="{max(across, 0.6):.2f}" height="{BAR}" fill="{colour}"/>'

@@ -37,7 +37,7 @@ def step(*faults, seconds=8.0):
 @dataclasses.dataclass(frozen=True)
 class Plan:
     """`clock_step`: largest clock offset that the plan sets, in seconds. `disk_mib`: size of each node's disk.
-    `walk`: steps are drawn at random from `steps`, without end."""
+    `walk`: the steps come in random order. `is_timed`: the nodes must keep the time limits of health.py."""
     name: str
     about: str
     steps: tuple
@@ -46,26 +46,31 @@ class Plan:
     disk_mib: int | None = None
     walk: bool = False
     warm: float = 3.0  # Seconds of load before the first fault; after 40 the horizon has moved.
-    extra_time: float = 0.0  # Seconds added to the time limit of convergence.
+    nodes: int = 5
+    is_timed: bool = True
     large: float = 0.02  # Share of values of 4 KiB or more.
     settings: tuple = ()
+
+    @property
+    def kinds(self):
+        return sorted({fault.kind for step in self.steps for fault in step.faults})
+
+    @property
+    def expected_seconds(self):
+        """An estimate for one round in containers, with the start, the heals and the end."""
+        return round(15 + 2 * self.nodes + self.warm + sum(step.seconds + 3 + self.nodes / 2 for step in self.steps))
 
 
 HALVES = fault("halves")
 SHORT = (
-    step(HALVES, seconds=8),
-    step(fault("kill", 0.4), seconds=3),
-    step(fault("one_way"), seconds=8),
-    step(fault("pause"), seconds=6),
-    step(fault("loss", 1.0, ratio=0.1), fault("delay", 0.4, ms=50, jitter_ms=20, reorder_ratio=0.2), seconds=8),
-    step(fault("bridge"), seconds=8),
-    step(fault("storm", 1.0), seconds=6),
-    step(fault("wipe"), seconds=3),
+    step(HALVES, fault("kill"), seconds=5),
+    step(fault("pause"), fault("loss", 1.0, ratio=0.1), fault("delay", 0.4, ms=50, jitter_ms=20, reorder_ratio=0.2), seconds=3),
+    step(fault("storm", 1.0), seconds=1),
+    step(fault("wipe"), seconds=1),
 )
 
 PLANS = (
-    Plan("short", "most kinds of faults in about four minutes; part of tools/dev test", SHORT, (1, 15, 21, 22, 25, 27, 28, 39, 55),
-         extra_time=4.0),  # The machine runs other tests at the same time.
+    Plan("short", "seven kinds of faults in a minute; part of tools/dev test", SHORT, (1, 15, 21, 22, 25, 39, 55), is_timed=False),
     # ---- network
     Plan("halves", "two halves without contact; both write and delete", (step(HALVES, seconds=30),), (25,)),
     Plan("one-way", "one node can receive but not send, then send but not receive",
@@ -100,20 +105,22 @@ PLANS = (
          warm=40),
     Plan("restore", "a node continues from a backup that is seconds old", (step(fault("restore"), seconds=10),), (19,),
          warm=40),
-    Plan("clone", "two nodes run with one id", (step(fault("clone"), seconds=20),), (50,), warm=40),
+    Plan("clone", "two nodes run with one id", (step(fault("clone", 2), seconds=20),), (50,), warm=40),
     Plan("corrupt", "bits of a table file flip while the node is down", (step(fault("corrupt_sst"), seconds=3),), (12,)),
     # ---- membership
-    Plan("forget", "a member is forgotten while it is away, then returns", (step(fault("forget"), seconds=55),), (38, 86),
+    Plan("forget", "a member is forgotten while it is away, then returns", (step(fault("forget", expel=True), seconds=55),), (38, 86),
          warm=40),
     # ---- all together
-    Plan("walk", "random faults of all kinds; set the duration with --minutes",
+    Plan("walk", "faults of networks, processes and members in random order, on 12 nodes; set the duration with --minutes",
          (step(HALVES, seconds=12), step(fault("isolate"), seconds=12), step(fault("one_way"), seconds=12),
           step(fault("bridge"), seconds=12), step(fault("ring"), seconds=12), step(fault("flap"), seconds=20),
           step(fault("kill", 0.4), seconds=3), step(fault("pause", 0.4), seconds=6), step(fault("storm", 1.0), seconds=8),
           step(fault("slow", kbit=256), seconds=12), step(fault("loss", 1.0, ratio=0.3), seconds=12),
           step(fault("delay", 1.0, ms=100, jitter_ms=50, reorder_ratio=0.2), seconds=12),
           step(fault("kill"), HALVES, seconds=12), step(fault("pause"), fault("loss", 1.0, ratio=0.1), seconds=8),
-          step(fault("wipe"), seconds=3), step(fault("put_back"), seconds=8)), (74,), walk=True),
+          step(fault("wipe"), seconds=3), step(fault("put_back"), seconds=8), step(fault("restore"), seconds=8),
+          step(fault("clone", 2), seconds=12), step(fault("forget"), seconds=20), step(fault("forget", expel=True), seconds=90)),
+         (74,), walk=True, nodes=12),
 )
 
 

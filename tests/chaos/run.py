@@ -3,47 +3,48 @@ import contextlib
 import math
 import pathlib
 import random
-import shutil
+import re
+import signal
 import sys
 import time
 
 import checker
+import health
 import history as histories
 import picture
 import report as reports
-from clients import Clients, Load, read_all
-from field import FieldError, open_field
+import workloads
+from clients import Clients
+from field import TIMEOUT, FieldError, open_field
 from nemesis import Nemesis
 from resp import ReplyError
 from watch import Watcher
 
-CALM = 2.0  # Seconds of load between convergence and the next fault.
-CONVERGED_MAX = 45.0  # Longest wait for convergence, in seconds; far above any limit.
-REST = 5.0  # Seconds of observation after the last write, when all nodes are equal.
-TICK = 0.1
+CALM = 1.0  # Seconds of load between convergence and the next fault.
+SANITIZER_REPORT = re.compile(r"^.*(?:(?:ERROR|WARNING|FATAL): \w+Sanitizer|: runtime error: ).*$", re.M)
+TICK = 0.2
 TELL_EVERY = 10.0  # Seconds between progress lines when stderr is not a terminal.
 
 
 class NotAvailable(Exception):
-    """No fault of the plan is available here; the text says why."""
+    """A fault of the plan is not available here; the text says why."""
 
 
 class Run:
     def __init__(self, plan, options):
-        """`options`: seed, nodes, rate, minutes or None, field, bin_folder, second_build, folder, is_quiet."""
+        """`options`: seed, nodes, rate, minutes or None, field, bin_folder, second_build, folder, sanitized, quiet."""
         self.plan, self.options = plan, options
         self.dice = random.Random(options.seed)
         self.folder = pathlib.Path(options.folder)
-        self.skipped = {}  # Fault of the plan -> why it is not available.
         self.clients = self.watcher = self.nemesis = self.recorder = self.field = None
-        self.next_told, self.next_rss, self.operations_told = 0.0, 0.0, (0.0, 0)
+        self.next_told, self.next_look, self.operations_told = 0.0, 0.0, (0.0, 0)
         self.dead = set()
 
     def go(self):
         """The report. NotAvailable, or FieldError where the nodes cannot even be started."""
-        shutil.rmtree(self.folder, ignore_errors=True)
-        self.folder.mkdir(parents=True)
-        clocks = any(fault.kind == "clock" for step in self.plan.steps for fault in step.faults)
+        clocks = "clock" in self.plan.kinds
+        if clocks and self.options.sanitized:
+            raise NotAvailable("a sanitizer does not work with a preloaded clock")
         with open_field(self.options.field, self.folder / "field", self.options.bin_folder) as self.field:
             try:
                 self.field.start(self.options.nodes, {"*": dict(self.plan.settings)}, clocks=clocks,
@@ -54,14 +55,22 @@ class Run:
                     if self.recorder is None:
                         raise
                     self.recorder.event("trouble", text=str(error))  # What was seen until now is kept, and judged.
+                if self.options.sanitized:
+                    self._ask_sanitizers()
+                histories.save(self.recorder.history, self.folder / "history.jsonl")
                 report = checker.check(self.recorder.history)
                 reports.note_run(report, self)
                 self._ask_why(report)
             finally:
                 self._keep_logs()
-        histories.save(self.recorder.history, self.folder / "history.jsonl")
         (self.folder / "report.html").write_text(picture.page(report))
         return report
+
+    def _ask_sanitizers(self):
+        for node in self.field.nodes:
+            self.field.kill(node, signal.SIGTERM)  # Leaks are reported at the exit.
+            for line in SANITIZER_REPORT.findall(self.field.log(node)):
+                self.recorder.event("sanitizer", nodes=[node], text=line)
 
     def _keep_logs(self):
         for node in self.field.nodes:
@@ -71,7 +80,7 @@ class Run:
     def _ask_why(self, report):
         """Asks the running nodes what each holds for the first keys with a violation."""
         keys = list(dict.fromkeys(finding.key for finding in report.findings if finding.key))[:5]
-        for key in keys if self.nemesis.why_not_command("why") is None else []:
+        for key in keys:
             for node in self.field.nodes:
                 done = self.field.cli(node, "why", key)
                 with open(self.folder / "why.txt", "a") as file:
@@ -79,49 +88,35 @@ class Run:
 
     # ---- the play -----------------------------------------------------------------------------
     def _play(self):
-        nodes = list(self.field.nodes)
-        self.recorder = histories.Recorder(self.options.seed, self.plan.name, nodes, 0.5 + self.plan.clock_step)
-        self.nemesis = Nemesis(self.field, self.recorder, self.dice, (self.options.bin_folder, self.options.second_build))
-        steps = self._possible_steps()
+        options, nodes = self.options, list(self.field.nodes)
+        self.recorder = histories.Recorder(histories.History(
+            options.seed, self.plan.name, nodes, 0.5 + self.plan.clock_step,
+            is_timed=self.plan.is_timed and not options.sanitized, is_sanitized=options.sanitized))
+        self.nemesis = Nemesis(self.field, self.recorder, self.dice, (options.bin_folder, options.second_build))
+        if reasons := [f"{kind}: {why}" for kind in self.plan.kinds if (why := self.nemesis.why_not(kind))]:
+            raise NotAvailable("; ".join(reasons))
         self.watcher = Watcher(self.recorder, self.field, nodes)
-        self.nemesis.joined_late = self._add_node
-        load = Load(rate=self.options.rate, large=self.plan.large)
         try:
-            self._until(lambda: self.watcher.equal_cut(nodes), CONVERGED_MAX)
-            self.clients = Clients(self.recorder, self.field, nodes, load)
+            self._require(self._is_equal_from_now(), "the new nodes are equal")
+            self.clients = Clients(self.recorder, self.field, workloads.mix(self.recorder.history, self.plan.large), options.rate)
             self._for(self.plan.warm)
-            for step in self._in_order(steps):
+            for step in self._steps():
                 self._step(step)
             self.clients.stop()
-            self._rest(load)
+            self._read_finals()
+            self._watch_quiet()
         finally:
             if self.clients:
-                with contextlib.suppress(Exception):  # Told already by the stop above, or of no interest any more.
-                    self.clients.stop()
+                self.clients.stopping.set()
             self.watcher.stop()
             self._tell_end()
 
-    def _add_node(self, node):
-        self.recorder.history.nodes.append(node)
-        self.watcher.add(node)
-
-    def _possible_steps(self):
-        possible = []
-        for step in self.plan.steps:
-            reasons = {fault.kind: self.nemesis.why_not(fault.kind) for fault in step.faults}
-            self.skipped.update({kind: reason for kind, reason in reasons.items() if reason})
-            if not all(reasons.values()):
-                possible.append(step)
-        if not possible:
-            raise NotAvailable("; ".join(f"{kind}: {why}" for kind, why in self.skipped.items()))
-        return possible
-
-    def _in_order(self, steps):
-        """The steps of the plan, once or repeated for the requested time; for a walk, random steps."""
-        minutes = self.options.minutes or (5 if self.plan.walk else None)
+    def _steps(self):
+        """The steps of the plan, once or repeated for the requested time. A walk shuffles them for each round."""
+        steps, minutes = self.plan.steps, self.options.minutes
         until = self.recorder.now() + minutes * 60 if minutes else None
         while True:
-            for step in ([self.dice.choice(steps)] if self.plan.walk else steps):
+            for step in self.dice.sample(steps, len(steps)) if self.plan.walk else steps:
                 yield step
                 if until and self.recorder.now() >= until:
                     return
@@ -132,34 +127,59 @@ class Run:
         began = self.recorder.now()
         self.nemesis.begin(step)
         self._for(step.seconds)
+        self._require(self.nemesis.may_end, f"{step} has an effect")
         extra = self.nemesis.end()
         all_over = any(fault.kind in ("wipe", "corrupt_sst") for fault in step.faults)
-        healed = self.recorder.event("healed", fault=str(step), extra=extra + self.plan.extra_time,
+        healed = self.recorder.event("healed", fault=str(step), extra=extra,
                                      backlog=self.recorder.keys_written(0.0 if all_over else began))
-        covered = math.ceil(self.recorder.history.began_unix + healed.at)
-        if self._until(lambda: self.watcher.equal_cut(self.recorder.history.nodes) >= covered, CONVERGED_MAX + extra):
-            self.nemesis.forget_former()
+        is_equal = self._is_equal_from_now()
+        if not self._until(is_equal, health.time_limit(healed) + health.RECONNECTED_WITHIN):
+            self.recorder.event("paused")  # Shows whether it is the writes that keep the nodes apart.
+            self.clients.may_write = False
+            self._require(is_equal, f"the nodes are equal after {step}")
+            self.clients.may_write = True
+        self.nemesis.tidy_up(began)
         self._for(CALM)
 
-    def _rest(self, load):
-        """After the last write: waits until all nodes are equal and all expiring keys expired, reads every key on every
-        node, then watches for activity."""
-        stopped = math.ceil(time.time()) + 1
-        self._until(lambda: self.watcher.equal_cut(self.recorder.history.nodes) >= stopped, CONVERGED_MAX)
-        self._for(load.ttl + min(self.recorder.history.clock_bound, 1.0))
-        for node in self.recorder.history.nodes:
+    def _read_finals(self):
+        """Waits until all TTLs have ended and all nodes are equal, then reads every key on every node."""
+        is_equal = self._is_equal_from_now(after=1)
+        self._for(workloads.TTL_MAX + 1)
+        self._until(is_equal, TIMEOUT)
+        self.recorder.event("final")
+        for node in self.field.nodes:
             try:
-                self.recorder.history.finals[node] = read_all(
-                    self.options.seed, self.field.endpoint(node), self.clients.all_keys)
+                self.recorder.history.finals[node] = self.clients.read_all(node)
             except (OSError, ReplyError) as error:
                 self.recorder.event("note", nodes=[node], text=f"not read in the end: {error}")
-        self._until(lambda: not self.watcher.sessions_open(), 10)
-        self.recorder.event("quiet")
-        self._for(REST)
+
+    def _watch_quiet(self):
+        """Samples the idle nodes. A run that is not timed goes on until it has seen them quiet."""
+        until = time.monotonic() + (0 if self.recorder.history.is_timed else TIMEOUT)
+        while True:
+            self._until(lambda: not any(sample.sessions_open for sample in self.watcher.last()), TIMEOUT)
+            before = [sample.sessions_total for sample in self.watcher.last()]
+            self._await_samples(self.recorder.event("quiet").at)
+            self._await_samples(self.recorder.now() + health.QUIET_FOR)
+            after = [sample.sessions_total + sample.sessions_open for sample in self.watcher.last()]
+            if before == after or time.monotonic() >= until:
+                return
+
+    def _await_samples(self, since):
+        self._require(lambda: all(sample.up and sample.at >= since for sample in self.watcher.last()), "all nodes answer")
+
+    def _is_equal_from_now(self, after=0):
+        cut = math.ceil(self.recorder.history.began_unix + self.recorder.now() + after)
+        return lambda: self.watcher.equal_cut(self.field.nodes) >= cut
 
     # ---- time ---------------------------------------------------------------------------------
     def _for(self, seconds):
+        self.nemesis.tick()
         self._until(lambda: False, seconds)
+
+    def _require(self, condition, what):
+        if not self._until(condition, TIMEOUT):
+            raise FieldError(f"not within {TIMEOUT} s: {what}")
 
     def _until(self, condition, seconds):
         """Whether the condition became true in time. Meanwhile advances the faults, checks the nodes, prints progress."""
@@ -172,16 +192,12 @@ class Run:
         return bool(reached)
 
     def _look_after(self):
-        """Records and restarts nodes that died by themselves, so that the run can continue; reads their memory use."""
-        if time.monotonic() < self.next_rss:
+        """Records and restarts nodes that died by themselves, so that the run can continue."""
+        if time.monotonic() < self.next_look:
             return
-        self.next_rss = time.monotonic() + 1.0
-        for node in self.field.nodes:
-            if node in self.nemesis.down or node in self.dead:
-                continue
-            if self.field.is_running(node):
-                with contextlib.suppress(FieldError):
-                    self.watcher.rss_of[node] = self.field.rss(node)
+        self.next_look = time.monotonic() + 1.0
+        for node in (sample.node for sample in self.watcher.last() if not sample.up):
+            if node in self.nemesis.down or node in self.dead or self.field.is_running(node):
                 continue
             tail = "\n".join(self.field.log(node).splitlines()[-8:])
             self.recorder.event("died", nodes=[node], text=f"it was not killed by a fault; its log ends with\n{tail}")
@@ -192,7 +208,7 @@ class Run:
     # ---- telling ------------------------------------------------------------------------------
     def _tell(self):
         is_live = sys.stderr.isatty()
-        if self.options.is_quiet or time.monotonic() < self.next_told:
+        if self.options.quiet or time.monotonic() < self.next_told:
             return
         self.next_told = time.monotonic() + (0.25 if is_live else TELL_EVERY)
         line = self._line()
@@ -208,5 +224,5 @@ class Run:
                 f"{(count - before) / max(now - then, 0.01):5.0f} ops/s  behind, keys: {nodes}")
 
     def _tell_end(self):
-        if not self.options.is_quiet and sys.stderr.isatty():
+        if not self.options.quiet and sys.stderr.isatty():
             print("\r\033[K", end="", file=sys.stderr, flush=True)

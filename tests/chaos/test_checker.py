@@ -1,7 +1,9 @@
 """The checker finds each kind of violation in forged histories, and reports none where none is certain."""
 import os
+import pathlib
 import unittest
 
+import exemptions
 from forge import Case
 
 
@@ -44,7 +46,7 @@ class Lost(Case):
         self.h.sleep(0.5)
         self.h.set("a", "k")
         self.h.ends(k=old)
-        self.passes()
+        self.passes(exemptions.CLOCK_ORDER)
 
     def test_older_value_that_had_been_read_where_the_newer_was_written(self):
         old = self.h.set("b", "k")
@@ -140,14 +142,43 @@ class Destroyed(Case):
         self.h.ends(k=first)
         self.passes()
 
-    def test_what_a_forgotten_node_took_may_come_back_later(self):
-        old = self.h.set("a", "k")
-        self.h.event("floating", nodes=["a"], since=0.0)
-        self.h.sleep(5)
+    def test_write_of_a_lost_disk_after_all_nodes_were_equal(self):
         self.h.set("a", "k")
+        self.h.settle()
+        self.wipe("a")
+        self.h.ends(k=None)
+        self.finds("lost")
+
+
+class Exemptions(Case):
+    def test_each_quotes_the_manual(self):
+        manual = " ".join((pathlib.Path(__file__).resolve().parents[2] / "deploy/manual/guarantees.md").read_text().split())
+        self.assertEqual([one.name for one in exemptions.ALL if one.sentence not in manual], [])
+
+    def test_ceiling(self):
+        self.h.set("a", "k")
+        for _ in range(3):
+            self.h.set("a", "k", "unknown")
+        self.finds("ceiling")
+
+    def lose_beside_a_rescue_list(self, node, key, after=0):
         self.h.set("b", "other")
-        self.h.ends(k=old, other=1)
-        self.passes()
+        self.h.set("a", "k")
+        self.h.sleep(after)
+        self.h.event("rescued", nodes=[node], since=self.h.now, records=[[key, ""]])
+        self.h.ends(k=None)
+
+    def test_write_on_the_rescue_list(self):
+        self.lose_beside_a_rescue_list("a", "k")
+        self.passes(exemptions.RESCUED)
+
+    def test_write_on_no_rescue_list(self):
+        self.lose_beside_a_rescue_list("a", "l")
+        self.finds("lost")
+
+    def test_settled_write_on_the_rescue_list(self):
+        self.lose_beside_a_rescue_list("a", "k", after=5)
+        self.finds("lost")
 
 
 class Deletes(Case):
@@ -207,7 +238,7 @@ class Deletes(Case):
     def test_expired_but_served(self):
         first = self.h.setex("a", "k", 2.0)
         self.h.sleep(4)
-        self.h.get("b", "k", first)
+        self.h.get("b", "k", first, expiry=2.0)
         self.h.ends(k=None)
         self.finds("expired")
 
@@ -255,6 +286,13 @@ class Reads(Case):
         self.h.get("b", "k", None)
         self.h.ends(k=first)
         self.finds("backwards")
+
+    def test_node_is_behind_although_its_root_was_equal(self):
+        old, new = self.h.set("a", "k"), self.h.set("a", "k")
+        self.h.settle()
+        self.h.get("b", "k", old)
+        self.h.ends(k=new)
+        self.finds("lost")
 
     def test_another_node_may_be_behind(self):
         old, new = self.h.set("a", "k"), self.h.set("a", "k")

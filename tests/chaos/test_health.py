@@ -5,6 +5,7 @@ import pathlib
 import tempfile
 import unittest
 
+import exemptions
 import history as histories
 from forge import Case
 from history import Event, Sample
@@ -16,6 +17,7 @@ class Nodes(Case):
         self.h.set("a", "k")
         self.h.ends(k=1)
         self.h.sleep(30)
+        self.h.is_refusal_a_fault = False
 
     def test_unequal(self):
         one, other = self.h.set("b", "l"), self.h.set("a", "l")
@@ -36,6 +38,36 @@ class Nodes(Case):
         self.h.heal(took=8, backlog=20_000)
         self.passes()
 
+    def test_equal_late_after_dropped_packets(self):
+        self.h.heal(took=8, fault="halves")
+        self.passes(exemptions.LATE_REPAIR)
+
+    def test_equal_only_when_the_writes_pause(self):
+        self.h.heal(took=33)
+        self.h.sleep(30)
+        self.h.event("paused")
+        self.passes(exemptions.BUSY_KEYS)
+
+    def test_equal_long_after_the_writes_pause(self):
+        self.h.heal(took=40, fault="halves")
+        self.h.sleep(30)
+        self.h.event("paused")
+        self.finds("slow")
+
+    def test_late_in_a_run_that_is_not_timed(self):
+        self.h.heal(took=8)
+        self.h.set("a", "l", completed=self.h.now + 6)
+        self.h.edits.append(lambda history: setattr(history, "is_timed", False))
+        self.passes()
+
+    def test_late_reply(self):
+        self.h.set("a", "l", completed=self.h.now + 6)
+        self.finds("refused")
+
+    def test_sanitizer(self):
+        self.h.event("sanitizer", nodes=["a"], text="WARNING: ThreadSanitizer: data race")
+        self.finds("sanitizer")
+
     def test_sessions_that_never_end(self):
         self.h.sessions["b"] = 1
         self.finds("restless")
@@ -46,8 +78,7 @@ class Nodes(Case):
 
     def test_refused_for_no_reason(self):
         self.h.event("begin", fault="partition", nodes=["a"])
-        for _ in range(10):
-            self.h.set("a", "k", "fail")
+        self.h.set("a", "k", "fail")
         self.finds("refused")
 
     def test_refused_while_paused(self):
@@ -118,7 +149,8 @@ class Unknown(Case):
         self.is_unknown("'loss' had no effect")
 
     def test_nothing_stable(self):
-        self.h.operations[0].outcome, self.h.operations[0].completed = "unknown", histories.NEVER
+        self.h.operations.clear()
+        self.h.set("a", "k", "unknown")
         self.h.ends(k=None)
         self.is_unknown("no write")
 

@@ -10,32 +10,24 @@ import time
 from history import Sample
 from resp import Connection, ReplyError
 
-PERIOD = 0.4  # Seconds; short enough to see each cut, one a second, at least once.
+PERIOD = 0.5  # Seconds; short enough to see each cut, one a second, at least once.
 TIMEOUT = 1.5  # Seconds for an answer.
 CUTS_KEPT = 64
 
 
 class Watcher:
-    """`rss_of`: the newest resident bytes by node, filled by the thread that uses the field."""
-
     def __init__(self, recorder, field, nodes):
         self.recorder, self.field = recorder, field
-        self.rss_of = {}
         self._roots = collections.OrderedDict()  # cut -> {node: root}
         self._equal_at = {}  # node -> newest cut at which it was equal to most
         self._counts = {}  # node -> records in its newest root
         self._newest_cut = {}
-        self._up, self._open = {}, {}
+        self._last = {node: Sample(0.0, node, False) for node in nodes}
         self._lock = threading.Lock()
         self._stopping = threading.Event()
-        self._threads = []
-        for node in nodes:
-            self.add(node)
-
-    def add(self, node):
-        thread = threading.Thread(target=self._watch, args=(node, self.field.endpoint(node)), daemon=True)
-        self._threads.append(thread)
-        thread.start()
+        self._threads = [threading.Thread(target=self._watch, args=(node, field.endpoint(node)), daemon=True) for node in nodes]
+        for thread in self._threads:
+            thread.start()
 
     def stop(self):
         self._stopping.set()
@@ -49,9 +41,10 @@ class Watcher:
             return max((cut for cut, roots in self._roots.items()
                         if set(nodes) <= roots.keys() and len({roots[node] for node in nodes}) == 1), default=0)
 
-    def sessions_open(self):
+    def last(self):
+        """The newest sample of each node."""
         with self._lock:
-            return sum(self._open.values())
+            return list(self._last.values())
 
     def picture(self):
         """{node: (up, seconds behind, records more or less than most)} now."""
@@ -59,8 +52,8 @@ class Watcher:
             newest = max(self._newest_cut.values(), default=0)
             usual = collections.Counter(self._counts.values()).most_common(1)
             most = usual[0][0] if usual else 0
-            return {node: (up, newest - self._equal_at.get(node, newest), self._counts.get(node, most) - most)
-                    for node, up in sorted(self._up.items())}
+            return {node: (sample.up, newest - self._equal_at.get(node, newest), self._counts.get(node, most) - most)
+                    for node, sample in self._last.items()}
 
     # ---- the threads --------------------------------------------------------------------------
     def _watch(self, node, endpoint):
@@ -77,14 +70,14 @@ class Watcher:
                 self._note(Sample(self.recorder.now(), node, False))
             else:
                 late = time.monotonic() - planned
-                self._note(sample_of(self.recorder.now(), node, status, late, self.rss_of.get(node, 0)))
+                self._note(sample_of(self.recorder.now(), node, status, late))
         if connection:
             connection.close()
 
     def _note(self, sample):
         self.recorder.sample(sample)
         with self._lock:
-            self._up[sample.node], self._open[sample.node] = sample.up, sample.sessions_open
+            self._last[sample.node] = sample
             if not sample.up or not sample.root:
                 return
             self._counts[sample.node], self._newest_cut[sample.node] = sample.root_count, sample.cut
@@ -99,10 +92,10 @@ class Watcher:
                 self._roots.popitem(last=False)
 
 
-def sample_of(at, node, status, late, rss):
+def sample_of(at, node, status, late):
     counters, root = status["counters"], status["root"] or {}
     return Sample(at, node, True, cut=status["cut"] or 0, root=root.get("digest", ""), root_count=root.get("count", 0),
-                  keys=status["keys"], rss=rss, sessions_open=status["sessions_open"],
+                  keys=status["keys"], rss=status["resident_bytes"], sessions_open=status["sessions_open"],
                   sessions_total=counters["sessions_repaired"] + counters["sessions_failed"],
                   conflicts=counters["same_stamp_conflicts"], corrupt=counters["corrupt_records"],
-                  refuses=status["refuses_writes"], late=round(late, 3), id=status["id"])
+                  refuses=status["refuses_writes"], late=round(late, 3), id=status["id"], purged=counters["purged"])

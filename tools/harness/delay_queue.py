@@ -19,7 +19,7 @@ import time
 from netfilterqueue import COPY_META, NetfilterQueue
 
 PACKETS_MAX = 20_000  # Longest queue; more packets are dropped, as in a full router.
-LOOK_EVERY = 0.02  # Seconds between two checks of delay.json.
+LOOK_EVERY = 0.1  # Seconds between two checks of delay.json.
 
 
 class Held:

@@ -63,7 +63,7 @@ class Engine:
         made = self._json("POST", f"/containers/{container}/exec", body={"Cmd": [str(word) for word in words]})
         self._call("POST", f"/exec/{made['Id']}/start", body={"Detach": True})
 
-    def run(self, image, words, host_config, timeout=60, **body):
+    def run(self, image, words, host_config, timeout=180, **body):
         """CompletedProcess of a command in a new container, which is removed afterwards."""
         words = [str(word) for word in words]
         container = self.make(None, {"Image": image, "Cmd": words, "HostConfig": host_config, **body})
@@ -125,7 +125,7 @@ class Engine:
     def _json(self, *words, **named):
         return json.loads(self._call(*words, **named))
 
-    def _call(self, method, path, query=None, body=None, timeout=60):
+    def _call(self, method, path, query=None, body=None, timeout=180):
         connection = _Connection(self.path, timeout)
         path = API + path + ("?" + urllib.parse.urlencode(query) if query else "")
         try:

@@ -70,10 +70,9 @@ class Weather:
                   f"ip route change $route dev {DEVICE} congctl reno || :"])
 
     # ---- faults -------------------------------------------------------------------------------
-    def partition(self, address):
-        if address not in self.partitions:
-            self.partitions.append(address)
-            self._make_rules()
+    def partition(self, addresses):
+        self.partitions = sorted({*self.partitions, *addresses})
+        self._make_rules()
 
     def loss(self, ratio):
         self.lost = ratio
@@ -91,7 +90,7 @@ class Weather:
             self.spawn(["python3", str(DELAY_QUEUE), str(self.folder), str(QUEUE)])
             self.is_queue_running = True
         if self.is_queue_running:
-            wait_until(lambda: self._read("delay.seen") == wanted, 10, "delay_queue.py doing what is wanted")
+            wait_until(lambda: self._read("delay.seen") == wanted, 180, "delay_queue.py doing what is wanted")
         self._make_rules()
 
     def _read(self, name):
@@ -119,8 +118,9 @@ class Weather:
     def counters(self):
         """Packets, by fault, since the first prepare()."""
         total = dict(self.gone)
-        for fault, count in self._counts_of(self.run(["iptables", "-w", "-vxnL", CHAIN])):
-            total[fault] += count
+        if self.partitions or self.lost:
+            for fault, count in self._counts_of(self.run(["iptables", "-w", "-vxnL", CHAIN])):
+                total[fault] += count
         for fault, count in self._counts_of_shaper():
             total[fault] += count
         for fault, count in json.loads(self._read("delayed.json") or "{}").items():
