@@ -35,7 +35,7 @@ def parse():
     parser.add_argument("--minutes", type=float, metavar="N", help="repeat the steps of the plan for this time; default: run them once")
     parser.add_argument("--seed", type=int, metavar="S", help="default: a random one, which is printed")
     parser.add_argument("--nodes", type=int, metavar="N", help=f"number of nodes, 3 to {NODES_MAX}; default: 5, and 12 for a walk")
-    parser.add_argument("--rate", type=int, default=200, metavar="OPS", help="calls per second of all clients together; default: 200")
+    parser.add_argument("--rate", type=int, metavar="OPS", help="calls per second of all clients together; default: 1000 / nodes")
     parser.add_argument("--field", choices=("namespaces", "compose"), default=os.environ.get("STARLING_FIELD", "namespaces"),
                         help="run the nodes in network namespaces or in containers")
     parser.add_argument("--sanitized", action="store_true",
@@ -89,6 +89,7 @@ def main():
     second = options.bin_folder / "next"
     options.second_build = second if (second / "starlingd").exists() else None
     options.nodes = options.nodes or plan.nodes
+    options.rate = options.rate or 1000 // options.nodes  # Every node pays for every write.
     options.folder = make_folder(f"{plan.name}-{options.seed}")
     if not options.quiet:
         print(f"chaos: {plan.name} ({plan.about}), seed {options.seed}, {options.nodes} nodes, {options.field}", file=sys.stderr)

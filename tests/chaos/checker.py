@@ -81,9 +81,8 @@ def check(history):
     for event in history.events:
         if event.what == "trouble":
             report.doubts.append(f"the test program failed: {event.text}")
-    for node in history.nodes:
-        if node not in history.finals:
-            report.doubts.append(f"the final state of {node} was not read")
+    if unread := [node for node in history.nodes if node not in history.finals]:
+        report.doubts.append(f"the final state of {', '.join(unread)} was not read")
     return report
 
 

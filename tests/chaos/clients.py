@@ -13,6 +13,7 @@ from history import NEVER, Operation
 from resp import Connection, ReplyError
 
 LEVELS = ("fast", "durable")
+BURST = 6  # Calls in a row, as for one request to an application. They share syncs and packets.
 WRITE_SHARE = 0.4
 WAIT_SHARE = 0.2  # Of the durable writes.
 READ_AT_ONCE = 100  # Keys in one pipeline.
@@ -31,8 +32,9 @@ class Client(threading.Thread):
         try:
             due = time.monotonic() + self.dice.random() / self.rate
             while not self.group.stopping.wait(max(0.0, due - time.monotonic())):
-                due = max(due + self.dice.expovariate(self.rate), time.monotonic() - 1.0)  # No burst after a long silence.
-                self._act()
+                due = max(due + self.dice.expovariate(self.rate / BURST), time.monotonic() - 1.0)  # No rush after a long silence.
+                for _ in range(BURST):
+                    self._act()
         except Exception as error:
             self.trouble = error
         finally:

@@ -102,7 +102,7 @@ class ComposeField(HostsField):
                           f"{self.bin_folder}:{self.bin_folder}:ro"]},
             "NetworkingConfig": {"EndpointsConfig": {self.id: {"IPAMConfig": {"IPv4Address": host.address}}}}})
         self.engine.start(self._container(f"host-{host.name}"))
-        self.run(host.name, "install", "-d", "-o", RUNTIME_USER, "-g", RUNTIME_USER, "-m", "0700", self.data_dir(host.name))
+        self.run(host.name, "install", "-d", "-o", RUNTIME_USER, "-g", RUNTIME_USER, "-m", "0700", DISK, self.data_dir(host.name))
 
     def _make(self, name, body):
         self.containers[name] = self.engine.make(f"{self.id}-{name}", {**body, "Labels": LABEL})

@@ -45,5 +45,5 @@ def check_increment(report, order, increment, removers, reads):
         elif not any(reset is not read and reset.invoked <= read.completed for reset in removers):
             if read is increment or order.holds(read, increment):
                 report.add_read("lost", read, f"{increment} does not count, and no reset had seen it")
-            elif shown_at.get(place, NEVER) < read.invoked:
+            elif shown_at.get(place, NEVER) < read.invoked and order.is_definite(increment):
                 report.add_read("backwards", read, f"{increment} no longer counts")

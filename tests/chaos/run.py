@@ -138,8 +138,16 @@ class Run:
             self.clients.may_write = False
             self._require(is_equal, f"the nodes are equal after {step}")
             self.clients.may_write = True
-        self.nemesis.tidy_up(began)
+        self._require(lambda: self._try_tidy_up(began), "all nodes answer the operator")
         self._for(CALM)
+
+    def _try_tidy_up(self, since):
+        try:
+            self.nemesis.tidy_up(since)
+        except FieldError as error:  # A node may be taking a new id.
+            self.recorder.event("note", text=str(error))
+            return False
+        return True
 
     def _read_finals(self):
         """Waits until all TTLs have ended and all nodes are equal, then reads every key on every node."""

@@ -299,7 +299,7 @@ class Sessions(FreshKeys):
     TTL = 4
 
     def __init__(self, history):
-        super().__init__("session", history, COLLECTIONS, writes_max=16, depth=3)
+        super().__init__("session", history, COLLECTIONS, writes_max=16, depth=2)
 
     def write(self, client):
         key, number = self.next_write(client)
