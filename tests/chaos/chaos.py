@@ -38,7 +38,7 @@ def parse():
     parser.add_argument("--rate", type=int, metavar="OPS", help="calls per second of all clients together; default: 1000 / nodes")
     parser.add_argument("--field", choices=("namespaces", "compose"), default=os.environ.get("STARLING_FIELD", "namespaces"),
                         help="run the nodes in network namespaces or in containers")
-    parser.add_argument("--sanitized", action="store_true",
+    parser.add_argument("--sanitized", action="store_true", default="STARLING_SANITIZED" in os.environ,
                         help="the programs in STARLING_BIN have a sanitizer: its reports are violations, time and memory are not judged")
     parser.add_argument("--json", action="store_true", help="print the report as one JSON object")
     parser.add_argument("--quiet", action="store_true", help="print no progress")

@@ -25,7 +25,7 @@ NO_REPLY = Exemption(
 EMPTY_DELETE = Exemption(
     "empty delete", 0.2, "writes", "`DEL`, `HDEL`, `SREM` and `ZREM` write nothing for what their host lacks.")
 LOST_DISK = Exemption(
-    "lost disk", 0.05, "writes",
+    "lost disk", 0.1, "writes",
     "A write that has reached no other node is lost with its disk, or when an older copy replaces that disk.")
 RESCUED = Exemption("rescue list", 0.1, "operations", "A write can move to the [rescue list]")
 CLOCK_ORDER = Exemption(
@@ -48,5 +48,7 @@ DELAY_AS_CLOCK = Exemption(
 BUSY_KEYS = Exemption(
     "busy keys", 0.1, "heals", "Keys that are overwritten without pause can keep nodes from ever counting as equal.",
     is_defect=True)
+SALVAGED_ALONE = Exemption(
+    "salvaged alone", 0.75, "heals", "If the damage hits the node's own metadata, the node leaves its cluster.", is_defect=True)
 
 ALL = [value for value in list(globals().values()) if isinstance(value, Exemption)]

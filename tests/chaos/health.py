@@ -157,6 +157,8 @@ def check_nodes(report):
     for event in history.events:
         if event.what in ("died", "sanitizer"):
             report.add(event.what, f"{', '.join(event.nodes)} at {event.at:.1f}: {event.text}")
+        elif event.what == "alone":
+            report.excuse(exemptions.SALVAGED_ALONE, event)
     report.figures["purged"] = 0
     for node in history.nodes:
         seen = [sample for sample in history.samples if sample.node == node and sample.up]

@@ -283,6 +283,10 @@ class Nemesis:
             self.recorder.event("destroyed", nodes=[victim])
         yield from until_over()
         self._bring_up(victims)
+        for victim in victims:
+            if len(self._members(victim)) == 1:
+                self.recorder.event("alone", nodes=[victim])
+                self._join([victim])
 
     # ---- with commands ------------------------------------------------------------------------
     def _starling(self, node, *words):

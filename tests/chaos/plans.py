@@ -106,7 +106,7 @@ PLANS = (
     Plan("restore", "a node continues from a backup that is seconds old", (step(fault("restore"), seconds=10),), (19,),
          warm=40),
     Plan("clone", "two nodes run with one id", (step(fault("clone", 2), seconds=20),), (50,), warm=40),
-    Plan("corrupt", "bits of a table file flip while the node is down", (step(fault("corrupt_sst"), seconds=3),), (12,)),
+    Plan("corrupt", "bits of a table file flip while the node is down, four times", (step(fault("corrupt_sst"), seconds=3),) * 4, (12,)),
     # ---- membership
     Plan("forget", "a member is forgotten while it is away, then returns", (step(fault("forget", expel=True), seconds=55),), (38, 86),
          warm=40),
