@@ -1,6 +1,6 @@
 #pragma once
-// Test builds can switch off one rule of the protocol at a time, to show that a test notices. In
-// all other builds every rule is in force and this code costs nothing.
+// Test programs can switch off one rule of the protocol at a time, to show that a test notices
+// (tests/support/guards.h). The daemon has no such switch.
 
 #include <cstdint>
 
@@ -57,14 +57,10 @@ enum class Guard : std::uint8_t {
   last_of_them,
 };
 
-#ifdef STARLING_GUARDS_CAN_BE_LEFT_OUT
-inline Guard left_out = Guard::none;
-inline bool holds(Guard guard) { return left_out != guard; }
-#else
-constexpr bool holds(Guard) { return true; }
-#endif
+// Whether the rule is in force: always, unless a test program replaces this function.
+bool holds(Guard rule);
 
 // Whether `condition` meets the rule. If the rule is left out, everything does.
-constexpr bool meets(Guard rule, bool condition) { return condition || !holds(rule); }
+inline bool meets(Guard rule, bool condition) { return condition || !holds(rule); }
 
 }

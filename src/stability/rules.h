@@ -24,8 +24,7 @@ namespace starling::stability {
 
 // Whether a rumour may be accepted. Its sender may have been away while deletes were purged.
 // `amends_ours`: it amends the version that the receiver holds.
-constexpr bool takes_rumour(core::Hlc horizon, core::Hlc stamped, bool amends_ours,
-                            bool is_covered) {
+inline bool takes_rumour(core::Hlc horizon, core::Hlc stamped, bool amends_ours, bool is_covered) {
   return core::meets(core::Guard::rumour_horizon, stamped > horizon || amends_ours) &&
          core::meets(core::Guard::rumour_interval, is_covered);
 }
@@ -33,13 +32,13 @@ constexpr bool takes_rumour(core::Hlc horizon, core::Hlc stamped, bool amends_ou
 // The reading up to which a record that a member holds may have been deleted elsewhere. `since` is
 // when that member joined: until then, other members could delete records that it brought along
 // without its knowledge.
-constexpr core::Hlc fence_for(core::Hlc horizon, core::Hlc since, bool is_covered) {
+inline core::Hlc fence_for(core::Hlc horizon, core::Hlc since, bool is_covered) {
   const bool is_brought = !is_covered && since > horizon;
   return is_brought && core::holds(core::Guard::joiner_fence) ? since : horizon;
 }
 
 // Whether a record may move, in a session of one horizon and one roster.
-constexpr bool may_move(core::Hlc fence, core::Hlc stamped, bool is_giver_current) {
+inline bool may_move(core::Hlc fence, core::Hlc stamped, bool is_giver_current) {
   return is_giver_current || core::meets(core::Guard::behind_gives_none, stamped > fence);
 }
 
@@ -50,7 +49,7 @@ enum class Fate : std::uint8_t {
   dropped,  // Every current member knew it, so it was deleted there.
   rescued,  // It may exist nowhere else: the operator decides.
 };
-constexpr Fate fate_of(core::Hlc fence, core::Hlc stamped, bool is_covered) {
+inline Fate fate_of(core::Hlc fence, core::Hlc stamped, bool is_covered) {
   if (core::meets(core::Guard::behind_lets_go, stamped > fence)) return Fate::stays;
   if (core::meets(core::Guard::rescue_unheard, is_covered)) return Fate::dropped;
   return Fate::rescued;
@@ -60,14 +59,14 @@ constexpr Fate fate_of(core::Hlc fence, core::Hlc stamped, bool is_covered) {
 // before that member has acknowledged it, except for what lay below when it joined, at `since`. So
 // another process has acknowledged in our name. `acknowledged`: the largest acknowledgement that
 // this store has ever given.
-constexpr bool shows_copy(core::Hlc horizon, core::Hlc acknowledged, core::Hlc since) {
+inline bool shows_copy(core::Hlc horizon, core::Hlc acknowledged, core::Hlc since) {
   return core::holds(core::Guard::own_acknowledgement) && horizon > std::max(acknowledged, since);
 }
 
 // Whether a record may exist nowhere else although a horizon has passed it. That is so if this
 // store wrote it after its last acknowledgement, under the id `shared` that a copy of the store
 // used, too: the copy may have acknowledged it without having it.
-constexpr bool is_unheard(const core::Stamp& stamp, core::NodeId shared, core::Hlc acknowledged) {
+inline bool is_unheard(const core::Stamp& stamp, core::NodeId shared, core::Hlc acknowledged) {
   return shared && stamp.origin == shared && stamp.hlc > acknowledged &&
          core::holds(core::Guard::rescue_shared);
 }
@@ -75,15 +74,15 @@ constexpr bool is_unheard(const core::Stamp& stamp, core::NodeId shared, core::H
 // The id to use as `shared` after an invitation. The store gives up the id `known`. It has had no
 // link to the members, so it cannot have noticed a copy among them, and assumes one. It keeps an
 // earlier `shared` id while it is behind: those records have not been judged yet.
-constexpr core::NodeId shared_after_invitation(core::NodeId shared, core::NodeId known,
-                                               bool is_current) {
+inline core::NodeId shared_after_invitation(core::NodeId shared, core::NodeId known,
+                                            bool is_current) {
   const bool keeps_earlier = shared && !is_current;
   return keeps_earlier || !core::holds(core::Guard::invited_is_shared) ? shared : known;
 }
 
 // The reading up to which the store may purge tombstones. A node that is behind still needs its
 // tombstones to reject old records.
-constexpr core::Hlc purge_bound(core::Hlc horizon, core::Hlc completeness) {
+inline core::Hlc purge_bound(core::Hlc horizon, core::Hlc completeness) {
   if (!core::holds(core::Guard::completeness_shield)) return horizon;
   return horizon < completeness ? horizon : completeness;
 }
@@ -91,7 +90,7 @@ constexpr core::Hlc purge_bound(core::Hlc horizon, core::Hlc completeness) {
 // The reading up to which the horizon may move. TTLs follow the wall clock, which may be
 // behind the common clock of the stamps (core/common_clock.h). A record that has not expired must
 // not be passed: a node that joins later would never get it.
-constexpr core::Hlc passable(core::Hlc reached, core::Hlc wall, bool has_expiring) {
+inline core::Hlc passable(core::Hlc reached, core::Hlc wall, bool has_expiring) {
   const bool waits = has_expiring && core::holds(core::Guard::unexpired_stays);
   return waits && wall < reached ? wall : reached;
 }

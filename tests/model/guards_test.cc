@@ -1,9 +1,9 @@
 // Each rule of core/guards.h matters: without it, some history breaks a promise. histories.h has
-// one history for each rule. `starling_model_guards_test -tc='find*' --no-skip` searches for
+// one history for each rule. `starling_model_test -tc='find*' --no-skip` searches for
 // missing ones. STARLING_MODEL_GUARD and STARLING_MODEL_PLAY limit the search to one rule or one
 // play, by number.
 
-#include "core/guards.h"
+#include "support/guards.h"
 
 #include <doctest/doctest.h>
 

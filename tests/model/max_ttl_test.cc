@@ -7,12 +7,12 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "core/prng.h"
+#include "model/walks.h"
 #include "stability/ttl_limit.h"
 
 namespace starling::model::max_ttl_test {
@@ -273,9 +273,7 @@ std::vector<Action> random_way(std::uint64_t seed) {
 }
 
 TEST_CASE("under a max_ttl no value comes back, and none is lost") {
-  const char* const wanted = std::getenv("STARLING_MODEL_WALKS");
-  const std::uint64_t walks = wanted == nullptr ? 10'000 : std::stoull(wanted);
-  for (std::uint64_t seed = 1; seed <= walks; ++seed) {
+  for (const auto seed : seeds_of_walks(10'000)) {
     const auto broken = History::broken_by(random_way(seed), Variant::as_built);
     if (!broken.empty()) FAIL("seed ", seed, ": ", broken);
   }

@@ -5,23 +5,17 @@
 #include <doctest/doctest.h>
 
 #include <cstdio>
-#include <cstdlib>
 #include <string>
 
 #include "model/histories.h"
 #include "model/plays.h"
+#include "model/walks.h"
 
 namespace starling::model::model_test {
 namespace {
 
-#ifdef __SANITIZE_ADDRESS__
-constexpr std::uint64_t share = 20;  // Of the normal work: sanitizers are slow.
-#else
-constexpr std::uint64_t share = 1;
-#endif
-
-constexpr std::uint64_t states_max = 30'000 / share;
-constexpr std::uint64_t walks_default = 1'500 / share;
+constexpr std::uint64_t states_max = 30'000;
+constexpr std::uint64_t walks_default = 1'500;
 constexpr int steps = 120;
 
 TEST_CASE("no small history breaks a promise") {
@@ -80,11 +74,9 @@ TEST_CASE("a delete of one copy that is purged before it has spread is undone") 
 }
 
 TEST_CASE("no long history breaks a promise") {
-  const char* wanted = std::getenv("STARLING_MODEL_WALKS");
-  const auto walks = wanted == nullptr ? walks_default : std::stoull(wanted);
   for (auto play : plays) {
     play.bounds.is_coarse = true;
-    for (std::uint64_t seed = 1; seed <= walks; ++seed) {
+    for (const auto seed : seeds_of_walks(walks_default)) {
       const auto outcome = walk(play.bounds, seed, steps);
       if (outcome.broken.empty()) continue;
       INFO(play.name, ", seed ", seed);

