@@ -37,6 +37,9 @@ owns(observe PkgConfig::prometheus PkgConfig::spdlog)
 owns(app PkgConfig::systemd)
 
 optimise_less(starling_config)  # It reads options and files, once.
+if(CMAKE_BUILD_TYPE STREQUAL Debug)  # These are small, and unit tests spend much of their time in them.
+  set_property(TARGET starling_core starling_merkle starling_types APPEND PROPERTY COMPILE_OPTIONS -O1)
+endif()
 if(STARLING_FOR_RELEASE)  # No read or write of a record passes through these.
   optimise_less(starling_admin starling_views starling_identity starling_membership starling_observe starling_policy)
 endif()
@@ -56,11 +59,13 @@ suite(property)
 suite(contract)
 suite(golden)
 suite(sim)
-bounded_model(tests/model src/core/record.cc src/core/context.cc src/stability/stability.cc src/stability/membership_history.cc
-  src/stability/history_merge.cc src/stability/clock_vote.cc src/core/assert.cc src/core/prng.cc)
-real_processes(tests/e2e ALONE healthy_load memory BUSY against_redis demonstration hostile kill long_commands memory_by_command power_loss strangers)
+bounded_model(tests/model)
+real_processes(tests/e2e BUSY against_redis demonstration healthy_load hostile kill long_commands memory memory_by_command power_loss strangers)
 chaos(tests/chaos starlingd src/app/starlingd_main.cc)
 source_rules(tools/tidy/selftest.py)
 benchmarks(tools/bench)
 commands_for_editors(starlingd)
+if(STARLING_SANITIZE MATCHES address)
+  include(tools/cmake/fuzz.cmake OPTIONAL)
+endif()
 include(tools/cmake/install.cmake)

@@ -52,7 +52,7 @@ bool Driver::end_turn() {
     auto effects = node_.end_turn(loop_.now());
     if (effects.empty()) break;
     for (auto& effect : effects) {
-      std::visit([this](auto& one) { perform(std::move(one)); }, effect);
+      std::visit([this](auto& one) { this->perform(std::move(one)); }, effect);
     }
   }
   if (const auto deadline = node_.next_deadline()) timer_.arm(*deadline);

@@ -53,6 +53,8 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                       welcome(std::move(pass), std::move(joiner_key), std::move(answer));
                     }} {}
 
+SecurePeers::~SecurePeers() = default;
+
 core::ClusterId SecurePeers::cluster() const {
   return merkle::DigestKey{credentials_.secret}.cluster_id();
 }

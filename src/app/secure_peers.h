@@ -60,6 +60,7 @@ class SecurePeers {
   // For make().
   SecurePeers(net::EventLoop& loop, Credentials credentials, std::string data_dir,
               std::unique_ptr<identity::Tls> tls);
+  ~SecurePeers();
 
  private:
   struct Attempt;

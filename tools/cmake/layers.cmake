@@ -52,6 +52,7 @@ endfunction()
 function(unit_test name)
   add_executable(starling_${name}_test EXCLUDE_FROM_ALL ${ARGN})
   target_link_libraries(starling_${name}_test PRIVATE starling_testing)
+  target_compile_options(starling_${name}_test PRIVATE $<$<CXX_COMPILER_ID:Clang>:-Wno-shadow>)  # It counts namespaces, too.
   add_test(NAME unit.${name} COMMAND starling_${name}_test)
   set_tests_properties(unit.${name} PROPERTIES LABELS unit PROCESSORS ${one_core})
   add_dependencies(unit_tests starling_${name}_test)

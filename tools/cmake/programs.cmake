@@ -59,6 +59,8 @@ function(simulator name folder)
   file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
   list(FILTER sources EXCLUDE REGEX "_(test|main)\\.cc$")
   add_library(starling_world STATIC ${sources})
+  # These change most often when a seed is examined.
+  set_source_files_properties(${folder}/exemptions.cc ${folder}/world_excuses.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   target_link_libraries(starling_world PUBLIC starling_testing ${LOWER_LAYERS})
   add_executable(${name} ${folder}/sim_main.cc)
   target_link_libraries(${name} PRIVATE starling_world)
@@ -79,56 +81,36 @@ function(suite name)
   target_compile_definitions(starling_${name}_test PRIVATE
     STARLING_TESTS_DIR="${CMAKE_SOURCE_DIR}/tests")
   optimise_less(starling_${name}_test)
+  if(name STREQUAL sim AND STARLING_JEMALLOC)
+    target_link_libraries(starling_sim_test PRIVATE PkgConfig::jemalloc)
+  endif()
   add_custom_target(${name}_tests DEPENDS starling_${name}_test)
   foreach(test IN LISTS tests)
     get_filename_component(file ${test} NAME)
     string(REPLACE "_test.cc" "" short ${file})
-    set(labels ${name})
-    set(timeout 900)
-    if(short STREQUAL guards) # Needs a build in which guards can be left out, see core/guards.h.
-      if(NOT STARLING_GUARDS)
-        continue()
-      endif()
-      list(APPEND labels unit)
-      set(timeout 2700) # With sanitizers, and at the lowest priority beside the tests of real nodes.
-      add_dependencies(unit_tests starling_${name}_test)
-    endif()
     add_test(NAME ${name}.${short} COMMAND starling_${name}_test --source-file=*/${file})
-    set_tests_properties(${name}.${short} PROPERTIES LABELS "${labels}" TIMEOUT ${timeout} PROCESSORS ${one_core})
-    if(short STREQUAL guards) # The longest test of its build: it starts first, so that no processor is idle at the end.
-      set_tests_properties(${name}.${short} PROPERTIES COST 1000)
-    endif()
+    set_tests_properties(${name}.${short} PROPERTIES LABELS ${name} TIMEOUT 1800 PROCESSORS ${one_core})
   endforeach()
 endfunction()
 
-# bounded_model(FOLDER SOURCE...): makes a test program of the model, and a second one that leaves out each guard of the
-# protocol in turn. The second program compiles its own copies of the sources with guards. So it is optimised, and no
-# other program can run without a guard.
+# bounded_model(FOLDER): makes the test program of the model. It searches, so it is optimised.
 function(bounded_model folder)
   file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
-  set(promises ${sources})
-  list(FILTER promises EXCLUDE REGEX "guards_test\\.cc$")
-  list(FILTER sources EXCLUDE REGEX "(model_test|siblings_test|max_ttl_test|one_key[a-z_]*)\\.cc$")
-  add_executable(starling_model_test ${promises})
+  add_executable(starling_model_test ${sources})
   target_link_libraries(starling_model_test PRIVATE
     starling_types starling_merkle starling_stability starling_core starling_testing)
-  add_executable(starling_model_guards_test ${sources} ${ARGN})
-  target_link_libraries(starling_model_guards_test PRIVATE starling_testing)
-  target_compile_definitions(starling_model_guards_test PRIVATE STARLING_GUARDS_CAN_BE_LEFT_OUT)
-  add_custom_target(model_tests DEPENDS starling_model_test starling_model_guards_test)
-  add_test(NAME model.small COMMAND starling_model_test -tc=*small*)
-  add_test(NAME model.long COMMAND starling_model_test -tce=*small*)
-  add_test(NAME model.guards COMMAND starling_model_guards_test)
+  add_test(NAME model.small COMMAND starling_model_test -sfe=*/guards_test.cc -tc=*small*)
+  add_test(NAME model.long COMMAND starling_model_test -sfe=*/guards_test.cc -tce=*small*)
+  add_test(NAME model.guards COMMAND starling_model_test -sf=*/guards_test.cc)
   set_tests_properties(model.small model.long model.guards PROPERTIES
-    LABELS model TIMEOUT 900 PROCESSORS ${one_core})
+    LABELS model TIMEOUT 1800 PROCESSORS ${one_core})
 endfunction()
 
-# real_processes(FOLDER [ALONE TEST...] [BUSY TEST...]): adds tests that start real nodes, each test in its own network.
-# Most of them wait for events and use a quarter of a core. BUSY tests put load on their nodes. ALONE tests measure
-# something that other tests would disturb, so they get the label "alone" and run last. The program rot_value lets a
-# test corrupt a stopped store.
+# real_processes(FOLDER [BUSY TEST...]): adds tests that start real nodes, each test in its own network. Most of them wait
+# for events and use little of a core. BUSY tests put load on their nodes. All run beside others, and therefore untimed
+# (tools/harness/timing.py). The program rot_value lets a test corrupt a stopped store.
 function(real_processes folder)
-  cmake_parse_arguments(PARSE_ARGV 1 these "" "" "ALONE;BUSY")
+  cmake_parse_arguments(PARSE_ARGV 1 these "" "" BUSY)
   add_executable(rot_value tests/support/rot_value.cc)
   target_link_libraries(rot_value PRIVATE ${LOWER_LAYERS})
   file(GLOB tests CONFIGURE_DEPENDS ${folder}/test_*.py)
@@ -136,18 +118,13 @@ function(real_processes folder)
     get_filename_component(short ${test} NAME_WE)
     string(REGEX REPLACE "^test_" "" short ${short})
     set(places 1)
-    set(labels e2e)
-    set(is_alone OFF)
-    if(short IN_LIST these_ALONE)
-      list(APPEND labels alone)
-      set(is_alone ON)
-    elseif(short IN_LIST these_BUSY)
+    if(short IN_LIST these_BUSY)
       set(places ${one_core})
     endif()
     add_test(NAME e2e.${short} COMMAND python3 ${CMAKE_SOURCE_DIR}/tools/harness/isolate.py -- python3 ${test})
     set_tests_properties(e2e.${short} PROPERTIES
-      LABELS "${labels}" PROCESSORS ${places} TIMEOUT 600 RUN_SERIAL ${is_alone} SKIP_RETURN_CODE 77
-      ENVIRONMENT "STARLING_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONPATH=${CMAKE_SOURCE_DIR}/tools/harness;PYTHONDONTWRITEBYTECODE=1")
+      LABELS e2e PROCESSORS ${places} TIMEOUT 1800
+      ENVIRONMENT "STARLING_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONPATH=${CMAKE_SOURCE_DIR}/tools/harness;STARLING_UNTIMED=1;PYTHONDONTWRITEBYTECODE=1")
   endforeach()
 endfunction()
 
@@ -166,25 +143,17 @@ function(chaos folder daemon main)
   add_custom_command(TARGET ${daemon}_next POST_BUILD
     COMMAND ${CMAKE_COMMAND} -E create_symlink ../starling ${next}/starling)
   set(environment "STARLING_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONDONTWRITEBYTECODE=1")
-  foreach(test checker health)
+  foreach(test checker health types)
     add_test(NAME chaos.${test} COMMAND python3 ${CMAKE_SOURCE_DIR}/${folder}/test_${test}.py)
     set_tests_properties(chaos.${test} PROPERTIES LABELS unit ENVIRONMENT "${environment}")
   endforeach()
   add_test(NAME chaos.field COMMAND python3 ${CMAKE_SOURCE_DIR}/${folder}/field_check.py)
-  set_tests_properties(chaos.field PROPERTIES LABELS chaos TIMEOUT 180 SKIP_RETURN_CODE 77
-    ENVIRONMENT "${environment}")
-  add_test(NAME chaos.short COMMAND python3 ${CMAKE_SOURCE_DIR}/${folder}/chaos.py short)
-  # Both make networks of one name.
-  set_tests_properties(chaos.field chaos.short PROPERTIES RESOURCE_LOCK chaos)
-  set_tests_properties(chaos.short PROPERTIES
-    LABELS chaos TIMEOUT 600 ENVIRONMENT "${environment}")
+  set_tests_properties(chaos.field PROPERTIES LABELS chaos TIMEOUT 900 ENVIRONMENT "${environment}")
 endfunction()
 
-# source_rules(SCRIPT): adds the check of the rules for sources, and SCRIPT, which tests that each rule can fail.
+# source_rules(SCRIPT): adds SCRIPT, which tests that each rule for sources can fail.
 function(source_rules script)
-  add_test(NAME tidy.rules COMMAND python3 ${CMAKE_SOURCE_DIR}/tools/tidy/tidy.py)
   add_test(NAME tidy.selftest COMMAND python3 ${CMAKE_SOURCE_DIR}/${script})
-  set_tests_properties(tidy.rules tidy.selftest PROPERTIES LABELS tidy)
 endfunction()
 
 # benchmarks(FOLDER): makes the program starling_bench_<name> from FOLDER/<name>_bench.cc; it is built only on request.

@@ -10,9 +10,9 @@ set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
 set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1")
 
 option(STARLING_JEMALLOC "Link the daemon with jemalloc; off for sanitizers" ON)
-option(STARLING_GUARDS "Let tests leave out one guard of the protocol (core/guards.h)" OFF)
+option(STARLING_FUZZ "Count edges for libFuzzer, and lines for llvm-cov" OFF)
 option(STARLING_FOR_RELEASE "Link libraries of which little is used into the programs (tools/release)" OFF)
-set(STARLING_SANITIZE "" CACHE STRING "Sanitizers, comma separated")
+set(STARLING_SANITIZE "" CACHE STRING "Sanitizers of clang, comma separated")
 
 find_program(CCACHE ccache)
 if(CCACHE)
@@ -23,33 +23,31 @@ endif()
 # source spends most of the time on headers that its neighbours include, too. Therefore each file-local name must be
 # unique in its folder, and each test file has its own namespace. -Wsubobject-linkage is off because it mistakes a
 # source that is included in this way for a header.
-add_compile_options(-Wno-subobject-linkage)
-
+#
 # -Wmaybe-uninitialized is off because g++ 14 at -O2 gives false warnings for moved variants (GCC bug 80635 and
-# similar ones). The sanitizer build finds real errors of this kind.
-add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Werror -Wno-maybe-uninitialized
-                    -fno-omit-frame-pointer)
+# similar ones). The options for clang switch off what its groups of warnings have beyond those of g++.
+add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Werror -fno-omit-frame-pointer)
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  add_compile_options(-Wno-subobject-linkage -Wno-maybe-uninitialized)
+else()
+  add_compile_options(-Wno-sign-conversion -Wno-missing-designated-field-initializers)
+endif()
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64) # As on amd64, where the tests run.
   add_compile_options(-fsigned-char)
 endif()
 add_compile_definitions(_GLIBCXX_ASSERTIONS)
-if(STARLING_GUARDS)
-  add_compile_definitions(STARLING_GUARDS_CAN_BE_LEFT_OUT)
-endif()
-if(STARLING_SANITIZE) # -Og, because without any optimisation much more code is instrumented.
-  set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-Og -g1")
-  # A failed check for undefined behaviour traps. It calls no function that describes the fault, so the code is half
-  # as large and compiles an eighth faster. The address sanitizer prints the stack with its lines (tests/unit/main.cc).
-  # Only the check of dynamic types cannot trap.
-  add_compile_options(-fsanitize=${STARLING_SANITIZE} -fno-sanitize-recover=all
-                      -fsanitize-trap=undefined -fno-sanitize-trap=vptr)
-  add_link_options(-fsanitize=${STARLING_SANITIZE})
+if(STARLING_SANITIZE)
+  include(${CMAKE_CURRENT_LIST_DIR}/sanitizers.cmake)
 endif()
 
 # optimise_less(TARGET...): for code that runs rarely or briefly. It compiles in half the time; in a release it is small instead.
 function(optimise_less)
   foreach(target IN LISTS ARGN)
-    target_compile_options(${target} PRIVATE $<IF:$<BOOL:${STARLING_FOR_RELEASE}>,-Os,-Og>)
+    if(STARLING_SANITIZE)
+      target_compile_options(${target} PRIVATE -O0)
+    else()
+      target_compile_options(${target} PRIVATE $<IF:$<BOOL:${STARLING_FOR_RELEASE}>,-Os,-Og>)
+    endif()
   endforeach()
 endfunction()
 
@@ -93,9 +91,6 @@ foreach(pair lua:c++ lua_bitop:bitop lua_cjson:cjson lua_cmsgpack:cmsgpack lua_s
   endif()
 endforeach()
 target_link_libraries(PkgConfig::lua INTERFACE ${CMAKE_DL_LIBS} m)
-if(STARLING_SANITIZE) # With -Og, functions that xxhash forces inline cannot be inlined.
-  target_compile_definitions(PkgConfig::xxhash INTERFACE XXH_NO_INLINE_HINTS=1)
-endif()
 # Debian's RocksDB is a debug build. Its assertions help the sanitizer build; what users run has the release
 # build that deploy/toolchain/rocksdb made. Both have the same version, and so the same headers.
 set(release_rocksdb /opt/rocksdb/librocksdb.a)
@@ -110,21 +105,11 @@ find_library(RAPIDCHECK rapidcheck REQUIRED)
 # The library that every test program uses: the main function of the test framework, the include path of tests/, and
 # the store of the simulator, for programs that link store/. Each source is an object of its own, so that the others
 # need not link store/.
-add_library(starling_testing STATIC tests/unit/main.cc tests/support/memory_store.cc tests/support/versioned_map.cc)
+add_library(starling_testing STATIC tests/unit/main.cc tests/support/guards.cc tests/support/memory_store.cc
+  tests/support/versioned_map.cc)
 target_include_directories(starling_testing PUBLIC src tests)
 set_target_properties(starling_testing PROPERTIES UNITY_BUILD OFF)
 target_link_libraries(starling_testing INTERFACE ${RAPIDCHECK} Threads::Threads)
-# The bodies of test cases get no sanitizer checks of their own: those would take a third of the time of compiling a
-# test. All functions that they call have theirs.
-if(STARLING_SANITIZE)
-  set(plain_cases ${CMAKE_BINARY_DIR}/generated/plain_cases.h)
-  file(CONFIGURE OUTPUT ${plain_cases} CONTENT [[#pragma once
-#include <doctest/doctest.h>
-#undef TEST_CASE
-#define TEST_CASE(...) __attribute__((no_sanitize("address", "undefined"))) DOCTEST_TEST_CASE(__VA_ARGS__)
-]])
-  target_compile_options(starling_testing INTERFACE -include ${plain_cases})
-endif()
 
 # Compiles the schema of the protocol. Warnings are off for the generated code.
 file(GLOB schemas CONFIGURE_DEPENDS schema/*.capnp)

@@ -11,7 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // In cuts. An unchanged root is sent at every eighth cut, and arrives two cuts later.
-constexpr std::uint64_t interval = 8;
+constexpr std::uint64_t cut_interval = 8;
 constexpr std::uint64_t delay = 3;
 constexpr std::uint64_t delay_if_hurried = 2;  // Clocks differ a little.
 // As many as send their heartbeats to each node of a small cluster.
@@ -38,8 +38,8 @@ HeartbeatRelay::Requests HeartbeatRelay::on_cut(core::Cut newest,
                                                 std::span<const core::NodeId> alive,
                                                 core::Instant now) {
   const bool is_hurried = hurries_until_ && now < *hurries_until_;
-  if (!is_hurried && newest.second % interval != delay) return {};
-  const auto since = before(newest, is_hurried ? delay_if_hurried : interval);
+  if (!is_hurried && newest.second % cut_interval != delay) return {};
+  const auto since = before(newest, is_hurried ? delay_if_hurried : cut_interval);
   std::vector<core::NodeId> linked;
   std::vector<core::NodeId> unheard;
   for (const auto id : alive) {
@@ -51,7 +51,7 @@ HeartbeatRelay::Requests HeartbeatRelay::on_cut(core::Cut newest,
   }
   Requests requests;
   // In a small cluster each node sends its root to all. Datagrams may pass in one direction only.
-  const auto since_linked = is_hurried ? since : before(newest, 2 * interval + delay);
+  const auto since_linked = is_hurried ? since : before(newest, 2 * cut_interval + delay);
   if (is_hurried || alive.size() <= core::limits::small_cluster_peers_max) {
     auto silent = linked;
     std::erase_if(silent, [&](core::NodeId id) { return has_since(id, since_linked); });

@@ -82,9 +82,9 @@ bool Scrub::take_due() {
 
 void Scrub::read_on() {
   job_->is_asked = true;
-  constexpr auto unbounded = std::numeric_limits<std::size_t>::max();
+  constexpr auto no_limit = std::numeric_limits<std::size_t>::max();
   storage_.list({job_->next, job_->leaf.end},
-                {ports::Want::values, unbounded, core::limits::batch_bytes_max},
+                {ports::Want::values, no_limit, core::limits::batch_bytes_max},
                 [this](const ports::Listing& listing) { on_listed(listing); });
 }
 
