@@ -1,11 +1,15 @@
 """Runs the cases of a test. A failed case does not stop the others, and the last line is the verdict."""
 import contextlib
 import json
+import os
 import sys
 import time
 import traceback
 
 from cluster import wait_until
+
+# The programs have a sanitizer (tools/dev --preset). So they take far more memory, and link the RocksDB of Debian.
+IS_SANITIZED = bool(os.environ.get("STARLING_SANITIZED"))
 
 
 class Checks:

@@ -1,7 +1,7 @@
 """Hosts with a network of their own each find each other again, whatever happens to their addresses: they boot before they
 have one, all get new ones, or have a bridge with the same address everywhere.
 
-Needs the right to make network namespaces; otherwise the test is skipped.
+Needs the right to make network namespaces.
 """
 import pathlib
 import signal

@@ -6,7 +6,6 @@ commands run in transactions or scripts. The node has little memory, and is kill
 import argparse
 import collections
 import pathlib
-import random
 import shlex
 import sys
 import tempfile

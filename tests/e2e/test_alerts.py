@@ -1,10 +1,12 @@
 """The files in deploy/monitoring: the alert rules pass their tests. A real Prometheus scrapes two real nodes: the queries
-of the dashboard find data there, no alert fires while both nodes are healthy, and the rules notice faults."""
+of the dashboard find data there, no alert fires while both nodes are healthy, and the rules notice faults.
+
+Packages: prometheus
+"""
 import datetime
 import json
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,7 +23,6 @@ from cluster import Cluster, wait_until  # noqa: E402
 
 MONITORING = TOP / "deploy/monitoring"
 ADDRESS = "127.0.0.1:9090"
-NO_TEST = 77  # ctest counts it as skipped.
 checks = Checks()
 
 
@@ -148,10 +149,6 @@ def live(folder):
             wait_noticed("NodeDown", "PeerUnreachable")
 
 
-missing = [name for name in ("promtool", "prometheus") if not shutil.which(name)]
-if missing:
-    print(f"skipped: {missing[0]} is not installed: apt-get install prometheus")
-    sys.exit(NO_TEST)
 files()
 with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
     live(pathlib.Path(scratch))

@@ -13,6 +13,7 @@ sys.path.append(str(TOP / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from resp import ReplyError  # noqa: E402
+from timing import stretched  # noqa: E402
 
 YES, NO, TROUBLE = 0, 1, 2
 checks = Checks()
@@ -165,7 +166,7 @@ def data(node):
         equal(cli(node, "get", "cli:empty"), b"")
         equal(cli(node, "get", "cli:none", code=NO), b"")
         cli(node, "set", b"cli:\xff\n", "x", "--ttl", "1h")
-        assert 3590 < node.redis("TTL", b"cli:\xff\n") <= 3600
+        assert 3600 - stretched(10) < node.redis("TTL", b"cli:\xff\n") <= 3600
         equal(cli(node, "scan", "--prefix", "cli:").splitlines(),
               [b"cli:a", b"cli:bin", b"cli:empty", b"cli:\\xff\\n"])
         equal([line.get("key_b64") for line in lines(cli(node, "scan", "--prefix", "cli:", "--json"))],

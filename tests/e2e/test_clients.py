@@ -11,6 +11,7 @@ sys.path.append(str(TOP / "tools/harness"))
 import redis  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from timing import stretched, timed  # noqa: E402
 
 BINARY = bytes(range(256))
 checks = Checks()
@@ -58,7 +59,7 @@ def benchmark(program, node):
                        "--csv").decode()
             rates = dict(re.findall(r'^"(SET|GET|MSET[^"]*)","([\d.]+)"', text, re.M))
             equal(len(rates), 3, text)
-            assert all(float(rate) > 1000 for rate in rates.values()), text
+            timed(all(float(rate) > 1000 for rate in rates.values()), text)
 
 
 def python(node, protocol):
@@ -72,8 +73,8 @@ def python(node, protocol):
         equal(client.get("py:empty"), b"")
         equal(client.set("py:a", "two", nx=True), None)
         equal(client.set("py:a", "two", xx=True, get=True), b"one")
-        client.set("py:ttl", "x", ex=100)
-        assert 95 < client.ttl("py:ttl") <= 100
+        client.set("py:ttl", "x", ex=1000)
+        assert 1000 - stretched(5) < client.ttl("py:ttl") <= 1000
         assert client.persist("py:ttl") and client.ttl("py:ttl") == -1
         client.mset({f"py:m:{i}": i for i in range(500)})
         equal(client.mget([f"py:m:{i}" for i in range(500)]), [b"%d" % i for i in range(500)])

@@ -7,6 +7,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+import time
 
 import redis
 
@@ -120,8 +121,9 @@ def main():
                 wait_until(lambda node=node: not refuses(node), 10, "a write with the clock set right")
             b.redis("SET", "configuration", "late")
             wait_until(lambda: a.redis("GET", "configuration") == b"late", 10, "the late write on a")
+            began = time.monotonic()
             b.redis("SET", "short", "lived", "PX", "1500")
-            equal(b.redis("EXISTS", "short"), 1)
+            assert b.redis("EXISTS", "short") == 1 or time.monotonic() - began > 1.4, "the key has expired early"
             wait_until(lambda: b.redis("EXISTS", "short") == 0, 3, "the end of a TTL")
             equal([node.status()["id"] for node in cluster.nodes], ids)
     checks.end()

@@ -61,7 +61,7 @@ def renew_a_large_session(cluster, renewals=50):
     connection = reader.connect()
     for number in range(renewals):
         connection.command("EXPIRE", "session", str(700 + number))
-        equal(connection.command("WAIT", "2", "5000"), 2, "peers that hold the new TTL")
+        equal(connection.command("WAIT", "2", "120000"), 2, "peers that hold the new TTL")
     idle = idle_rate * (time.monotonic() - began)
     each = (sent() - before - idle) / renewals / (len(cluster.nodes) - 1)
     print(f"      a renewed session of 20 kB costs each peer {each:.0f} bytes")

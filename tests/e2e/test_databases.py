@@ -10,6 +10,7 @@ import redis
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from timing import stretched  # noqa: E402
 
 DATABASES = 16
 DELETED = 100_000
@@ -48,7 +49,7 @@ def separate(cluster):
         client(a).set("session", "value", ex=600)
         equal((client(a).move("session", 2), client(a).move("same", 2)), (True, False))
         wait_until(lambda: client(b, 2).get("session") == "value", 10, "the moved key is on the other node")
-        assert 590 < client(b, 2).ttl("session") <= 600
+        assert 600 - stretched(10) < client(b, 2).ttl("session") <= 600
         wait_until(lambda: client(b).get("session") is None, 10, "the key has left database 0 there")
     with checks.case("starling --db N reads and explains keys of database N; diff names the database"):
         equal(cli(a, "--db", "7", "get", "same"), "in 7")

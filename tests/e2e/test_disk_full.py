@@ -60,7 +60,8 @@ class Writer:
         self.count += 1
         key, value = f"{self.node.name}:{self.count}", f"{self.count} " + "x" * 2000
         try:
-            with self.node.connect(timeout=2) as connection:
+            with self.node.connect() as connection:
+                connection.socket.settimeout(2)
                 connection.command("STARLING", "ACK", "durable")
                 connection.command("SET", key, value)
         except ReplyError as refusal:
@@ -148,8 +149,7 @@ def main():
         cluster = Cluster(pathlib.Path(folder, "cluster"), 2)
         disk = Disk(cluster["b"].folder / "data")
         if not disk.mount():
-            print("not available: this user may not mount a small disk")
-            return
+            sys.exit("this test needs the right to mount a small disk: run it as root")
         try:
             with cluster:
                 writes = play(cluster, disk)

@@ -1,5 +1,7 @@
-"""The cache and the locks of django-redis, on two hosts. Needs python3-django-redis; otherwise the test is skipped."""
-import importlib.util
+"""The cache and the locks of django-redis, on two hosts.
+
+Packages: python3-django-redis
+"""
 import pathlib
 import sys
 import tempfile
@@ -23,16 +25,13 @@ def cache(checks, here, there):
         wait_until(lambda: theirs.get("page:19") == {"number": 19}, TIMEOUT, "the value on the other host")
         assert 0 < theirs.ttl("page:19") <= 60
         assert ours.add("page:20", 1) and not ours.add("page:20", 2)
-        with ours.lock("page", timeout=5):
-            assert not ours.lock("page", timeout=5).acquire(blocking=False)
+        with ours.lock("page", timeout=300):
+            assert not ours.lock("page", timeout=300).acquire(blocking=False)
         equal(ours.delete_pattern("page:*"), 21)
         wait_until(lambda: theirs.get("page:19") is None, TIMEOUT, "the delete on the other host")
 
 
 def main():
-    if not importlib.util.find_spec("django_redis"):
-        print("skipped: the package python3-django-redis is missing")
-        sys.exit(77)
     checks = Checks()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 2) as cluster:
         cache(checks, *cluster.nodes)

@@ -15,7 +15,7 @@ import time
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
-from checks import Checks, contains, equal  # noqa: E402
+from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402
 from resp import Connection  # noqa: E402
@@ -28,7 +28,7 @@ checks = Checks()
 def cli(address, *words, code=YES, stdin=None, memory=None):
     """Returns standard output and standard error. The exit code must be `code`. `memory` limits the address space."""
     def limit():
-        if memory:
+        if memory and not IS_SANITIZED:
             resource.setrlimit(resource.RLIMIT_AS, (memory, memory))
 
     program = pathlib.Path(os.environ.get("STARLING_BIN") or TOP / "build/release/bin", "starling")

@@ -1,13 +1,14 @@
 """What deploy/manual/operations/network.md says about ports, directions and sizes, on hosts behind real firewalls and routers. What it says
 about addresses is in test_addresses.py.
 
-Needs nftables, and the right to make network namespaces; otherwise the test is skipped.
+Needs the right to make network namespaces.
+
+Packages: nftables
 """
 import collections
 import os
 import pathlib
 import re
-import shutil
 import socket
 import sys
 import threading
@@ -19,6 +20,7 @@ from capture import peer_frames  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import wait_until  # noqa: E402
 from network_hosts import BEHIND_NAT, NETWORK, Site  # noqa: E402
+from timing import timed  # noqa: E402
 
 TIMEOUT = 60
 Packet = collections.namedtuple("Packet", "at source destination is_tcp is_syn is_fragment size payload")
@@ -83,7 +85,7 @@ def run(site):
         travels(shops[1], shops[0])
     with checks.case("an idle link has packets often enough for a router that forgets after 30 s"):
         idle = wait_for_packets(3, "frames", lambda one: one.is_tcp and one.payload and one.source == f"{NETWORK}.21")
-        assert max(b.at - a.at for a, b in zip(idle, idle[1:])) < 15, idle
+        timed(max(b.at - a.at for a, b in zip(idle, idle[1:])) < 15, idle)
     with checks.case("datagrams pass NAT without a rule"):
         wait_for_packets(3, "datagrams", lambda one: not one.is_tcp and one.destination == f"{NETWORK}.21")
         equal([one["udp_blocked"] for one in shops[0].others() if one["name"] == "hub"], [False])
@@ -112,9 +114,6 @@ def run(site):
         travels(inner, outer)
 
 
-if not shutil.which("nft"):
-    print("skipped: the package nftables is missing")
-    sys.exit(77)
 with Site() as hosts:
     checks.nodes = hosts.hosts
     run(hosts)

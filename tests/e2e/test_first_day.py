@@ -1,6 +1,6 @@
 """What a new operator types, and what a configuration tool types again every half hour.
 
-Needs the right to make network namespaces; otherwise the test is skipped.
+Needs the right to make network namespaces.
 """
 import json
 import pathlib

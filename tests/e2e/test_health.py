@@ -16,6 +16,7 @@ from cluster import Cluster, wait_until  # noqa: E402
 from test_clock_ahead import Clock  # noqa: E402
 from test_damaged_store import damage_live_table  # noqa: E402
 from test_disk_full import Disk  # noqa: E402
+from timing import timed  # noqa: E402
 
 LONGEST = 1.0  # Seconds.
 checks = Checks()
@@ -181,7 +182,7 @@ def main(folder):
     with checks.case("every answer came within a second"):
         equal(len(planted), 19, "planted faults")
         print(f"      {len(planted)} faults; the slowest answer took {slowest:.2f} s")
-        assert slowest <= LONGEST, f"{slowest:.2f} s"
+        timed(slowest <= LONGEST, f"{slowest:.2f} s")
     checks.end()
 
 

@@ -14,8 +14,9 @@ import time
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
-from checks import Checks, equal  # noqa: E402
+from checks import IS_SANITIZED, Checks, equal  # noqa: E402
 from cluster import PEER_PORT, Cluster, wait_until  # noqa: E402
+from timing import stretched, timed  # noqa: E402
 
 MEMORY_SLACK = 16 << 20
 TIMEOUT = 15  # Seconds after which an idle connection must have been closed.
@@ -71,7 +72,7 @@ def is_closed_after(address, data, timeout=TIMEOUT):
     """Sends bytes, then stays silent. Returns whether the node closes the connection."""
     with socket.create_connection(address, 5) as stream, contextlib.suppress(ConnectionError):
         stream.sendall(data)
-        deadline = time.monotonic() + timeout
+        deadline = time.monotonic() + stretched(timeout)
         while (left := deadline - time.monotonic()) > 0:
             if select.select([stream], [], [], left)[0] and not stream.recv(1 << 16):
                 return True
@@ -148,7 +149,8 @@ class Customer(threading.Thread):
         self.ends.set()
         self.join(15)
         assert self.trouble is None, repr(self.trouble)
-        assert self.calls > 100 and self.slowest < 2, f"{self.calls} calls, the slowest took {self.slowest:.1f} s"
+        assert self.calls > 0
+        timed(self.calls > 100 and self.slowest < 2, f"{self.calls} calls, the slowest took {self.slowest:.1f} s")
 
 
 # ---- the story -----------------------------------------------------------------------------------
@@ -166,6 +168,7 @@ def rounds(attacks, seconds):
     for attack in attacks:
         attack.start()
     time.sleep(seconds)  # The duration of the attacks.
+    wait_until(lambda: all(attack.sent > 20 or attack.survived for attack in attacks), 30, "20 attempts of each attack")
     for attack in attacks:
         attack.stop()
 
@@ -192,9 +195,10 @@ def besieged(cluster):
         for names, sent in ((("cluster", "malformed"), attacks[3].sent), (("tls", "crowd"), attacks[2].sent)):
             strange = sum(after[name] - before[name] for name in names)
             assert strange >= sent // 2, f"{' and '.join(names)}: {strange} of {sent}"
-    with checks.case("resident memory has grown by less than 16 MiB"):
-        wait_until(lambda: victim.resident_bytes() <= memory + MEMORY_SLACK, 5,
-                   lambda: f"{victim.resident_bytes() - memory:+} bytes")
+    if not IS_SANITIZED:
+        with checks.case("resident memory has grown by less than 16 MiB"):
+            wait_until(lambda: victim.resident_bytes() <= memory + MEMORY_SLACK, 5,
+                       lambda: f"{victim.resident_bytes() - memory:+} bytes")
     with checks.case("applications were served all the time, on this node and on the others"):
         for customer in customers:
             customer.stop()

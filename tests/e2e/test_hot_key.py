@@ -14,6 +14,7 @@ import redis
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from cluster import Cluster, wait_until  # noqa: E402
+from timing import timed  # noqa: E402
 
 PEERS = 2
 BYTES_MAX = 1_000_000  # To each peer.
@@ -56,7 +57,8 @@ def main():
         sent = writer.status()["counters"]["rumours_sent"] / PEERS
         print(f"{writes:,} writes to one key in {lasted:.1f} s: {each / 1000:,.0f} kB and {sent:,.0f} versions to each peer, "
               f"{repairs} repairs")
-        assert each <= BYTES_MAX, f"more than {BYTES_MAX} bytes to each peer"
+        assert sent < writes / 2, "versions that were overwritten at once have been sent"
+        timed(each <= BYTES_MAX, f"more than {BYTES_MAX} bytes to each peer")  # Slower writes overwrite fewer.
         assert repairs == 0, "the nodes needed a repair"
 
 

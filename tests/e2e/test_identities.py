@@ -13,6 +13,7 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import PEER_PORT, Cluster, wait_until  # noqa: E402
+from timing import timed  # noqa: E402
 
 checks = Checks()
 ETH_P_ALL = 3
@@ -65,7 +66,7 @@ def joins(a, b, c):
         a.redis("SET", "greeting", "just before")
         contains(b.cli("join", line, check=True).stdout, "edge-b is a member, with 1 other node, and holds the same data")
         equal(b.redis("GET", "greeting"), b"just before")
-        assert time.monotonic() - began < 10
+        timed(time.monotonic() - began < 10, "joining took more than 10 s")
         a.redis("SET", "greeting", "hello")
         wait_until(lambda: b.redis("GET", "greeting") == b"hello", 10, "the key on the new member")
         equal(a.members()["edge-b"]["key_exchange"], "X25519MLKEM768")
@@ -206,7 +207,7 @@ def forgotten(a, b, c):
         began = time.monotonic()
         a.cli("forget", "edge-c", "--expel", "--yes", check=True)
         wait_until(lambda: not any(m["linked"] for m in c.members().values()), 5, "the end of every link of edge-c")
-        assert time.monotonic() - began < 5
+        timed(time.monotonic() - began < 5, "links lasted more than 5 s")
         wait_until(lambda: any("was forgotten" in peer["reason"] for peer in c.status()["refused_peers"]), 20,
                    "the reason on edge-c")
         c.stop()

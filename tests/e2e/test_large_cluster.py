@@ -137,13 +137,11 @@ def use_it(hosts):
         here.redis("PUBLISH", "news", "story")
         assert subscriber.receive() == [b"message", b"news", b"story"]
     assert there.redis("GET", "story") == b"written", "a message follows the writes before it"
-    with Connection(here.folder / "s") as connection:
+    with Connection(here.folder / "s", 7) as connection:
         connection.command("SET", "awaited", 1)
-        before, began = links(here), time.monotonic()
-        holders = connection.command("WAIT", len(hosts) - 1, 8000)
-        took = time.monotonic() - began
-        assert 2 <= min(before, links(here)) <= holders < len(hosts) - 1 and took < 7, \
-            f"WAIT counts the {before} neighbours: {holders} after {took:.1f} s"
+        before = links(here)
+        holders = connection.command("WAIT", len(hosts) - 1, 3_600_000)  # It must not wait for the others.
+        assert 2 <= min(before, links(here)) <= holders < len(hosts) - 1, f"WAIT counts the {before} neighbours: {holders}"
     listed = here.cli("members", "--name", name).stdout
     assert name in listed and len(listed.splitlines()) <= 2, listed
     assert here.cli("members", "--state", "dead").returncode == 1

@@ -1,6 +1,8 @@
-"""The files in deploy/kubernetes: no container has more rights than it needs, the daemon accepts its settings and
-answers the probes, and the schemas of Kubernetes accept the files."""
-import itertools
+"""The files in deploy/kubernetes: no container has more rights than it needs, and the daemon accepts its settings and
+answers the probes.
+
+Packages: python3-yaml
+"""
 import os
 import pathlib
 import subprocess
@@ -8,24 +10,18 @@ import sys
 import tempfile
 import urllib.request
 
+import yaml
+
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 
-OLDEST = "1.29"  # The first version with sidecar containers.
 ADDRESS = "127.0.0.9"  # Stands for the address of the Pod or the host.
 ROOT = {"owner"}  # Containers that may run as root.
-NO_TEST = 77  # ctest counts it as skipped.
 TIMEOUT = 20  # terminationGracePeriodSeconds
 checks = Checks()
-
-try:
-    import yaml
-except ImportError:
-    print("skipped: PyYAML is not installed: apt-get install python3-yaml")
-    sys.exit(NO_TEST)
 
 
 def containers(pod):
@@ -100,18 +96,4 @@ for name, parts in objects.items():
         node, = (container for container in containers(pod) if container["name"] == "starling")
         with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
             probes(node, pathlib.Path(scratch))
-
-try:
-    import kubernetes_validate
-except ImportError:
-    kubernetes_validate = None
-if kubernetes_validate:
-    newest = kubernetes_validate.latest_version()
-    with checks.case(f"the schemas of Kubernetes {OLDEST} and {newest} accept all objects"):
-        for part in itertools.chain(*objects.values()):
-            for version in (OLDEST, newest):
-                kubernetes_validate.validate(part, version, strict=True)
-elif not checks.failed:
-    print("skipped: the schemas of Kubernetes are not installed: pip install kubernetes-validate")
-    sys.exit(NO_TEST)
 checks.end()

@@ -9,6 +9,7 @@ import redis
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from timing import stretched  # noqa: E402
 
 checks = Checks()
 
@@ -48,7 +49,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             client(b, 0).move("moved", 2)
             for change in (lambda: None, lambda: month.persist("k"), lambda: month.expire("k", 10**8)):
                 change()
-                assert all(2_591_990 < month.ttl(key) <= 2_592_000 for key in ("k", "moved"))
+                assert all(2_592_000 - stretched(10) < month.ttl(key) <= 2_592_000 for key in ("k", "moved"))
         with checks.case("dead keys leave while a member is down, and stay away when it returns"):
             client(a).mset({f"session:{i}": i for i in range(1000)})
             wait_until(lambda: client(b).dbsize() == 1000, 10, "the other node has the sessions")

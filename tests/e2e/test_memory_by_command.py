@@ -174,6 +174,7 @@ def load_elements(client):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--all", action="store_true", help="every command of the table")
+    parser.add_argument("--shard", type=int, nargs=2, default=(1, 1), metavar=("K", "N"), help="only the K-th of every N commands")
     parser.add_argument("--clients", type=int, default=1, help="connections at a time")
     parser.add_argument("--times", type=float, default=4, help="requests and replies together, in budgets")
     parser.add_argument("commands", nargs="*", metavar="COMMAND")
@@ -188,6 +189,7 @@ def main():
         rows = [row for row in table(node) if not chosen or row["name"] in chosen]
         missing = set(chosen) - {row["name"] for row in rows}
         assert not missing, f"not in the command table: {sorted(missing)}"
+        rows = rows[options.shard[0] - 1::options.shard[1]]
         if any(row["name"] in ON_ELEMENTS for row in rows):
             load_elements(client)
         other = OtherClient(node.redis_port)

@@ -16,10 +16,11 @@ import redis
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from cluster import Cluster, wait_until  # noqa: E402
+from timing import stretched, timed  # noqa: E402
 
 
 def next_message(listener, timeout=10):
-    end = time.monotonic() + timeout
+    end = time.monotonic() + stretched(timeout)
     while time.monotonic() < end:
         message = listener.get_message(ignore_subscribe_messages=True, timeout=0.1)
         if message:
@@ -41,7 +42,7 @@ def check_lock(client):
     assert lock.acquire()
     assert not client.lock("lock", blocking=False).acquire(), "two clients have one lock"
     lock.release()
-    with client.lock("lock", timeout=5) as again:
+    with client.lock("lock", timeout=300) as again:
         again.extend(5)
     assert client.get("lock") is None
 
@@ -88,7 +89,7 @@ def check_events(here, there):
     wait_until(lambda: there.get("cfg:old"), 10, "the key on the other host")
     listener = there.pubsub()
     listener.psubscribe("__keyspace@0__:cfg:*")
-    assert listener.get_message(timeout=5)["type"] == "psubscribe"
+    assert listener.get_message(timeout=stretched(5))["type"] == "psubscribe"
     message = next_message(listener)
     assert (message["channel"], message["data"]) == (b"__keyspace@0__:cfg:old", b"expired"), message
     assert there.get("cfg:old") is None
@@ -128,7 +129,7 @@ def check_watch(cluster, folder):
         pipeline.execute()
         newest = lambda: {row["key"]: row.get("value") for run in runs() for row in run}  # noqa: E731
         wait_until(lambda: len(newest()) == 300 and set(newest().values()) == {"new"}, 15, lambda: f"{len(newest())} keys")
-        assert len(runs()) < 30, f"{len(runs())} runs for one burst"
+        timed(len(runs()) < 30, f"{len(runs())} runs for one burst")
         cluster["edge-b"].stop()
         here.set("app:down", "1")
         here.delete("app:7")

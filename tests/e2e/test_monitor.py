@@ -1,5 +1,8 @@
 """What an operator sees while a node is cut off and comes back: `starling top` in a terminal, the web page in a browser,
-and `starling doctor`. What they show is compared with the nodes' own figures."""
+and `starling doctor`. What they show is compared with the nodes' own figures.
+
+Packages: chromium-headless-shell
+"""
 import contextlib
 import json
 import os
@@ -88,9 +91,6 @@ def troubled(node):
 
 
 def look_at_page(cluster, a, c):
-    if not browsers.find():
-        print("skipped: no Chromium is installed, so the web page was not opened", flush=True)
-        return
     with browsers.Browser() as browser:
         page = browser.open(f"http://127.0.0.1:{a.http_port}/")
         with checks.case("the page names the member that was cut off, and its figures are those of the node"):

@@ -1,8 +1,10 @@
 """What operators and their tools see: members by the names that are shown, nodes that cannot be linked and why, and a
-healthy node in the eyes of the Redis exporter for Prometheus."""
+healthy node in the eyes of the Redis exporter for Prometheus.
+
+Packages: prometheus-redis-exporter
+"""
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -66,9 +68,6 @@ def scrape():
 
 
 def exporter(folder):
-    if not shutil.which(EXPORTER):
-        print(f"skip  {EXPORTER} is not installed: apt-get install {EXPORTER}", flush=True)
-        return
     with Cluster(folder, 1) as cluster:
         node, = checks.nodes = cluster.nodes
         for number in range(100):

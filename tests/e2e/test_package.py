@@ -3,6 +3,8 @@ start the daemon as its unit does, set a key, stop.
 
 The copy is an overlay over the root directory, so nothing of this system changes. The test needs the right to mount. It
 does not run systemd.
+
+Packages: patchelf
 """
 import os
 import pathlib
@@ -71,8 +73,7 @@ def main(folder):
     root = copy_of_this_system(folder)
     if root is None:
         kept.unlink()
-        print("not available: this user may not mount a copy of the system")
-        return
+        sys.exit("this test needs the right to mount a copy of the system: run it as root")
 
     def inside(*words, **options):
         return run("chroot", root, *words, **options)
@@ -120,9 +121,6 @@ def main(folder):
     kept.unlink()
 
 
-if not shutil.which("patchelf"):
-    print("skipped: the package patchelf is missing")
-    sys.exit(77)
 with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
     main(scratch)
     subprocess.run(["umount", "-l", scratch], capture_output=True)

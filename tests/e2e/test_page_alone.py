@@ -1,5 +1,8 @@
 """The live page in a real browser, with answers made here instead of a daemon: what people read in each state of a
-cluster, and that nothing breaks the page."""
+cluster, and that nothing breaks the page.
+
+Packages: chromium-headless-shell
+"""
 import argparse
 import base64
 import gzip
@@ -18,6 +21,7 @@ sys.path.append(str(TOP / "tools/harness"))
 
 import browser as browsers  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
+from timing import timed  # noqa: E402
 
 PAGE = TOP / "src/admin/page"
 LIBRARY = pathlib.Path("/usr/share/javascript/dygraphs")  # Of Debian's package libjs-dygraphs.
@@ -248,7 +252,7 @@ def states(browser, server):
             best = min(best, page.evaluate("performance.getEntriesByName('first metrics')[0].startTime"))
             page.close()
         print(f"      {best:.0f} ms")
-        assert best < 300, best
+        timed(best < 300, f"{best} ms")
 
     with checks.case("one member differs: which, since when, in which keys, and what to type"):
         server.answers["monitor"] = differing()
@@ -478,9 +482,6 @@ def main():
     if chosen.serve:
         print(server.url, flush=True)
         threading.Event().wait()
-    if not browsers.find() or not LIBRARY.exists():
-        print("skipped: this test needs a browser and dygraphs: apt-get install chromium-headless-shell libjs-dygraphs")
-        sys.exit(77)
     with browsers.Browser(zone="Europe/Berlin") as browser:
         sizes()
         for part in (states, many, hostile, incomplete, silence, day):

@@ -11,7 +11,6 @@ import argparse
 import contextlib
 import pathlib
 import signal
-import subprocess
 import sys
 import tempfile
 import threading
@@ -91,8 +90,7 @@ def main():
         node = cluster.nodes[0]
         disk = LoopDisk(pathlib.Path(folder, "disk"), node.folder / "data", DISK_MIB)
         if trouble := disk.make():
-            print(f"not available: no separate disk can be made here: {trouble}")
-            return
+            sys.exit(f"this test needs a loop device, and root to mount it: {trouble}")
         try:
             with cluster:
                 firsts, lost = {"durable": 0, "fast": 0}, 0

@@ -14,6 +14,7 @@ import redis
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from cluster import Cluster  # noqa: E402
+from timing import timed  # noqa: E402
 
 LINKED_WITHIN = 5  # Seconds after the partition ends; much less than the backoff has grown to by then.
 EQUAL_WITHIN = 20
@@ -82,7 +83,7 @@ def main():
         assert held_back > options.rate, "nothing was held back, the rest proves nothing"
         assert total(states, "rumours_resent") == 0, "the link goes on where it stopped, so nothing is sent again"
         assert repaired == 0, repaired
-        assert linked_after < LINKED_WITHIN, linked_after
+        timed(linked_after < LINKED_WITHIN, f"linked after {linked_after:.1f} s")
 
 
 main()

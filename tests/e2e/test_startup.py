@@ -12,7 +12,7 @@ import tempfile
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
-from checks import Checks, contains, equal  # noqa: E402
+from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from resp import ReplyError  # noqa: E402
 
@@ -118,7 +118,7 @@ def release_library(node):
         maps = pathlib.Path(f"/proc/{node.pid()}/maps").read_text()
         files = {line.split()[-1] for line in maps.splitlines() if " /" in line and " r-xp " in line}
         hooked = [file for file in files if SYNC_POINT in pathlib.Path(file).read_bytes()]
-        if RELEASE_ROCKSDB.exists():
+        if RELEASE_ROCKSDB.exists() and not IS_SANITIZED:
             equal(hooked, [], f"{RELEASE_ROCKSDB} is there, but is not what runs")
         equal("RocksDB is a debug build" in node.log(), bool(hooked), f"test hooks in {hooked}")
 

@@ -22,6 +22,7 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, equal  # noqa: E402
 from cluster import PEER_PORT, Cluster, wait_until  # noqa: E402
+from timing import timed  # noqa: E402
 
 ADDRESS = "127.0.0.200"  # Of the stranger. Each host gets few handshakes, so the many connections come from the next one.
 NEXT_ADDRESS = "127.0.0.201"
@@ -241,13 +242,14 @@ def besieged(cluster, folder):
           f"; p99 of a write {max(calm):.2f} ms before, {max(busy):.2f} ms meanwhile; "
           f"a node used {calm_load:.1%} and {load:.1%} of a processor", flush=True)
     with checks.case("the attack took place"):
-        assert all(done.values()) and done["connections"] > 100 * options.seconds, done
+        assert all(done.values()), done
+        timed(done["connections"] > 100 * options.seconds, done)
     with checks.case("no write was refused"):
         for writer in writers:
             assert writer.stop() > 0
     with checks.case("clients hardly noticed: p99 at most doubled"):
-        noise = 0 if is_long else 50  # Other tests run beside a short attack.
-        assert max(busy) <= max(2 * max(calm), noise), (calm, busy)
+        noise = 0 if is_long else 50  # A short attack shares its processors with the nodes.
+        timed(max(busy) <= max(2 * max(calm), noise), (calm, busy))
     with checks.case("no id has changed, and no roster has grown"):
         for node in cluster.nodes:
             equal(node.status()["id"], ids[node.name])

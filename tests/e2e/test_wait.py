@@ -28,12 +28,12 @@ def check_words(cluster):
     client = redis.Redis(port=cluster["a"].redis_port)
     assert client.wait(7, 0) == 2, "WAIT on a connection without writes returns the number of peers at once"
     client.set("k", "v")
-    assert client.wait(2, 5000) == 2
+    assert client.wait(2, 120_000) == 2
     assert client.wait(0, 0) in (0, 1, 2)
     pipeline = client.pipeline(transaction=False)
     for i in range(100):
         pipeline.set(f"k{i}", i)
-    pipeline.execute_command("WAIT", 2, 5000)
+    pipeline.execute_command("WAIT", 2, 120_000)
     pipeline.get("k99")
     assert pipeline.execute()[-2:] == [2, b"99"]
     for wrong in (("WAIT", "x", 0), ("WAIT", 1, -1), ("WAIT", 1, "x"), ("WAIT", 1)):
@@ -52,15 +52,16 @@ def check_paused(cluster):
         client = redis.Redis(port=a.redis_port, single_connection_client=True)
         client.set("while", "paused")
         began = time.monotonic()
-        client.connection.send_command("WAIT", 2, 700)
-        redis.Redis(port=a.redis_port).set("other", "v")
-        assert time.monotonic() - began < 0.6, "another connection had to wait"
-        assert client.connection.read_response() == 1
+        assert client.wait(2, 700) < 2
         assert time.monotonic() - began >= 0.7
-        assert client.wait(1, 5000) == 1
+        assert client.wait(1, 0) == 1
+        assert client.wait(2, 1) == 1
+        client.connection.send_command("WAIT", 2, 0)
+        a.redis("SET", "other", "v")
+        assert not client.connection.can_read(), "WAIT has ended although the peer is paused"
     finally:
         os.kill(c.pid(), signal.SIGCONT)
-    assert client.wait(2, 30_000) == 2
+    assert client.connection.read_response() == 2
 
 
 def lose_the_writer(folder):
@@ -68,7 +69,7 @@ def lose_the_writer(folder):
         client = redis.Redis(port=cluster["a"].redis_port)
         for i in range(50):
             client.set(f"kept:{i}", i)
-        held = client.wait(2, 10_000)
+        held = client.wait(2, 120_000)
         assert held == 2, held
         destroy(cluster["a"])
         for node in (cluster["b"], cluster["c"]):

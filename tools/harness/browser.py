@@ -21,6 +21,7 @@ import tempfile
 import time
 
 from cluster import HarnessError
+from timing import stretched
 
 PROGRAMS = ("chromium-headless-shell", "chromium")  # Names of the program in Debian.
 
@@ -96,7 +97,7 @@ class Browser:
         message = {"id": self._last_id, "method": method, "params": parameters or {}}
         if session:
             message["sessionId"] = session
-        deadline = time.monotonic() + timeout
+        deadline = time.monotonic() + stretched(timeout)
         data = json.dumps(message).encode() + b"\0"
         try:
             while data:
@@ -172,7 +173,7 @@ class Page:
 
     def wait(self, condition, timeout=20, what=None):
         """Until a JavaScript expression is true. An expression that throws is not true yet."""
-        deadline, last = time.monotonic() + timeout, None
+        deadline, last = time.monotonic() + stretched(timeout), None
         while True:
             try:
                 if self.evaluate(f"Boolean({condition})"):

@@ -36,6 +36,7 @@ import tempfile
 import time
 
 from resp import Connection
+from timing import stretched
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 PEER_PORT = 7381
@@ -50,6 +51,7 @@ class HarnessError(Exception):
 
 def wait_until(condition, timeout, what, interval=0.02):
     """Returns the first true value of condition(). `what` names it in the error."""
+    timeout = stretched(timeout)
     deadline = time.monotonic() + timeout
     while not (value := condition()):
         if time.monotonic() > deadline:
@@ -189,7 +191,7 @@ class Node:
 
     def http(self, path, timeout=5):
         """(status, body as text)."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=timeout)
+        connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=stretched(timeout))
         try:
             connection.request("GET", path)
             response = connection.getresponse()
@@ -216,8 +218,11 @@ class Node:
 
     def cli(self, *words, check=False, timeout=120):
         """Runs `starling` against this node."""
-        return subprocess.run([self.cluster.binary("starling"), "--addr", str(self.socket_path), *map(str, words)],
-                              capture_output=True, text=True, timeout=timeout, check=check)
+        done = subprocess.run([self.cluster.binary("starling"), "--addr", str(self.socket_path), *map(str, words)],
+                              capture_output=True, text=True, timeout=stretched(timeout))
+        if check and done.returncode:
+            raise HarnessError(f"starling {words[0]} on {self.name} exits with {done.returncode}: {done.stdout}{done.stderr}")
+        return done
 
     def invitation(self, uses=1):
         """The line with which `starling join` makes another host a member."""

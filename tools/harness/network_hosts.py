@@ -1,6 +1,6 @@
 """Hosts with a network of their own each, on one switch or behind routers, and a real node on each.
 
-    with Site() as site:                       # Exits with 77 without the right to make network namespaces.
+    with Site() as site:                       # Needs the right to make network namespaces.
         office = site.host("office", 11).start()                    # At 10.96.0.11.
         shop = site.host("shop", 12, is_behind_nat=True).start()    # Its router is at 10.96.0.12.
         shop.join(office)
@@ -136,8 +136,7 @@ class Host(Namespace):
 class Site:
     def __enter__(self):
         if run("unshare", "--net", "ip", "link", "add", "probe", "type", "bridge", check=False).returncode:
-            print("skipped: no right to make network namespaces")
-            sys.exit(77)
+            sys.exit("this test needs the right to make network namespaces: run it as root")
         make_switch("switch")
         run("ip", "address", "add", f"{GATEWAY}/24", "dev", "switch")
         self.folder, self.hosts = tempfile.TemporaryDirectory(prefix="starling-"), []

@@ -1,6 +1,8 @@
 """A minimal Redis client for the harness and for tests that must not depend on any package."""
 import socket
 
+from timing import stretched
+
 
 class ReplyError(Exception):
     """An error reply of the server."""
@@ -12,10 +14,10 @@ class Connection:
         if isinstance(address, int):
             address = ("127.0.0.1", address)
         if isinstance(address, tuple):
-            self.socket = socket.create_connection(address, timeout)
+            self.socket = socket.create_connection(address, stretched(timeout))
         else:
             self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-            self.socket.settimeout(timeout)
+            self.socket.settimeout(stretched(timeout))
             self.socket.connect(str(address))
         self.reader = self.socket.makefile("rb")
 

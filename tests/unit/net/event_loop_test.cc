@@ -112,11 +112,15 @@ TEST_CASE("the clocks are read once per turn") {
 
 TEST_CASE("the longest turn includes work but not waiting") {
   EventLoop loop;
-  bool rang = false;
-  Timer timer{loop, [&] { rang = true; }};
-  timer.arm(loop.now().instant + 600ms);
-  REQUIRE(run_until(loop, [&] { return rang; }));
-  CHECK(loop.take_longest_turn() < 400ms);  // On a busy machine the process may lose some time.
+  // A busy machine may stop the process within a turn, but not in each of many.
+  const auto is_waiting_left_out = [&] {
+    bool rang = false;
+    Timer timer{loop, [&] { rang = true; }};
+    timer.arm(loop.now().instant + 300ms);
+    REQUIRE(run_until(loop, [&] { return rang; }));
+    return loop.take_longest_turn() < 200ms;
+  };
+  for (int tries = 1; !is_waiting_left_out(); ++tries) REQUIRE(tries < 20);
 
   loop.post([] {
     const auto spun_from = std::chrono::steady_clock::now();
