@@ -170,7 +170,7 @@ verb_clean() {
   esac
   verb_down
   [ "${1:-}" = --all ] || {
-    rm -rf "$top/build/release" "$top/build/debug" "$top/build/dist-work" "$top/build/log"
+    for folder in release debug asan tsan dist-work log; do rm -rf "${top:?}/build/$folder"; done
     say "build products are removed; the toolchain and caches stay (--all removes them as well)"
     return
   }

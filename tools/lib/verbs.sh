@@ -2,7 +2,7 @@
 
 verb_help() {
   cat <<'TEXT'
-tools/dev VERB [ARGUMENTS]
+tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
   up                        build, start five nodes, show how they converge, and leave them running;
                             in containers if an engine and compose are available, else as processes
                             (STARLING_CLUSTER=namespaces: always as processes)
@@ -11,12 +11,19 @@ tools/dev VERB [ARGUMENTS]
   package                   build a Debian package for this machine's architecture, and print its path
   release [--packages LIST] make all files of a release, for amd64 and arm64, in build/dist; with the list
                             build-packages.txt of an earlier one: the same bytes again
-  test                      build and run all tests: 35 to 55 minutes on two cores
+  test quick                between two edits: tidy, the unit tests of the changed folders, 20 simulations
+  test                      the gate, all that must pass before a merge: about 20 minutes on two cores after "up"
+  soak [PART...]            all that is long, with fresh seeds; ends with one table
+                            (--minutes N, --seed N, --list)
   test unit [FOLDER...]     run the unit tests of all or some folders of src/, with sanitizers
+  test e2e NAME [OPTION...] run one end-to-end test, such as: test e2e kill --kills 100
+  test suite NAME [OPTION...]
+                            run the suite contract, golden, model, property or sim, with options of doctest
+  test manifests            check deploy/kubernetes against the schemas of Kubernetes, from PyPI
   test clients              run libraries that applications use with Redis, which it gets from PyPI
   test valkey [UNIT...]     run tests of Valkey, such as pubsub, against a node and against redis-server
   test release [PART...]    try the files of "release" on fresh hosts: install, image, arm64, fleet
-  build [TARGET...]         build the release preset, or some targets of it
+  build [TARGET...]         build all programs, or some targets
   shell [-- COMMAND...]     build, then run a shell or a command with starlingd and starling on PATH
   run -- COMMAND...         run a command in the same way, without building first
   sim --seed N [--runs N]   replay one simulation, or N with consecutive seeds, reporting only failures
@@ -26,14 +33,7 @@ tools/dev VERB [ARGUMENTS]
   chaos [PLAN]              inject planned faults into a cluster, then check what its clients saw
                             (--list, --minutes N, --seed S, --nodes N, --rate OPS, --json,
                             --field compose|namespaces)
-  soak power [--workloads N] [--cuts N|all] [--seed N]
-                            simulate power loss: run N workloads (200) on a store, cut the power at
-                            every step or at --cuts steps in total, and check what survives; takes
-                            about half an hour
-  soak crash [--kills N] [--seed N]
-                            kill nodes under load, restart them, and compare their data
-  soak memory [COMMAND...]  every command of the command table, or these, with the largest keys and
-                            values, from 1 and from 100 clients: the peak of resident memory
+  fuzz [NAME...]            run all fuzzers, or some, and print their line coverage (--minutes N for each, --list)
   bench [NAME...]           build and run all benchmarks, or those with these names or first words
   bench against COMMIT      compare this build with that of another commit: throughput, and instructions
                             for each command; exit code 1 if it is slower
@@ -43,14 +43,15 @@ tools/dev VERB [ARGUMENTS]
   manual                    generate the reference pages of the manual from the tables in the code
   clean [--all]             remove build products (--all: also the toolchain and caches)
   help                      show this text
-Builds happen in build/, which git ignores.
+Builds happen in build/, which git ignores. With --preset, these verbs use programs with sanitizers:
+build, shell, run, sim, chaos, and test e2e, suite, clients, valkey.
 TEXT
 }
 
 verb_run() {
   [ "${1:-}" != -- ] || shift
   [ $# -gt 0 ] || give_up "\"run\" needs a command: tools/dev run -- COMMAND..."
-  PATH=$top/build/release/bin:$PATH exec "$@"
+  PATH=$bin:$PATH exec "$@"
 }
 
 # locked PRESET COMMAND...: runs it under a lock, because two builds in one folder would disturb each other.
@@ -58,7 +59,7 @@ locked() {
   lock=$top/build/run/build-$1.lock
   shift
   flock --nonblock "$lock" true || say "waiting for another build to end"
-  flock "$lock" "$@"
+  GLIBC_TUNABLES=glibc.malloc.hugetlb=1 flock "$lock" "$@" # With huge pages, clang takes 8 % less time.
 }
 
 configure() { # configure PRESET
@@ -68,9 +69,9 @@ configure() { # configure PRESET
 }
 
 verb_build() {
-  configure release
+  configure "$chosen"
   [ $# -gt 0 ] || set -- all
-  (cd "$top" && locked release cmake --build --preset release --target "$@")
+  (cd "$top" && locked "$chosen" cmake --build --preset "$chosen" --target "$@")
 }
 
 # build_stage WHAT PRESET TARGET...: builds with the output in a log; see slowly.
@@ -90,7 +91,7 @@ verb_package() {
 
 # need_packages NAME...: installs what only some verbs need, if this is a Debian of our own.
 need_packages() {
-  [ "$STARLING_INSIDE" != native ] || return 0
+  [ "$STARLING_INSIDE" != native ] && [ $# -gt 0 ] || return 0
   # shellcheck disable=SC2086  # A list of words.
   {
     apt-get ${STARLING_APT_OPTIONS:-} -q update &&
@@ -99,7 +100,7 @@ need_packages() {
 }
 
 verb_shell() {
-  build_stage "building" release starlingd starling
+  build_stage "building" "$chosen" starlingd starling
   [ "${1:-}" != -- ] || shift
   [ $# -gt 0 ] || set -- bash
   verb_run "$@"
@@ -111,116 +112,20 @@ isolated() {
   if [ -n "${STARLING_PROJECT:-}" ]; then "$@"; else python3 "$top/tools/harness/isolate.py" -- "$@"; fi
 }
 
-verb_test() {
-  cd "$top" || exit
-  case ${1:-all} in
-    all) ;;
-    unit)
-      shift
-      test_units "$@"
-      return
-      ;;
-    clients)
-      test_clients
-      return
-      ;;
-    valkey)
-      shift
-      test_valkey "$@"
-      return
-      ;;
-    *) give_up "unknown test '$1'; type tools/dev test, or add one of: unit, clients, valkey, release" ;;
-  esac
-  rm -f build/log/test-*.log build/log/failed
-  if test_all; then
-    tell_stages
-    echo "tests: $(cat build/log/test-*.log | awk '/ 0 tests failed out of/ { passed += $NF } END { print passed }') passed, 0 failed"
-  else
-    tell_stages
-    cat build/log/failed >&2
-    say "test failed in: $(sed -n 's/^FAILED //p' build/log/failed | tr '\n' ';' | sed 's/;$//; s/;/, /g')"
-    return 1
-  fi
-}
-
-# A browser and Prometheus are large, and only a few tests need them. In a container they are installed while the
-# compiler works. Where they are missing, these tests are skipped.
-test_packages="chromium-headless-shell nftables patchelf prometheus python3-django-redis python3-yaml"
-
-test_all() {
-  slowly "rules for sources" "$top/build/log/tidy.log" python3 tools/tidy/tidy.py || return
-  # shellcheck disable=SC2086  # A list of words.
-  need_packages $test_packages &
-  adding=$!
-  build_stage "release build" release all benchmarks || return
-  fetch
-  wait "$adding"
-  # Tests of real nodes mostly wait. So the unit tests are compiled and run beside them, at the lowest priority.
-  nice -n 19 "$top/tools/dev" step test_sanitized &
-  sanitized=$!
-  test_stage "tests of the release build" release -LE 'unit|alone' && passed=yes || passed=
-  wait "$sanitized" && [ -n "$passed" ] && test_stage "tests that measure" release -L alone
-}
-
-step_test_sanitized() {
-  build_stage "sanitizer build" debug unit_tests && test_stage "unit tests with sanitizers" debug -L unit
-}
-
-test_units() { # test_units [FOLDER...]: folders of src/, or "cli" for the command line client.
-  if [ $# -eq 0 ]; then
-    build_stage "building" debug unit_tests
-    ctest --preset debug -L unit -E guards -j "${JOBS:-$(nproc)}" --output-on-failure
-    return
-  fi
-  for folder; do
-    [ -d "tests/unit/$folder" ] || give_up "no unit tests for '$folder'; these folders have some: $(ls -d tests/unit/*/ | xargs -n 1 basename | tr '\n' ' ')"
-  done
-  build_stage "building" debug $(printf 'starling_%s_test ' "$@")
-  for folder; do "build/debug/bin/starling_${folder}_test"; done
-}
-
-test_clients() {
-  build_stage "building daemon and client" release starlingd starling || return
-  libraries=$top/build/clients
-  wanted=tests/e2e/clients/requirements.txt
-  if ! cmp -s "$wanted" "$libraries/installed"; then
-    slowly "installing libraries from PyPI" "$top/build/log/clients.log" install_libraries || return
-    cp "$wanted" "$libraries/installed"
-  fi
-  isolated "$libraries/bin/python" tests/e2e/clients/libraries.py
-}
-
-test_valkey() {
-  build_stage "building daemon and client" release starlingd starling || return
-  need_packages tcl
-  [ -d build/valkey/tests ] || slowly "getting the source of Valkey" "$top/build/log/valkey.log" get_valkey || return
-  isolated python3 tests/e2e/clients/valkey_suite.py build/valkey "$@"
-}
-
-get_valkey() {
-  mkdir -p build/valkey/lists/partial && cd build/valkey || return
-  apt-get indextargets --format 'deb-src $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' | sort -u > sources.list
-  # shellcheck disable=SC2086  # A list of words.
-  set -- ${STARLING_APT_OPTIONS:-} -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=/dev/null \
-    -o Dir::State::Lists="$PWD/lists"
-  apt-get "$@" update && apt-get "$@" source --tar-only --download-only valkey && tar -x --strip-components=1 -f valkey_*.orig.tar.*
-}
-
-install_libraries() {
-  need_packages python3-venv
-  [ ! -e "$certificates" ] || export PIP_CERT="$certificates"
-  python3 -m venv --clear "$libraries" && "$libraries/bin/pip" install -r "$wanted"
-}
-
-# Runs more tests at a time than there are processors, because those of real nodes mostly wait. programs.cmake sets
-# how much of the machine each test uses.
-test_stage() { # test_stage WHAT PRESET CTEST_OPTION...
-  what=$1 preset=$2
-  shift 2
-  log=$top/build/log/test-$(printf %s "$what" | tr ' ' -).log
-  slowly "$what" "$log" isolated ctest --preset "$preset" "$@" -j "${JOBS:-$(($(nproc) * 4))}" || return
-  sed -n '/did not run/,/^$/p' "$log" >&2 # Show which tests were skipped.
-}
+# watched COMMAND...: runs it with the programs of the chosen preset. Fails if a sanitizer reports anything, also in a
+# process whose end no test looks at.
+watched() (
+  [ "$chosen" != release ] || { "$@"; exit; }
+  reports=$(mktemp -d "$top/build/log/$chosen-XXXXXX")
+  chmod 777 "$reports" # Some tests run the daemon as another user.
+  export STARLING_BIN="$bin" STARLING_SANITIZED=1 LLVM_PROFILE_FILE=/dev/null ASAN_OPTIONS="log_path=$reports/report" \
+    UBSAN_OPTIONS="log_path=$reports/report:print_stacktrace=1" TSAN_OPTIONS="log_path=$reports/report"
+  "$@" && status=0 || status=$?
+  ! rmdir "$reports" 2> /dev/null || exit "$status"
+  cat "$reports"/* | head -n 60
+  echo "a sanitizer has reported a fault: see ${reports#"$top"/}"
+  exit 1
+)
 
 fetch() { # Downloads the files of the demonstration now, because it later runs without a network.
   [ ! -e "$top/tools/demo/demo.py" ] || python3 "$top/tools/demo/demo.py" fetch
@@ -244,8 +149,8 @@ verb_manual() {
 }
 
 verb_sim() {
-  verb_build starling_sim
-  "$top/build/release/bin/starling_sim" "$@"
+  build_stage "building the simulator" "$chosen" starling_sim
+  watched "$bin/starling_sim" "$@"
 }
 
 # Prints where the nodes of "chaos" run: as the options say, else in containers if an engine and compose are
@@ -255,58 +160,28 @@ field_of_chaos() {
     *" --list "* | *" --help "* | *" -h "* | *" --check"*) ;;
     *" --field compose "* | *" --field=compose "*) echo compose ;;
     *" --field"*) echo namespaces ;;
-    *) if [ -z "$(why_no_compose)" ]; then echo compose; else echo namespaces; fi ;;
+    *) if [ "$chosen" = release ] && [ -z "$(why_no_compose)" ]; then echo compose; else echo namespaces; fi ;;
   esac
 }
 
 verb_chaos() {
-  [ -z "$(field_of_chaos "$@")" ] || build_stage "building" release starlingd starling starlingd_next
+  [ -z "$(field_of_chaos "$@")" ] || build_stage "building" "$chosen" starlingd starling starlingd_next
   cd "$top" || exit
   PYTHONDONTWRITEBYTECODE=1
   export PYTHONDONTWRITEBYTECODE
+  [ "$chosen" = release ] || set -- "$@" --sanitized
   case " $* " in # Containers have their own networks, which are reachable from here.
     *" --field compose "* | *" --field=compose "*) python3 tests/chaos/chaos.py "$@" ;;
-    *) isolated python3 tests/chaos/chaos.py "$@" ;;
+    *) watched isolated python3 tests/chaos/chaos.py "$@" ;;
   esac
 }
 
-# Long versions of tests that tools/dev test runs briefly.
-verb_soak() {
-  kind=${1:-}
-  [ $# -eq 0 ] || shift
-  case $kind in
-    power)
-      verb_build starling_property_test
-      workloads=200
-      cuts=all
-      seed=$(date +%s)
-      while [ $# -gt 0 ]; do
-        case $1 in
-          --workloads) workloads=${2:-} ;;
-          --cuts) cuts=${2:-} ;;
-          --seed) seed=${2:-} ;;
-          *) give_up "unknown option '$1'; soak power takes --workloads, --cuts and --seed" ;;
-        esac
-        [ $# -gt 1 ] || give_up "$1 needs a value"
-        shift 2
-      done
-      say "seed $seed, workloads: $workloads, cuts: $cuts"
-      STARLING_POWER_WORKLOADS=$workloads STARLING_POWER_CUTS=$cuts STARLING_POWER_SEED=$seed \
-        exec "$top/build/release/bin/starling_property_test" --source-file='*/power_test.cc'
-      ;;
-    crash)
-      verb_build starlingd starling
-      isolated python3 "$top/tests/e2e/test_kill.py" "$@"
-      ;;
-    memory)
-      verb_build starlingd starling
-      for clients in 1 100; do
-        say "$clients clients at a time"
-        isolated python3 "$top/tests/e2e/test_memory_by_command.py" --all --clients "$clients" "$@"
-      done
-      ;;
-    *) give_up "\"soak\" needs a kind: tools/dev soak power, soak crash, or soak memory" ;;
+verb_fuzz() {
+  case " $* " in
+    *" --list "* | *" --help "* | *" -h "*) ;;
+    *) build_stage "building the fuzzers" asan fuzzers ;;
   esac
+  python3 -B "$top/tests/fuzz/fuzz.py" "$@"
 }
 
 is_wanted() { # is_wanted NAME WANTED...: without WANTED, every name matches.

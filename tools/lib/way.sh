@@ -111,6 +111,15 @@ passed_names() {
 # enter COMMAND...: runs it in the environment of choose_way, with our standard input. Returns its exit code.
 enter() { enter_by "run_in_$way" sh "$top/tools/lib/init.sh" "$@"; }
 
+# inside VERB [ARGUMENT...]: runs tools/dev in that environment, wherever the caller is.
+inside() {
+  [ -z "${STARLING_INSIDE:-}" ] || { "$top/tools/dev" "$@"; return; }
+  choose_way
+  STARLING_APT_OPTIONS=$(apt_options)
+  export STARLING_APT_OPTIONS
+  enter "$top/tools/dev" "$@"
+}
+
 # enter_by RUNNER COMMAND...: lets RUNNER run it, with the environment variables that it needs inside.
 enter_by() {
   runner=$1
@@ -136,11 +145,12 @@ run_in_container() {
   terminal=$(terminal_option)
   # NET_ADMIN lets tests cut connections in the container's own network. SYS_ADMIN lets them make more networks and
   # small disks. The two device rules are for loop devices (block 7) and for /dev/loop-control (char 10:237).
+  # The engine's profile for AppArmor forbids all mounts.
   # /tmp is a volume, because the layered file systems of some engines delay each read and sync of a test's store.
   # shellcheck disable=SC2086  # Nothing, or words.
   ${hand_over:-} docker run --rm -i $terminal --label starling.checkout="$top" --cap-add NET_ADMIN \
     --cap-add SYS_ADMIN --device-cgroup-rule 'b 7:* rwm' --device-cgroup-rule 'c 10:237 rwm' \
-    -v /tmp -v "$top:$top" "$image" "$@"
+    --security-opt apparmor=unconfined -v /tmp -v "$top:$top" "$image" "$@"
 }
 
 run_in_root() { # With its own mounts and processes, but the host's network.

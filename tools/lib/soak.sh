@@ -1,0 +1,185 @@
+# The verb "soak": all tests that are too long for the gate, or need fresh seeds, PyPI or a quiet machine.
+#
+# A part is a list of steps. A step is a command line of tools/dev, so a failed one can be typed again as it is printed.
+# The parts of a lane run in turn, and three lanes run side by side: one computes, two mostly wait for real nodes.
+# The lane "alone" comes last. With --minutes, the parts share the time of their lane by their full lengths.
+
+# Name, lane, minutes at full length (an estimate, where the steps take no --minutes), and what it runs.
+soak_parts() {
+  cat <<'TEXT'
+model      computing  10  fresh random walks of the model of deletes
+power      computing  30  a power loss at every step of the work of 200 stores
+large      computing  15  fresh simulations of 9 to 100 hosts
+sim-asan   computing  10  fresh simulations under ASan and UBSan
+sim        computing  20  fresh simulations of 2 to 8 hosts
+fuzz       computing  70  every fuzzer, under ASan and UBSan
+chaos      chaos      60  every chaos plan, in compose
+tsan       chaos      10  daemons under TSan, with faults and typed load
+walk       chaos      30  random faults on 12 nodes, in compose
+clients    daemons     3  client libraries and the schemas of Kubernetes, from PyPI
+valkey     daemons     5  the test suite of Valkey
+crash      daemons    10  200 kills under load
+memory     daemons    40  the peak of memory for every command, from 1 and from 100 clients
+e2e-asan   daemons    50  the end-to-end tests under ASan and UBSan
+timed      alone      30  the end-to-end tests one at a time, with their bars in wall time
+TEXT
+}
+
+# These do not run under a sanitizer. They measure memory (first line) or time (second), or preload a library (third).
+# "package" packs the programs of a release, and "page_alone" starts no daemon.
+not_sanitized='memory memory_by_command small_memory
+  healthy_load hot_key
+  clock_ahead health hung_disk
+  package page_alone'
+
+# soak_steps PART MINUTES: prints its steps. Lists are shuffled, so that short runs take different ones.
+soak_steps() {
+  each() { awk "BEGIN { printf \"%.2f\", $1 / $2 }"; }
+  case $1 in
+    model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*'|" ;;
+    power)
+      seq -w 0 5 195 | sed "s|.*|STARLING_POWER_SEED=$seed& STARLING_POWER_WORKLOADS=5 STARLING_POWER_CUTS=all \
+tools/dev test suite property -sf='*/power_test.cc'|"
+      ;;
+    large) echo "tools/dev sim --seed ${seed}10000 --nodes 9-100 --seconds 10 --minutes $2" ;;
+    sim-asan) echo "tools/dev --preset asan sim --seed ${seed}20000 --minutes $2" ;;
+    sim) echo "tools/dev sim --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
+    fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
+    chaos) tools/dev chaos --list | awk '$1 != "walk" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
+    tsan) for plan in kill short; do echo "tools/dev --preset tsan chaos $plan --seed $seed --minutes $(each "$2" 2)"; done ;;
+    walk) echo "tools/dev chaos walk --seed $seed --minutes $2" ;;
+    clients) echo "tools/dev test manifests && tools/dev test clients" ;;
+    valkey) echo "tools/dev test valkey" ;;
+    crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
+    memory)
+      for clients in 1 100; do
+        seq 20 | sed "s|.*|tools/dev test e2e memory_by_command --all --clients $clients --shard & 20|"
+      done | shuffled
+      ;;
+    e2e-asan) e2e_names | grep -vxF "$(echo "$not_sanitized" | xargs -n 1)" | shuffled | sed 's|^|tools/dev --preset asan test e2e |' ;;
+    timed) e2e_names | shuffled | sed 's|^|tools/dev test e2e |' ;;
+  esac
+}
+
+shuffled() { awk -v seed="$seed" 'BEGIN { srand(seed) } { printf "%.9f %s\n", rand(), $0 }' | sort | cut -d ' ' -f 2-; }
+
+verb_soak() {
+  cd "$top" || exit
+  read_soak_options "$@"
+  mkdir -p build/soak
+  results=$(mktemp -d "build/soak/$seed-XXX")
+  say "soak with seed $seed; the output of all steps is in $results"
+  build_for_soak
+  began_soak=$(date +%s)
+  # The lane "alone" gets a seventh of the time, unless there is no other lane.
+  if [ -z "$(parts_of alone)" ]; then sevenths=7; else sevenths=6; fi
+  lane_ends=$((began_soak + ${minutes:-0} * 60 * sevenths / 7))
+  together soak_computing soak_chaos soak_daemons || true # The table shows the parts that have not ended.
+  lane_ends=$((began_soak + ${minutes:-0} * 60))
+  together soak_alone || true
+  tell_soak
+}
+
+read_soak_options() {
+  seed=$(($(date +%s) / 60)) minutes= wanted_parts=
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --list | --help | -h)
+        echo "tools/dev soak [PART...] [--minutes N] [--seed N]: all parts, or these. Builds do not count for --minutes."
+        echo "part       lane  minutes  what it runs"
+        soak_parts
+        exit
+        ;;
+      --minutes | --seed)
+        echo "${2:-}" | grep -qxE '[1-9][0-9]{0,8}' || give_up "$1 needs a whole number from 1 to 999999999, not '${2:-}'"
+        if [ "$1" = --seed ]; then seed=$2; else minutes=$2; fi
+        shift
+        ;;
+      *)
+        soak_parts | cut -d ' ' -f 1 | grep -qxF -e "$1" || give_up "soak has no part or option '$1'; type: tools/dev soak --list"
+        wanted_parts="$wanted_parts $1"
+        ;;
+    esac
+    shift
+  done
+}
+
+parts_of() { # parts_of LANE_PATTERN: name and minutes of its wanted parts.
+  soak_parts | awk -v lane="$1" -v wanted="$wanted_parts " '$2 ~ lane && (wanted == " " || index(wanted, " " $1 " ")) { print $1, $3 }'
+}
+
+# Each step builds what it needs. This does it before the time counts. A whole soak also shows that the benchmarks compile.
+build_for_soak() {
+  parts_of . | while read -r part _; do
+    case $part in
+      model) echo release starling_model_test ;;
+      power) echo release starling_property_test ;;
+      sim | large) echo release starling_sim ;;
+      sim-asan) echo asan starling_sim ;;
+      fuzz) echo asan fuzzers ;;
+      e2e-asan) echo asan "$e2e_programs" ;;
+      tsan) echo tsan starlingd starling starlingd_next ;;
+      *) echo release "$e2e_programs" ;;
+    esac
+    [ -n "$wanted_parts" ] || echo release benchmarks
+  done | sort -u | while read -r preset targets; do
+    # shellcheck disable=SC2086  # A list of words.
+    slowly "building $targets ($preset)" "$results/build.log" tools/dev --preset "$preset" build $targets || exit
+  done
+}
+
+soak_computing() { soak_lane computing; }
+soak_chaos() { soak_lane chaos; }
+soak_daemons() { export STARLING_UNTIMED=1 && soak_lane daemons; }
+soak_alone() { unset STARLING_UNTIMED && soak_lane alone; }
+
+soak_lane() {
+  remaining=$(parts_of "$1" | awk '{ sum += $2 } END { print sum }')
+  parts_of "$1" | while read -r part length; do
+    share=$((length * 60))
+    [ -z "$minutes" ] || share=$(((lane_ends - $(date +%s)) * length / remaining))
+    remaining=$((remaining - length))
+    soak_part "$part" $((share < 10 ? 10 : share))
+  done
+}
+
+# soak_part PART SECONDS: runs its steps, and writes its row of the table. With --minutes, it begins no further step
+# after these seconds. A step that has begun runs to its end.
+soak_part() {
+  began=$(date +%s) ran=0 failed=0
+  soak_steps "$1" "$(awk "BEGIN { printf \"%.2f\", $2 / 60 }")" > "$results/$1.steps" < /dev/null
+  count=$(wc -l < "$results/$1.steps")
+  [ "$count" != 0 ] || return 0
+  while read -r step; do
+    ran=$((ran + 1))
+    log=$results/$1-$ran.log
+    say "$1, $ran of $count: $step"
+    if sh -c "$step" > "$log" 2>&1 < /dev/null; then
+      [ "$failed" != 0 ] || last_line=$(summary_of "$log")
+    else
+      failed=$((failed + 1)) last_line=$(summary_of "$log")
+      printf 'FAILED %s\n    %s\n    full output: %s\n' "$step" "$last_line" "$log" | tee -a "$results/failed" >&2
+    fi
+    [ -z "$minutes" ] || [ $(($(date +%s) - began)) -lt "$2" ] || break
+  done < "$results/$1.steps"
+  took=$(($(date +%s) - began))
+  if [ "$failed" = 0 ]; then result=passed; else result="$failed FAILED"; fi
+  soak_row "$1" "$result" "$ran of $count" "$(printf %d:%02d $((took / 60)) $((took % 60)))" "$last_line" > "$results/$1.row"
+}
+
+summary_of() { grep -vE '^(tools/dev: (running|building)|\[doctest\] Status|$)' "$1" | tail -n 1 | tr -s ' '; }
+
+soak_row() { printf '%-9s %-9s %9s %7s  %.120s\n' "$@"; }
+
+tell_soak() {
+  {
+    [ ! -e "$results/failed" ] || cat "$results/failed"
+    echo
+    echo "soak of $(git describe --always --dirty 2> /dev/null), seed $seed, $((($(date +%s) - began_soak + 30) / 60)) min"
+    soak_row part result steps time "summary of its last step, or of the last that failed"
+    parts_of . | while read -r part _; do
+      cat "$results/$part.row" 2> /dev/null || soak_row "$part" FAILED - - "it did not run to its end"
+    done
+  } | tee "$results/table"
+  ! grep -q FAILED "$results/table"
+}

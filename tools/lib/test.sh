@@ -1,0 +1,203 @@
+# The verb "test": the quick tier, the gate, and single tests. tests/README.md says what belongs into which tier.
+
+verb_test() {
+  cd "$top" || exit
+  export PYTHONDONTWRITEBYTECODE=1
+  kind=$1
+  shift
+  case $kind in
+    quick | unit | e2e | suite | clients | manifests | valkey) "test_$kind" "$@" ;;
+    *) give_up "unknown test '$kind'; type tools/dev test, or add one of:" \
+      "  quick, unit, e2e, suite, clients, manifests, valkey, release" ;;
+  esac
+}
+
+# together FUNCTION...: runs them at the same time, each to its end. Fails if one of them does.
+together() {
+  started= outcome=0
+  for function; do
+    "$function" &
+    started="$started $!"
+  done
+  # A shell lets its background jobs ignore Ctrl-C. So pass it on, to all processes that the terminal has sent it to.
+  trap 'trap "" TERM; kill -TERM 0; exit 130' INT
+  for one in $started; do wait "$one" || outcome=1; done
+  trap - INT
+  return "$outcome"
+}
+
+check_sources() { slowly "rules for sources" "$top/build/log/tidy.log" python3 "$top/tools/tidy/tidy.py"; }
+
+# ---- quick
+
+test_quick() {
+  [ $# -eq 0 ] || give_up "\"test quick\" takes no arguments; for other folders, type: tools/dev test unit FOLDER..."
+  begin_stages
+  folders=$(changed_folders)
+  together quick_units quick_others || return
+  tell_stages
+  echo "passed: rules for sources, 20 simulations, unit tests of: ${folders:-no folder, because none has changed}"
+}
+
+# Prints the folders of tests/unit that uncommitted changes concern. If there are no such changes, the last commit counts.
+changed_folders() {
+  changed=$(git diff --name-only --no-renames HEAD && git ls-files --others --exclude-standard) ||
+    give_up "git cannot tell what has changed; type: tools/dev test unit FOLDER..."
+  [ -n "$changed" ] || changed=$(git show --first-parent --name-only --no-renames --format=)
+  for folder in $(ls tests/unit | grep -vF .); do
+    case $folder in
+      cli) sources=tools/starling ;;
+      wire) sources='src/wire|schema' ;;
+      *) sources=src/$folder ;;
+    esac
+    # Ports and test helpers have no tests of their own, so they concern all folders.
+    ! echo "$changed" | grep -v '\.md$' | grep -qE "^($sources|tests/unit/$folder|src/ports|tests/support)/" || echo "$folder"
+  done | xargs
+}
+
+# shellcheck disable=SC2086  # A list of words.
+quick_units() { [ -z "$folders" ] || test_unit $folders; }
+
+quick_others() {
+  check_sources && build_stage "building the simulator" release starling_sim &&
+    slowly "20 simulations" "$top/build/log/sim.log" build/release/bin/starling_sim --seed 1 --runs 20
+}
+
+# ---- the gate
+
+# Runs outside the build environment, because the chaos plan needs the container engine.
+verb_gate() {
+  cd "$top" || exit
+  begin_stages
+  rm -f build/log/test-*.log build/log/failed
+  if inside step prepare_gate && together gate_tests gate_chaos; then
+    tell_stages
+    echo "chaos: $(tail -n 1 build/log/test-chaos.log)"
+    echo "tests: $(cat build/log/test-*.log | awk '/ 0 tests failed out of/ { passed += $NF } END { print passed }') passed, 0 failed"
+  else
+    tell_stages
+    cat build/log/failed >&2
+    say "test failed in: $(sed -n 's/^FAILED //p' build/log/failed | tr '\n' ';' | sed 's/;$//; s/;/, /g')"
+    return 1
+  fi
+}
+
+gate_tests() { inside step gate; }
+gate_chaos() { slowly "a short chaos plan" "$top/build/log/test-chaos.log" "$top/tools/dev" chaos short; }
+
+e2e_programs="starlingd starling starlingd_next rot_value"
+# shellcheck disable=SC2086  # A list of words.
+build_for_e2e() { build_stage "building daemon and client" "$chosen" $e2e_programs; }
+
+step_prepare_gate() { together check_sources build_for_e2e; }
+
+# Tests of real nodes mostly wait. So all others are compiled and run beside them, at a low priority.
+step_gate() { together gate_e2e gate_others; }
+gate_others() { nice -n 15 "$top/tools/dev" step gate_compiled; }
+step_gate_compiled() {
+  export CMAKE_BUILD_PARALLEL_LEVEL="${JOBS:-$(nproc)}"
+  together gate_suites gate_units
+}
+
+gate_e2e() {
+  need_packages_of tests/e2e/test_*.py
+  fetch
+  test_stage "end-to-end tests" release -L 'e2e|chaos'
+}
+
+gate_suites() {
+  build_stage "building the suites" release all && test_stage "simulations, model and properties" release -LE 'unit|e2e|chaos'
+}
+
+gate_units() { test_unit; }
+
+# Runs more tests at a time than there are processors, because those of real nodes mostly wait. programs.cmake sets
+# how much of the machine each test uses.
+test_stage() { # test_stage WHAT PRESET CTEST_OPTION...
+  what=$1 preset=$2
+  shift 2
+  log=$top/build/log/test-$(printf %s "$what" | tr -s ', ' -).log
+  slowly "$what" "$log" isolated ctest --preset "$preset" "$@" -j "${JOBS:-$(($(nproc) * 4))}"
+}
+
+# ---- single tests
+
+test_unit() { # test_unit [FOLDER...]: folders of src/, or "cli" for the command line client.
+  targets= names=
+  for folder; do
+    [ -d "tests/unit/$folder" ] ||
+      give_up "no unit tests for '$folder'; these folders have some: $(ls tests/unit | grep -vF . | xargs)"
+    targets="$targets starling_${folder}_test" names="${names:+$names|}^unit.$folder\$"
+  done
+  export UBSAN_OPTIONS=print_stacktrace=1
+  # shellcheck disable=SC2086  # A list of words.
+  build_stage "building with sanitizers" debug ${targets:-unit_tests} &&
+    test_stage "unit tests" debug -L unit -R "${names:-.}" && say "unit tests: $(grep 'tests failed out of' "$log")"
+}
+
+e2e_names() { ls "$top/tests/e2e" | sed -n 's/^test_\(.*\)\.py$/\1/p'; }
+
+# A browser and Prometheus are large, so they are not in the toolchain. A test names such packages in its head.
+# shellcheck disable=SC2046  # A list of words.
+need_packages_of() { need_packages $(sed -n 's/^Packages: //p' "$@"); }
+
+test_e2e() {
+  program=tests/e2e/test_${1:-}.py
+  [ -e "$program" ] || give_up "no end-to-end test is called '${1:-}'; these exist: $(e2e_names | xargs)"
+  build_for_e2e
+  need_packages_of "$program"
+  [ "$1" != demonstration ] || fetch
+  [ "$chosen" = release ] || export STARLING_UNTIMED=1
+  shift
+  watched isolated env PYTHONPATH="$top/tools/harness" python3 "$top/$program" "$@"
+}
+
+test_suite() {
+  case ${1:-} in
+    contract | golden | model | property | sim) program=starling_$1_test ;;
+    *) give_up "no suite is called '${1:-}'; these exist: contract golden model property sim" ;;
+  esac
+  shift
+  build_stage "building" "$chosen" "$program"
+  watched "$bin/$program" "$@"
+}
+
+test_clients() {
+  build_stage "building daemon and client" "$chosen" starlingd starling
+  need_libraries
+  watched isolated "$libraries/bin/python" tests/e2e/clients/libraries.py
+}
+
+test_manifests() {
+  need_libraries
+  "$libraries/bin/python" tests/e2e/manifest_schemas.py
+}
+
+need_libraries() {
+  libraries=$top/build/clients
+  wanted=tests/e2e/clients/requirements.txt
+  cmp -s "$wanted" "$libraries/installed" ||
+    slowly "installing libraries from PyPI" "$top/build/log/clients.log" install_libraries
+}
+
+install_libraries() {
+  need_packages python3-venv
+  [ ! -e "$certificates" ] || export PIP_CERT="$certificates"
+  python3 -m venv --clear "$libraries" && "$libraries/bin/pip" install -r "$wanted" && cp "$wanted" "$libraries/installed"
+}
+
+test_valkey() {
+  build_stage "building daemon and client" "$chosen" starlingd starling || return
+  need_packages tcl
+  [ -d build/valkey/tests ] || slowly "getting the source of Valkey" "$top/build/log/valkey.log" get_valkey || return
+  watched isolated python3 tests/e2e/clients/valkey_suite.py build/valkey "$@"
+}
+
+get_valkey() {
+  mkdir -p build/valkey/lists/partial && cd build/valkey || return
+  apt-get indextargets --format 'deb-src $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' | sort -u > sources.list
+  # shellcheck disable=SC2086  # A list of words.
+  set -- ${STARLING_APT_OPTIONS:-} -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=/dev/null \
+    -o Dir::State::Lists="$PWD/lists"
+  apt-get "$@" update && apt-get "$@" source --tar-only --download-only valkey && tar -x --strip-components=1 -f valkey_*.orig.tar.*
+}
