@@ -9,6 +9,7 @@ namespace {
 constexpr std::size_t captures_max = 32;
 // A set such as "[a-z_]" may be long, and is looked through for each byte of the text.
 constexpr std::size_t set_bytes_per_step = 8;
+constexpr std::size_t compared_bytes_per_step = 64;
 // Each item of a pattern may take a place on the stack.
 constexpr std::size_t depth_max = 200;
 
@@ -226,9 +227,9 @@ LuaPattern::Place LuaPattern::match_again(Place at, Place item) {
     return fail("invalid capture index");
   }
   const auto& [begin, size, is_position] = captures_[index];
-  if (is_position || text_.substr(at, size) != text_.substr(begin, size)) return none;
-  steps_left_ -= std::min<std::uint64_t>(steps_left_, size / 16);
-  return at + size;
+  if (is_position || size > text_.size() - at || !spend(size / compared_bytes_per_step))
+    return none;
+  return text_.substr(at, size) == text_.substr(begin, size) ? at + size : none;
 }
 
 LuaPattern::Place LuaPattern::begin_capture(Place at, Place item, bool is_position) {

@@ -200,8 +200,10 @@ struct ScriptEngine::Inside final : ScriptWork {
     lua_sethook(lua, nullptr, 0, 0);
     lua_settop(lua, 0);
     if (bytes_used <= bytes_floor + garbage_bytes_max) return;
+    // Values that a script has put into KEYS or ARGV would raise the floor for the next script.
+    set_script_input(lua, {}, {});
     lua_gc(lua, LUA_GCCOLLECT, 0);
-    largest_block = std::min(largest_block, bytes_used);  // Constants and arguments survive.
+    largest_block = std::min(largest_block, bytes_used);  // Constants survive.
     bytes_floor = bytes_used;
   }
 

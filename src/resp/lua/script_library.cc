@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <charconv>
 #include <cmath>
 #include <cstdio>
@@ -26,9 +27,14 @@ int luaopen_struct(lua_State* lua);
 namespace starling::resp {
 namespace {
 
-// Bytes that are copied or looked at in one step.
+// Bytes that are copied or compared in one step; bytes that are converted one by one.
 constexpr std::size_t bytes_per_step = 64;
+constexpr std::size_t converted_bytes_per_step = 16;
 constexpr std::uint64_t steps_of_element = 4;
+constexpr std::uint64_t steps_of_printed_number = 24;
+// A script can make one access to a table slow: its keys may collide, or most of its slots may be
+// empty. So every loop over values spends steps as it goes, and the clock is read this often.
+constexpr std::uint64_t steps_between_looks = 256;
 // Nested tables in a result or in JSON. Deeper ones are probably endless.
 constexpr int reply_depth_max = 100;
 // What unpack() may return, and how many arguments a command may have: the stack of Lua.
@@ -53,6 +59,21 @@ void push(lua_State* lua, core::BytesView bytes) {
   lua_pushlstring(lua, bytes.data(), bytes.size());
 }
 
+// An argument that Lua uses as an index of a table. Lua would cut it to 32 bits without a check.
+std::int64_t index_argument(lua_State* lua, int argument, std::int64_t otherwise) {
+  if (lua_isnoneornil(lua, argument)) return otherwise;
+  const auto number = luaL_checknumber(lua, argument);
+  luaL_argcheck(lua, number >= INT32_MIN && number <= INT32_MAX, argument,
+                "position out of bounds");
+  return static_cast<std::int64_t>(number);
+}
+
+// Of the table in the first argument. With gaps, it can be far more than the number of elements.
+std::int64_t table_length(lua_State* lua) {
+  luaL_checktype(lua, 1, LUA_TTABLE);
+  return static_cast<std::int64_t>(lua_objlen(lua, 1));
+}
+
 void set_field(lua_State* lua, const char* name, core::BytesView value) {
   lua_pushstring(lua, name);
   push(lua, value);
@@ -66,7 +87,6 @@ int stop_for_memory(lua_State* lua) {
   return luaL_error(lua, "stopped");
 }
 
-// As Redis writes the numbers of scripts.
 // ---- patterns -----------------------------------------------------------------------------------
 
 // Runs `search` on a pattern, and raises its errors in Lua.
@@ -91,6 +111,7 @@ std::optional<LuaMatch> search_with(lua_State* lua, core::BytesView text, core::
 
 void push_capture(lua_State* lua, core::BytesView text, const LuaCapture& capture) {
   if (capture.is_position) return lua_pushinteger(lua, static_cast<lua_Integer>(capture.begin + 1));
+  work_of(lua).spend(lua, capture.size / bytes_per_step);
   push(lua, text.substr(capture.begin, capture.size));
 }
 
@@ -111,10 +132,11 @@ int search(lua_State* lua, bool is_find) {
   if (from < 0) from = std::max<lua_Integer>(from + size + 1, 1);
   const auto begin = static_cast<std::size_t>(std::clamp<lua_Integer>(from, 1, size + 1) - 1);
   if (is_find && (lua_toboolean(lua, 4) != 0 || LuaPattern::is_plain(pattern))) {
-    work_of(lua).spend(lua, (text.size() - begin + pattern.size()) / bytes_per_step);
     // Unlike std::search, this takes linear time.
     const auto* const found = static_cast<const char*>(
         memmem(text.data() + begin, text.size() - begin, pattern.data(), pattern.size()));
+    const auto end = found == nullptr ? text.size() : static_cast<std::size_t>(found - text.data());
+    work_of(lua).spend(lua, (end - begin + pattern.size()) / bytes_per_step);
     if (found == nullptr) return lua_pushnil(lua), 1;
     lua_pushinteger(lua, found - text.data() + 1);
     lua_pushinteger(lua, found - text.data() + static_cast<lua_Integer>(pattern.size()));
@@ -162,11 +184,27 @@ int string_gmatch(lua_State* lua) {
   return 1;
 }
 
+// Counts the unfinished result of a gsub while its replacement runs, which may call gsub again.
+class UnfinishedText {
+ public:
+  UnfinishedText(ScriptWork& work, std::size_t bytes) : work_{work}, bytes_{bytes} {
+    work_.unfinished_bytes += bytes_;
+  }
+  ~UnfinishedText() { work_.unfinished_bytes -= bytes_; }
+
+ private:
+  ScriptWork& work_;
+  std::size_t bytes_;
+};
+
 // Appends what the third argument of gsub makes of a match.
 void add_replacement(lua_State* lua, core::BytesView text, const LuaMatch& match,
                      std::string& result) {
   const auto whole = text.substr(match.begin, match.end - match.begin);
   const auto type = lua_type(lua, 3);
+  auto& work = work_of(lua);
+  const UnfinishedText unfinished{work, result.size()};
+  if (work.unfinished_bytes > work.memory_max) stop_for_memory(lua);
   if (type == LUA_TFUNCTION) {
     lua_pushvalue(lua, 3);
     const auto captures = push_captures(lua, text, match);
@@ -178,7 +216,6 @@ void add_replacement(lua_State* lua, core::BytesView text, const LuaMatch& match
     lua_gettable(lua, 3);
   } else {
     const auto form = view_of(lua, 3);
-    auto& work = work_of(lua);
     work.spend(lua, form.size() / 8);
     for (std::size_t at = 0; at < form.size(); ++at) {
       // One match may make a long text: "%0" can stand in the form many times.
@@ -255,29 +292,60 @@ int string_gsub(lua_State* lua) {
   return 2;
 }
 
-// ---- functions whose work is counted first ------------------------------------------------------
+// ---- functions whose work is counted ------------------------------------------------------------
 
 // Calls the function of Lua in the first upvalue.
 int call_original(lua_State* lua) { return lua_tocfunction(lua, lua_upvalueindex(1))(lua); }
 
-// For functions that look at their texts once.
-int with_texts(lua_State* lua) {
-  std::uint64_t steps = 1;
-  for (int index = lua_gettop(lua); index > 0; --index) {
-    if (lua_type(lua, index) == LUA_TSTRING) steps += lua_objlen(lua, index) / bytes_per_step;
+// The steps for the `count` values on top of the stack.
+std::uint64_t steps_of_values(lua_State* lua, int count, std::size_t bytes_in_step) {
+  std::uint64_t steps = 0;
+  for (int index = -count; index < 0; ++index) {
+    steps += 1 + (lua_type(lua, index) == LUA_TSTRING ? lua_objlen(lua, index) / bytes_in_step : 0);
   }
-  work_of(lua).spend(lua, steps);
+  return steps;
+}
+
+// For functions that read each argument once. A long text may also stand for a number.
+int with_texts(lua_State* lua) {
+  work_of(lua).spend(lua, steps_of_values(lua, lua_gettop(lua), converted_bytes_per_step));
   return call_original(lua);
 }
 
-// For functions that move the elements of a table.
-int with_table(lua_State* lua) {
-  luaL_checktype(lua, 1, LUA_TTABLE);
-  work_of(lua).spend(lua, steps_of_element * lua_objlen(lua, 1));
-  // table.insert() moves every element down to the given place, whether there is one or not.
-  const bool has_place = lua_gettop(lua) == 3;
-  luaL_argcheck(lua, !has_place || luaL_checknumber(lua, 2) >= 0, 2, "position out of bounds");
-  return call_original(lua);
+// For functions that copy a part of a text. They cost what they return, however long the text is.
+int with_results(lua_State* lua) {
+  const int count = call_original(lua);
+  work_of(lua).spend(lua, steps_of_values(lua, count, bytes_per_step));
+  return count;
+}
+
+// Within the table in the first argument.
+void move_element(lua_State* lua, std::int64_t from, std::int64_t to) {
+  work_of(lua).spend(lua, 1);
+  lua_rawgeti(lua, 1, static_cast<int>(from));
+  lua_rawseti(lua, 1, static_cast<int>(to));
+}
+
+int table_insert(lua_State* lua) {
+  const auto end = table_length(lua) + 1;
+  const int count = lua_gettop(lua);
+  if (count != 2 && count != 3) return luaL_error(lua, "wrong number of arguments to 'insert'");
+  const auto position = count == 2 ? end : index_argument(lua, 2, -1);
+  luaL_argcheck(lua, position >= 0, 2, "position out of bounds");
+  for (auto to = end; to > position; --to) move_element(lua, to - 1, to);
+  lua_rawseti(lua, 1, static_cast<int>(position));
+  return 0;
+}
+
+int table_remove(lua_State* lua) {
+  const auto last = table_length(lua);
+  const auto position = index_argument(lua, 2, last);
+  if (position < 1 || position > last) return 0;
+  lua_rawgeti(lua, 1, static_cast<int>(position));
+  for (auto to = position; to < last; ++to) move_element(lua, to + 1, to);
+  lua_pushnil(lua);
+  lua_rawseti(lua, 1, static_cast<int>(last));
+  return 1;
 }
 
 // Whether the first argument is less than the second. The upvalue: the function that decides, or
@@ -307,15 +375,27 @@ int table_sort(lua_State* lua) {
 }
 
 int table_concat(lua_State* lua) {
-  luaL_checktype(lua, 1, LUA_TTABLE);
-  const auto first = luaL_optinteger(lua, 3, 1);
-  const auto last = luaL_optinteger(lua, 4, static_cast<lua_Integer>(lua_objlen(lua, 1)));
-  const auto count =
-      last < first ? 0 : static_cast<std::uint64_t>(last) - static_cast<std::uint64_t>(first) + 1;
-  // It ends at the first gap, but that may come late.
-  work_of(lua).spend(
-      lua, steps_of_element * std::min<std::uint64_t>(count, work_of(lua).memory_max / 16));
-  return call_original(lua);
+  const auto last = index_argument(lua, 4, table_length(lua));
+  const auto first = index_argument(lua, 3, 1);
+  const auto separator = lua_isnoneornil(lua, 2) ? core::BytesView{} : view_of(lua, 2);
+  auto& work = work_of(lua);
+  std::string result;
+  for (auto index = first; index <= last; ++index) {
+    lua_rawgeti(lua, 1, static_cast<int>(index));
+    if (lua_isstring(lua, -1) == 0) {
+      return luaL_error(lua, "invalid value (%s) at index %d in table for 'concat'",
+                        luaL_typename(lua, -1), static_cast<int>(index));
+    }
+    const auto element = view_of(lua, -1);
+    const auto bytes = element.size() + separator.size();
+    work.spend(lua, steps_of_element + bytes / bytes_per_step);
+    if (result.size() + bytes > work.memory_max) return stop_for_memory(lua);
+    result += element;
+    if (index < last) result += separator;
+    lua_pop(lua, 1);
+  }
+  push(lua, result);
+  return 1;
 }
 
 int string_rep(lua_State* lua) {
@@ -370,17 +450,19 @@ std::size_t measure_text(lua_State* lua, int index, bool is_packed) {
 std::size_t measure(lua_State* lua, int depth, bool is_packed) {
   auto& work = work_of(lua);
   if (lua_type(lua, -1) == LUA_TSTRING) return measure_text(lua, -1, is_packed);
-  work.spend(lua, steps_of_element);
+  const bool is_printed = !is_packed && lua_type(lua, -1) == LUA_TNUMBER;
+  work.spend(lua, is_printed ? steps_of_printed_number : steps_of_element);
   if (lua_type(lua, -1) != LUA_TTABLE) return number_bytes_max;
   if (is_packed && depth == packed_depth_max) return number_bytes_max;
   if (depth == reply_depth_max) luaL_error(lua, "Cannot serialise, excessive depth (%d)", depth);
   luaL_checkstack(lua, 3, "nested too deeply");
   std::size_t bytes = 5;
   lua_pushnil(lua);
-  while (lua_next(lua, -2) != 0) {
+  for (lua_Number index = 1; lua_next(lua, -2) != 0; ++index) {
     bytes += 2 + measure(lua, depth + 1, is_packed);
     lua_pop(lua, 1);
-    if (lua_type(lua, -1) != LUA_TNUMBER) bytes += measure(lua, depth + 1, is_packed);  // The key.
+    const bool is_in_list = lua_type(lua, -1) == LUA_TNUMBER && lua_tonumber(lua, -1) == index;
+    if (!is_in_list) bytes += measure(lua, depth + 1, is_packed);  // The key.
   }
   return bytes;
 }
@@ -411,9 +493,42 @@ int json_encode(lua_State* lua) {
   return call_with_memory(lua, 2 * measure(lua, 0, false), call_function);
 }
 
+// Replaces the JSON string on top of the stack by its value, or by an error text.
+int decode_json_string(lua_State* lua) {
+  lua_pushvalue(lua, lua_upvalueindex(1));
+  lua_insert(lua, -2);
+  return lua_pcall(lua, 1, 1, 0);
+}
+
+// cjson cannot be stopped, and n strings whose hashes collide take n² comparisons. So the strings
+// of a long text are first made one by one, under the limits of the script.
+void try_json_strings(lua_State* lua, core::BytesView text) {
+  constexpr std::size_t harmless_bytes_max = 32 * 1024;
+  if (text.size() <= harmless_bytes_max) return;
+  lua_newtable(lua);  // Keeps them from the collector.
+  int count = 0;
+  for (auto begin = text.find('"'); begin != core::BytesView::npos;) {
+    auto end = begin + 1;
+    while (end < text.size() && text[end] != '"') end += text[end] == '\\' ? 2U : 1U;
+    if (end >= text.size()) break;
+    work_of(lua).spend(lua, 1);
+    const auto quoted = text.substr(begin, end + 1 - begin);
+    if (quoted.contains('\\')) {
+      push(lua, quoted);
+      call_with_memory(lua, quoted.size(), decode_json_string);
+    } else {
+      push(lua, quoted.substr(1, quoted.size() - 2));
+    }
+    lua_rawseti(lua, -2, ++count);
+    begin = text.find('"', end + 1);
+  }
+  lua_pop(lua, 1);
+}
+
 int json_decode(lua_State* lua) {
   const auto text = view_of(lua, 1);
   work_of(lua).spend(lua, text.size() / 4);
+  try_json_strings(lua, text);
   std::size_t bytes = 2 * text.size();
   for (const char byte : text) {  // What tables, fields, elements and texts take.
     bytes += byte == '[' || byte == '{' ? 64 : byte == ':' ? 48 : byte == ',' ? 24 : 0;
@@ -449,12 +564,17 @@ int bit_tohex(lua_State* lua) {
 }
 
 // The library believes the numbers in a format, and the place where it begins to read.
-int struct_call(lua_State* lua) {
+void check_struct_format(lua_State* lua) {
+  work_of(lua).spend(lua, view_of(lua, 1).size());
   std::size_t digits = 0;
   for (const char byte : view_of(lua, 1)) {
     digits = byte >= '0' && byte <= '9' ? digits + 1 : 0;
     luaL_argcheck(lua, digits < 8, 1, "a size in the format is too large");
   }
+}
+
+int struct_call(lua_State* lua) {
+  check_struct_format(lua);
   return with_texts(lua);
 }
 
@@ -464,7 +584,80 @@ int struct_unpack(lua_State* lua) {
   luaL_argcheck(lua, from >= 1 && from <= size + 1, 3, "outside of the data");
   // An element that would begin behind the data is read from the memory there.
   luaL_argcheck(lua, !view_of(lua, 1).contains('!'), 1, "data cannot be aligned");
-  return struct_call(lua);
+  check_struct_format(lua);
+  return with_results(lua);
+}
+
+// ---- cmsgpack.unpack ----------------------------------------------------------------------------
+
+// Reads the types that cmsgpack reads. The library's own loop cannot be stopped.
+class MessagePackReader {
+ public:
+  MessagePackReader(lua_State* lua, core::BytesView packed) : lua_{lua}, rest_{packed} {}
+
+  bool is_at_end() const { return rest_.empty(); }
+
+  void push_value(int depth) {
+    work_of(lua_).spend(lua_, steps_of_element);
+    if (depth == depth_max) luaL_error(lua_, "Found too many nested data structures (%d)", depth);
+    luaL_checkstack(lua_, 3, "too many return values at once");
+    const auto type = take_number(1);
+    // Neighbouring types differ in the width of the number that follows: 1, 2, 4 or 8 bytes.
+    const auto width = [type](std::uint64_t first) { return std::size_t{1} << (type - first); };
+    if (type <= 0x7f || type >= 0xe0) return lua_pushinteger(lua_, static_cast<std::int8_t>(type));
+    if (type <= 0x8f) return push_table(type & 0x0f, true, depth);
+    if (type <= 0x9f) return push_table(type & 0x0f, false, depth);
+    if (type <= 0xbf) return push(lua_, take(type & 0x1f));
+    if (type == 0xc0) return lua_pushnil(lua_);
+    if (type == 0xc2 || type == 0xc3) return lua_pushboolean(lua_, type == 0xc3 ? 1 : 0);
+    if (type == 0xca) {
+      const auto bits = static_cast<std::uint32_t>(take_number(4));
+      return lua_pushnumber(lua_, static_cast<double>(std::bit_cast<float>(bits)));
+    }
+    if (type == 0xcb) return lua_pushnumber(lua_, std::bit_cast<double>(take_number(8)));
+    if (type >= 0xde) return push_table(take_number(2 * width(0xde)), true, depth);
+    if (type >= 0xdc) return push_table(take_number(2 * width(0xdc)), false, depth);
+    if (type >= 0xd9) return push(lua_, take(take_number(width(0xd9))));
+    if (type < 0xcc || type > 0xd3) luaL_error(lua_, "Bad data format in input.");
+    const bool is_signed = type >= 0xd0;
+    const auto bytes = width(is_signed ? 0xd0 : 0xcc);
+    const auto sign_bits = is_signed ? 64 - 8 * bytes : 0;
+    lua_pushinteger(lua_, static_cast<lua_Integer>(take_number(bytes) << sign_bits) >> sign_bits);
+  }
+
+ private:
+  static constexpr int depth_max = 1000;  // The default of cjson.
+
+  core::BytesView take(std::size_t bytes) {
+    if (bytes > rest_.size()) luaL_error(lua_, "Missing bytes in input.");
+    return std::exchange(rest_, rest_.substr(bytes)).substr(0, bytes);
+  }
+
+  std::uint64_t take_number(std::size_t bytes) {
+    std::uint64_t number = 0;
+    for (const char byte : take(bytes)) number = number << 8 | static_cast<unsigned char>(byte);
+    return number;
+  }
+
+  void push_table(std::uint64_t count, bool has_keys, int depth) {
+    lua_newtable(lua_);
+    for (std::uint64_t index = 1; index <= count; ++index) {
+      has_keys ? push_value(depth + 1) : lua_pushnumber(lua_, static_cast<lua_Number>(index));
+      push_value(depth + 1);
+      lua_rawset(lua_, -3);
+    }
+  }
+
+  lua_State* lua_;
+  core::BytesView rest_;
+};
+
+int unpack_values(lua_State* lua) {
+  const auto packed = view_of(lua, 1);
+  work_of(lua).spend(lua, packed.size() / bytes_per_step);
+  lua_settop(lua, 1);
+  for (MessagePackReader reader{lua, packed}; !reader.is_at_end();) reader.push_value(0);
+  return lua_gettop(lua) - 1;
 }
 
 // ---- basic functions ----------------------------------------------------------------------------
@@ -478,6 +671,7 @@ int base_unpack(lua_State* lua) {
   const bool fits = first >= INT32_MIN && last <= INT32_MAX && last - first < values_max &&
                     lua_checkstack(lua, static_cast<int>(last - first + 1)) != 0;
   if (!fits) return luaL_error(lua, "too many results to unpack");
+  work_of(lua).spend(lua, static_cast<std::uint64_t>(last - first));
   for (auto index = first; index <= last; ++index) lua_rawgeti(lua, 1, static_cast<int>(index));
   return static_cast<int>(last - first + 1);
 }
@@ -501,7 +695,7 @@ int base_xpcall(lua_State* lua) {
 
 // Only "count" has a meaning: what a script leaves behind is collected without its help.
 int base_collectgarbage(lua_State* lua) {
-  const bool counts = view_of(lua, 1) == "count";
+  const bool counts = !lua_isnoneornil(lua, 1) && view_of(lua, 1) == "count";
   lua_pushinteger(lua, counts ? lua_gc(lua, LUA_GCCOUNT, 0) : 0);
   return 1;
 }
@@ -562,6 +756,7 @@ void push_field(lua_State* lua, const char* name, core::BytesView value) {
 // Takes one value from the front of `encoded`, which this node has encoded itself.
 void push_reply(lua_State* lua, core::BytesView& encoded) {
   luaL_checkstack(lua, 4, "the reply is nested too deeply");
+  work_of(lua).spend(lua, 1);
   const auto line = take_line(encoded);
   const auto rest = line.substr(1);
   switch (line.front()) {
@@ -806,37 +1001,36 @@ constexpr Named own_base_functions[] = {{"unpack", base_unpack},
                                         {"loadstring", base_loadstring}};
 
 constexpr Counted string_functions[] = {
-    {"byte", with_texts},  {"char", with_texts},    {"format", with_texts}, {"len", nullptr},
-    {"lower", with_texts}, {"reverse", with_texts}, {"sub", with_texts},    {"upper", with_texts}};
+    {"byte", with_results}, {"char", with_texts},    {"format", with_texts}, {"len", nullptr},
+    {"lower", with_texts},  {"reverse", with_texts}, {"sub", with_results},  {"upper", with_texts}};
 constexpr Named own_string_functions[] = {{"find", string_find},
                                           {"match", string_match},
                                           {"gmatch", string_gmatch},
                                           {"gsub", string_gsub},
                                           {"rep", string_rep}};
 
-constexpr Counted table_functions[] = {{"concat", table_concat},
-                                       {"insert", with_table},
-                                       {"remove", with_table},
-                                       {"sort", table_sort},
-                                       {"getn", nullptr}};
+constexpr Counted table_functions[] = {{"sort", table_sort}, {"getn", nullptr}};
+constexpr Named own_table_functions[] = {
+    {"concat", table_concat}, {"insert", table_insert}, {"remove", table_remove}};
 
 constexpr Counted math_functions[] = {
-    {"abs", nullptr},   {"acos", nullptr}, {"asin", nullptr},  {"atan", nullptr},
-    {"atan2", nullptr}, {"ceil", nullptr}, {"cos", nullptr},   {"cosh", nullptr},
-    {"deg", nullptr},   {"exp", nullptr},  {"floor", nullptr}, {"fmod", nullptr},
-    {"frexp", nullptr}, {"huge", nullptr}, {"ldexp", nullptr}, {"log", nullptr},
-    {"log10", nullptr}, {"max", nullptr},  {"min", nullptr},   {"modf", nullptr},
-    {"pi", nullptr},    {"pow", nullptr},  {"rad", nullptr},   {"sin", nullptr},
-    {"sinh", nullptr},  {"sqrt", nullptr}, {"tan", nullptr},   {"tanh", nullptr}};
+    {"abs", nullptr},   {"acos", nullptr},   {"asin", nullptr},   {"atan", nullptr},
+    {"atan2", nullptr}, {"ceil", nullptr},   {"cos", nullptr},    {"cosh", nullptr},
+    {"deg", nullptr},   {"exp", nullptr},    {"floor", nullptr},  {"fmod", nullptr},
+    {"frexp", nullptr}, {"huge", nullptr},   {"ldexp", nullptr},  {"log", nullptr},
+    {"log10", nullptr}, {"max", with_texts}, {"min", with_texts}, {"modf", nullptr},
+    {"pi", nullptr},    {"pow", nullptr},    {"rad", nullptr},    {"sin", nullptr},
+    {"sinh", nullptr},  {"sqrt", nullptr},   {"tan", nullptr},    {"tanh", nullptr}};
 constexpr Named own_math_functions[] = {{"random", math_random}, {"randomseed", math_randomseed}};
 
 constexpr Counted bit_functions[] = {
-    {"tobit", nullptr},   {"tohex", bit_tohex}, {"bnot", nullptr},   {"band", nullptr},
-    {"bor", nullptr},     {"bxor", nullptr},    {"lshift", nullptr}, {"rshift", nullptr},
+    {"tobit", nullptr},   {"tohex", bit_tohex}, {"bnot", nullptr},   {"band", with_texts},
+    {"bor", with_texts},  {"bxor", with_texts}, {"lshift", nullptr}, {"rshift", nullptr},
     {"arshift", nullptr}, {"rol", nullptr},     {"ror", nullptr},    {"bswap", nullptr}};
 constexpr Counted struct_functions[] = {
     {"pack", struct_call}, {"unpack", struct_unpack}, {"size", struct_call}};
-constexpr Counted pack_functions[] = {{"pack", with_values}, {"unpack", with_texts}};
+constexpr Counted pack_functions[] = {{"pack", with_values}};
+constexpr Named own_pack_functions[] = {{"unpack", unpack_values}};
 constexpr Counted json_counted[] = {{"encode", json_encode},
                                     {"decode", json_decode},
                                     {"encode_sparse_array", json_set_sparse},
@@ -953,6 +1147,7 @@ void write_table(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
 
 void write_value(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
   if (reply.is_cut()) return;  // A table may contain one long text many times.
+  work.spend(lua, lua_istable(lua, -1) ? steps_of_element : 1);
   switch (lua_type(lua, -1)) {
     case LUA_TSTRING:
       return reply.bulk(view_of(lua, -1));
@@ -981,6 +1176,7 @@ void ScriptWork::stop(std::string why) {
 }
 
 bool ScriptWork::has_spent(std::uint64_t count) {
+  if (steps % steps_between_looks + count >= steps_between_looks) look_at_clock();
   steps += count;
   if (steps > steps_max) stop(texts::script_steps(steps_max));
   return !stopped_by;
@@ -1021,11 +1217,11 @@ int open_script_library(lua_State* lua) {
   lua_pushboolean(lua, 0);
   lua_setfield(lua, -2, "__metatable");
   lua_pop(lua, 2);
-  offer("table", luaopen_table, table_functions);
+  offer("table", luaopen_table, table_functions, own_table_functions);
   offer("math", luaopen_math, math_functions, own_math_functions);
   offer("bit", luaopen_bit, bit_functions);
   offer("struct", luaopen_struct, struct_functions);
-  offer("cmsgpack", luaopen_cmsgpack, pack_functions);
+  offer("cmsgpack", luaopen_cmsgpack, pack_functions, own_pack_functions);
   constexpr Named clock[] = {{"clock", os_clock}};
   offer("os", nullptr, {}, clock);
   const int json = offer("cjson", nullptr, {});
@@ -1096,6 +1292,7 @@ void set_script_input(lua_State* lua, std::span<const core::Bytes> keys,
     lua_createtable(lua, static_cast<int>(texts.size()), 0);
     int index = 0;
     for (const auto& text : texts) {
+      work_of(lua).spend(lua, 1);
       push(lua, text);
       lua_rawseti(lua, -2, ++index);
     }

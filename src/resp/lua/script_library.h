@@ -25,6 +25,7 @@ struct ScriptWork {
   std::uint64_t steps = 0;
   std::uint64_t steps_max = 0;
   std::size_t memory_max = 0;
+  std::size_t unfinished_bytes = 0;  // Results of gsub that are being built outside of Lua.
   bool is_running = false;
   bool has_set_json = false;              // It has changed how JSON is read or written.
   bool must_get_memory = false;           // A library is running whose allocations must not fail.

@@ -146,6 +146,16 @@ TEST_CASE("no function of a library escapes the limits") {
   for (const std::string harm : {
            "return struct.unpack('!8bi8c3000', 'x')",
            "return table.insert({}, -2147483647, 1)",
+           "return table.insert({}, 2^31, 1)",
+           "return table.insert({}, 2^32 + 2^31, 1)",
+           "return table.remove({1}, 2^32 + 1)",
+           "return table.concat({1}, '', 2^32 + 1, 1)",
+           "local s, t = ('0'):rep(1e5), {} for i = 1, 7000 do t[i] = s end math.max(unpack(t))",
+           "local s, t = ('0'):rep(1e5), {} for i = 1, 7000 do t[i] = s end bit.bor(unpack(t))",
+           "local s = ('a'):rep(2e5) return (s .. 'b' .. s .. s):find('^(a*b).-%1')",
+           "local s = ('x'):rep(1e6) local function f(n) ('ab'):gsub('.', function(c) "
+           "return c == 'a' and s or n < 9 and f(n + 1) end) end f(1)",
+           "return #cmsgpack.unpack(('\\145'):rep(2000) .. '\\1')",
            "cjson.encode_sparse_array(false, 0, 0) return cjson.encode({[2147483647] = 1})",
            "xpcall(function() while true do end end, function() while true do end end)",
            "return string.rep('a', 1e6):gsub('.*', string.rep('%0', 1000))",
@@ -167,6 +177,69 @@ TEST_CASE("no function of a library escapes the limits") {
   CHECK(
       eval(server, "local t = {3, 1, 2} table.sort(t, function(a, b) return a > b end) return t") ==
       "*3\r\n:3\r\n:2\r\n:1\r\n");
+}
+
+TEST_CASE("a script that makes tables or strings slow is stopped within a call of a library") {
+  FakeServer server;
+  const std::string emptied =
+      "local e, t = {}, {} for i = 1, 1e5 do e[i] = 1 end for i = 1, 1e5 do e[i] = nil end "
+      "local m = {map = e} for i = 1, 5e4 do t[i] = m end ";
+  for (const std::string use : {"return t", "cjson.encode(t)", "cmsgpack.pack(t)"}) {
+    CHECK(eval(server, emptied + use).contains("the script was stopped "));
+  }
+  // Lua hashes only every second byte of a string of 32 bytes.
+  std::string json = "[0";
+  for (int number = 100'000; number < 128'000; ++number) {
+    json += ",\"" + std::string(20, 'x');
+    for (const char digit : std::to_string(number)) json += {digit, 'x'};
+    json += '"';
+  }
+  CHECK(eval(server, "cjson.decode(ARGV[1])", {}, {json + "]"}).contains("script was stopped "));
+}
+
+TEST_CASE("a function costs what it moves or returns, however large its table or text is") {
+  FakeServer server;
+  const std::string given = "local t, s, n = {}, ('abcdefghijklmnopqrstuvwxyz,'):rep(5000), 0 ";
+  for (const std::string ordinary : {
+           "for i = 1, 5000 do table.insert(t, i) end n = #t",
+           "for i = 1, 5000 do table.insert(t, i, i) end while table.remove(t) do n = n + 1 end",
+           "for i = 1, 5000 do n = n + #s:sub(i, i) end",
+           "for i = 1, 5000 do n = n + (s:byte(i) and 1) end",
+           "for i = 1, 5000 do n = n + (s:find(',', i, true) and 1) end",
+           "for i = 1, 5000 do n = n + #struct.unpack('c1', s, i) end",
+       }) {
+    CAPTURE(ordinary);
+    CHECK(eval(server, given + ordinary + " return n") == ":5000\r\n");
+  }
+}
+
+TEST_CASE("the functions that replace those of the libraries give the same results") {
+  FakeServer server;
+  CHECK(eval(server,
+             "local t = {1, 2, 3} table.insert(t, 2, 'a') table.insert(t, table.remove(t, 1)) "
+             "table.remove(t, 9) return table.concat(t, '-') .. table.concat(t, nil, 2, 3)") ==
+        bulk("a-2-3-123"));
+  CHECK(eval(server, "table.concat({1, {}})").contains("invalid value (table) at index 2"));
+  CHECK(eval(server,
+             "local t = {true, false, 0.5, 0.1, {a = {}}} "
+             "for i = 0, 50 do t[#t + 1] = 2^i t[#t + 1] = -2^i - 1 end "
+             "for i = 0, 16, 2 do t[#t + 1] = ('x'):rep(2^i) end local p = cmsgpack.pack(t, nil) "
+             "return cmsgpack.pack(cmsgpack.unpack(p)) == p") == ":1\r\n");
+  CHECK(eval(server, "cmsgpack.unpack('\\146\\1')").contains("Missing bytes in input."));
+  CHECK(eval(server, "cmsgpack.unpack('\\193')").contains("Bad data format in input."));
+  CHECK(eval(server, R"(return cjson.decode('["' .. ('x'):rep(4e4) .. '","\\""]')[2])") ==
+        bulk("\""));
+}
+
+TEST_CASE("a script cannot raise the memory limit of the next one") {
+  RespSettings settings;
+  settings.memory_bytes = 24 * 1024 * 1024;
+  FakeServer server{settings};
+  const std::string hoard =
+      "local s = ('x'):rep(1e3):rep(100) for i = 1, ARGV[1] do KEYS[i] = s .. i end "
+      "return collectgarbage('count')";
+  CHECK(eval(server, hoard, {}, {"30"}).starts_with(":"));
+  CHECK(eval(server, hoard, {}, {"55"}).contains("the script was stopped "));
 }
 
 TEST_CASE("nothing that a script changes is there for the next one") {
