@@ -8,6 +8,15 @@
 #include <toml.hpp>
 #include <utility>
 
+#include "config/limits.h"
+
+// Ends parsing at the first error. toml11 would skip some bytes and go on, perhaps within a string
+// or a comment, where `check_limits` has counted nothing. It has no option for this.
+template <>
+void toml::detail::context<toml::type_config>::report_error(toml::error_info error) {
+  throw error;
+}
+
 namespace starling::config {
 namespace {
 
@@ -21,6 +30,51 @@ struct Placed {
   std::size_t column;
   Assignment assignment;
 };
+
+// The position of the last byte of the string or comment that begins at `at`.
+std::size_t end_of_literal(std::string_view text, std::size_t at) {
+  const char quote = text[at];
+  if (quote == '#') return std::min(text.find('\n', at), text.size()) - 1;
+  const std::string triple(3, quote);
+  const auto delimiter = text.substr(at, text.substr(at).starts_with(triple) ? 3 : 1);
+  for (at += delimiter.size(); at < text.size(); ++at) {
+    if (text.substr(at).starts_with(delimiter)) {
+      // A string of several lines may have quotes as its last bytes.
+      return delimiter == triple ? std::min(text.find_first_not_of(quote, at), text.size()) - 1
+                                 : at;
+    }
+    if (quote == '"' && text[at] == '\\') ++at;
+  }
+  return text.size() - 1;
+}
+
+// toml11 has no limits of its own.
+core::Result<void> check_limits(std::string_view text, const std::string& file) {
+  std::size_t brackets = 0;
+  std::size_t dots = 0;
+  std::size_t items = 0;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const auto is_one_of = [byte = text[at]](std::string_view set) { return set.contains(byte); };
+    const auto refuse = [&](std::size_t limit, const char* what) {
+      const auto line = 1 + std::ranges::count(text.substr(0, at), '\n');
+      return fail(Errc::bad_setting, file + ":" + std::to_string(line) + ": more than " +
+                                         std::to_string(limit) + " " + what);
+    };
+    if (is_one_of("\"'#")) at = end_of_literal(text, at);
+    if (is_one_of("]}") && brackets > 0) --brackets;
+    if (is_one_of("=,\n")) dots = 0;
+    if (is_one_of("[{") && ++brackets > limits::toml_depth_max) {
+      return refuse(limits::toml_depth_max, "nested lists or tables");
+    }
+    if (is_one_of(".") && ++dots == limits::toml_depth_max) {
+      return refuse(limits::toml_depth_max, "parts in a dotted name");
+    }
+    if (is_one_of("=,.[{") && ++items > limits::toml_items_max) {
+      return refuse(limits::toml_items_max, "names and values");
+    }
+  }
+  return {};
+}
 
 Written written_of(const toml::value& value) {
   if (value.is_string()) return {Shape::text, value.as_string(), {}};
@@ -55,7 +109,8 @@ void gather(const std::string& section, const toml::value& from, const std::stri
   if (from.as_table().empty() && !section.empty()) {
     found.push_back(placed(section, "", from, file));
   }
-  for (const auto& [name, value] : from.as_table()) {
+  for (const auto& [whole_name, value] : from.as_table()) {
+    const auto name = whole_name.substr(0, limits::toml_name_bytes_max);
     if (value.is_table()) {
       gather(section.empty() ? name : section + "." + name, value, file, found);
     } else {
@@ -82,15 +137,25 @@ std::string first_line_of(const toml::error_info& error, const std::string& file
   return line.substr(0, line.find('\n'));
 }
 
+core::Result<toml::value> parse_toml(std::string_view text, const std::string& file) {
+  if (auto fits = check_limits(text, file); !fits) return std::unexpected(fits.error());
+  try {
+    auto parsed = toml::try_parse(std::vector<unsigned char>(text.begin(), text.end()), file);
+    return std::move(parsed.unwrap());
+  } catch (const toml::error_info& error) {
+    return fail(Errc::bad_setting, first_line_of(error, file));
+  } catch (const std::exception&) {
+    return fail(Errc::bad_setting, file + ": it is not valid TOML");
+  }
+}
+
 }
 
 core::Result<std::vector<Assignment>> parse_file(std::string_view text, const std::string& file) {
-  const auto parsed = toml::try_parse(std::vector<unsigned char>(text.begin(), text.end()), file);
-  if (parsed.is_err()) {
-    return fail(Errc::bad_setting, first_line_of(parsed.unwrap_err().front(), file));
-  }
+  const auto parsed = parse_toml(text, file);
+  if (!parsed) return std::unexpected(parsed.error());
   std::vector<Placed> found;
-  gather("", parsed.unwrap(), file, found);
+  gather("", *parsed, file, found);
   std::ranges::sort(found, {}, [](const Placed& one) { return std::pair{one.line, one.column}; });
   std::vector<Assignment> assignments;
   for (auto& one : found) assignments.push_back(std::move(one.assignment));

@@ -106,26 +106,6 @@ std::string text_of_value(const Value& json) {
   return json.dump(-1, ' ', false, Value::error_handler_t::replace);
 }
 
-// Printing a value calls itself for each level.
-bool is_flat_enough(core::BytesView text) {
-  std::size_t depth = 0;
-  bool is_in_string = false;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    const char c = text[at];
-    if (is_in_string) {
-      if (c == '\\') ++at;
-      if (c == '"') is_in_string = false;
-    } else if (c == '"') {
-      is_in_string = true;
-    } else if (c == '[' || c == '{') {
-      if (++depth > json_depth_max) return false;
-    } else if ((c == ']' || c == '}') && depth > 0) {
-      --depth;
-    }
-  }
-  return true;
-}
-
 // The values of this type, the newest first.
 std::vector<Value> parse_all(const Live& live, Value::value_t type) {
   std::vector<Value> values;
@@ -195,6 +175,25 @@ std::optional<core::Bytes> merged_value(Kind kind, const Live& live) {
   return arrays.size() == live.size() ? all_members(arrays) : all_lines(live);
 }
 
+}
+
+bool is_flat_enough(core::BytesView text) {
+  std::size_t depth = 0;
+  bool is_in_string = false;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (is_in_string) {
+      if (c == '\\') ++at;
+      if (c == '"') is_in_string = false;
+    } else if (c == '"') {
+      is_in_string = true;
+    } else if (c == '[' || c == '{') {
+      if (++depth > json_depth_max) return false;
+    } else if ((c == ']' || c == '}') && depth > 0) {
+      --depth;
+    }
+  }
+  return true;
 }
 
 std::optional<core::Record> combine(const core::ConflictRule& rule, core::Writes writes) {

@@ -20,4 +20,8 @@ std::optional<core::Record> combine(const core::ConflictRule& rule, core::Writes
 inline constexpr std::size_t combined_bytes_max = 256 * 1024;
 inline constexpr std::size_t json_depth_max = 64;
 
+// Whether JSON nests at most `json_depth_max` deep. Ask before parsing JSON from a client or a
+// peer: the library calls itself for each level when it copies or prints a value.
+bool is_flat_enough(core::BytesView text);
+
 }

@@ -32,6 +32,7 @@ core::Bytes bytes_in(const Json& json, const char* name) {
 }
 
 std::optional<Json> object_of(std::string_view text) {
+  if (!is_flat_enough(text)) return std::nullopt;
   auto json = Json::parse(text, nullptr, false);
   return json.is_object() ? std::optional{std::move(json)} : std::nullopt;
 }

@@ -58,6 +58,12 @@ TEST_CASE("the data is found in every format, and survives it") {
   CHECK_FALSE(find_report("\n\nno report").has_value());
 }
 
+TEST_CASE("deeply nested JSON in a file is refused") {
+  const auto nested = std::string(200'000, '[') + std::string(200'000, ']');
+  const auto signature = R"({"type":"signature","a":)" + nested + R"(,"b":1,"c":2,"d":3})";
+  CHECK_FALSE(verify_report(report().data + "\n" + signature).has_value());
+}
+
 TEST_CASE("what nobody has signed is refused, and no data can break the formatting") {
   CHECK(verify_report(report_file(report(), ReportFormat::json)).error().what.contains("missing"));
   for (const auto* const rest :

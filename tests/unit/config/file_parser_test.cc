@@ -60,6 +60,23 @@ TEST_CASE("an empty section is reported, so that a mistyped name is found") {
   CHECK(parsed->at(0).key.empty());
 }
 
+TEST_CASE("depth and number of items are limited before the parser sees them") {
+  const auto many = [](std::string_view part) {
+    std::string text;
+    for (int i = 0; i < 10'000; ++i) text += part;
+    return text;
+  };
+  CHECK(error_of("\na = " + many("[")) == "starling.toml:2: more than 8 nested lists or tables");
+  CHECK(error_of("a = " + many("{a=")).contains("nested"));
+  CHECK(error_of("a = " + many(R"(["]\"", """]"""", '\', )")).contains("nested"));
+  CHECK(error_of(many("a.") + "a = 1").contains("dotted name"));
+  CHECK(error_of("[" + many("'='.") + "a]").contains("dotted name"));
+  CHECK(error_of("a = [" + many("1,") + "]").contains("more than 1000 names and values"));
+  CHECK(error_of("a = '[[[[[[[[[.........' # {{{{{{{{{.........").empty());
+  // After an error, the parser must not go on within the string.
+  CHECK(error_of("a b '''\nc = " + many("[[") + "'''").starts_with("starling.toml:1: "));
+}
+
 TEST_CASE("a syntax error is reported in one line, with its place") {
   CHECK(error_of("name = \n").starts_with("starling.toml:1: bad format: unknown value appeared"));
   CHECK(error_of("[resp\nx = 1").starts_with("starling.toml:1: invalid table key"));

@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "views/precedent_json.h"
+
 namespace starling::views::combine_test {
 namespace {
 
@@ -28,6 +30,14 @@ std::string read(Kind kind, const std::vector<std::string>& values,
   return read ? read->value : "none";
 }
 
+}
+
+TEST_CASE("a precedent with deeply nested JSON is refused") {
+  const auto with = [](std::size_t depth) {
+    return R"({"a":)" + std::string(depth, '[') + std::string(depth, ']') + R"(,"rule":"max"})";
+  };
+  CHECK(parse_precedent(with(3)).has_value());
+  CHECK_FALSE(parse_precedent(with(200'000)).has_value());
 }
 
 TEST_CASE("max and min compare integers, decimals and versions as such") {

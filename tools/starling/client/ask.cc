@@ -11,7 +11,7 @@ Outcome<Asked> ask_for_object(const Access& access, const std::vector<std::strin
   if (!client) return std::unexpected(client.error());
   auto reply = client->ask(words);
   if (!reply) return std::unexpected(reply.error());
-  auto object = Json::parse(reply->text, nullptr, false);
+  auto object = parse_json(reply->text);
   if (!object.is_object()) {
     return cannot_parse("the node's reply to " + words[0] + " " + words[1]);
   }

@@ -36,6 +36,23 @@ timeval timeval_of(Milliseconds time) {
   return value;
 }
 
+// hiredis takes replies of any depth, and calls itself for each level when it frees one. With this,
+// a reply that is nested deeper than any server makes them breaks the connection.
+void limit_depth(redisReader& reader) {
+  static constexpr int depth_max = 128;
+  static const auto standard = *reader.fn;
+  static auto limited = [] {
+    auto functions = standard;
+    functions.createArray = [](const redisReadTask* task, std::size_t elements) -> void* {
+      int depth = 0;
+      for (const auto* outer = task; outer != nullptr; outer = outer->parent) ++depth;
+      return depth > depth_max ? nullptr : standard.createArray(task, elements);
+    };
+    return functions;
+  }();
+  reader.fn = &limited;
+}
+
 Reply copied(const redisReply& from) {
   switch (from.type) {
     case REDIS_REPLY_STRING:
@@ -135,6 +152,7 @@ Outcome<Client> Client::connect(const Access& access) {
     return trouble("no node answers at " + address.to_text() + ": " + context->errstr,
                    remedy_of_connect(address, error));
   }
+  limit_depth(*context->reader);
   fcntl(context->fd, F_SETFD, FD_CLOEXEC);  // Not for the command of `watch`.
   const bool is_tcp = address.socket.empty();
   if (is_tcp) redisEnableKeepAliveWithInterval(context, keep_alive_seconds);

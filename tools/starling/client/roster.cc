@@ -91,7 +91,7 @@ const Member* Roster::find(std::string_view text) const {
 }
 
 Outcome<Roster> parse_roster(const std::string& json) {
-  const auto object = Json::parse(json, nullptr, false);
+  const auto object = parse_json(json);
   if (!object.is_object() || !object.contains("members") || !object["members"].is_array()) {
     return cannot_parse("the node's list of members");
   }

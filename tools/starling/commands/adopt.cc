@@ -43,7 +43,7 @@ Outcome<Exit> run(const Adopt& command, Context context) {
     if (!*meant) return Exit::no;
     const auto adopted = asked->client.ask({"STARLING", "ADOPT", "YES"});
     if (!adopted) return std::unexpected(adopted.error());
-    const auto result = Json::parse(adopted->text, nullptr, false);
+    const auto result = parse_json(adopted->text);
     was_behind = result.is_object() && is_true(result, "adopted");
   }
   const auto name = text_field(status, "name");

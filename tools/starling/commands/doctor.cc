@@ -158,7 +158,7 @@ Lines from_node(Outcome<Client> client) {
     return lines;
   }
   const auto reply = client->ask({"STARLING", "MONITOR"});
-  const auto monitor = reply ? Json::parse(reply->text, nullptr, false) : Json{};
+  const auto monitor = reply ? parse_json(reply->text) : Json{};
   const auto findings = monitor.is_object() ? monitor.find("findings") : monitor.end();
   if (!reply || findings == monitor.end() || !findings->is_array()) {
     lines.push_back({"failure", "node",

@@ -27,7 +27,7 @@ Outcome<Json> await_status(const Access& access, Milliseconds timeout, const cha
   while (std::chrono::steady_clock::now() < deadline) {
     if (auto client = Client::connect(access)) {
       const auto reply = client->ask({"STARLING", "STATUS"});
-      auto status = reply ? Json::parse(reply->text, nullptr, false) : Json{};
+      auto status = reply ? parse_json(reply->text) : Json{};
       if (status.is_object() && holds(status)) return status;
     }
     std::this_thread::sleep_for(try_again_after);

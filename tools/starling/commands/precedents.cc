@@ -102,7 +102,7 @@ Outcome<Exit> test(const Precedents& command, Context context) {
     if (!reply) return std::unexpected(reply.error());
     next.clear();
     for (const auto& element : reply->elements) {
-      const auto object = Json::parse(element.text, nullptr, false);
+      const auto object = parse_json(element.text);
       const auto type = object.is_object() ? text_field(object, "type") : "";
       if (type == "summary") {
         tested += number_field(object, "tested");

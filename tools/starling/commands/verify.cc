@@ -32,7 +32,7 @@ Outcome<Findings> verify(const Verify& command, Client& client, std::uint64_t le
     if (command.repairs) words.emplace_back("REPAIR");
     const auto reply = client.ask(words);
     if (!reply) return std::unexpected(reply.error());
-    const auto piece = Json::parse(reply->text, nullptr, false);
+    const auto piece = parse_json(reply->text);
     if (!piece.is_object()) return trouble("cannot parse the node's reply to STARLING VERIFY");
     all.leaves += number_field(piece, "leaves");
     all.leaves_wrong += number_field(piece, "leaves_wrong");

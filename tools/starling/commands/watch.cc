@@ -252,7 +252,7 @@ class Watcher {
 
   static Json ask_for_json(Client& data, const std::vector<std::string>& words) {
     const auto reply = data.ask(words);
-    return Json::parse(reply ? reply->text : "", nullptr, false);
+    return parse_json(reply ? reply->text : "");
   }
 
   static std::string id_of(Client& data) {

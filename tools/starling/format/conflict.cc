@@ -14,7 +14,7 @@ std::string when_and_who(const Side& side) {
 }
 
 Outcome<ConflictItem> parse_conflict_item(const std::string& json) {
-  const auto object = Json::parse(json, nullptr, false);
+  const auto object = parse_json(json);
   const auto type = object.is_object() ? text_field(object, "type") : "";
   if (type == "summary") {
     std::vector<std::string> rules;

@@ -88,7 +88,7 @@ std::uint64_t Difference::age_ms() const {
 }
 
 Outcome<StreamItem> parse_item(const std::string& json) {
-  const auto object = Json::parse(json, nullptr, false);
+  const auto object = parse_json(json);
   const auto type = object.is_object() ? text_field(object, "type") : "";
   if (type == "summary") return StreamItem{.difference = {}, .summary = summary_of(object)};
   auto key = object.is_object() ? key_field(object) : std::nullopt;

@@ -6,6 +6,19 @@
 
 namespace starling::cli {
 
+Json parse_json(std::string_view text) {
+  constexpr int depth_max = 64;  // Copying or printing a value calls itself for each level.
+  int depth = 0;
+  bool is_quoted = false;
+  for (std::size_t at = 0; at < text.size() && depth <= depth_max; ++at) {
+    const char byte = text[at];
+    if (byte == '\\') ++at;
+    if (byte == '"') is_quoted = !is_quoted;
+    if (!is_quoted) depth += (byte == '[' || byte == '{') - (byte == ']' || byte == '}');
+  }
+  return depth > depth_max ? Json(Json::value_t::discarded) : Json::parse(text, nullptr, false);
+}
+
 const Json& part(const Json& object, const char* name) {
   static const Json nothing;
   const auto found = object.is_object() ? object.find(name) : object.end();

@@ -141,7 +141,7 @@ bool is_stuck_below_horizon(const KeyReport& key_report) {
 }
 
 Outcome<KeyReport> parse_key_report(const std::string& json) {
-  const auto object = Json::parse(json, nullptr, false);
+  const auto object = parse_json(json);
   const bool is_why = object.is_object() && text_field(object, "type") == "why" &&
                       object.contains("members") && object["members"].is_array();
   const auto key = is_why ? key_field(object) : std::nullopt;

@@ -315,7 +315,7 @@ Outcome<std::string> signer_of(const SignedReport& report) {
   if (report.signature.empty()) {
     return trouble("its signature is missing: the end of the file was cut off");
   }
-  const auto signature = Json::parse(report.signature, nullptr, false);
+  const auto signature = parse_json(report.signature);
   const auto public_key = from_base64(text_field(signature, "public_key"));
   const auto bytes = from_base64(text_field(signature, "signature"));
   if (!public_key || !bytes || !is_signed_by(*public_key, report.data, signed_for, *bytes)) {
@@ -350,7 +350,7 @@ Outcome<SignedReport> find_report(std::string_view text) {
 std::string report_file(const SignedReport& report, ReportFormat format) {
   const auto lines = report.data + "\n" + (report.signature.empty() ? "" : report.signature + "\n");
   if (format == ReportFormat::json) return lines;
-  const auto sheet = sheet_of(Json::parse(report.data, nullptr, false));
+  const auto sheet = sheet_of(parse_json(report.data));
   if (format == ReportFormat::html) {
     return as_html(sheet) + "<script type=\"application/json\">\n" + lines + "</script>\n";
   }

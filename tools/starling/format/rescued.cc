@@ -39,7 +39,7 @@ std::string stamp_of(const Side& side) { return stamp_text(side.hlc, Millisecond
 }
 
 Outcome<RescueItem> parse_rescue_item(const std::string& json) {
-  const auto object = Json::parse(json, nullptr, false);
+  const auto object = parse_json(json);
   const auto type = object.is_object() ? text_field(object, "type") : "";
   if (type == "summary") return RescueItem{.rescued = {}, .totals = totals_of(object)};
   auto key = type == "rescued" ? key_field(object) : std::nullopt;
