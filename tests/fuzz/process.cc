@@ -1,0 +1,170 @@
+#include "fuzz/process.h"
+
+#include <algorithm>
+#include <type_traits>
+#include <utility>
+
+#include "fuzz/fuzzers.h"
+#include "fuzz/input.h"
+#include "store/fetch_many.h"
+
+namespace starling::fuzz {
+namespace {
+
+// Host 3 has neither a cache nor a sketch, so that both ways to read and to repair are used.
+node::NodeOptions options_of(core::NodeId id) {
+  node::NodeOptions options;
+  options.id = id;
+  options.name = name_of_host(id);
+  options.address = address_of_host(id);
+  options.cluster_secret = "a secret of the fuzzer";
+  options.recent_records_bytes = id.value == 3 ? 0 : 64 * 1024;
+  options.sketch_cells = id.value == 3 ? 0 : 64;
+  options.horizon_step_seconds = 2;
+  return options;
+}
+
+}
+
+std::string name_of_host(core::NodeId id) { return "n" + std::to_string(id.value); }
+std::string address_of_host(core::NodeId id) { return "host-" + std::to_string(id.value) + ":1"; }
+
+Process::Process(ports::Store& store, const app::Identity& identity, const core::Now& now,
+                 const resp::RespSettings& settings)
+    : id{identity.id},
+      store_{store},
+      now_{now},
+      service_{settings, make_world()},
+      node_{options_of(id), identity.persisted, store, core::Prng{id.value}} {
+  service_.dice = core::Prng{id.value};
+  service_.on_reply = [this](node::ClientId client, std::uint64_t ticket, node::LocalReply reply) {
+    if (auto* connection = connection_of(client)) connection->on_reply(ticket, std::move(reply));
+  };
+  node_.start(now_);
+}
+
+resp::World Process::make_world() {
+  const auto refuse = [this](const node::OnReply& to, auto&&...) { unsupported_.push_back(to); };
+  const auto refuse_call = [refuse](const node::ReplyTo& to, auto&&...) { refuse(to.answer); };
+  const auto nothing = [](auto...) { return std::string{"{}"}; };
+  return {.submit = [this](node::Event event) { deliver(std::move(event)); },
+          .status = [this] { return status(); },
+          .now = [this] { return now_; },
+          .measure = [this] { return views::Measurements{status(), {}}; },
+          .back_up = refuse,
+          .invite = nothing,
+          .join = refuse_call,
+          .rotate_key = refuse_call,
+          .monitor = nothing,
+          .history = nothing,
+          .rules = nothing,
+          .specify = refuse,
+          .book = [this]() -> const policy::Documents& { return documents_; },
+          .report = refuse,
+          .prefetch = [this](auto... record) { node_.prefetch(record...); },
+          .run = [this](node::LocalCall& call) { return node_.run(call, now_); }};
+}
+
+resp::Connection* Process::connection_of(node::ClientId client) {
+  for (const auto& [connection, heard] : clients_) {
+    if (connection && connection->session().id == client) return connection.get();
+  }
+  return nullptr;
+}
+
+void Process::send(std::size_t client, core::BytesView bytes) {
+  auto& connection = clients_[client].connection;
+  if (connection && (connection->is_finished() || connection->is_overflowing())) disconnect(client);
+  if (!connection) {
+    const auto via = client == 2 ? resp::Via::unix_socket : resp::Via::tcp;
+    connection = std::make_unique<resp::Connection>(service_, via, "127.0.0.1:2", "127.0.0.1:1");
+  }
+  connection->receive(bytes);
+}
+
+void Process::disconnect(std::size_t client) {
+  const auto& [connection, heard] = clients_[client];
+  if (!connection) return;
+  const node::LocalCancel cancel{connection->session().id};
+  const bool is_waiting = connection->has_calls_out();
+  if (!is_waiting) count_replies(heard);
+  clients_[client] = {};
+  if (is_waiting) deliver(cancel);
+}
+
+template <typename Effect>
+void Process::perform(Effect& effect) {
+  if constexpr (std::is_same_v<Effect, node::WriteBatch>) {
+    store_.write_patiently(effect.changes).value();
+    from_store_.emplace_back(node::Written{effect.batch, std::move(effect.changes.records)});
+  } else if constexpr (std::is_same_v<Effect, node::SyncStore>) {
+    store_.sync().value();
+    from_store_.emplace_back(node::Synced{effect.sync});
+  } else if constexpr (std::is_same_v<Effect, node::FetchRecords>) {
+    auto found = store::fetch_many(store_, effect.keys, effect.want);
+    from_store_.emplace_back(replica::answer_to(std::move(effect), std::move(found)).value());
+  } else if constexpr (requires { effect.read(*store_.snapshot()); }) {
+    auto found = effect.read(*store_.snapshot());
+    from_store_.emplace_back(replica::answer_to(std::move(effect), std::move(found)).value());
+  } else if constexpr (std::is_same_v<Effect, node::SendFrame>) {
+    frames.push_back(std::move(effect));
+  } else if constexpr (std::is_same_v<Effect, node::SendDatagram>) {
+    datagrams.push_back(std::move(effect));
+  } else if constexpr (std::is_same_v<Effect, node::DropLink>) {
+    dropped_links.push_back(std::move(effect));
+  } else if constexpr (std::is_same_v<Effect, node::RestartProcess>) {
+    trace("restart", effect.reason);
+    wants_restart = true;
+  } else if constexpr (std::is_same_v<Effect, node::Reply>) {
+    effect.answer(std::move(effect.reply));
+  } else if constexpr (std::is_same_v<Effect, node::AnswersDue>) {
+    auto& reached = effect.ack == node::Ack::durable ? service_.due_durable : service_.due_fast;
+    reached = std::max(reached, effect.turn);
+  } else if constexpr (std::is_same_v<Effect, node::KeysChanged>) {
+    service_.key_events.on_changed(effect);
+  } else if constexpr (std::is_same_v<Effect, core::Notice>) {
+    trace(name_of_host(id), effect.text);
+  }
+}
+
+bool Process::run_turn() {
+  const bool takes_answer = !is_disk_stalled && !from_store_.empty();
+  if (takes_answer) {
+    deliver(std::move(from_store_.front()));
+    from_store_.pop_front();
+  }
+  const bool has_served = serve_clients();
+  auto effects = node_.end_turn(now_);
+  for (auto& effect : effects) std::visit([this](auto& one) { perform(one); }, effect);
+  return takes_answer || has_served || !effects.empty();
+}
+
+bool Process::serve_clients() {
+  for (const auto& answer : std::exchange(unsupported_, {})) {
+    answer(node::AdminResult{false, "this needs the daemon"});
+  }
+  service_.turn_shares.begin_turn(1);
+  service_.report_interest();
+  auto& subscriptions = service_.subscriptions;
+  subscriptions.release(service_.world.submit);
+  bool has_served = subscriptions.has_messages();
+  if (has_served) {
+    subscriptions.deliver(
+        {.protocol_of = [this](node::ClientId to) { return connection_of(to)->session().protocol; },
+         .push = [this](node::ClientId to, core::BytesView text) { connection_of(to)->push(text); },
+         .lose = [this](node::ClientId to) { connection_of(to)->finish(); }});
+  }
+  for (auto& [connection, heard] : clients_) {
+    if (!connection) continue;
+    const auto output = connection->take_output();
+    if (!output.empty()) trace("reply", output);
+    heard += output;
+    connection->set_undelivered(0);
+    if (!connection->can_resume()) continue;
+    connection->resume();
+    has_served = true;
+  }
+  return has_served;
+}
+
+}

@@ -1,0 +1,67 @@
+#pragma once
+// One run of a daemon, without sockets and threads: a real Node on the simulator's store, with real
+// connections of clients. It starts from its store as the daemon does.
+
+#include <array>
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "app/identity.h"
+#include "node/node.h"
+#include "resp/connection.h"
+
+namespace starling::fuzz {
+
+std::string name_of_host(core::NodeId id);
+std::string address_of_host(core::NodeId id);
+
+class Process {
+ public:
+  static constexpr std::size_t clients = 3;
+
+  // `store` and `now` outlive the process.
+  Process(ports::Store& store, const app::Identity& identity, const core::Now& now,
+          const resp::RespSettings& settings);
+
+  void deliver(node::Event event) { node_.handle(std::move(event), now_); }
+  // Connects first if necessary.
+  void send(std::size_t client, core::BytesView bytes);
+  void disconnect(std::size_t client);
+  // Runs one turn of the event loop. False: there was nothing to do.
+  bool run_turn();
+  // Everything that the client has received on its present connection.
+  const std::string& heard_by(std::size_t client) const { return clients_[client].heard; }
+  node::Status status() { return node_.status(now_); }
+
+  const core::NodeId id;
+  bool is_disk_stalled = false;  // The answers of the store wait.
+  bool wants_restart = false;
+  std::vector<node::SendFrame> frames;
+  std::vector<node::SendDatagram> datagrams;
+  std::vector<node::DropLink> dropped_links;
+
+ private:
+  struct Client {
+    std::unique_ptr<resp::Connection> connection;
+    std::string heard;
+  };
+
+  resp::World make_world();
+  resp::Connection* connection_of(node::ClientId client);
+  bool serve_clients();
+  template <typename Effect>
+  void perform(Effect& effect);
+
+  ports::Store& store_;
+  const core::Now& now_;
+  policy::Documents documents_;
+  resp::Service service_;
+  node::Node node_;
+  std::array<Client, clients> clients_;
+  std::deque<node::Event> from_store_;
+  std::vector<node::OnReply> unsupported_;  // Requests that only app/ can carry out.
+};
+
+}

@@ -1,0 +1,21 @@
+# The fuzzers of tests/fuzz/, all in one program. The tests fuzz.<name> run each file of their seed corpus once.
+file(GLOB sources CONFIGURE_DEPENDS tests/fuzz/*.cc)
+add_executable(starling_fuzz EXCLUDE_FROM_ALL ${sources})
+set_target_properties(starling_fuzz PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
+target_compile_definitions(starling_fuzz PRIVATE STARLING_FUZZ_SEEDS="${CMAKE_SOURCE_DIR}/tests/fuzz/corpus")
+target_link_libraries(starling_fuzz PRIVATE starling_testing ${LOWER_LAYERS} PkgConfig::lua_cmsgpack)
+target_link_options(starling_fuzz PRIVATE -fsanitize=fuzzer)
+if(STARLING_FUZZ)  # A new path through a harness is no progress.
+  target_compile_options(starling_fuzz PRIVATE -fno-sanitize=fuzzer-no-link,undefined -fno-profile-instr-generate -fno-coverage-mapping)
+else()
+  optimise_less(starling_fuzz)
+endif()
+add_custom_target(fuzzers DEPENDS starling_fuzz)
+add_dependencies(unit_tests fuzzers)
+
+file(GLOB corpora CONFIGURE_DEPENDS tests/fuzz/corpus/*)
+foreach(corpus IN LISTS corpora)
+  get_filename_component(name ${corpus} NAME)
+  add_test(NAME fuzz.${name} COMMAND starling_fuzz --fuzzer=${name} -runs=0 -detect_leaks=0 ${corpus})
+  set_tests_properties(fuzz.${name} PROPERTIES LABELS unit PROCESSORS ${one_core})
+endforeach()
