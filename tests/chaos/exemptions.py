@@ -50,5 +50,7 @@ BUSY_KEYS = Exemption(
     is_defect=True)
 SALVAGED_ALONE = Exemption(
     "salvaged alone", 0.75, "heals", "If the damage hits the node's own metadata, the node leaves its cluster.", is_defect=True)
+JOIN_IGNORED = Exemption(
+    "join ignored", 0.1, "heals", "`join` can do nothing on a host that was just forgotten.", is_defect=True)
 
 ALL = [value for value in list(globals().values()) if isinstance(value, Exemption)]

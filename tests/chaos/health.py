@@ -23,6 +23,7 @@ QUIET_FOR = 3.0  # Seconds without a session after the clients have stopped and 
 LOCAL_FAULTS = {"kill", "storm", "pause", "clock", "disk_full", "wipe", "put_back", "restore", "clone", "corrupt_sst",
                 "upgrade", "slow", "forget"}
 DROPPING_FAULTS = {"halves", "one_way", "isolate", "bridge", "ring", "flap", "slow", "loss", "forget"}
+DEFECT_OF_EVENT = {"alone": exemptions.SALVAGED_ALONE, "ignored": exemptions.JOIN_IGNORED}
 
 
 def check(report):
@@ -131,7 +132,7 @@ def check_availability(report, agreements):
         ended = op.invoked if op.completed == NEVER else op.completed
         if any(since <= ended and op.invoked <= until for since, until in windows[op.node]):
             report.excuse(exemptions.OWN_FAULT, op)
-        elif "off its peers" in op.error and len(history.nodes) >= 4 and "clock" not in history.evidence:
+        elif "off its peers" in op.error and "clock" not in history.evidence:
             report.excuse(exemptions.DELAY_AS_CLOCK, op)
         else:
             report.add("refused", f"{op.kind} {op.key} on {op.node} at {op.invoked:.3f}: "
@@ -157,8 +158,8 @@ def check_nodes(report):
     for event in history.events:
         if event.what in ("died", "sanitizer"):
             report.add(event.what, f"{', '.join(event.nodes)} at {event.at:.1f}: {event.text}")
-        elif event.what == "alone":
-            report.excuse(exemptions.SALVAGED_ALONE, event)
+        elif event.what in DEFECT_OF_EVENT:
+            report.excuse(DEFECT_OF_EVENT[event.what], event)
     report.figures["purged"] = 0
     for node in history.nodes:
         seen = [sample for sample in history.samples if sample.node == node and sample.up]

@@ -10,7 +10,7 @@ import math
 import signal
 import time
 
-from field import FieldError
+from field import TIMEOUT, FieldError
 
 # The faults of the field that each fault needs.
 NEEDS = {
@@ -23,6 +23,7 @@ NEEDS = {
 ON_PACKETS = {"partition", "rate", "loss", "delay"}  # These have no effect until a packet comes.
 # Seconds for a node to notice that it must give up its id, and to restart.
 ANEW = dict.fromkeys(("put_back", "restore", "clone", "forget"), 5.0)
+JOIN_PERIOD = 2.0
 STORM_PERIOD = 2.5
 FLAP_UP, FLAP_DOWN = 1.0, 2.0
 
@@ -290,10 +291,10 @@ class Nemesis:
 
     # ---- with commands ------------------------------------------------------------------------
     def _starling(self, node, *words):
-        """Runs a command of `starling`; returns whether it has succeeded."""
+        """Runs a command of `starling`, and records its output."""
         done = self.field.cli(node, *words)
         self.recorder.event("note", nodes=[node], text=f"starling {words[0]}: {done.returncode} {(done.stdout + done.stderr)[:400]}")
-        return done.returncode == 0
+        return done
 
     def _members(self, node):
         return [member for member in json.loads(self.field.ask(node, "MEMBERS"))["members"] if member["in_roster"]]
@@ -307,7 +308,7 @@ class Nemesis:
         while (yield):
             for member in self._members(asked) if self._to_forget else []:
                 if member["id"] in self._to_forget and member["state"] == "dead":
-                    if self._starling(asked, "forget", member["id"], "--yes", *(["--expel"] if expel else [])):
+                    if self._starling(asked, "forget", member["id"], "--yes", *(["--expel"] if expel else [])).returncode == 0:
                         self._to_forget.remove(member["id"])
         self._join(victims)
 
@@ -327,8 +328,15 @@ class Nemesis:
 
     def _join(self, nodes):
         for node in nodes:
-            self._starling(node, "join", self.field.invitation(node), "--keep-data")
+            until = time.monotonic() + TIMEOUT
+            if self._ignores_join(node):
+                self.recorder.event("ignored", nodes=[node])
+                while self._ignores_join(node) and time.monotonic() < until:
+                    time.sleep(JOIN_PERIOD)
             self.field.wait_ready(node)
+
+    def _ignores_join(self, node):
+        return "of that cluster already" in self._starling(node, "join", self.field.invitation(node), "--keep-data").stdout
 
     # ---- what an operator does after a fault --------------------------------------------------
     def tidy_up(self, since):

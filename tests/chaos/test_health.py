@@ -64,6 +64,16 @@ class Nodes(Case):
         self.h.set("a", "l", completed=self.h.now + 6)
         self.finds("refused")
 
+    def test_known_defects_that_need_an_operator(self):
+        self.h.event("alone", nodes=["a"])
+        self.h.event("ignored", nodes=["b"])
+        self.h.heal()
+        self.passes(exemptions.SALVAGED_ALONE, exemptions.JOIN_IGNORED)
+
+    def test_right_clock_is_blamed(self):
+        self.h.set("a", "l", "fail", error="ERR clock is 600 ms off its peers")
+        self.passes(exemptions.DELAY_AS_CLOCK)
+
     def test_sanitizer(self):
         self.h.event("sanitizer", nodes=["a"], text="WARNING: ThreadSanitizer: data race")
         self.finds("sanitizer")
