@@ -31,8 +31,9 @@ RESCUED = Exemption("rescue list", 0.1, "operations", "A write can move to the [
 CLOCK_ORDER = Exemption(
     "clock order", 0.01, "reads", "Of two writes to a key, the one with the later clock reading wins on every node.")
 IN_PARTS = Exemption("in parts", 0.01, "reads", "Other nodes may receive a transaction in parts.")
-OWN_FAULT = Exemption(
-    "own fault", 0.6, "operations", "A node also refuses writes while it opens its store or takes a new id.",
+EXPIRY_CANCELLED = Exemption("expiry cancelled", 0.02, "reads", "Creating a key anew cancels an `EXPIRE` that its host had not seen.")
+OWN_FAULT = Exemption(  # The plan "storm" keeps all nodes down for most of its time.
+    "own fault", 0.9, "operations", "A node also refuses writes while it opens its store or takes a new id.",
     grows_with_load=True)
 LATE_REPAIR = Exemption(
     "late repair", 0.2, "heals", "If a link drops pushed writes, their writer may wait 25 s before it reconnects and repairs.")

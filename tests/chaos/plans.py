@@ -58,7 +58,7 @@ class Plan:
     @property
     def expected_seconds(self):
         """An estimate for one round in containers, with the start, the heals and the end."""
-        return round(15 + 2 * self.nodes + self.warm + sum(step.seconds + 3 + self.nodes / 2 for step in self.steps))
+        return round(15 + 3 * self.nodes + self.warm + sum(step.seconds + 3 + self.nodes for step in self.steps))
 
 
 HALVES = fault("halves")

@@ -15,7 +15,7 @@ def check(report, order, writes, reads):
 class Session:
     def __init__(self, report, order, touches):
         self.report, self.order, self.touches = report, order, touches
-        # Both known defects need a host that creates the key anew, concurrently with a touch on another host.
+        # The exemptions for TTLs need a host that creates the key anew, concurrently with a touch on another host.
         self.races = [(creator, other) for creator in touches if not creator.found for other in touches
                       if order.place(other) != order.place(creator)
                       and not self._has_seen(creator, other) and not self._has_seen(other, creator)]
@@ -46,7 +46,7 @@ class Session:
         elif read.invoked > read.expiry + order.margin:
             self.report.add_read("expired", read, f"still there after its expiry at {read.expiry:.3f}")
         elif read.invoked > end:
-            self._add("expired", exemptions.TTL_LOST, read, oldest, f"is there, although the key expired by {end:.3f}")
+            self._add("expired", exemptions.EXPIRY_CANCELLED, read, oldest, f"is there, although the key expired by {end:.3f}")
 
     def _check_lives(self, read, held):
         alive_from = read.completed  # From this time until the read, the key has not expired.
@@ -58,11 +58,11 @@ class Session:
                 return
             alive_from = min(alive_from, touch.completed)
 
-    def _add(self, rule, defect, read, touch, text):
+    def _add(self, rule, exemption, read, touch, text):
         """A race explains a violation if it happened before the read, and not wholly before the touch."""
         if any(touch.invoked <= max(a.completed, b.completed) and max(a.invoked, b.invoked) <= read.completed
                for a, b in self.races):
-            self.report.excuse(defect, read)
+            self.report.excuse(exemption, read)
         elif rule != "early" and not self.order.holds(read, touch):
             self.report.excuse(exemptions.IN_PARTS, read)
         else:

@@ -283,6 +283,12 @@ class Sessions(Case):
         self.read(30, "w")
         self.passes(exemptions.TTL_LOST)
 
+    def test_expired_elements_return_by_a_host_that_never_saw_them(self):
+        self.h.heal(took=20, backlog=100_000)
+        self.touch(20, "b", "z")
+        self.read(25, "yz", 30)
+        self.passes(exemptions.EXPIRY_CANCELLED)
+
     def test_an_old_race_excuses_nothing(self):
         self.touch(10.1, "b", "z")
         self.touch(30, "a", "w")
