@@ -5,6 +5,7 @@
 #include <format>
 
 #include "core/key.h"
+#include "sim/sibling_book.h"
 
 namespace starling::sim {
 
@@ -26,15 +27,17 @@ std::string text_of(const Write& write) {
                      write.intent.level == node::Ack::fast ? "fast" : "durable");
 }
 
-// The smallest stamp that the record of a key must have, and the write that requires it.
-std::map<core::Bytes, const Write*> demands_of(const History& history) {
-  std::map<core::Bytes, const Write*> demands;
+using WritesOfKey = std::vector<const Write*>;
+
+// The writes that have reached a store, the newest first.
+std::map<core::Bytes, WritesOfKey> stored_writes(const History& history) {
+  std::map<core::Bytes, WritesOfKey> by_key;
   for (const auto& write : history.writes()) {
-    if (write.fate != Fate::acknowledged || write.may_be_lost || !write.at_least) continue;
-    auto& strongest = demands[write.intent.key];
-    if (strongest == nullptr || *strongest->at_least < *write.at_least) strongest = &write;
+    if (write.at_least) by_key[write.intent.key].push_back(&write);
   }
-  return demands;
+  for (auto& [key, writes] : by_key)
+    std::ranges::stable_sort(writes, std::greater{}, &Write::at_least);
+  return by_key;
 }
 
 std::map<core::Bytes, core::RecordHead> heads_above(core::Hlc horizon, const Contents& contents) {
@@ -47,11 +50,10 @@ std::map<core::Bytes, core::RecordHead> heads_above(core::Hlc horizon, const Con
 
 // True if the horizon has passed a write of `key` at or above `demand`. Then a missing record was
 // purged, not lost.
-bool may_be_gone(const History& history, const Write& demand, core::Hlc horizon) {
-  return std::ranges::any_of(history.writes(), [&](const Write& write) {
-    return write.intent.key == demand.intent.key && write.rank && write.may_go &&
-           write.fate != Fate::refused && *write.rank >= *demand.at_least &&
-           *write.may_go <= horizon;
+bool may_be_gone(const WritesOfKey& writes, const Write& demand, core::Hlc horizon) {
+  return std::ranges::any_of(writes, [&](const Write* write) {
+    return write->rank && write->may_go && write->fate != Fate::refused &&
+           *write->rank >= *demand.at_least && *write->may_go <= horizon;
   });
 }
 
@@ -102,19 +104,27 @@ Violations check_promises(const History& history, const Contents& contents, core
   for (const auto& [key, record] : contents) {
     if (auto violation = check_genuine(history, key, record)) violations.push_back(*violation);
   }
-  for (const auto& [key, write] : demands_of(history)) {
+  for (const auto& [key, writes] : stored_writes(history)) {
     const auto found = contents.find(key);
-    if (found != contents.end() && Rank{found->second.head} >= *write->at_least) continue;
-    if (found == contents.end() && may_be_gone(history, *write, horizon)) continue;
-    if (was_ended_by_nobody(*write, contents, horizon, former)) continue;
+    const bool is_held = found != contents.end();
     const auto aside = rescued.find(key);
-    if (aside != rescued.end() && aside->second >= *write->at_least) continue;
-    const auto left = found == contents.end()
-                          ? std::string{"nothing"}
-                          : "the record of " + rank_text(Rank{found->second.head});
-    violations.push_back({write->intent.is_erase ? "no delete undone" : "no write lost",
-                          text_of(*write) + " was acknowledged at " + rank_text(*write->at_least) +
-                              ", and there is " + left});
+    std::optional<core::Stamp> ended;  // This value has lost its last TTL, and so the earlier ones.
+    for (const auto* write : writes) {
+      if (write->fate != Fate::acknowledged) continue;
+      const auto& rank = *write->at_least;
+      if (is_held ? Rank{found->second.head} >= rank : may_be_gone(writes, *write, horizon)) break;
+      if (was_ended_by_nobody(*write, contents, horizon, former)) ended = rank.stamp;
+      auto excuse = write->excuse;
+      if (ended == rank.stamp) excuse = Exemption::ttl_of_forgotten_host;
+      if (aside != rescued.end() && aside->second >= rank) excuse = Exemption::rescue_list;
+      const auto left =
+          is_held ? "the record of " + rank_text(Rank{found->second.head}) : "nothing";
+      violations.push_back(
+          {write->intent.is_erase ? "no delete undone" : "no write lost",
+           text_of(*write) + " was acknowledged at " + rank_text(rank) + ", and there is " + left,
+           excuse, key, rank.stamp, rank.amended});
+      if (!excuse) break;
+    }
   }
   for (const auto& write : history.writes()) {
     if (write.fate != Fate::acknowledged || write.did_nothing || write.at_least) continue;
@@ -243,17 +253,21 @@ void ReadBook::on_read(const History& history, std::size_t host, const core::Byt
   }
   if (!write->rank) return;  // Not in a batch yet: nothing to compare.
   const auto& stamp = write->rank->stamp;
-  auto& newest = served_[{host, key}];
+  auto& [newest, excuse] = served_[{host, key}];
   if (stamp < newest) {
-    violations_.push_back(
-        {"reads rise", std::format("host {} served {} of {} after {}", host, stamp_text(stamp),
-                                   text_of(key), stamp_text(newest))});
+    violations_.push_back({"reads rise",
+                           std::format("host {} served {} of {} after {}", host, stamp_text(stamp),
+                                       text_of(key), stamp_text(newest)),
+                           is_ruled(key) ? Exemption::older_read_under_rule : excuse, key, newest});
   }
-  newest = std::max(newest, stamp);
+  newest = stamp;
+  excuse.reset();
 }
 
-void ReadBook::on_power_loss(std::size_t host) {
-  std::erase_if(served_, [host](const auto& entry) { return entry.first.first == host; });
+void ReadBook::on_loss(std::size_t host, Exemption why) {
+  for (auto& [place, served] : served_) {
+    if (place.first == host) served.excuse = why;
+  }
 }
 
 }

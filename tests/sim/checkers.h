@@ -20,7 +20,7 @@ namespace starling::sim {
 using Contents = std::map<core::Bytes, core::Record>;
 bool has_passed(core::Hlc horizon, const core::RecordHead& head);
 
-// Records on a rescue list: they are not lost.
+// The newest record of each key on any rescue list.
 using Rescued = std::map<core::Bytes, Rank>;
 // No acknowledged write is lost, no delete is undone, every record was written by a client, and no
 // refused write took effect. `contents` are those of one host, after all hosts have become equal.
@@ -65,14 +65,20 @@ class ReadBook {
  public:
   void on_read(const History& history, std::size_t host, const core::Bytes& key,
                core::BytesView value);
-  // After a power loss, a host may return older versions than before.
-  void on_power_loss(std::size_t host);
-  // A host that is behind has dropped this key.
-  void on_dropped(std::size_t host, const core::Bytes& key) { served_.erase({host, key}); }
+  // The host has lost its power or its disk: its next read of each key may return an older version.
+  void on_loss(std::size_t host, Exemption why);
+  // The same for one key, which the host has dropped or set aside.
+  void on_dropped(std::size_t host, const core::Bytes& key) {
+    served_[{host, key}].excuse = Exemption::rescue_list;
+  }
   const Violations& violations() const { return violations_; }
 
  private:
-  std::map<std::pair<std::size_t, core::Bytes>, core::Stamp> served_;
+  struct Served {
+    core::Stamp stamp;
+    Excuse excuse;
+  };
+  std::map<std::pair<std::size_t, core::Bytes>, Served> served_;
   Violations violations_;
 };
 

@@ -5,6 +5,7 @@
 #include <doctest/doctest.h>
 
 #include "core/key.h"
+#include "sim/conflict_book.h"
 #include "sim/leaks.h"
 #include "sim/sibling_book.h"
 #include "sim/stamp_book.h"
@@ -58,7 +59,7 @@ struct Story {
 
 std::vector<std::string> broken(const Violations& violations) {
   std::vector<std::string> names;
-  for (const auto& violation : violations) names.push_back(violation.invariant);
+  for (const auto& violation : violations) names.push_back(violation.name());
   return names;
 }
 using Names = std::vector<std::string>;
@@ -96,13 +97,43 @@ TEST_CASE("a fast write may be lost to a power failure before its sync, a durabl
     story.put(at(1), level);
     story.history.on_down(0, 0);
     const auto found = broken(check_promises(story.history, {}, {}));
-    CHECK(found == (level == node::Ack::fast ? Names{} : Names{"no write lost"}));
+    CHECK(found == (level == node::Ack::fast ? Names{"power_loss"} : Names{"no write lost"}));
   }
   // A write that is still on the disk is not excused.
   Story story;
   story.put(at(1), node::Ack::fast);
   story.history.on_down(0, 1);
   CHECK(broken(check_promises(story.history, {}, {})) == Names{"no write lost"});
+}
+
+TEST_CASE(
+    "an exemption counts only if its write is missing, and covers no other write of the key") {
+  Story story;
+  story.put(at(1));
+  const auto last = story.put(at(2));
+  story.history.lose(Exemption::lost_disk, [&](const Write& write) { return write.id == last; });
+  CHECK(check_promises(story.history, {{key, value_at(at(2), last)}}, {}).empty());
+  CHECK(broken(check_promises(story.history, {}, {})) == Names{"lost_disk", "no write lost"});
+}
+
+TEST_CASE("a journal must have the loser exactly if the winner had not seen it") {
+  const auto found = [](bool is_seen, bool is_journaled) {
+    const auto loser = value_at(at(1), 1);
+    const auto winner = value_at(at(2, node_b), 2);
+    ConflictBook book;
+    auto batch = batch_of(key, winner);
+    batch.records.front().is_ours = true;
+    if (is_seen) batch.records.front().before = loser.head;
+    book.on_batch(1, batch, {});
+    batch.records = {{key, loser.head, winner}};
+    if (is_journaled) batch.conflicts = {{key, loser, winner}};
+    book.on_batch(0, batch, {});
+    return broken(book.violations());
+  };
+  CHECK(found(false, true).empty());
+  CHECK(found(true, false).empty());
+  CHECK(found(false, false) == Names{"no loser in silence"});
+  CHECK(found(true, true) == Names{"false_conflict"});
 }
 
 TEST_CASE("of two writes to a key in one batch, only the last one must be present") {
@@ -215,9 +246,11 @@ TEST_CASE("reads of older versions and of values that no client wrote are found"
 
   ReadBook after_power_loss;
   after_power_loss.on_read(story.history, 0, key, value_of(second));
-  after_power_loss.on_power_loss(0);
+  after_power_loss.on_loss(0, Exemption::power_loss);
   after_power_loss.on_read(story.history, 0, key, value_of(first));
-  CHECK(after_power_loss.violations().empty());
+  after_power_loss.on_read(story.history, 0, key, value_of(second));
+  after_power_loss.on_read(story.history, 0, key, value_of(first));
+  CHECK(broken(after_power_loss.violations()) == Names{"power_loss", "reads rise"});
 
   ReadBook invented;
   invented.on_read(story.history, 0, other_key, value_of(first));
@@ -358,7 +391,7 @@ TEST_CASE("a host that all members have shut out reads nothing that is written l
   leaks.on_batch(2, write(at(3), false), noon + 5s);
   leaks.on_let_in(2);
   leaks.on_batch(2, write(at(2), false), noon + 5s);
-  CHECK(leaks.violations().size() == 1);
+  CHECK(broken(leaks.violations()) == Names{"strangers read nothing", "unheard_expulsion"});
 }
 
 TEST_CASE("only a forgotten member can have ended a value that stays") {
@@ -373,8 +406,10 @@ TEST_CASE("only a forgotten member can have ended a value that stays") {
   const Contents left{{key, value}};
   const auto horizon = core::Hlc::from_ms(9);
   CHECK(broken(check_promises(story.history, left, horizon)) == Names{"no write lost"});
-  CHECK(check_promises(story.history, left, horizon, {}, {node_a}).empty());
-  CHECK(check_promises(story.history, left, at(1).hlc, {}, {node_a}).size() == 1);
+  CHECK(broken(check_promises(story.history, left, horizon, {}, {node_a})) ==
+        Names{"ttl_of_forgotten_host"});
+  CHECK(broken(check_promises(story.history, left, at(1).hlc, {}, {node_a})) ==
+        Names{"no write lost"});
 }
 
 TEST_CASE("under a conflict rule, only what nobody had seen or set aside is lost") {
@@ -382,7 +417,7 @@ TEST_CASE("under a conflict rule, only what nobody had seen or set aside is lost
   SiblingBook book;
   book.on_batch(0, batch_of(ruled, value_at(at(1), 1)));  // Another host has written it.
   CHECK(broken(book.check({}, {})) == Names{"rules see what no other write had seen"});
-  CHECK(book.check({}, {{ruled, at(1)}}).empty());
+  CHECK(broken(book.check({}, {{ruled, at(1)}})) == Names{"rescue_list"});
   CHECK(book.check({{ruled, value_at(at(1), 1)}}, {}).empty());
 }
 

@@ -149,8 +149,7 @@ void Clients::get(std::size_t client) {
     const auto* record = transaction.get(key);
     return record == nullptr ? core::Bytes{} : record->value;
   };
-  // Under a conflict rule a key may read as an older value again.
-  submit(client, std::move(call), {client, host, {}, is_ruled(key) ? core::Bytes{} : key});
+  submit(client, std::move(call), {client, host, {}, key});
 }
 
 void Clients::read(std::size_t host, const core::Bytes& key) {
@@ -228,7 +227,7 @@ void Clients::on_reply(std::size_t host, std::uint64_t ticket, const node::Local
 void Clients::on_host_down(std::size_t host, std::uint64_t batches_left, bool has_lost_power) {
   up_[host] = false;
   history_.on_down(host, batches_left);
-  if (has_lost_power) reads_.on_power_loss(host);
+  if (has_lost_power) reads_.on_loss(host, Exemption::power_loss);
   std::erase_if(calls_, [&](const auto& entry) {
     const auto& call = entry.second;
     if (call.host != host) return false;

@@ -45,12 +45,16 @@ class Clients {
 
   // Reads may return older versions than before: the host has another disk, or has dropped this
   // key.
-  void on_new_disk(std::size_t host) { reads_.on_power_loss(host); }
+  void on_new_disk(std::size_t host) {
+    reads_.on_loss(host, Exemption::lost_disk);
+    history_.on_new_disk(host);
+  }
   void on_dropped(std::size_t host, const core::Bytes& key) { reads_.on_dropped(host, key); }
 
   History& history() { return history_; }
   const ReadBook& reads() const { return reads_; }
   std::uint64_t acknowledged() const { return acknowledged_; }
+  std::uint64_t calls() const { return tickets_; }
   std::uint64_t refused() const { return refused_; }
   // Calls without a reply so far.
   std::size_t waiting() const { return calls_.size(); }

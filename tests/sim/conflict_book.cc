@@ -4,20 +4,25 @@
 #include <format>
 
 #include "core/key.h"
+#include "sim/sibling_book.h"
 #include "sim/type_book.h"
 #include "types/floors.h"
 
 namespace starling::sim {
-namespace {
 
-std::uint64_t count_losers(const auto& losers, bool of_typed_keys) {
-  return static_cast<std::uint64_t>(std::ranges::count_if(
-      losers, [&](const auto& loser) { return is_typed(loser.first) == of_typed_keys; }));
+void ConflictBook::on_new_disk(std::size_t host, const Contents& contents) {
+  const auto is_of_host = [host](const auto& entry) { return entry.first.second == host; };
+  std::erase_if(newest_, is_of_host);
+  std::erase_if(held_, is_of_host);
+  std::erase_if(bases_, is_of_host);
+  std::erase_if(floors_, is_of_host);
+  ports::Batch all;
+  for (const auto& [key, record] : contents) all.records.push_back({key, {}, {record.head}});
+  on_batch(host, without_ruled_keys(std::move(all)), {});
 }
 
-}
-
-void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::Hlc now) {
+void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::Hlc now,
+                            core::Hlc horizon) {
   // The clock of the node may be ahead of that of its host.
   auto& newest_here = clocks_[host];
   newest_here = std::max(newest_here, now);
@@ -42,18 +47,20 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     if (is_ours && (!head.is_amended() || is_new)) {
       auto& seen = seen_[{key, head.stamp}];
       const auto add = [&](const core::Stamp& stamp) {
+        if (!seen.insert(stamp).second) return;
+        ended_.insert({key, stamp});
         const auto theirs = seen_.find({key, stamp});
         if (theirs != seen_.end()) seen.insert(theirs->second.begin(), theirs->second.end());
-        seen.insert(stamp);
       };
       // The last record may have been purged.
       if (held_.contains({key, host})) add(held_.at({key, host}));
       // Power loss may have taken the last record.
       if (before) add(before->stamp);
-      auto& newest = newest_[{key, head.stamp.origin}];
-      if (newest != core::Stamp{}) add(newest);
+      auto& newest = newest_[{key, host}];
+      if (newest.origin == head.stamp.origin) add(newest);
       newest = head.stamp;
     }
+    if (head.is_amended() && head.expiry_ms != 0) ended_.insert({key, head.stamp});
     // A base record that has only a TTL is no write: the host has still seen the one before it.
     if (!core::is_reserved(head.stamp.origin)) held_[{key, host}] = head.stamp;
     // A corrupt record may be replaced by an older one.
@@ -63,13 +70,16 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
         before->value_hash == head.value_hash && before->tombstone == head.tombstone;
     if (!is_equal && !has_seen({key, head.stamp}, before->stamp)) {
       expected_.try_emplace({key, before->stamp}, head.stamp);
+      const Write loser{key, before->stamp};
+      if (before->stamp.hlc <= horizon && (ended_.contains(loser) || before->tombstone))
+        stale_.insert(loser);
     }
   }
   for (const auto& conflict : batch.conflicts) {
     const auto& loser = conflict.loser.head.stamp;
     journaled_.insert({conflict.key, loser});
     if (has_seen({conflict.key, conflict.winner.head.stamp}, loser)) {
-      false_ones_.insert({conflict.key, loser});
+      false_ones_.try_emplace({conflict.key, loser}, conflict.winner.head.stamp);
     }
   }
 }
@@ -89,11 +99,8 @@ bool ConflictBook::has_seen(const Write& later, const core::Stamp& earlier) cons
 }
 
 std::uint64_t ConflictBook::journaled(bool of_typed_keys) const {
-  return count_losers(journaled_, of_typed_keys);
-}
-
-std::uint64_t ConflictBook::false_ones(bool of_typed_keys) const {
-  return count_losers(false_ones_, of_typed_keys);
+  return static_cast<std::uint64_t>(std::ranges::count_if(
+      journaled_, [&](const Write& loser) { return is_typed(loser.first) == of_typed_keys; }));
 }
 
 Violations ConflictBook::violations() const {
@@ -103,7 +110,16 @@ Violations ConflictBook::violations() const {
     violations.push_back(
         {"no loser in silence",
          std::format("{} of {} lost to {}, which had not seen it", text_of_key(loser.first),
-                     stamp_text(loser.second), stamp_text(winner))});
+                     stamp_text(loser.second), stamp_text(winner)),
+         excuse_if(stale_.contains(loser), Exemption::deleted_meanwhile), loser.first, loser.second,
+         winner});
+  }
+  for (const auto& [loser, winner] : false_ones_) {
+    violations.push_back(
+        {"journals are true",
+         std::format("{} of {} was seen by {}", text_of_key(loser.first), stamp_text(loser.second),
+                     stamp_text(winner)),
+         is_typed(loser.first) ? Exemption::false_typed_conflict : Exemption::false_conflict});
   }
   return violations;
 }

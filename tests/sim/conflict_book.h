@@ -8,21 +8,22 @@
 #include <set>
 #include <utility>
 
-#include "sim/history.h"
+#include "sim/checkers.h"
 
 namespace starling::sim {
 
 class ConflictBook {
  public:
   // `now`: by the clock of the host.
-  void on_batch(std::size_t host, const ports::Batch& batch, core::Hlc now);
+  void on_batch(std::size_t host, const ports::Batch& batch, core::Hlc now, core::Hlc horizon = {});
 
-  // Losers that no journal has.
+  // The host has another disk, and has seen only what is on it.
+  void on_new_disk(std::size_t host, const Contents& contents);
+
+  // Losers that no journal has, and journaled ones that the winner's writer had seen.
   Violations violations() const;
   // Of typed keys, or of the others.
   std::uint64_t journaled(bool of_typed_keys = false) const;
-  // Of these, losers that the winner's writer had seen.
-  std::uint64_t false_ones(bool of_typed_keys = false) const;
 
  private:
   using Write = std::pair<core::Bytes, core::Stamp>;
@@ -32,14 +33,16 @@ class ConflictBook {
                  std::uint64_t now_ms) const;
 
   std::map<Write, std::set<core::Stamp>> seen_;  // Of each write: all that its writer had seen.
-  std::map<std::pair<core::Bytes, core::NodeId>, core::Stamp> newest_;  // By key and writer.
-  std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> held_;  // By key and host: the last.
+  std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> newest_;  // By key and writing host.
+  std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> held_;    // By key and host: the last.
   std::map<std::pair<core::Bytes, std::size_t>, core::RecordHead> bases_;  // Likewise.
   std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> floors_;      // The highest so far.
   std::map<Write, core::Stamp> expected_;                                  // Loser to winner.
   std::map<std::size_t, core::Hlc> clocks_;                                // By host.
   std::set<Write> journaled_;
-  std::set<Write> false_ones_;
+  std::set<Write> ended_;  // Some host has replaced them knowingly, or given them a TTL.
+  std::set<Write> stale_;  // Of these, losers that a host still held below its horizon.
+  std::map<Write, core::Stamp> false_ones_;  // Loser to winner.
 };
 
 }

@@ -1,15 +1,12 @@
-// Repeats histories with one guard of the protocol disabled: a checker must notice each time. Only
-// in builds where guards can be disabled (core/guards.h).
+// Repeats histories with one guard of the protocol disabled: a checker must notice each time.
 
-#include "core/guards.h"
+#include "support/guards.h"
 
 #include <doctest/doctest.h>
 
 #include <chrono>
 
 #include "sim/world.h"
-
-#ifdef STARLING_GUARDS_CAN_BE_LEFT_OUT
 
 namespace starling::sim::guards_test {
 namespace {
@@ -175,7 +172,7 @@ Plan with_distant_copy(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if two processes of one member may live at the same time, a promise is broken") {
-  CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 12) != "");
+  CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 29) != "");
 }
 
 // No other member runs, so the two copies look for members and find each other.
@@ -242,5 +239,3 @@ TEST_CASE("if it keeps the records with these stamps, a promise is broken") {
 
 }
 }
-
-#endif

@@ -22,6 +22,11 @@ std::size_t length_of(std::uint64_t write) {
 
 }
 
+Violations with_excuse(Violations violations, Excuse excuse) {
+  for (auto& violation : violations) violation.excuse = excuse;
+  return violations;
+}
+
 std::string stamp_text(const core::Stamp& stamp) {
   return std::format("{}.{}@{}", stamp.hlc.ms(), stamp.hlc.logical(), core::to_text(stamp.origin));
 }
@@ -86,9 +91,15 @@ void History::abandoned(std::uint64_t write) {
   if (abandoned.fate == Fate::open) abandoned.fate = Fate::unknown;
 }
 
-void History::lose(const std::function<bool(const Write&)>& is_gone) {
+void History::lose(Exemption why, const std::function<bool(const Write&)>& is_gone) {
   for (auto& write : writes_) {
-    if (write.at_least && is_gone(write)) write.may_be_lost = true;
+    if (write.at_least && !write.excuse && is_gone(write)) write.excuse = why;
+  }
+}
+
+void History::on_new_disk(std::size_t host) {
+  for (auto& write : writes_) {
+    if (write.intent.host == host) write.batches = 0;
   }
 }
 
@@ -119,7 +130,7 @@ void History::on_down(std::size_t host, std::uint64_t batches_left) {
     if (write.intent.host != host) continue;
     if (write.fate == Fate::open) write.fate = Fate::unknown;
     if (write.fate != Fate::acknowledged || write.intent.level != node::Ack::fast) continue;
-    if (write.batches > batches_left) write.may_be_lost = true;
+    if (write.batches > batches_left) write.excuse = Exemption::power_loss;
   }
 }
 

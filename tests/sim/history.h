@@ -13,14 +13,24 @@
 #include "core/stamp.h"
 #include "node/api/local_api.h"
 #include "ports/store.h"
+#include "sim/exemptions.h"
 
 namespace starling::sim {
 
 struct Violation {
   std::string invariant;  // A short, stable name.
   std::string detail;
+  Excuse excuse{};  // None: the run fails.
+  // The record, for the checks whose exemptions depend on the whole run (world_excuses.cc).
+  core::Bytes key{};
+  core::Stamp stamp{};
+  core::Stamp other{};  // The write that has replaced or amended it.
+
+  // That of its exemption, or else of its invariant.
+  std::string name() const { return excuse ? std::string{terms_of(*excuse).name} : invariant; }
 };
 using Violations = std::vector<Violation>;
+Violations with_excuse(Violations violations, Excuse excuse);
 
 std::string stamp_text(const core::Stamp& stamp);
 // The key of the user; for an element also its kind and the begin of its name.
@@ -63,7 +73,7 @@ struct Write {
   std::optional<Rank> at_least{};     // `rank`, or that of a later write to the key in the batch.
   std::optional<core::Hlc> may_go{};  // The record may be purged once the horizon is here.
   std::uint64_t batches = 0;          // Written to the disk when it was acknowledged.
-  bool may_be_lost = false;           // `fast`, and the power failed before a sync.
+  Excuse excuse{};                    // Why it may be missing in the end.
 };
 
 core::Bytes value_of(std::uint64_t write);
@@ -80,8 +90,10 @@ class History {
   void refused(std::uint64_t write);
   void abandoned(std::uint64_t write);
 
-  // A disk was lost: acknowledged writes for which `is_gone` is true may be missing from now on.
-  void lose(const std::function<bool(const Write&)>& is_gone);
+  // Writes for which `is_gone` is true may be missing from now on.
+  void lose(Exemption why, const std::function<bool(const Write&)>& is_gone);
+  // A power loss on the new disk cannot take writes that were made on the old one.
+  void on_new_disk(std::size_t host);
 
   void on_batch(std::size_t host, const ports::Batch& batch);
   // The process has ended; the first `batches_left` of its batches are on the disk.

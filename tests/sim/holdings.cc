@@ -9,7 +9,6 @@
 #include "membership/roster.h"
 #include "node/api/options.h"
 #include "sim/checkers.h"
-#include "sim/sibling_book.h"
 #include "types/share.h"
 
 namespace starling::sim {
@@ -23,10 +22,7 @@ std::string text_of(const core::Bytes& key, const Rank& rank) {
 
 void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Batch& changes) {
   for (const auto& removal : changes.removals) remove(node, batch, removal, changes);
-  for (const auto& one : changes.records) {
-    if (!is_back(nodes_[node], one)) continue;
-    add("nothing dead comes back", node, text_of(one.key, Rank{one.after.head}));
-  }
+  for (const auto& one : changes.records) check_not_dead(node, one);
   for (const auto& one : changes.records) change(node, batch, one);
   for (const auto& key : changes.rescues_dropped) nodes_[node].rescued.erase(key);
   for (const auto& [key, record] : changes.rescues) {
@@ -48,7 +44,8 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
   if (gives_up) nodes_[node].horizon = {};
   // A horizon that arrives with a roster belongs to the members of that roster.
   for (const auto& [meta, bytes] : changes.meta) {
-    const auto roster = membership::Roster::decode(meta == ports::Meta::roster ? bytes : "");
+    if (meta != ports::Meta::roster) continue;
+    const auto roster = membership::Roster::decode(bytes);
     if (roster) nodes_[node].roster = roster->ids();
   }
   for (const auto& [meta, bytes] : changes.meta) {
@@ -60,15 +57,16 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
   }
 }
 
-bool Holdings::is_back(const Node& node, const ports::RecordChange& change) {
+void Holdings::check_not_dead(core::NodeId id, const ports::RecordChange& change) {
+  const auto& node = nodes_[id];
   const auto& head = change.after.head;
   // A share counts again under a SET that had not seen it.
-  if (!core::is_element(change.key) || core::is_share(change.key) || head.tombstone) return false;
-  const auto base = node.newest.find(core::Bytes{core::key_for_users(change.key)});
-  if (base == node.newest.end()) return false;
+  if (core::is_share(change.key) || !is_dead(node.newest, node.horizon, change.key, head)) return;
+  const auto& base = node.newest.at(core::Bytes{core::key_for_users(change.key)});
   const auto held = std::min(node.horizon, node.completeness);
-  return higher(base->second.ended_for_good, types::final_floors(base->second.head, held))
-      .ends(false, head.stamp);
+  const auto for_good = higher(base.ended_for_good, types::final_floors(base.head, held));
+  add("nothing dead comes back", id, change.key, Rank{head}, {},
+      excuse_if(!for_good.ends(false, head.stamp), Exemption::extended_ttl));
 }
 
 bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
@@ -99,22 +97,24 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
       return;
     }
     if (!is_swept && !was_dropped(id, removal)) {
-      return add("no purge above completeness", id, text_of(key, rank));
+      return add("no purge above completeness", id, key, rank);
     }
   }
   const bool is_put_aside = std::ranges::contains(changes.rescues, key, &ports::KeyedRecord::key);
   if (!is_swept && !is_put_aside && !was_known_elsewhere(id, removal)) {
-    add("only known records are removed", id, text_of(key, rank));
+    const bool is_new_ttl = head.stamp.origin == core::origin_of_expiry &&
+                            head.made().hlc > node.horizon && node.completeness < node.horizon;
+    add("only known records are removed", id, key, rank, {},
+        excuse_if(is_new_ttl, Exemption::ttl_dropped_on_return));
   }
   node.newest.erase(key);
   node.unsynced.push_back({batch, key, std::nullopt});
 }
 
 // A record may be removed before the horizon has passed it only if a current member holds another
-// version of the key in its tree, an element of the key, or a sibling, which this book does not
-// know.
+// version of the key in its tree, an element of the key, or a sibling.
 bool Holdings::was_dropped(core::NodeId id, const ports::Removal& removal) const {
-  if (is_ruled(removal.key)) return true;
+  if (with_siblings_.contains(removal.key)) return true;
   const auto& ours = nodes_.at(id);
   return std::ranges::any_of(nodes_, [&](const auto& entry) {
     const auto& [other, theirs] = entry;
@@ -158,9 +158,17 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const ports::RecordC
   const bool follows_purged = has_passed(node.horizon, newest->second.head) && has_no_value &&
                               head.made() > newest->second.head.made();
   if (!is_new && version.rank < newest->second.rank && !follows_purged) {
-    add("nothing older comes back", id,
-        text_of(change.key, version.rank) + " after that " + text_of({}, newest->second.rank));
+    add("nothing older comes back", id, change.key, newest->second.rank,
+        " is followed by " + rank_text(version.rank));
   }
+  if (const auto former = node.given_up.extract(change.key)) {
+    const auto& [rank, why] = former.mapped();
+    if (version.rank < rank && !has_no_value) {
+      add("nothing older comes back", id, change.key, rank,
+          " is followed by " + rank_text(version.rank), why);
+    }
+  }
+  newest_stamp_ = std::max(newest_stamp_, head.made().hlc);
   newest->second = version;
   node.purged.erase(change.key);
   node.unsynced.push_back({batch, change.key, version});
@@ -192,35 +200,43 @@ std::vector<const Holdings::Node*> Holdings::holders_of(core::NodeId id) const {
 // any of them may have acknowledged for that member.
 void Holdings::check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc former) {
   const auto roster = nodes_[id].roster;
-  std::map<core::Bytes, core::RecordHead> demands;
+  // By key, and by whether a copy of the holder's disk may have acknowledged without the record.
+  std::map<std::pair<core::Bytes, bool>, core::RecordHead> demands;
   for (const auto member : roster) {
     const auto holders = holders_of(member);
-    if (holders.size() != 1 || holders.front()->has_forgotten) continue;
-    for (const auto& [key, version] : holders.front()->newest) {
-      // A node that was alone may have purged it, and joined others since.
-      const bool is_past =
-          (version.may_go && *version.may_go <= former) || holders.front()->purged.contains(key);
-      if (is_past || version.rank.made().hlc > horizon) continue;
-      if (is_dead(holders.front()->newest, former, key, version.head)) continue;
-      auto& demand = demands[key];
-      demand = std::max(demand, version.head);
+    for (const auto* holder : holders) {
+      for (const auto& [key, version] : holder->newest) {
+        // A node that was alone may have purged it, and joined others since.
+        const bool is_past =
+            (version.may_go && *version.may_go <= former) || holder->purged.contains(key);
+        const auto made = version.rank.made().hlc;
+        if (is_past || made > horizon || is_dead(holder->newest, former, key, version.head))
+          continue;
+        auto& demand = demands[{key, holders.size() > 1 || made <= holder->acknowledged_by_copy}];
+        demand = std::max(demand, version.head);
+      }
     }
   }
   for (const auto member : roster) {
     const auto holders = holders_of(member);
-    if (std::ranges::any_of(holders, &Node::has_forgotten)) continue;
-    for (const auto& [key, head] : demands) {
-      const Rank rank{head};
+    for (const auto& [place, head] : demands) {
+      const auto& [key, is_of_copy] = place;
       const auto is_held_by = [&](const Node* node) {
         const auto held = node->durable.find(key);
-        return node->rotten.contains(key) ||
-               is_dead(node->durable, former, key, {.stamp = head.stamp}) ||
-               (held != node->durable.end() && held->second.rank >= rank);
+        return (held != node->durable.end() && held->second.rank >= Rank{head}) ||
+               is_dead(node->durable, former, key, {.stamp = head.stamp});
       };
-      if (std::ranges::any_of(holders, is_held_by)) continue;
-      return add("every member holds what a horizon passes", id,
-                 std::format("{} at {}: {} lacks {}", horizon.ms(), former.ms(),
-                             core::to_text(member), text_of(key, rank)));
+      if (!holders.empty() && std::ranges::all_of(holders, is_held_by)) continue;
+      auto excuse = excuse_if(is_of_copy, Exemption::confirmed_by_copy);
+      for (const auto* node : holders) {
+        if (is_held_by(node) || head.made().hlc <= node->acknowledged_by_copy)
+          excuse = Exemption::confirmed_by_copy;
+        if (node->rotten.contains(key)) excuse = Exemption::corrupt_record;
+      }
+      if (excuse && !passed_early_.insert(head.made()).second) continue;
+      add("every member holds what a horizon passes", id, key, Rank{head},
+          std::format(" is missing on {} at {}", core::to_text(member), horizon.ms()), excuse);
+      if (!excuse) return;
     }
   }
 }
@@ -264,14 +280,14 @@ void Holdings::on_down(core::NodeId id, std::uint64_t batches_left, bool has_los
   if (has_lost_power) on_synced(id, batches_left);
 }
 
-void Holdings::take_out(Node& node, const core::Bytes& key) {
-  node.newest.erase(key);
+void Holdings::take_out(Node& node, const core::Bytes& key, Exemption why) {
+  if (const auto held = node.newest.extract(key)) node.given_up[key] = {held.mapped().rank, why};
   node.durable.erase(key);
   std::erase_if(node.unsynced, [&](const auto& change) { return change.key == key; });
 }
 
 void Holdings::on_rot(core::NodeId id, const core::Bytes& key) {
-  take_out(nodes_[id], key);
+  take_out(nodes_[id], key, Exemption::corrupt_record);
   nodes_[id].rotten.insert(key);
 }
 
@@ -279,7 +295,7 @@ bool Holdings::on_set_aside(core::NodeId id, const core::Bytes& key, const Rank&
   auto& node = nodes_[id];
   const auto newest = node.newest.find(key);
   if (newest == node.newest.end() || newest->second.rank != rank) return false;
-  take_out(node, key);
+  take_out(node, key, Exemption::rescue_list);
   node.rescued[key] = rank;
   return true;
 }
@@ -289,7 +305,8 @@ void Holdings::on_renewed(core::NodeId id, core::NodeId heir) {
   auto& ours = nodes_[heir];
   const auto& theirs = nodes_[id];
   ours.is_destroyed = false;
-  ours.has_forgotten = is_known;  // It acknowledged more under that id than it holds.
+  if (is_known) ours.acknowledged_by_copy = newest_stamp_;
+  ours.given_up = theirs.given_up;
   ours.newest = theirs.newest;
   ours.durable = theirs.durable;
   ours.rescued = theirs.rescued;
@@ -304,18 +321,19 @@ Holdings::Image Holdings::image_of(core::NodeId id, std::uint64_t batches_writte
   if (found == nodes_.end()) return {};
   auto node = found->second;
   cut_back(node, batches_written);
-  return {node.newest, node.rotten, node.roster, node.horizon, node.completeness};
+  return {node.newest, node.rotten, node.roster, node.horizon, node.completeness, node.purged};
 }
 
 void Holdings::on_put_back(core::NodeId id, const Image& image) {
   on_twin(id, image, {});
-  nodes_[id].has_forgotten = true;
+  nodes_[id].acknowledged_by_copy = newest_stamp_;
 }
 
 void Holdings::on_twin(core::NodeId book, const Image& image, core::NodeId id) {
   Node node;
   node.newest = node.durable = image.versions;
   node.rotten = image.rotten;
+  node.purged = image.purged;
   node.roster = image.roster;
   node.horizon = image.horizon;
   node.completeness = image.completeness;
@@ -331,29 +349,45 @@ void Holdings::on_twin_put_back(core::NodeId book, const Image& image, core::Nod
 void Holdings::on_twin_left_alone(core::NodeId book) {
   auto twin = nodes_.extract(book);
   const auto id = std::exchange(twin.mapped().twin_of, {});
-  twin.mapped().has_forgotten = true;  // The other host acknowledged more under that id.
+  twin.mapped().acknowledged_by_copy = newest_stamp_;
   nodes_.insert_or_assign(id, std::move(twin.mapped()));
 }
 
-void Holdings::forget_purged(core::NodeId id) {
+void Holdings::forget_purged(core::NodeId id, Exemption why) {
   auto& node = nodes_[id];
-  for (const auto& key : std::exchange(node.purged, {})) {
-    node.newest.erase(key);
-    node.durable.erase(key);
-  }
+  for (const auto& key : std::exchange(node.purged, {})) take_out(node, key, why);
+}
+
+void Holdings::on_impersonated(core::NodeId id, bool has_ended) {
+  nodes_[id].acknowledged_by_copy = has_ended ? newest_stamp_ : core::Hlc{~std::uint64_t{0}};
 }
 
 void Holdings::on_destroyed(core::NodeId id) { nodes_[id].is_destroyed = true; }
 
 bool Holdings::is_safe(const core::Bytes& key, const Rank& rank,
                        const std::set<core::NodeId>& but_for) const {
-  const auto holds = [&](const auto& entry) {
+  const auto keeps = [&](const auto& entry) {
     if (but_for.contains(entry.first)) return false;
     const auto& node = entry.second;
     const auto found = node.durable.find(key);
     return !node.is_destroyed && found != node.durable.end() && found->second.rank >= rank;
   };
-  return std::ranges::any_of(nodes_, holds) || is_rescued(key, rank);
+  return std::ranges::any_of(nodes_, keeps) || is_rescued(key, rank);
+}
+
+bool Holdings::holds(core::NodeId id, const core::Bytes& key, const Rank& rank) const {
+  if (!nodes_.contains(id)) return false;
+  const auto& node = nodes_.at(id);
+  return (node.newest.contains(key) && node.newest.at(key).rank >= rank) ||
+         (node.rescued.contains(key) && node.rescued.at(key) >= rank);
+}
+
+bool Holdings::has_purged(core::NodeId id, const core::Bytes& key, const Rank& rank) const {
+  if (!nodes_.contains(id)) return false;
+  const auto& node = nodes_.at(id);
+  const auto found = node.newest.find(key);
+  return found != node.newest.end() && found->second.rank >= rank &&
+         (node.purged.contains(key) || has_passed(node.horizon, found->second.head));
 }
 
 bool Holdings::is_rescued(const core::Bytes& key, const Rank& rank) const {
@@ -388,6 +422,12 @@ core::Hlc Holdings::horizon_of(core::NodeId id) const {
 
 void Holdings::add(const char* invariant, core::NodeId id, const std::string& detail) {
   violations_.push_back({invariant, core::to_text(id) + ": " + detail});
+}
+
+void Holdings::add(const char* invariant, core::NodeId id, const core::Bytes& key, const Rank& rank,
+                   const std::string& more, Excuse excuse) {
+  violations_.push_back({invariant, core::to_text(id) + ": " + text_of(key, rank) + more, excuse,
+                         key, rank.stamp, rank.amended});
 }
 
 }

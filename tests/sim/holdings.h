@@ -48,6 +48,7 @@ class Holdings {
     std::vector<core::NodeId> roster;
     core::Hlc horizon;
     core::Hlc completeness;
+    std::set<core::Bytes> purged;
   };
   // The state of the node's disk after `batches_written` batches.
   Image image_of(core::NodeId node, std::uint64_t batches_written) const;
@@ -58,10 +59,12 @@ class Holdings {
   void on_twin_put_back(core::NodeId book, const Image& image, core::NodeId node);
   // The second host is the only one under that id from now on.
   void on_twin_left_alone(core::NodeId book);
-  // The node joins a cluster that does not know which keys it has purged.
-  void forget_purged(core::NodeId node);
-  // A thief runs under this id, and may acknowledge what the node does not hold.
-  void on_impersonated(core::NodeId node) { nodes_[node].has_forgotten = true; }
+  // The node joins a cluster that may not know which keys it has purged.
+  void forget_purged(core::NodeId node, Exemption why = Exemption::purged_before_join);
+  // A thief begins or ceases to run under this id, and to acknowledge what the node does not hold.
+  void on_impersonated(core::NodeId node, bool has_ended);
+  // Some node stores a sibling of this key. This book knows no more of siblings.
+  void on_sibling(core::BytesView key) { with_siblings_.emplace(key); }
   // The disk of the node is lost for good.
   void on_destroyed(core::NodeId node);
 
@@ -69,6 +72,10 @@ class Holdings {
   // purged, or has it on its rescue list. `but_for`: the disks of these nodes do not count.
   bool is_safe(const core::Bytes& key, const Rank& rank,
                const std::set<core::NodeId>& but_for = {}) const;
+  // The same for one node, synced or not.
+  bool holds(core::NodeId node, const core::Bytes& key, const Rank& rank) const;
+  // Its version has also left its tree, so it can send it to no peer.
+  bool has_purged(core::NodeId node, const core::Bytes& key, const Rank& rank) const;
   bool is_rescued(const core::Bytes& key, const Rank& rank) const;
   // The largest version of each key on any rescue list.
   std::map<core::Bytes, Rank> rescued() const;
@@ -101,13 +108,14 @@ class Holdings {
     std::deque<Mark> marks;
     core::NodeId twin_of;  // Set if this entry is kept under another id than the node's own.
     bool is_destroyed = false;
-    // Its disk was replaced, or another host runs under its id: it holds less than was
-    // acknowledged.
-    bool has_forgotten = false;
+    // Another disk has acknowledged under this id, at most up to here.
+    core::Hlc acknowledged_by_copy;
+    // Versions that have left `newest`, and why an older one may follow.
+    std::map<core::Bytes, std::pair<Rank, Exemption>> given_up;
   };
 
   static void cut_back(Node& node, std::uint64_t batches);
-  static void take_out(Node& node, const core::Bytes& key);
+  static void take_out(Node& node, const core::Bytes& key, Exemption why);
   void remove(core::NodeId id, std::uint64_t batch, const ports::Removal& removal,
               const ports::Batch& changes);
   void change(core::NodeId id, std::uint64_t batch, const ports::RecordChange& change);
@@ -117,13 +125,18 @@ class Holdings {
   std::vector<const Node*> holders_of(core::NodeId id) const;
   bool was_dropped(core::NodeId id, const ports::Removal& removal) const;
   bool was_known_elsewhere(core::NodeId id, const ports::Removal& removal) const;
-  static bool is_back(const Node& node, const ports::RecordChange& change);
+  void check_not_dead(core::NodeId id, const ports::RecordChange& change);
   // The base record among `versions` has ended this element or share for good.
   static bool is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
                       const core::RecordHead& head);
   void add(const char* invariant, core::NodeId id, const std::string& detail);
+  void add(const char* invariant, core::NodeId id, const core::Bytes& key, const Rank& rank,
+           const std::string& more = {}, Excuse excuse = {});
 
   std::map<core::NodeId, Node> nodes_;
+  std::set<core::Bytes> with_siblings_;
+  std::set<core::Stamp> passed_early_;  // So that later horizons do not count them again.
+  core::Hlc newest_stamp_;              // Of all records so far.
   Violations violations_;
 };
 

@@ -62,7 +62,7 @@ struct Pair {
     return holdings.image_of(node, batches.at(node));
   }
   std::string broken() const {
-    return holdings.violations().empty() ? "" : holdings.violations().front().invariant;
+    return holdings.violations().empty() ? "" : holdings.violations().front().name();
   }
 };
 
@@ -181,7 +181,7 @@ TEST_CASE("a record that was corrupt when the disk was copied is corrupt in the 
                            testing::make_roster({{node_b, "b", ""}, {heir, "a", ""}}).encode());
   pair.write(node_b, roster);
   pair.set(node_b, Meta::horizon, 5);
-  CHECK(pair.broken() == "");
+  CHECK(pair.broken() == "corrupt_record");
 }
 
 TEST_CASE("of two hosts under one id, either may acknowledge for the member") {
@@ -197,7 +197,19 @@ TEST_CASE("of two hosts under one id, either may acknowledge for the member") {
     return;
   }
   pair.set(node_b, Meta::horizon, 5);
-  CHECK(pair.broken() == "");
+  CHECK(pair.broken() == "confirmed_by_copy");
+}
+
+TEST_CASE("a disk that was replaced cannot have acknowledged later records") {
+  for (const bool is_later : {false, true}) {
+    Pair pair;
+    pair.hold(node_b, value_at(at(1)));
+    pair.holdings.on_put_back(node_a, pair.image_of(node_a));
+    if (is_later) pair.hold(node_b, value_at(at(2)));
+    pair.set(node_b, Meta::horizon, 5);
+    CHECK(pair.broken() ==
+          (is_later ? "every member holds what a horizon passes" : "confirmed_by_copy"));
+  }
 }
 
 TEST_CASE("when one of two hosts under one id is left, only its own records count") {
@@ -242,7 +254,7 @@ TEST_CASE("an older record must not replace a newer one, not even after a purge"
   SUBCASE("unless the bytes went bad") {
     pair.holdings.on_rot(node_a, key);
     pair.hold(node_a, value_at(at(1)));
-    CHECK(pair.broken() == "");
+    CHECK(pair.broken() == "corrupt_record");
   }
   SUBCASE("or the disk was put back") {
     pair.holdings.on_put_back(node_a, {});
@@ -255,13 +267,13 @@ TEST_CASE("an older record must not replace a newer one, not even after a purge"
     pair.holdings.on_destroyed(node_b);
     CHECK_FALSE(pair.holdings.is_safe(key, at(2)));
     pair.hold(node_a, value_at(at(1)));
-    CHECK(pair.broken() == "");
+    CHECK(pair.broken() == "purged_before_join");
   }
   SUBCASE("or the newer one was set aside") {
     CHECK(pair.holdings.on_set_aside(node_b, key, Rank{tombstone_at(at(2)).head}));
     CHECK(pair.holdings.is_rescued(key, at(2)));
     pair.hold(node_b, value_at(at(1)));
-    CHECK(pair.broken() == "");
+    CHECK(pair.broken() == "rescue_list");
   }
   SUBCASE("but not if another one was set aside") {
     CHECK_FALSE(pair.holdings.on_set_aside(node_b, key, Rank{tombstone_at(at(1)).head}));

@@ -133,6 +133,16 @@ bool Host::is_blank() {
   return !store::MemoryStore{disk_}.read_meta(ports::Meta::origin).value().has_value();
 }
 
+core::Hlc Host::acknowledged() {
+  const auto stored = store::MemoryStore{disk_}.read_meta(ports::Meta::acknowledged).value();
+  return {stored ? node::decode_meta_number(*stored) : 0};
+}
+
+bool Host::is_searching() {
+  const auto addresses = store::MemoryStore{disk_}.read_meta(ports::Meta::rejoin_addresses).value();
+  return !node::decode_meta_lines(addresses.value_or(core::Bytes{})).empty();
+}
+
 membership::Contact Host::enrol(const Host& first) {
   if (&first != this) keys_.share_secret(first.keys_);
   store::MemoryStore store{disk_};
@@ -318,7 +328,7 @@ void Host::take_turn() {
     auto effects = process_->node.end_turn(now());
     if (effects.empty()) break;
     for (auto& effect : effects) {
-      std::visit([this](auto&& one) { perform(std::move(one)); }, std::move(effect));
+      std::visit([this](auto&& one) { this->perform(std::move(one)); }, std::move(effect));
     }
   }
   arm_timer();
@@ -499,7 +509,7 @@ ports::Listing Host::derived() {
 ports::Listing Host::rescued() {
   const store::MemoryStore store{disk_};
   constexpr auto all = std::numeric_limits<std::size_t>::max();
-  return store.snapshot()->list_rescued(core::all_keys(), {ports::Want::heads, all, all}).value();
+  return store.snapshot()->list_rescued(core::all_keys(), {ports::Want::values, all, all}).value();
 }
 
 std::set<std::pair<core::Bytes, core::Stamp>> Host::set_aside() {

@@ -21,10 +21,10 @@ core::Bytes draw_bytes(core::Prng& prng) {
   return bytes;
 }
 
-identity::NodeKey draw_key(core::Prng& prng) {
+core::Bytes draw_key(core::Prng& prng) {
   static const auto head =
       identity::NodeKey::make().value().stored().substr(0, identity::stored_key_bytes - seed_bytes);
-  return identity::NodeKey::from_stored(head + draw_bytes(prng)).value();
+  return head + draw_bytes(prng);
 }
 
 void write_private(const fs::path& path, core::BytesView bytes) {
@@ -37,9 +37,13 @@ void write_private(const fs::path& path, core::BytesView bytes) {
 HostKeys::HostKeys(core::Prng prng) : prng_{prng} {}
 
 // The daemon draws a key only if this file is missing.
-identity::NodeKey HostKeys::next() {
+void HostKeys::draw_next() {
   const fs::path path = folder_.file(next_key_name);
-  if (!fs::exists(path)) write_private(path, draw_key(prng_).stored());
+  if (!fs::exists(path)) write_private(path, draw_key(prng_));
+}
+
+identity::NodeKey HostKeys::next() {
+  draw_next();
   return app::next_key(folder_.file("")).value();
 }
 
@@ -87,7 +91,7 @@ HostKeys::Joined HostKeys::join(const HostKeys& member, const core::Bytes& roste
 
 const app::Credentials& HostKeys::begin_change() {
   app::discard_next_key(folder_.file(""), *present_).value();
-  next();
+  draw_next();
   changing_to_ = app::prepare_rotation(folder_.file(""), *present_).value();
   return *changing_to_;
 }

@@ -49,6 +49,7 @@ class HostKeys {
 
  private:
   identity::NodeKey next();
+  void draw_next();
 
   const testing::TemporaryDirectory folder_;
   core::Prng prng_;

@@ -10,15 +10,16 @@ void Leaks::on_batch(std::size_t host, const ports::Batch& changes, core::Instan
   for (const auto& change : changes.records) {
     const auto made = Rank{change.after.head}.made();
     if (change.is_ours) {
-      if (!is_forgotten) written_.try_emplace(made, host, now);
+      written_.try_emplace(made, host, now, is_forgotten);
       continue;
     }
     const auto written = written_.find(made);
     if (barred == shut_out_.end() || written == written_.end()) continue;
-    const auto& [writer, at] = written->second;
+    const auto& [writer, at, is_by_forgotten] = written->second;
     if (writer == host || at <= barred->second) continue;
-    violations_.push_back(
-        {"strangers read nothing", std::format("host {} has read {}", host, stamp_text(made))});
+    violations_.push_back({"strangers read nothing",
+                           std::format("host {} has read {}", host, stamp_text(made)),
+                           excuse_if(is_by_forgotten, Exemption::unheard_expulsion)});
   }
 }
 

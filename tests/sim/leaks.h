@@ -27,6 +27,7 @@ class Leaks {
   struct Written {
     std::size_t host;
     core::Instant at;
+    bool is_by_forgotten;
   };
   std::map<core::Stamp, Written> written_;
   Violations violations_;

@@ -39,6 +39,15 @@ std::uint64_t often_zero(core::Prng& prng, std::uint64_t max) {
 // A large cluster puts changes of its roster in force together, in rounds of five seconds.
 core::Duration longer_joining(std::size_t hosts) { return 5s * std::bit_width(hosts / 16); }
 
+// The chance of n hosts is proportional to 1/n. Otherwise large clusters would take all the time.
+std::size_t draw_hosts(const PlanOptions& options) {
+  auto prng = core::Prng{options.seed}.fork("hosts");
+  for (;;) {
+    const auto hosts = options.hosts_min + prng.below(options.hosts_max - options.hosts_min + 1);
+    if (prng.chance(options.hosts_min, hosts)) return hosts;
+  }
+}
+
 Knobs calm_knobs(core::Prng& prng) {
   Knobs knobs;
   knobs.delay_min = between(prng, 200us, 20ms);
@@ -300,11 +309,11 @@ Plan make_plan(const PlanOptions& options) {
   core::Prng prng = core::Prng{options.seed}.fork("plan");
   Plan plan;
   plan.seed = options.seed;
+  static_cast<void>(prng.below(7));  // So that known seeds keep their plans.
   // Drawn even if the option is set, so that the option does not change the other draws.
-  const auto hosts = 3 + prng.below(7);
   const bool is_long = prng.chance(1, 8);
   const auto trouble = is_long ? between(prng, 60s, 150s) : between(prng, 20s, 40s);
-  plan.hosts = options.hosts != 0 ? options.hosts : hosts;
+  plan.hosts = options.hosts != 0 ? options.hosts : draw_hosts(options);
   plan.trouble = options.trouble > 6s ? options.trouble : trouble;
   plan.is_calm = prng.chance(1, 8);
   plan.knobs = plan.is_calm ? calm_knobs(prng) : wild_knobs(prng);
@@ -320,6 +329,8 @@ Plan make_plan(const PlanOptions& options) {
   if (plan.is_calm && longer_joining(plan.hosts) > 0s) {
     plan.trouble = std::min<core::Duration>(plan.trouble + longer_joining(plan.hosts), 55s);
   }
+  if (plan.is_calm)
+    plan.trouble = std::max<core::Duration>(plan.trouble, plan.settled_after() + 5s);
   plan.changes_keys = !prng.chance(1, 8);
   // A new key ends the links of its host, and what it was forwarding then needs a repair.
   if (plan.is_calm && plan.hosts > node::limits::small_cluster_members_max)
@@ -332,7 +343,6 @@ Plan make_plan(const PlanOptions& options) {
     if (prng.chance(1, 3)) plan.faults.clear();
     plan.faults.push_back(make_clocks_ahead(prng, plan));
   } else {
-    // Without acts, more is checked.
     const auto acts = plan.is_calm || prng.chance(1, 2) ? 0 : 1 + prng.below(3);
     for (std::uint64_t i = 0; i < acts; ++i) plan.faults.push_back(make_act(prng, plan));
     if (prng.chance(1, 3)) plan.faults.push_back(make_attack(prng, plan));

@@ -90,8 +90,10 @@ struct Knobs {
 
 struct PlanOptions {
   std::uint64_t seed = 1;
-  std::size_t hosts = 0;     // 0: 3 to 9, drawn.
+  std::size_t hosts = 0;     // 0: drawn from the range below.
   core::Duration trouble{};  // Duration of the phase with faults; zero: drawn.
+  std::size_t hosts_min = 2;
+  std::size_t hosts_max = 9;
 };
 
 // Larger clusters run only as scenes.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <ranges>
 #include <vector>
 
 #include "core/key.h"
@@ -69,8 +70,17 @@ void SiblingBook::on_received(std::size_t host, std::span<const ports::KeyedReco
 void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
   auto& held = held_[host];
   // Siblings that a write of this turn has replaced are gone, and were seen by it.
-  const auto before = held;
+  const auto is_own_write = [](const auto& change) {
+    return change.is_ours && is_ruled(change.key);
+  };
+  const auto before = std::ranges::any_of(batch.records, is_own_write)
+                          ? held
+                          : std::map<core::Bytes, core::Stamp>{};
   for (const auto& removal : batch.removals) held.erase(removal.key);
+  for (const auto& conflict : batch.conflicts) {
+    if (is_ruled(conflict.key))
+      journaled_[{conflict.key, conflict.loser.head.stamp}] = conflict.winner.head.stamp;
+  }
   for (const auto& change : batch.records) {
     const core::Bytes key{core::key_for_users(change.key)};
     if (!is_ruled(key)) continue;
@@ -110,6 +120,16 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
   }
 }
 
+void SiblingBook::on_disk_lost(std::size_t host) {
+  for (const auto& [place, stamp] : std::exchange(held_[host], {})) {
+    const auto holds = [&](const auto& other) {
+      return std::ranges::contains(other.second | std::views::values, stamp);
+    };
+    if (is_ruled(place) && std::ranges::none_of(held_, holds))
+      lost_.emplace(core::key_for_users(place), stamp);
+  }
+}
+
 void SiblingBook::on_rot(std::size_t host, const core::Bytes& key) {
   const auto& held = held_[host];
   if (const auto at = held.find(key); at != held.end()) {
@@ -123,10 +143,13 @@ Violations SiblingBook::check(const Contents& contents, const std::set<Write>& s
     if (is_ruled(key)) writes[core::Bytes{core::key_for_users(key)}].push_back(&record);
   }
   Violations violations;
-  const auto add = [&](const core::Bytes& key, const core::Stamp& stamp, const char* what) {
-    violations.push_back(
-        {"rules see what no other write had seen",
-         std::format("{} of {} {}", core::decode_key(key).value_or(key), stamp_text(stamp), what)});
+  const auto add = [&](const Write& write, const std::string& what, Excuse excuse,
+                       core::Stamp winner = {}) {
+    const auto& [key, stamp] = write;
+    violations.push_back({"rules see what no other write had seen",
+                          std::format("{} of {} {}", text_of_key(key), stamp_text(stamp), what),
+                          rotten_.contains(write) ? Exemption::corrupt_record : excuse, key, stamp,
+                          winner});
   };
   std::map<core::Bytes, std::set<core::Stamp>> seen;  // By any write of the key.
   for (const auto& [write, by_it] : seen_) {
@@ -140,15 +163,19 @@ Violations SiblingBook::check(const Contents& contents, const std::set<Write>& s
         const auto by_other = seen_.find({key, other->head.stamp});
         const bool is_seen =
             by_other != seen_.end() && by_other->second.contains(write->head.stamp);
-        const bool may_stay = rotten_.contains({key, write->head.stamp});
-        if (is_seen && !may_stay) add(key, write->head.stamp, "came back");
+        if (!is_seen) continue;
+        add({key, write->head.stamp}, "came back beside " + stamp_text(other->head.stamp), {},
+            other->head.stamp);
       }
     }
   }
   for (const auto& write : spread_) {
     if (seen[write.first].contains(write.second) || found.contains(write)) continue;
-    if (rotten_.contains(write) || set_aside.contains(write)) continue;
-    add(write.first, write.second, "is lost, and nobody had seen it");
+    const auto excuse = set_aside.contains(write)
+                            ? Exemption::rescue_list
+                            : excuse_if(lost_.contains(write), Exemption::lost_disk);
+    add(write, "is lost, and nobody had seen it", excuse,
+        journaled_.contains(write) ? journaled_.at(write) : core::Stamp{});
   }
   return violations;
 }

@@ -39,6 +39,8 @@ class SiblingBook {
   // The stored value has become unreadable. Whether the host's next write has seen it depends on
   // whether a copy was in memory, so this write may stay or go.
   void on_rot(std::size_t host, const core::Bytes& key);
+  // Writes that no other host holds may be lost.
+  void on_disk_lost(std::size_t host);
   // The disk of the host may have lost its last batches, or is another one.
   void on_start(std::size_t host, const Contents& contents);
 
@@ -56,6 +58,8 @@ class SiblingBook {
   std::set<Write> spread_;                       // Values for ever that another host has taken.
   std::map<Write, std::size_t> writers_;
   std::set<Write> rotten_;
+  std::set<Write> lost_;                    // With a disk.
+  std::map<Write, core::Stamp> journaled_;  // Loser to winner.
   std::uint64_t siblings_ = 0;
 };
 

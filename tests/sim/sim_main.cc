@@ -1,7 +1,8 @@
-// Runs one simulation and prints its plan, its result and broken promises. With --runs N, runs N
-// seeds from --seed on and prints only the runs that broke a promise.
+// Runs one simulation and prints its plan, its result and broken promises. With --runs or
+// --minutes, runs the seeds from --seed on and prints only the runs that broke a promise. Both end
+// with the exemptions that were used, and one line that sums up.
 //
-//   starling_sim --seed N [--runs N] [--nodes N] [--seconds S] [--verbose]
+//   starling_sim --seed N [--runs N] [--minutes M] [--nodes N|A-B] [--seconds S] [--verbose]
 //   starling_sim --scene NAME --nodes N: a large cluster, see scenes.h
 
 #include <sys/resource.h>
@@ -13,10 +14,10 @@
 #include <optional>
 #include <string_view>
 
-#include "core/guards.h"
 #include "core/limits.h"
 #include "sim/scenes.h"
 #include "sim/world.h"
+#include "support/guards.h"
 
 // For jemalloc. Each event concerns another host, so its memory is far from that of the last one.
 // With huge pages a large scene takes a third less time.
@@ -24,10 +25,15 @@ extern "C" {
 const char* malloc_conf = "thp:always,metadata_thp:always";
 }
 
+// Hosts keep their keys in real files, which no simulated fault touches. Waiting for the real disk
+// would only cost time.
+extern "C" int fsync(int) { return 0; }
+
 namespace {
 
-std::optional<std::uint64_t> number_of(std::string_view text) {
-  std::uint64_t number = 0;
+template <typename Number = std::uint64_t>
+std::optional<Number> number_of(std::string_view text) {
+  Number number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
   return number;
@@ -36,6 +42,9 @@ std::optional<std::uint64_t> number_of(std::string_view text) {
 int usage() {
   std::fputs(
       "usage: starling_sim --seed N [--runs N] [--nodes 2..200] [--seconds 7..3600] [--verbose]\n"
+      "                    [--nodes A-B]: each seed draws its number of hosts; 2-9 unless set\n"
+      "                    [--minutes M]: begins no further run after this time\n"
+      "                    [--show EXEMPTION]: also prints the runs that use it\n"
       "                    [--only TEXT]: only the runs whose plan contains this text\n"
       "       starling_sim --scene NAME [--nodes 10..5120] [--seed N] [--seconds S] [--loss "
       "PERCENT]\n"
@@ -48,18 +57,57 @@ int usage() {
   return 2;
 }
 
-starling::sim::RunStats sum;
+struct Series {
+  std::optional<std::uint64_t> runs;
+  std::optional<double> minutes;
+  std::string_view only;
+  std::string_view shown;  // The name of an exemption.
+  bool has_story = false;
+};
 
-bool run(const starling::sim::PlanOptions& options, bool story, bool tells_all) {
-  const auto plan = starling::sim::make_plan(options);
-  const auto outcome = starling::sim::World{plan, story}.run();
-  const bool has_passed = outcome.violations.empty();
-  sum.conflicts += outcome.stats.conflicts;
-  sum.false_conflicts += outcome.stats.false_conflicts;
-  if (!tells_all && has_passed) return true;
-  std::printf("%s%s%s\nrepeat: %s\n", plan.text().c_str(), outcome.text().c_str(),
-              has_passed ? "passed" : "FAILED", outcome.repeat().c_str());
+bool run(starling::sim::PlanOptions options, const Series& series) {
+  using starling::sim::seconds_of;
+  const auto runs_max = series.runs.value_or(series.minutes ? ~std::uint64_t{0} : 1);
+  const auto has_time = [&, began = std::chrono::steady_clock::now()] {
+    return !series.minutes ||
+           seconds_of(std::chrono::steady_clock::now() - began) < *series.minutes * 60;
+  };
+  const auto seconds =
+      options.trouble.count() == 0 ? "" : std::format(" --seconds {}", seconds_of(options.trouble));
+  const auto first = options.seed;
+  starling::sim::Tally tally;
+  std::uint64_t runs = 0;
+  std::uint64_t failed = 0;
+  for (; runs == 0 || (runs < runs_max && has_time()); ++options.seed) {
+    const auto plan = starling::sim::make_plan(options);
+    if (!plan.text().contains(series.only)) continue;
+    const auto outcome = starling::sim::World{plan, series.has_story}.run();
+    tally += outcome.tally;
+    ++runs;
+    const bool has_passed = outcome.violations.empty();
+    if (!has_passed) ++failed;
+    const bool is_shown = !series.shown.empty() && outcome.tally.text().contains(series.shown);
+    if (has_passed && runs_max > 1 && !series.has_story && !is_shown) continue;
+    std::printf("%s%srepeat: %s%s\n", plan.text().c_str(), outcome.text().c_str(),
+                outcome.repeat().c_str(), seconds.c_str());
+    std::fflush(stdout);
+  }
+  const bool has_passed = failed == 0 && tally.broken_ceilings() == 0;
+  std::fputs(std::format("{}{}: {} of {} runs broke a promise (seeds {} to {}); {}\n", tally.text(),
+                         has_passed ? "passed" : "FAILED", failed, runs, first, options.seed - 1,
+                         tally.summary())
+                 .c_str(),
+             stdout);
   return has_passed;
+}
+
+// Reads "A-B".
+bool set_hosts(starling::sim::PlanOptions& options, std::string_view range) {
+  const auto dash = range.find('-');
+  options.hosts_min = number_of(range.substr(0, dash)).value_or(0);
+  options.hosts_max = number_of(range.substr(dash + 1)).value_or(0);
+  return 2 <= options.hosts_min && options.hosts_min <= options.hosts_max &&
+         options.hosts_max <= starling::sim::plan_hosts_max;
 }
 
 bool play(const starling::sim::Scene& scene, const starling::sim::SceneOptions& options) {
@@ -85,17 +133,28 @@ int main(int count, char** arguments) {
   starling::sim::PlanOptions options;
   const starling::sim::Scene* scene = nullptr;
   starling::sim::SceneOptions of_scene;
-  bool story = false;
-  std::string_view only;
-  std::uint64_t runs = 1;
+  Series series;
   for (int i = 1; i < count; ++i) {
     const std::string_view name = arguments[i];
     if (name == "--verbose") {
-      story = true;
+      series.has_story = true;
       continue;
     }
     if (name == "--only" && i + 1 < count) {
-      only = arguments[++i];
+      series.only = arguments[++i];
+      continue;
+    }
+    if (name == "--show" && i + 1 < count) {
+      series.shown = arguments[++i];
+      continue;
+    }
+    if (name == "--minutes" && i + 1 < count) {
+      series.minutes = number_of<double>(arguments[++i]);
+      if (!(series.minutes >= 0.0)) return usage();
+      continue;
+    }
+    if (name == "--nodes" && i + 1 < count && std::string_view{arguments[i + 1]}.contains('-')) {
+      if (!set_hosts(options, arguments[++i])) return usage();
       continue;
     }
     if (name == "--scene" && i + 1 < count) {
@@ -105,16 +164,14 @@ int main(int count, char** arguments) {
     }
     const auto number = i + 1 < count ? number_of(arguments[++i]) : std::nullopt;
     if (!number) return usage();
-#ifdef STARLING_GUARDS_CAN_BE_LEFT_OUT
     if (name == "--without") {  // The number of a guard in core/guards.h.
       starling::core::left_out = static_cast<starling::core::Guard>(*number);
       continue;
     }
-#endif
     if (name == "--seed") {
       options.seed = of_scene.seed = *number;
     } else if (name == "--runs" && *number > 0) {
-      runs = *number;
+      series.runs = *number;
     } else if (name == "--nodes" && *number >= 2 &&
                *number <= starling::core::limits::roster_members_max) {
       options.hosts = of_scene.hosts = *number;
@@ -132,17 +189,5 @@ int main(int count, char** arguments) {
   }
   if (scene != nullptr) return of_scene.hosts < 10 ? usage() : play(*scene, of_scene) ? 0 : 1;
   if (options.hosts > starling::sim::plan_hosts_max) return usage();
-  if (runs == 1) return run(options, story, true) ? 0 : 1;
-  std::uint64_t failed = 0;
-  for (std::uint64_t left = runs; left > 0; ++options.seed) {
-    if (!only.empty() && !starling::sim::make_plan(options).text().contains(only)) continue;
-    failed += run(options, story, false) ? 0 : 1;
-    std::fflush(stdout);
-    --left;
-  }
-  std::printf("%llu of %llu runs broke a promise; %llu conflicts, %llu of them false\n",
-              static_cast<unsigned long long>(failed), static_cast<unsigned long long>(runs),
-              static_cast<unsigned long long>(sum.conflicts),
-              static_cast<unsigned long long>(sum.false_conflicts));
-  return failed == 0 ? 0 : 1;
+  return run(options, series) ? 0 : 1;
 }

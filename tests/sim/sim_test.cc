@@ -13,6 +13,9 @@
 #include "sim/world.h"
 #include "transport/limits.h"
 
+// As in sim_main.cc, for all tests of this program.
+extern "C" int fsync(int) { return 0; }
+
 namespace starling::sim::sim_test {
 namespace {
 
@@ -20,8 +23,7 @@ struct Sum {
   std::vector<std::string> failures;
   RunStats stats;
   std::uint64_t calm = 0;
-  std::uint64_t judged_conflicts = 0;
-  core::Duration slowest{};
+  Tally tally;
 };
 
 void add(Sum& sum, const Outcome& outcome) {
@@ -42,21 +44,11 @@ void add(Sum& sum, const Outcome& outcome) {
   all.corrections += one.corrections;
   all.keys_changed += one.keys_changed;
   all.conflicts += one.conflicts;
-  // A copy of a disk writes under the same id, so nobody can know what its writer had seen.
-  if (!std::ranges::contains(outcome.plan.faults, FaultKind::clone, &Fault::kind) &&
-      !std::ranges::contains(outcome.plan.faults, FaultKind::put_back, &Fault::kind)) {
-    sum.judged_conflicts += one.conflicts;
-    all.false_conflicts += one.false_conflicts;
-    all.typed_conflicts += one.typed_conflicts;
-    all.false_typed_conflicts += one.false_typed_conflicts;
-  }
   all.siblings += one.siblings;
   all.typed_commands += one.typed_commands;
   all.elements += one.elements;
-  all.lost_to_deletes += one.lost_to_deletes;
-  all.falsely_lost_to_deletes += one.falsely_lost_to_deletes;
   sum.calm += outcome.plan.is_calm ? 1 : 0;
-  sum.slowest = std::max(sum.slowest, one.equal_after);
+  sum.tally += outcome.tally;
 }
 
 Sum run_seeds(std::uint64_t first, std::uint64_t last, std::size_t hosts) {
@@ -80,10 +72,12 @@ Sum run_seeds(std::uint64_t first, std::uint64_t last, std::size_t hosts) {
 void expect_all_kept(const Sum& sum) {
   for (const auto& failure : sum.failures) MESSAGE(failure);
   CHECK(sum.failures.empty());
+  MESSAGE((sum.tally.summary() + "\n" + sum.tally.text()));
+  CHECK(sum.tally.broken_ceilings() == 0);
 }
 
-TEST_CASE("200 clusters of four hosts keep all promises and reach every rare path") {
-  const auto sum = run_seeds(1, 200, 4);
+TEST_CASE("140 clusters of four hosts keep all promises and reach every rare path") {
+  const auto sum = run_seeds(1, 140, 4);
   expect_all_kept(sum);
   // A path that no run reached was not tested.
   CHECK(sum.stats.acknowledged > 50'000);
@@ -103,13 +97,11 @@ TEST_CASE("200 clusters of four hosts keep all promises and reach every rare pat
   CHECK(sum.stats.siblings > 1'000);
   CHECK(sum.stats.typed_commands > 10'000);
   CHECK(sum.stats.elements > 500);
-  CHECK(sum.stats.lost_to_deletes > sum.stats.falsely_lost_to_deletes + 50);
-  CHECK(sum.stats.false_typed_conflicts * 20 <= sum.stats.typed_conflicts);
-  // A delete cannot tell what it had seen for some seconds after rumours were missed.
-  CHECK(sum.stats.falsely_lost_to_deletes * 25 <= sum.stats.typed_commands);
-  CHECK(sum.stats.false_conflicts * 200 <= sum.judged_conflicts);
+  CHECK(sum.tally.of(Basis::delete_entries) > sum.tally.of(Exemption::false_loser_of_delete) + 50);
   CHECK(sum.stats.keys_changed > 100);
 }
+
+TEST_CASE("60 clusters of two hosts keep all promises") { expect_all_kept(run_seeds(141, 200, 2)); }
 
 TEST_CASE("clusters of eleven hosts, which forward records, keep all promises") {
   expect_all_kept(run_seeds(1, 12, 11));
@@ -168,6 +160,16 @@ TEST_CASE("a healthy cluster corrects nothing in a day") {
   for (const auto& violation : outcome.violations) MESSAGE(violation.detail);
   CHECK(outcome.violations.empty());
   CHECK(outcome.stats.corrections == 0);
+}
+
+TEST_CASE("plans draw each size of their range, and naming the drawn size gives the same plan") {
+  std::set<std::size_t> sizes;
+  for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+    const auto plan = make_plan({.seed = seed});
+    sizes.insert(plan.hosts);
+    CHECK(make_plan({.seed = seed, .hosts = plan.hosts}).text() == plan.text());
+  }
+  CHECK(sizes == std::set<std::size_t>{2, 3, 4, 5, 6, 7, 8, 9});
 }
 
 TEST_CASE("the same seed gives the same trace, and another seed a different one") {

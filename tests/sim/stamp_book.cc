@@ -23,7 +23,7 @@ void StampBook::on_batch(std::size_t host, core::NodeId id, std::uint64_t batch,
   for (const auto& change : changes.records) {
     const auto& head = change.after.head;
     const Issued issued{batch, head.made(), content_of(change.key, head)};
-    if (head.made().origin != id) {
+    if (head.made().origin != id || (shared_.contains(id) && !change.is_ours)) {
       on_seen_elsewhere(issued);
       continue;
     }
@@ -64,8 +64,9 @@ void StampBook::on_seen_elsewhere(const Issued& issued) {
 
 void StampBook::check_content(const core::Stamp& stamp, const core::Bytes& content) {
   const auto [known, is_new] = known_.try_emplace(stamp, content);
-  if (!is_new && known->second != content && !shared_.contains(stamp.origin)) {
-    violations_.push_back({"stamps unique", stamp_text(stamp) + " stands for two records"});
+  if (!is_new && known->second != content) {
+    violations_.push_back({"stamps unique", stamp_text(stamp) + " stands for two records",
+                           excuse_if(shared_.contains(stamp.origin), Exemption::stamp_of_copies)});
   }
 }
 

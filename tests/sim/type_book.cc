@@ -1,6 +1,7 @@
 #include "sim/type_book.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <format>
 
@@ -13,6 +14,12 @@ using Act = Command::Act;
 using types::Type;
 
 constexpr std::uint64_t clock_slack_ms = 1000;
+
+// In the order in which they are tried.
+constexpr std::array typed_exemptions{
+    Exemption::hidden_type,      Exemption::expired_share,       Exemption::field_ttl,
+    Exemption::rescue_list,      Exemption::lost_disk,           Exemption::removed_outside,
+    Exemption::missed_extension, Exemption::expired_on_one_host, Exemption::lost_ttl};
 
 bool is_replacement(const Command& command) {
   return command.act == Act::put || command.act == Act::erase;
@@ -114,9 +121,16 @@ bool TypeBook::is_in(const Entry& entry, core::BytesView place, const core::Reco
 }
 
 void TypeBook::on_start(std::size_t host, const Contents& contents) {
+  // The disk may be a copy of that of another host.
+  for (const auto& [place, record] : contents) {
+    if (is_typed(place)) on_received(host, std::array{ports::KeyedRecord{place, record}});
+  }
   for (auto& [name, key] : keys_) {
     key.bases.erase(host);
     if (contents.contains(name)) key.bases[host] = contents.at(name).head;
+    // A power loss may have taken it.
+    if (!key.bases.contains(host) || key.bases.at(host) != key.newest_base)
+      key.newest_base_on.reset(host);
   }
 }
 
@@ -148,18 +162,21 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
   for (const auto& change : changes.records) {
     if (keys_.contains(core::key_for_users(change.key))) on_record(host, batch, change);
   }
-  for (const auto& [place, record] : changes.rescues) {
-    const auto found = keys_.find(core::key_for_users(place));
-    if (found == keys_.end()) continue;
-    for (auto& entry : found->second.entries) {
-      // The record also stands for what it had replaced on this host before any other got that.
-      const bool was_replaced = entry.act != Act::add && entry.place == place &&
-                                entry.stored_by == host_bit(host) &&
-                                entry.stamp < record.head.stamp;
-      entry.is_set_aside |= was_replaced || is_in(entry, place, record);
-    }
-  }
+  for (const auto& [place, record] : changes.rescues) on_set_aside(host, place, record);
   for (const auto& conflict : changes.conflicts) on_conflict(conflict);
+}
+
+void TypeBook::on_set_aside(std::size_t host, const core::Bytes& place,
+                            const core::Record& record) {
+  const auto found = keys_.find(core::key_for_users(place));
+  if (found == keys_.end()) return;
+  if (!core::is_element(place)) found->second.bases_set_aside.insert(record.head);
+  for (auto& entry : found->second.entries) {
+    // The record also stands for what it had replaced on this host before any other got that.
+    const bool was_replaced = entry.act != Act::add && entry.place == place &&
+                              entry.stored_by == host_bit(host) && entry.stamp < record.head.stamp;
+    entry.is_set_aside |= was_replaced || is_in(entry, place, record);
+  }
 }
 
 void TypeBook::on_record(std::size_t host, std::uint64_t batch, const ports::RecordChange& change) {
@@ -182,11 +199,14 @@ void TypeBook::on_record(std::size_t host, std::uint64_t batch, const ports::Rec
                                       change.key == entry->place &&
                                       !core::is_reserved(head.stamp.origin) &&
                                       head.tombstone == (entry->act == Act::erase);
-    if (is_its_own) entry->stamp = head.stamp;
+    if (!is_its_own) continue;
+    if (!entry->stamp) entry->made = head.made();
+    entry->stamp = head.stamp;
   }
   for (auto& entry : key.entries) {
-    if ((entry.stored_by & host_bit(host)) != 0 || !is_in(entry, change.key, change.after))
-      continue;
+    if (!is_in(entry, change.key, change.after)) continue;
+    entry.newest = std::max(entry.newest, head);
+    if (entry.stored_by[host]) continue;
     entry.stored_by |= host_bit(host);
     key.stored[host] |= entry.amount;
     unsynced_[host].emplace_back(batch, &entry);
@@ -198,6 +218,7 @@ void TypeBook::on_base(std::size_t host, Key& key, const core::RecordHead& base)
   if (key.bases.contains(host)) note_ttl(host, key, key.bases.at(host));
   note_ttl(host, key, base);
   key.bases[host] = base;
+  key.all_bases.insert(base);
   if (key.newest_base < base) key.newest_base_on = 0;
   key.newest_base = std::max(key.newest_base, std::optional{base});
   if (key.newest_base == base) key.newest_base_on |= host_bit(host);
@@ -219,7 +240,23 @@ void TypeBook::on_conflict(const ports::Conflict& conflict) {
   if (lost == entries.end() || won == entries.end() || !is_record) return;
   if (!replaces_key(*won) || replaces_key(*lost)) return;
   by_deletes_.insert(loser);
-  if ((won->held & lost->amount) != 0) false_ones_.insert(loser);
+  if ((won->held & lost->amount) == 0 || !false_ones_.insert(loser).second) return;
+  violations_.push_back({"journals are true", text_of(*lost) + " was seen by the delete of its key",
+                         Exemption::false_loser_of_delete});
+}
+
+void TypeBook::on_disk_lost(std::size_t host) {
+  on_synced(host, ~std::uint64_t{0});
+  for (auto& [name, key] : keys_) {
+    for (auto& entry : key.entries) entry.lost_by[host] = entry.stored_by[host];
+  }
+}
+
+void TypeBook::excuse_removals(const std::function<bool(const core::Stamp&)>& is_outside) {
+  for (auto& [name, key] : keys_) {
+    for (auto& entry : key.entries) entry.is_outside = entry.stamp && is_outside(entry.made);
+    key.is_newest_base_outside = key.newest_base && is_outside(key.newest_base->made());
+  }
 }
 
 void TypeBook::on_synced(std::size_t host, std::uint64_t batches) {
@@ -238,13 +275,11 @@ void TypeBook::on_down(std::size_t host, std::uint64_t batches_left) {
     entry.stored_by &= ~host_bit(host);
     key.stored[host] &= ~entry.amount;
     if (entry.stored_by != 0) continue;
-    if (entry.is_durable) {
-      violations_.push_back({"no write lost", "a durable command on " + text_of_key(entry.key)});
-    }
+    violations_.push_back({"no write lost", "a command on " + text_of_key(entry.key),
+                           excuse_if(!entry.is_durable, Exemption::power_loss)});
     entry.has_run = false;
     entry.stamp.reset();
   }
-  for (auto& [name, key] : keys_) key.newest_base_on &= ~host_bit(host);
 }
 
 std::vector<core::Bytes> TypeBook::keys() const {
@@ -265,8 +300,8 @@ std::uint64_t TypeBook::commands_run() const {
 
 class TypeBook::Judge {
  public:
-  Judge(const TypeBook& book, const Key& key, std::uint64_t now_ms)
-      : trusted_{~book.distrusted_}, key_{key}, now_ms_{now_ms} {
+  Judge(const Key& key, std::uint64_t now_ms, std::span<const Exemption> granted)
+      : granted_{granted}, key_{key}, now_ms_{now_ms} {
     const auto has_other_type = [&](const Entry& one) {
       return one.amount != 0 && any([&](const Entry& other) {
                return other.amount != 0 && other.item.type != one.item.type;
@@ -277,9 +312,12 @@ class TypeBook::Judge {
     for (const auto& [host, base] : key.bases) {
       may_be_expired_ = std::max(may_be_expired_, types::floors_at(base, now_ms).shares);
     }
+    if (!grants(Exemption::expired_on_one_host))
+      may_be_expired_ = std::min(may_be_expired_, expired_for_all());
   }
 
-  bool has_two_types() const { return has_two_types_; }
+  bool grants(Exemption exemption) const { return std::ranges::contains(granted_, exemption); }
+  bool may_hide() const { return has_two_types_ && grants(Exemption::hidden_type); }
 
   bool must_count(const Entry& write) const {
     return is_certain(write) && !may_have_expired(write) &&
@@ -290,7 +328,8 @@ class TypeBook::Judge {
   std::string_view must_not_count(const Entry& write) const {
     if (!write.has_run) return "was refused or lost";
     if (any([&](const Entry& other) { return replaces(other, write); })) return "was replaced";
-    return has_expired(write) ? "has expired" : "";
+    if (has_expired(write)) return "has expired";
+    return !grants(Exemption::lost_ttl) && has_lost_ttl(write) ? "has lost its TTL" : "";
   }
 
   // A SET or DEL of the key has replaced the write, and no replacement had heard of it.
@@ -304,6 +343,15 @@ class TypeBook::Judge {
       return may_replace(other, write) && (is_equal || (other.heard_of & write.amount) != 0);
     };
     return is_certain(write) && !may_have_expired(write) && any(has_deleted) && !any(excuses);
+  }
+
+  // The first command that has replaced the write, or else the last one on the key itself.
+  core::Stamp end_of(const Entry& write) const {
+    std::optional<core::Stamp> first;
+    for (const auto& other : key_.entries) {
+      if (replaces(other, write) && (!first || other.stamp < first)) first = other.stamp;
+    }
+    return first.value_or(key_.newest_base.value_or(core::RecordHead{}).made());
   }
 
   // Two replacements on one host, such as GETSET, have both collected the increment.
@@ -321,8 +369,13 @@ class TypeBook::Judge {
     return std::ranges::any_of(key_.entries, test);
   }
 
+  Hosts keepers_of(const Entry& entry) const {
+    return grants(Exemption::lost_disk) ? entry.kept_by & ~entry.lost_by : entry.kept_by;
+  }
+
   bool is_certain(const Entry& entry) const {
-    return entry.has_run && (entry.kept_by & trusted_) != 0 && !entry.is_set_aside;
+    return entry.has_run && keepers_of(entry).any() &&
+           !(entry.is_set_aside && grants(Exemption::rescue_list));
   }
 
   static bool concerns(const Entry& replacement, const Entry& write) {
@@ -332,9 +385,10 @@ class TypeBook::Judge {
 
   bool replaces(const Entry& other, const Entry& write) const {
     if (!concerns(other, write) || !is_certain(other)) return false;
+    if (other.is_outside && grants(Exemption::removed_outside)) return false;
     if (write.act == Act::put) return write.stamp && other.stamp > write.stamp;
     // Only its own host has stored all records of a command together.
-    const bool is_whole = (other.kept_by & trusted_ & host_bit(other.host)) != 0;
+    const bool is_whole = keepers_of(other)[other.host];
     return is_whole && (other.read & write.amount) != 0;
   }
 
@@ -342,21 +396,49 @@ class TypeBook::Judge {
     if (!concerns(other, write)) return false;
     if (write.act == Act::put) return other.stamp > write.stamp;
     // A host also replaces increments that another type hides.
-    return ((has_two_types_ ? other.read | other.heard_of : other.read) & write.amount) != 0;
+    return ((may_hide() ? other.read | other.heard_of : other.read) & write.amount) != 0;
+  }
+
+  // The end of the last TTL that no command has changed in time.
+  core::Hlc expired_for_all() const {
+    core::Hlc floor;
+    for (const auto& base : key_.all_bases) {
+      const bool is_changed = std::ranges::any_of(key_.all_bases, [&](const auto& other) {
+        return other > base && other.made().hlc.ms() < base.expiry_ms;
+      });
+      if (base.expiry_ms != 0 && !is_changed)
+        floor = std::max(floor, types::floors_at(base, base.expiry_ms).shares);
+      if (base.stamp.origin == core::origin_of_expiry && grants(Exemption::missed_extension))
+        floor = std::max(floor, base.stamp.hlc);
+    }
+    return floor;
   }
 
   bool may_have_expired(const Entry& write) const {
-    return write.stamp->hlc <= may_be_expired_ ||
-           (write.item.type == Type::hash && key_.expiring_fields.contains(write.place));
+    const bool ends_with_share = write.act != Act::add || grants(Exemption::expired_share);
+    if ((ends_with_share ? *write.stamp : write.made).hlc <= may_be_expired_) return true;
+    return write.item.type == Type::hash && key_.expiring_fields.contains(write.place) &&
+           (write.newest.is_expired(now_ms_) || grants(Exemption::field_ttl));
   }
 
   bool has_expired(const Entry& write) const {
+    if (key_.is_newest_base_outside && grants(Exemption::removed_outside)) return false;
     const auto& base = key_.newest_base;
-    return base && (key_.newest_base_on & trusted_) != 0 && base->is_expired(now_ms_) &&
-           write.stamp && write.stamp->hlc.ms() < base->expiry_ms;
+    if (base && key_.bases_set_aside.contains(*base) && grants(Exemption::rescue_list))
+      return false;
+    return base && key_.newest_base_on.any() && base->is_expired(now_ms_) && write.stamp &&
+           write.stamp->hlc.ms() < base->expiry_ms;
   }
 
-  const Hosts trusted_;
+  // The last command on the key itself gave it a TTL, which has ended. But an earlier one has won.
+  bool has_lost_ttl(const Entry& write) const {
+    if (!key_.newest_base || key_.newest_base->expiry_ms != 0 || replaces_key(write)) return false;
+    const auto last =
+        std::ranges::max(key_.all_bases, {}, [](const auto& base) { return base.made(); });
+    return last.is_expired(now_ms_) && write.stamp && write.made < last.made();
+  }
+
+  const std::span<const Exemption> granted_;
   const Key& key_;
   const std::uint64_t now_ms_;
   bool has_two_types_ = false;
@@ -370,53 +452,97 @@ std::string TypeBook::text_of(const Entry& write) {
                      write.host, stamp_text(write.stamp.value_or(core::Stamp{})));
 }
 
+Violations TypeBook::apply(const Key& key, std::uint64_t now_ms,
+                           const std::function<Violations(const Judge&)>& laws) {
+  Violations all;
+  auto open = laws(Judge{key, now_ms, {}});
+  for (std::size_t i = 0; i < typed_exemptions.size() && !open.empty(); ++i) {
+    auto left = laws(Judge{key, now_ms, std::span{typed_exemptions}.first(i + 1)});
+    for (const auto& violation : open) {
+      if (std::ranges::contains(left, violation.detail, &Violation::detail)) continue;
+      all.emplace_back(violation).excuse = typed_exemptions[i];
+    }
+    open = std::move(left);
+  }
+  all.insert(all.begin(), open.begin(), open.end());
+  return all;
+}
+
 Violations TypeBook::check(const core::Bytes& name, const KeyView& view,
                            std::uint64_t now_ms) const {
+  return apply(keys_.at(name), now_ms,
+               [&](const Judge& judge) { return check_values(name, view, judge); });
+}
+
+Violations TypeBook::check_values(const core::Bytes& name, const KeyView& view,
+                                  const Judge& judge) const {
   const auto& key = keys_.at(name);
-  const Judge judge{*this, key, now_ms};
   Violations violations;
   auto unexplained = view.values;
+  core::Stamp removal;  // Of a member that is still there.
   for (const auto& write : key.entries) {
     if (write.amount == 0) continue;
     const auto add = [&](std::string_view what) {
       violations.push_back(
           {write.act == Act::add ? "every increment counts once" : "order of stamps",
-           std::format("{} {}", text_of(write), what)});
+           std::format("{} {}", text_of(write), what),
+           {},
+           write.place,
+           write.made,
+           judge.end_of(write)});
     };
     if (write.act == Act::add && judge.is_collected_twice(write)) add("was collected twice");
     const bool has_type = view.type == write.item.type;
-    if (!has_type && view.type != Type::none && judge.has_two_types()) continue;
+    if (!has_type && view.type != Type::none && judge.may_hide()) continue;
     const auto found = view.values.find(write.item.name);
     const bool counts = has_type && found != view.values.end() &&
                         (view.type == Type::set || (found->second & write.amount) != 0);
     const auto why_not = judge.must_not_count(write);
     if (!counts && judge.must_count(write)) add("is lost");
+    if (counts && write.has_run && !why_not.empty()) removal = judge.end_of(write);
     if (counts && why_not.empty()) unexplained.erase(write.item.name);
     if (counts && !why_not.empty() && view.type != Type::set)
       add(std::format("{}, and counts", why_not));
   }
   if (violations.empty() && !unexplained.empty()) {
-    violations.push_back(
-        {"order of stamps", std::format("{} has {:.1}, but none of its writes may count",
-                                        text_of_key(name), unexplained.begin()->first)});
+    violations.push_back({"order of stamps",
+                          std::format("{} has {:.1}, but none of its writes may count",
+                                      text_of_key(name), unexplained.begin()->first),
+                          {},
+                          name,
+                          {},
+                          removal});
   }
   return violations;
 }
 
 Violations TypeBook::check_journals(const core::Bytes& name, const KeyView& view,
                                     std::uint64_t now_ms) const {
+  return apply(keys_.at(name), now_ms,
+               [&](const Judge& judge) { return check_losers(name, view, judge); });
+}
+
+Violations TypeBook::check_losers(const core::Bytes& name, const KeyView& view,
+                                  const Judge& judge) const {
   const auto& key = keys_.at(name);
-  const Judge judge{*this, key, now_ms};
   Violations violations;
   for (const auto& write : key.entries) {
     if (write.act != Act::put || !write.stamp || journaled_.contains({write.place, *write.stamp})) {
       continue;
     }
     if (!replaces_key(write) && judge.has_lost_unseen(write)) {
-      violations.push_back(
-          {"no loser in silence", text_of(write) + " lost to a delete of its key"});
-    } else if (view.type != write.item.type && judge.must_count(write)) {
-      violations.push_back({"no loser in silence", text_of(write) + " is hidden by another type"});
+      violations.push_back({"no loser in silence",
+                            text_of(write) + " lost to a delete of its key",
+                            {},
+                            write.place,
+                            *write.stamp,
+                            judge.end_of(write)});
+    } else if (view.type != write.item.type && view.type != Type::none && judge.must_count(write)) {
+      violations.push_back({"no loser in silence",
+                            text_of(write) + " is hidden by another type",
+                            {},
+                            write.place,
+                            *write.stamp});
     }
   }
   return violations;

@@ -3,12 +3,14 @@
 // Write number i of a key writes or adds 2^i, so each value tells which writes count.
 //
 // In the end a host must read what one Redis server would hold that had run the commands in the
-// order of their stamps, with each increment behind the replacements that had not seen it. A
-// command that may have been lost with a disk may count or not.
+// order of their stamps, with each increment behind the replacements that had not seen it.
+// A key is judged strictly first, and then with one more exemption each time. A violation belongs
+// to the exemption with which it disappears.
 
 #include <bitset>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -75,11 +77,14 @@ class TypeBook {
   void on_received(std::size_t host, std::span<const ports::KeyedRecord> records);
   // `batch` is the number that store::Disk gives it. `now`: by the clock of the host.
   void on_batch(std::size_t host, std::uint64_t batch, const ports::Batch& changes, core::Hlc now);
+  // The host has put this record on its rescue list.
+  void on_set_aside(std::size_t host, const core::Bytes& place, const core::Record& record);
   void on_synced(std::size_t host, std::uint64_t batches);
   void on_down(std::size_t host, std::uint64_t batches_left);
-  // The host loses or changes its disk or its id in this run. So it proves nothing that it has
-  // stored a record.
-  void distrust(std::size_t host) { distrusted_ |= host_bit(host); }
+  // The host loses all that it has stored so far.
+  void on_disk_lost(std::size_t host);
+  // Commands with these stamps were made outside the cluster: what they removed may be there.
+  void excuse_removals(const std::function<bool(const core::Stamp&)>& is_outside);
 
   // ---- the end ----------------------------------------------------------------------------------
   std::vector<core::Bytes> keys() const;
@@ -91,9 +96,8 @@ class TypeBook {
   const Violations& violations() const { return violations_; }
 
   std::uint64_t commands_run() const;
-  // Elements that lost to a SET or DEL of their key, and those of them that its host had held.
+  // Elements that lost to a SET or DEL of their key.
   std::uint64_t journaled_by_deletes() const { return by_deletes_.size(); }
-  std::uint64_t false_ones() const { return false_ones_.size(); }
 
  private:
   using Hosts = std::bitset<plan_hosts_max + 8>;  // With spares.
@@ -112,6 +116,10 @@ class TypeBook {
     Writes heard_of = 0;                 // Or received.
     Hosts stored_by{};
     Hosts kept_by{};  // Durably.
+    Hosts lost_by{};  // With a disk.
+    bool is_outside = false;
+    core::Stamp made{};         // Of an increment: its own stamp.
+    core::RecordHead newest{};  // Of the records that contain it.
   };
   struct Key {
     std::deque<Entry> entries;
@@ -120,10 +128,18 @@ class TypeBook {
     std::map<std::size_t, core::RecordHead> bases;
     std::optional<core::RecordHead> newest_base;
     Hosts newest_base_on{};
+    bool is_newest_base_outside = false;
+    std::set<core::RecordHead> bases_set_aside;
+    std::set<core::RecordHead> all_bases;
     core::Hlc seen_expired;  // Some host has held a TTL that ends everything up to here.
     std::set<core::Bytes> expiring_fields;
   };
   class Judge;
+
+  static Violations apply(const Key& key, std::uint64_t now_ms,
+                          const std::function<Violations(const Judge&)>& laws);
+  Violations check_values(const core::Bytes& key, const KeyView& view, const Judge& judge) const;
+  Violations check_losers(const core::Bytes& key, const KeyView& view, const Judge& judge) const;
 
   void on_record(std::size_t host, std::uint64_t batch, const ports::RecordChange& change);
   void on_base(std::size_t host, Key& key, const core::RecordHead& base);
@@ -136,7 +152,6 @@ class TypeBook {
   std::map<std::size_t, std::vector<Entry*>> calls_;  // By host.
   std::map<std::size_t, std::deque<std::pair<std::uint64_t, Entry*>>> unsynced_;
   std::map<std::size_t, core::Hlc> clocks_;
-  Hosts distrusted_{};
   using Loser = std::pair<core::Bytes, core::Stamp>;
   std::set<Loser> journaled_;
   std::set<Loser> by_deletes_;

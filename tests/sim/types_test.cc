@@ -24,7 +24,7 @@ core::Stamp stamp_of(std::uint64_t ms, std::size_t host = 0) {
 }
 
 std::string first_of(const Violations& violations) {
-  return violations.empty() ? "" : violations.front().invariant;
+  return violations.empty() ? "" : violations.front().name();
 }
 
 // Each command is stored on its host, synced and acknowledged.
@@ -74,8 +74,10 @@ TEST_CASE("a field must have its last value, and a delete of its key ends it") {
   story.run(0, {base, Act::erase});
   CHECK(story.judge({}) == "");
   CHECK(story.judge(hash(2)) == "order of stamps");
-  story.book.distrust(0);
-  CHECK(story.judge(hash(2)) == "");
+  story.book.on_disk_lost(0);
+  CHECK(story.judge(hash(2)) == "lost_disk");
+  story.run(0, {base, Act::erase});
+  CHECK(story.judge(hash(2)) == "order of stamps");
 }
 
 TEST_CASE("a removed member must not come back") {
@@ -142,7 +144,7 @@ TEST_CASE("a field that loses to a delete or to another type must be in a journa
   batch.conflicts = {{loser.key, loser.record, winner.record}};
   story.book.on_batch(0, 9, batch, {});
   CHECK(story.book.check_journals(base, view, 100).empty());
-  CHECK(story.book.false_ones() == (is_seen ? 1 : 0));
+  CHECK(first_of(story.book.violations()) == (is_seen ? "false_loser_of_delete" : ""));
 }
 
 TEST_CASE(

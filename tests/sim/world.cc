@@ -33,20 +33,19 @@ std::string Outcome::repeat() const {
 
 std::string Outcome::text() const {
   auto text = std::format(
-      "  {} writes acknowledged, {} calls refused, {} writes taken by power loss; {} records\n"
+      "  {} writes acknowledged, {} calls refused; {} records\n"
       "  equal {:.1f} s after healing; {} sessions repaired {} records, {} failed; {} by rumour\n"
-      "  {} conflicts, {} of them false; {} commands on typed keys, {} elements\n"
+      "  {} conflicts; {} commands on typed keys, {} elements\n"
       "  {} crashes, {} records held for their time, {} rotten found; {} roots checked\n"
       "  {} moves of a horizon, {} records purged, {} corrections\n"
       "  {} datagrams, {} frames; trace {}\n",
-      stats.acknowledged, stats.refused, stats.may_be_lost, stats.records,
-      seconds_of(stats.equal_after), stats.sessions_repaired, stats.records_repaired,
-      stats.sessions_failed, stats.records_by_rumour, stats.conflicts, stats.false_conflicts,
-      stats.typed_commands, stats.elements, stats.crashes, stats.future_records,
-      stats.corrupt_found, stats.root_checks, stats.horizon_moves, stats.purged, stats.corrections,
-      stats.datagrams, stats.frames, core::to_hex(trace));
-  for (const auto& [invariant, detail] : violations) {
-    text += std::format("  VIOLATED {}: {}\n", invariant, detail);
+      stats.acknowledged, stats.refused, stats.records, seconds_of(stats.equal_after),
+      stats.sessions_repaired, stats.records_repaired, stats.sessions_failed,
+      stats.records_by_rumour, stats.conflicts, stats.typed_commands, stats.elements, stats.crashes,
+      stats.future_records, stats.corrupt_found, stats.root_checks, stats.horizon_moves,
+      stats.purged, stats.corrections, stats.datagrams, stats.frames, core::to_hex(trace));
+  for (const auto& violation : violations) {
+    text += std::format("  VIOLATED {}: {}\n", violation.invariant, violation.detail);
   }
   return text;
 }
@@ -64,7 +63,7 @@ World::World(Plan plan, bool story)
       dials_(links_.size()),
       addresses_had_(links_.size(), 1),
       next_batch_(plan_.hosts + plan_.spares, 1),
-      roster_members_(plan_.hosts + plan_.spares, 0),
+      roster_members_(plan_.hosts + plan_.spares),
       members_{plan_.hosts},
       attacks_{prng_.fork("attacks")} {
   for (std::size_t i = 0; i < links_.size(); ++i) {
@@ -109,45 +108,43 @@ Outcome World::run() {
     timeline_.at(began_ + fault.from, [this, &fault] { begin(fault); });
     timeline_.at(began_ + fault.from + fault.lasts, [this, &fault] { end(fault); });
   }
-  std::vector<node::Status> settled;
-  std::uint64_t refused = 0;
-  if (plan_.is_calm) {
-    timeline_.run_until(began_ + plan_.settled_after());
-    settled = statuses();
-    refused = clients_.refused() + typed_.refused();
-  }
+  if (plan_.is_calm) run_calm();
   timeline_.run_until(began_ + plan_.trouble);
-  if (plan_.is_calm) {
-    // There may be a stranger: it must not stop any write.
-    if (const auto all = clients_.refused() + typed_.refused(); all > refused) {
-      add({{"no call is refused without a fault", std::format("{} were", all - refused)}});
-    }
-    auto busy = statuses();
-    // A new key also delays rumours. If an amendment without its value overtakes that value, it is
-    // refused, and only a repair brings it.
-    const auto refused_by = [](const node::Status& one) { return one.counters.rumours_refused; };
-    const bool needs_repair =
-        plan_.changes_keys && !std::ranges::equal(settled, busy, {}, refused_by, refused_by);
-    for (std::size_t i = 0; i < busy.size() && !needs_repair; ++i) {
-      // A new key interrupts the links for a moment. A repair may begin then, and end without
-      // moving a record. If its probe was lost, it is open until its timeout ends.
-      busy[i].counters.sessions_failed = settled[i].counters.sessions_failed;
-      if (plan_.changes_keys) busy[i].sessions_open = 0;
-      add(check_no_repair(settled[i], busy[i]));
-    }
-    if (outcome_.stats.ids_changed > 0) {
-      add({{"ids stay", "a host has taken a new id without a fault"}});
-    }
-  }
   heal();
   make_room();
-  if (wait_until_equal()) {
+  const bool are_equal = wait_until_equal();
+  if (are_equal) {
     check_quiet();
     check_comparison();
-    check_types();
   }
+  last_history_ = hosts_[0]->roster().membership_history();
+  if (are_equal) check_types();
   audit();
+  count();
   return std::move(outcome_);
+}
+
+// Once the hosts have joined, a cluster without faults refuses and repairs nothing.
+void World::run_calm() {
+  timeline_.run_until(began_ + plan_.settled_after());
+  const auto settled = statuses();
+  const auto refused = clients_.refused() + typed_.refused();
+  has_repaired_values_ = false;
+  timeline_.run_until(began_ + plan_.trouble);
+  // There may be a stranger: it must not stop any write.
+  if (const auto all = clients_.refused() + typed_.refused(); all > refused) {
+    add({{"no call is refused without a fault", std::format("{} were", all - refused)}});
+  }
+  const auto busy = statuses();
+  const auto refused_by = [](const node::Status& one) { return one.counters.rumours_refused; };
+  const bool were_refused = !std::ranges::equal(settled, busy, {}, refused_by, refused_by);
+  for (std::size_t i = 0; i < busy.size(); ++i) {
+    add(with_excuse(check_no_repair(settled[i], busy[i]),
+                    excuse_for_repair(settled[i], busy[i], were_refused)));
+  }
+  if (outcome_.stats.ids_changed > 0) {
+    add({{"ids stay", "a host has taken a new id without a fault"}});
+  }
 }
 
 // ---- faults -------------------------------------------------------------------------------------
@@ -171,22 +168,25 @@ void World::start(std::size_t host) {
   tell(std::format("host {} starts as {}", host, core::to_text(hosts_[host]->id())));
   if (hosts_[host]->id() != former) {
     ++outcome_.stats.ids_changed;
-    typed_.book().distrust(host);
     on_renewed(host, former, former_book);
   }
   note_set_aside(host);
   clients_.on_host_up(host);
   typed_.on_host_up(host);
   note_who_knows();
-  if (retired_.empty()) {
-    add(check_roster(host, roster_members_[host], hosts_[host]->status()->roster_members));
-  }
+  const auto roster = hosts_[host]->roster();
+  auto known = roster_members_[host];
+  std::erase_if(known, [&](auto id) { return roster.membership_history().find(id) == nullptr; });
+  const auto forgotten = std::erase_if(known, [&](auto id) { return !roster.contains(id); });
+  const auto members = std::min(known.size(), hosts_[host]->status()->roster_members);
+  add(check_roster(host, roster_members_[host].size() - forgotten, members));
 }
 
 // A host whose clock was far ahead sets records aside before its node starts.
 void World::note_set_aside(std::size_t host) {
   const auto held = contents_of(host);
   for (const auto& [key, record, bytes] : hosts_[host]->rescued().records) {
+    typed_.book().on_set_aside(host, key, record);
     if (held.contains(key)) continue;
     if (!holdings_.on_set_aside(book_of(host), key, Rank{record.head})) continue;
     clients_.on_dropped(host, key);
@@ -198,7 +198,13 @@ void World::take_down(std::size_t host, FaultKind how) {
   ++outcome_.stats.crashes;
   stopping_.erase(host);
   doomed_.erase(host);
-  roster_members_[host] = hosts_[host]->status()->roster_members;
+  check_counters(host);
+  roster_members_[host].clear();
+  const auto status = hosts_[host]->status();
+  for (const auto& member : status->members) {
+    if (member.is_in_roster && status->roster_members > 0)
+      roster_members_[host].push_back(member.id);
+  }
   const bool has_lost_power = how == FaultKind::power_loss;
   std::uint64_t lost = 0;
   if (has_lost_power) {
@@ -267,7 +273,7 @@ void World::begin(const Fault& fault) {
     case FaultKind::pause:
       return hosts_[host]->pause(fault.lasts);
     case FaultKind::clock_step:
-      return hosts_[host]->step_clock(fault.step_ms);
+      return step_clock(host, fault.step_ms);
     case FaultKind::clocks_ahead:
       return set_ahead(fault);
     case FaultKind::slow_disk:
@@ -313,13 +319,13 @@ void World::end(const Fault& fault) {
     case FaultKind::blackout:
       for (const auto each : fault.hosts) {
         doomed_.erase(each);
-        hosts_[each]->step_clock(fault.step_ms);
+        step_clock(each, fault.step_ms);
         if (fault.moves && !hosts_[each]->is_up()) move({each}, false);
         start(each);
       }
       return;
     case FaultKind::clock_step:
-      return hosts_[host]->step_clock(-fault.step_ms);
+      return step_clock(host, -fault.step_ms);
     case FaultKind::slow_disk:
       return hosts_[host]->slow_down(false);
     case FaultKind::freeze:
@@ -329,17 +335,21 @@ void World::end(const Fault& fault) {
   }
 }
 
+void World::step_clock(std::size_t host, std::int64_t ms) {
+  if (ms < 0) newest_wall_ = std::max(newest_wall_, core::hlc_of(hosts_[host]->wall()));
+  hosts_[host]->step_clock(ms);
+}
+
 // The last clock is set right when the fault ends, the others up to 5 s apart before that.
 void World::set_ahead(const Fault& fault) {
   const auto count = static_cast<std::int64_t>(fault.hosts.size());
   const auto pause = std::min<core::Duration>(fault.lasts / count, 5s);
   for (std::int64_t i = 0; i < count; ++i) {
     const auto host = fault.hosts[static_cast<std::size_t>(i)];
-    hosts_[host]->step_clock(fault.step_ms);
+    step_clock(host, fault.step_ms);
     timeline_.after(fault.lasts - pause * (count - 1 - i), [this, host, ms = fault.step_ms] {
       tell(std::format("host {}: its clock is set right", host));
-      newest_wall_ = std::max(newest_wall_, core::hlc_of(hosts_[host]->wall()));
-      hosts_[host]->step_clock(-ms);
+      step_clock(host, -ms);
     });
   }
 }
@@ -436,7 +446,9 @@ void World::keep_rules() {
       tell(std::format("host {} corrects: {}, because of {}", host, policy::name_of(act.correction),
                        act.before));
       const bool is_joining = is_large() && timeline_.time() < began_ + plan_.settled_after();
-      if (plan_.is_calm && !is_joining) add({{"no correction without a fault", act.before}});
+      if (!plan_.is_calm) continue;
+      add({{"no correction without a fault", act.before,
+            excuse_if(is_joining, Exemption::correction_while_joining)}});
     }
   }
   timeline_.after(policy::cycle, [this] { keep_rules(); });
@@ -509,9 +521,21 @@ void World::read_rotten() {
 
 void World::add(const Violations& violations) {
   for (const auto& violation : violations) {
-    tell("VIOLATED " + violation.invariant + ": " + violation.detail);
-    outcome_.violations.push_back(violation);
+    const auto& excuse = violation.excuse;
+    if (has_story_) {
+      const auto verdict =
+          excuse ? std::format("excused ({})", terms_of(*excuse).name) : "VIOLATED";
+      tell(verdict + " " + violation.invariant + ": " + violation.detail);
+    }
+    excuse ? outcome_.tally.add(*excuse) : outcome_.violations.push_back(violation);
   }
+}
+
+void World::add_in_hindsight(Violations violations) {
+  for (auto& violation : violations) {
+    if (!violation.excuse) violation.excuse = excuse_in_hindsight(violation);
+  }
+  add(violations);
 }
 
 void World::tell(const std::string& text) const {
@@ -522,15 +546,14 @@ void World::tell(const std::string& text) const {
 
 Contents World::contents_of(std::size_t host) {
   Contents contents;
-  for (auto& listed : hosts_[host]->everything().records) {
+  for (auto& listed : at(host).everything().records) {
     contents.emplace(std::move(listed.key), std::move(listed.record));
   }
   return contents;
 }
 
-std::optional<Stored> World::stored_on(std::size_t host) {
+Stored World::stored_on(std::size_t host) {
   auto everything = hosts_[host]->everything();
-  if (!everything.corrupt.empty()) return std::nullopt;
   Stored stored;
   // TTLs follow the clock of the node, which peers and earlier clock steps have moved ahead.
   constexpr std::uint64_t lead_ms_max = 10'000;
@@ -543,6 +566,15 @@ std::optional<Stored> World::stored_on(std::size_t host) {
   }
   for (auto& listed : hosts_[host]->derived().records) {
     stored.derived.emplace(std::move(listed.key), std::move(listed.record));
+  }
+  for (const auto& corrupt : everything.corrupt) {
+    const auto key = core::key_for_users(corrupt);
+    const auto faults = check_metadata(host, stored).size();
+    std::erase_if(stored.records,
+                  [&](const auto& one) { return core::key_for_users(one.first) == key; });
+    std::erase_if(stored.derived,
+                  [&](const auto& one) { return core::base_of_derived(one.first) == key; });
+    outcome_.tally.add(Exemption::corrupt_record, faults - check_metadata(host, stored).size());
   }
   return stored;
 }
@@ -561,14 +593,17 @@ void World::on_send(std::size_t host, node::SendDatagram&& effect) {
 
 void World::on_send(std::size_t host, node::SendFrame&& effect) {
   if (const auto given = given_records(effect.frame); !given.empty() && !is_thief(host)) {
-    const auto status = at(host).status();
+    const auto status = at(host).status(node::Node::Members::none);
     // A host that has just found a corrupt record is behind, but may still send what was requested
     // before. And any host may send the version that is corrupt elsewhere.
     const bool is_rotten = std::ranges::any_of(rotten_, [&](const auto& one) {
       return one.first == host ||
              std::ranges::contains(given, one.second, &ports::KeyedRecord::key);
     });
-    if (!is_rotten) add(check_gives(*status, given));
+    add(with_excuse(check_gives(*status, given), excuse_if(is_rotten, Exemption::corrupt_record)));
+    has_repaired_values_ |= std::ranges::any_of(given, [](const auto& one) {
+      return !core::is_element(one.key) || !one.record.head.tombstone;
+    });
   }
   const auto* rumours = std::get_if<gossip::Rumours>(&effect.frame.body);
   if (rumours != nullptr && rumours->route == gossip::Route::own) {
@@ -589,6 +624,7 @@ void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& byt
   auto datagram = at(to).unpack(bytes);
   if (!datagram) return add(check_wire("a datagram", datagram.error().detail));
   if (!*datagram) return;
+  note_heartbeat(to, (*datagram)->heartbeat);
   at(to).deliver(node::DatagramReceived{at(from).place(), **std::move(datagram)});
 }
 
@@ -602,6 +638,11 @@ void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
     siblings_.on_received(to, *rumours->records);
     typed_.book().on_received(to, *rumours->records);
   }
+  std::visit(
+      [&](const auto& body) {
+        if constexpr (requires { body.heartbeat; }) note_heartbeat(to, body.heartbeat);
+      },
+      frame->body);
   const auto sender = linked_as(to, from);
   if (sender) at(to).deliver(node::FrameReceived{sender, std::move(*frame)});
 }
@@ -804,6 +845,7 @@ void World::connect_late(const Fault& fault) {
 
 void World::on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) {
   tell(std::format("host {} drops its link: {}", host, reason));
+  if (reason == "the member that has let it in was forgotten") ++refused_invitees_[host];
   const auto link = links_[host].find(peer);
   if (link != links_[host].end()) network_.drop_link(host, link->second, reason);
 }
@@ -869,7 +911,11 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   leaks_.on_batch(host, everything, timeline_.time(), is_forgotten);
   if (is_thief(host)) return;
   siblings_.on_batch(host, everything);
-  const auto changes = without_siblings(everything);
+  for (const auto& change : everything.records) {
+    if (core::space_of(change.key) == core::siblings)
+      holdings_.on_sibling(core::key_for_users(change.key));
+  }
+  auto changes = without_siblings(everything);
   if (has_story_) log_standing(host, changes);
   const auto horizon = holdings_.horizon_of(book_of(host));
   for (const auto& [key, head] : changes.removals) {
@@ -877,16 +923,14 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   }
   holdings_.on_batch(book_of(host), next_batch_[host], changes);
   typed_.book().on_batch(host, next_batch_[host], changes, core::hlc_of(hosts_[host]->wall()));
-  // Two hosts under one id issue stamps independently: these only have to differ.
-  const bool is_one_of_two = std::ranges::any_of(
-      twins_, [&](std::size_t twin) { return hosts_[twin]->id() == hosts_[host]->id(); });
-  const auto issuer = is_one_of_two ? core::NodeId{} : hosts_[host]->id();
-  stamps_.on_batch(host, issuer, next_batch_[host]++, changes);
+  stamps_.on_batch(host, hosts_[host]->id(), next_batch_[host]++, changes);
   clients_.history().on_batch(host, changes);
-  conflicts_.on_batch(host, without_ruled_keys(changes), core::hlc_of(hosts_[host]->wall()));
+  note_shares(host, changes);
   outcome_.stats.purged += changes.removals.size();
   outcome_.stats.horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
       changes.meta, ports::Meta::horizon, &std::pair<ports::Meta, core::Bytes>::first));
+  conflicts_.on_batch(host, without_ruled_keys(std::move(changes)),
+                      core::hlc_of(hosts_[host]->wall()), horizon);
 }
 
 void World::on_synced(std::size_t host) {

@@ -43,16 +43,11 @@ struct RunStats {
   std::uint64_t records_repaired = 0;
   std::uint64_t records_by_rumour = 0;
   std::uint64_t future_records = 0;
-  std::uint64_t conflicts = 0;        // Lost writes in the journals.
-  std::uint64_t false_conflicts = 0;  // Of these, writes that the winner's writer had seen.
-  std::uint64_t context_bytes = 0;    // Of the records on one host, at the end.
-  std::uint64_t siblings = 0;         // Stored by all hosts, under a conflict rule.
+  std::uint64_t conflicts = 0;      // Lost writes in the journals.
+  std::uint64_t context_bytes = 0;  // Of the records on one host, at the end.
+  std::uint64_t siblings = 0;       // Stored by all hosts, under a conflict rule.
   std::uint64_t typed_commands = 0;
-  std::uint64_t elements = 0;               // And shares: on each host, at the end.
-  std::uint64_t typed_conflicts = 0;        // Counted apart from those of strings.
-  std::uint64_t false_typed_conflicts = 0;  // Between writes of one element or root.
-  std::uint64_t lost_to_deletes = 0;        // Elements in the journals that lost to a SET or DEL.
-  std::uint64_t falsely_lost_to_deletes = 0;
+  std::uint64_t elements = 0;  // And shares: on each host, at the end.
   std::uint64_t corrupt_found = 0;
   std::uint64_t datagrams = 0;
   std::uint64_t frames = 0;
@@ -68,7 +63,8 @@ struct RunStats {
 
 struct Outcome {
   Plan plan;
-  Violations violations;
+  Violations violations;  // Those that no exemption covers.
+  Tally tally;            // The others.
   RunStats stats;
   std::uint64_t trace = 0;
 
@@ -119,6 +115,7 @@ class World final : private Receiver, private Surroundings {
   void end(const Fault& fault);
   void partition(const Fault& fault, bool apart);
   void set_ahead(const Fault& fault);
+  void step_clock(std::size_t host, std::int64_t ms);
   // world_acts.cc
   void begin_act(const Fault& fault);
   void end_act(const Fault& fault);
@@ -135,10 +132,24 @@ class World final : private Receiver, private Surroundings {
   bool is_held(core::NodeId id) const;
   bool is_away(core::NodeId id) const;
   void retire(core::NodeId id) { retired_.insert(id); }
-  void settle_losses();
-  void settle_forgotten_writes(core::NodeId id);
   void settle_twins();
   void forget_past(std::size_t host);
+  // world_excuses.cc
+  void excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk);
+  void excuse_forgotten_writes(core::NodeId id);
+  void excuse_purged(core::NodeId book, Exemption why);
+  Exemption excuse_for_join(std::size_t host, std::size_t through);
+  Excuse excuse_for_repair(const node::Status& before, node::Status after,
+                           bool were_rumours_refused) const;
+  Excuse excuse_for_gain(std::uint64_t records) const;
+  Excuse excuse_for_unpurged();
+  bool is_forked(const core::Stamp& stamp) const;
+  void note_fork(std::size_t host);
+  void note_shares(std::size_t host, const ports::Batch& changes);
+  void note_joining_copy(std::size_t host);
+  void note_heartbeat(std::size_t host, const std::optional<gossip::Heartbeat>& heartbeat);
+  bool is_outside(const core::Stamp& stamp) const;
+  Excuse excuse_in_hindsight(const Violation& violation);
   // world_attackers.cc
   void begin_attack(const Fault& fault);
   void end_attack(const Fault& fault);
@@ -186,7 +197,7 @@ class World final : private Receiver, private Surroundings {
   void heal();
   void read_rotten();
 
-  bool wait_until_equal();
+  bool wait_until_equal(bool may_adopt = true);
   std::optional<std::string> what_differs();
   bool is_equal() { return !what_differs(); }
   bool is_large() const;
@@ -199,14 +210,19 @@ class World final : private Receiver, private Surroundings {
   void check_comparison();
   void look_at_directories();
   void check_types();
-  bool has_acts() const;
+  void run_calm();
+  void check_counters(std::size_t host);
+  void check_writes();
+  void count();
   void audit();
   void add(const Violations& violations);
+  // For violations at the end of the run.
+  void add_in_hindsight(Violations violations);
   void log_standing(std::size_t host, const ports::Batch& changes) const;
   void tell(const std::string& text) const;
   Contents contents_of(std::size_t host);
-  // None: a record is unreadable.
-  std::optional<Stored> stored_on(std::size_t host);
+  // Without the keys that have an unreadable record.
+  Stored stored_on(std::size_t host);
   Clients::Callbacks callbacks_of_clients();
 
   // Members, spares and thieves, as the network numbers them.
@@ -236,8 +252,8 @@ class World final : private Receiver, private Surroundings {
   std::vector<std::uint64_t> next_batch_;     // By host: the number of its next batch.
   std::set<std::size_t> stopping_;            // Hosts in a graceful stop.
   std::set<std::size_t> doomed_;              // Hosts that lose power with their next reply.
-  std::vector<std::size_t> roster_members_;   // By host: size of its roster when it went down.
-  std::size_t members_;                       // Expected number at the end.
+  std::vector<std::vector<core::NodeId>> roster_members_;  // By host: when it went down.
+  std::size_t members_;                                    // Expected number at the end.
   Apart apart_;
   std::vector<std::pair<std::size_t, core::Bytes>> rotten_;
   core::Instant next_look_;
@@ -250,7 +266,17 @@ class World final : private Receiver, private Surroundings {
   std::map<const Fault*, Image> images_;  // By the fault that will restore it.
   std::set<std::size_t> twins_;           // Hosts that run under the id of another host.
   core::Hlc newest_wall_;  // The largest reading of a clock that was ahead, when it was set right.
-  bool had_twins_ = false;
+  std::set<core::NodeId> copied_;  // Ids under which two hosts have run at once.
+  // Ids that were used with a second disk, and their newest stamp that both disks have.
+  std::map<core::NodeId, core::Hlc> forked_;
+  std::map<core::Bytes, std::set<std::size_t>> counters_of_share_;  // The hosts that add to it.
+  // Ids of which one copy has joined another group, and what it had acknowledged in its own.
+  std::map<core::NodeId, core::Hlc> joined_copies_;
+  std::set<core::ClusterId> restored_;                     // Clusters that began with a backup.
+  std::map<std::size_t, std::uint64_t> early_heartbeats_;  // By host, since its start.
+  std::map<std::size_t, std::uint64_t> refused_invitees_;  // Likewise.
+  bool has_repaired_values_ = false;           // Other records than tombstones of elements.
+  stability::MembershipHistory last_history_;  // At the end of the run.
   bool have_lived_apart_ = false;
   std::set<core::NodeId> retired_;  // Ids that no host uses any more.
   std::set<std::size_t> expelled_;  // Hosts that the operator does not let in.

@@ -28,8 +28,7 @@ void World::begin_act(const Fault& fault) {
       return take_image(fault);
     case FaultKind::wipe:
       take_down(host, FaultKind::kill);
-      holdings_.on_destroyed(book_of(host));
-      settle_losses();
+      excuse_lost_disk(host, {});
       retire(hosts_[host]->id());
       hosts_[host]->put_image(nullptr);
       forget_past(host);
@@ -57,7 +56,9 @@ void World::end_act(const Fault& fault) {
     case FaultKind::restore:
       put_image(fault);
       hosts_[host]->renew();
-      return start(host);
+      start(host);
+      restored_.insert(hosts_[host]->cluster());
+      return;
     default:
       return;
   }
@@ -77,8 +78,8 @@ void World::put_image(const Fault& fault) {
   const auto host = fault.hosts.front();
   take_down(host, FaultKind::kill);
   const auto former = hosts_[host]->id();
-  holdings_.on_destroyed(book_of(host));
   auto image = images_.extract(&fault);
+  excuse_lost_disk(host, image.mapped().held.versions);
   twins_.erase(host);
   hosts_[host]->put_image(&image.mapped().data);
   const auto id = hosts_[host]->id();
@@ -90,8 +91,8 @@ void World::put_image(const Fault& fault) {
   }
   forget_past(host);
   settle_twins();
-  settle_losses();
-  if (id == former) settle_forgotten_writes(id);
+  if (fault.kind == FaultKind::put_back) note_fork(host);
+  if (id == former) excuse_forgotten_writes(id);
   if (!is_held(former)) retire(former);
 }
 
@@ -99,7 +100,8 @@ void World::put_image(const Fault& fault) {
 void World::forget_past(std::size_t host) {
   stamps_.on_new_disk(host);
   clients_.on_new_disk(host);
-  roster_members_[host] = 0;
+  conflicts_.on_new_disk(host, contents_of(host));
+  roster_members_[host].clear();
 }
 
 // Starts a second host with a copy of the disk while the first one runs.
@@ -111,6 +113,8 @@ void World::begin_clone(std::size_t host, std::size_t twin) {
   const auto image = hosts_[host]->image();
   hosts_[twin]->put_image(&image);
   begin_sharing(twin);
+  note_fork(twin);
+  forget_past(twin);
   holdings_.on_twin(book_of(twin), held_by(host), hosts_[twin]->id());
   ++members_;
   start(twin);
@@ -119,7 +123,7 @@ void World::begin_clone(std::size_t host, std::size_t twin) {
 // `twin` runs under the id of another host.
 void World::begin_sharing(std::size_t twin) {
   twins_.insert(twin);
-  had_twins_ = true;
+  copied_.insert(hosts_[twin]->id());
   stamps_.on_shared(hosts_[twin]->id());
 }
 
@@ -138,23 +142,11 @@ bool World::is_held(core::NodeId id) const {
   return std::ranges::any_of(hosts_, [id](const auto& host) { return host->id() == id; });
 }
 
-// Acknowledged writes that no host holds any more were lost with a disk: excuse them.
-void World::settle_losses() {
-  clients_.history().lose(
-      [this](const Write& write) { return !holdings_.is_safe(write.intent.key, *write.at_least); });
-}
-
-// The host goes on under its id without its newest writes, and acknowledges for them. If only a
-// forgotten host holds them when it returns, they count as deleted.
-void World::settle_forgotten_writes(core::NodeId id) {
-  clients_.history().lose([&](const Write& write) {
-    return write.at_least->made().origin == id &&
-           !holdings_.is_safe(write.intent.key, *write.at_least, retired_);
-  });
-}
-
 void World::on_restart_process(std::size_t host, const std::string& reason) {
   tell(std::format("host {} restarts: {}", host, reason));
+  if (!is_thief(host) && reason.contains("under their horizon")) {
+    excuse_purged(book_of(host), Exemption::purged_before_join);  // It was alone until now.
+  }
   // Not within the host's own turn: it must not be taken down while it runs.
   timeline_.after(0s, [this, host] {
     if (!at(host).is_up()) return;
@@ -171,21 +163,14 @@ void World::on_restart_process(std::size_t host, const std::string& reason) {
 // The host has a new id. The checkers continue under that id, and no host will write under the
 // former one.
 void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book) {
-  // Deletes below the horizon have left its tree, so it sends them to no member: excuse them.
-  clients_.history().lose([&](const Write& write) {
-    return write.intent.is_erase &&
-           !holdings_.is_safe(write.intent.key, *write.at_least, {former_book});
-  });
-  // What it has purged, it has forgotten. If it was alone, nobody else knows these deletes.
-  holdings_.forget_purged(former_book);
-  settle_losses();
+  excuse_purged(former_book, Exemption::purged_before_join);
   twins_.erase(host);
   // A host whose clock was far ahead goes on below the stamps that it has set aside.
   if (std::ranges::contains(plan_.faults, FaultKind::clocks_ahead, &Fault::kind)) {
     stamps_.on_new_disk(host);
   }
   holdings_.on_renewed(former_book, book_of(host));
-  roster_members_[host] = 0;
+  roster_members_[host].clear();
   settle_twins();
   if (is_held(former)) return;
   retire(former);

@@ -34,7 +34,7 @@ void World::begin_attack(const Fault& fault) {
     case FaultKind::stranger:
       return pester(fault);
     case FaultKind::expel:
-      hosts_[host]->step_clock(fault.step_ms);
+      step_clock(host, fault.step_ms);
       expelled_.insert(host);
       outsiders_.push_back({host, hosts_[host]->id(), {}});
       retire(hosts_[host]->id());
@@ -51,10 +51,13 @@ void World::end_attack(const Fault& fault) {
   if (fault.kind == FaultKind::stranger) return;
   if (fault.kind == FaultKind::expel) check_outsiders_unheard();
   const auto outsider = fault.hosts.back();
+  for (const auto& each : outsiders_) {
+    if (each.host == outsider && is_thief(outsider)) holdings_.on_impersonated(each.id, true);
+  }
   std::erase_if(outsiders_, [&](const Outsider& each) { return each.host == outsider; });
   leaks_.on_let_in(outsider);
   if (fault.kind == FaultKind::thief) return take_down_thief(outsider);
-  hosts_[outsider]->step_clock(-fault.step_ms);
+  step_clock(outsider, -fault.step_ms);
   expelled_.erase(outsider);  // From now on the operator lets it in again.
 }
 
@@ -95,6 +98,7 @@ void World::steal_key(const Fault& fault) {
   if (!is_ready(host)) return;
   const auto loot = hosts_[host]->image();
   at(thief).put_image(&loot);
+  note_fork(thief);
   outsiders_.push_back({thief, hosts_[host]->id(), hosts_[host]->key()});
   hosts_[host]->change_key(operator_id, ++orders_);
   compare_rosters();
@@ -107,7 +111,9 @@ void World::start_thief(std::size_t thief) {
   }
   tell(std::format("host {} starts with a stolen key", thief));
   for (const auto& each : outsiders_) {
-    if (each.host == thief) holdings_.on_impersonated(each.id);
+    if (each.host != thief) continue;
+    holdings_.on_impersonated(each.id, false);
+    copied_.insert(each.id);
   }
   network_.host_up(thief);
   at(thief).start();
@@ -158,13 +164,13 @@ void World::check_verdict_on_copies(std::size_t host, std::size_t peer, node::Ve
   if (verdict.act == node::Verdict::Reaction::hang_up) {
     add({{"a copy of the own disk is noticed", std::format("but not by host {}", host)}});
   }
-  const bool may_be_copy = had_twins_ || plan_.thieves > 0;
-  if (verdict.reason == node::LinkRefusal::copied && !may_be_copy) {
+  if (verdict.reason == node::LinkRefusal::copied && !copied_.contains(at(peer).id())) {
     add({{"a restart is no copy", std::format("but host {} refuses host {}", host, peer)}});
   }
 }
 
-// Only in plans without other faults, which could make a member refuse writes, too.
+// Only in plans without other faults, which could make a member refuse writes, too. Those
+// refusals count as Exemption::refused_call.
 void World::check_outsiders_unheard() {
   const auto is_expulsion = [](const Fault& fault) { return fault.kind == FaultKind::expel; };
   if (!std::ranges::all_of(plan_.faults, is_expulsion)) return;

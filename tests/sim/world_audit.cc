@@ -29,10 +29,6 @@ constexpr core::Duration acknowledged_within = 35s;
 constexpr core::Duration round_if_large = 30s;
 constexpr core::Duration directories_seen_every = 1100ms;  // One host each time.
 
-bool changes_members(FaultKind kind) {
-  return is_act(kind) || kind == FaultKind::expel || kind == FaultKind::thief;
-}
-
 }
 
 std::vector<node::Status> World::statuses() {
@@ -68,7 +64,7 @@ core::Hlc World::purgeable_until() {
   return core::Hlc::from_ms(static_cast<std::uint64_t>(hosts_[0]->wall().ms - waited));
 }
 
-bool World::wait_until_equal() {
+bool World::wait_until_equal(bool may_adopt) {
   const auto healed = timeline_.time();
   while (timeline_.time() < healed + equal_within) {
     timeline_.run_until(timeline_.time() + 100ms);
@@ -76,6 +72,12 @@ bool World::wait_until_equal() {
     if (!is_equal()) continue;
     outcome_.stats.equal_after = timeline_.time() - healed;
     return true;
+  }
+  if (may_adopt && !joined_copies_.empty() &&
+      std::ranges::none_of(statuses(), &node::Status::is_current)) {
+    add({{"convergence", "all hosts stay behind", Exemption::all_behind}});
+    adopt_fullest();
+    return wait_until_equal(false);
   }
   add({{"convergence", std::format("not equal {} s after healing: {}", seconds_of(equal_within),
                                    what_differs().value_or("just now"))}});
@@ -111,10 +113,12 @@ void World::look_at_roots() {
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     const auto status = hosts_[i]->status();
     if (!status || !status->root || !hosts_[i]->is_in_step()) continue;
-    // The root of a host still includes corrupt records that were never read.
-    if (!hosts_[i]->everything().corrupt.empty()) continue;
-    views[hosts_[i]->cluster()].push_back(
-        {i, status->cut, status->horizon, *status->root, contents_of(i)});
+    View view{i, status->cut, status->horizon, *status->root, contents_of(i)};
+    if (rotten_.empty() || hosts_[i]->everything().corrupt.empty()) {
+      views[hosts_[i]->cluster()].push_back(std::move(view));
+    } else {  // Its root still includes corrupt records that were never read.
+      add(with_excuse(check_roots(hosts_[i]->digest_key(), {view}), Exemption::corrupt_record));
+    }
   }
   for (const auto& [cluster, theirs] : views) {
     outcome_.stats.root_checks +=
@@ -125,13 +129,13 @@ void World::look_at_roots() {
 
 // After clocks were ahead, stamps stay ahead. The horizon follows them, and TTLs do not.
 void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
-  if (newest_wall_ == core::Hlc{} || purged.made().hlc <= newest_wall_) return;
   const auto is_live_for = [&](const auto& each) {
     return purged.is_live(core::hlc_of(each->wall()).ms());
   };
   if (!std::ranges::all_of(hosts_, is_live_for)) return;
   add({{"no record is purged before its end",
-        std::format("but {} on host {}", stamp_text(purged.stamp), host)}});
+        std::format("but {} on host {}", stamp_text(purged.stamp), host),
+        excuse_if(!purged.is_live(newest_wall_.ms()), Exemption::expired_by_wrong_clock)}});
 }
 
 void World::check_quiet() {
@@ -161,7 +165,7 @@ void World::check_quiet() {
     }
   }
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    add(check_purged(i, contents_of(i), horizon));
+    add(with_excuse(check_purged(i, contents_of(i), horizon), excuse_for_unpurged()));
     if (const auto status = hosts_[i]->status()) add(check_counts(*status, contents_of(i)));
   }
 }
@@ -176,6 +180,7 @@ void World::check_comparison() {
                                           core::to_text(hosts_[peer]->id()), core::all_keys()});
     timeline_.run_until(timeline_.time() + 3s);
     if (comparison_ && comparison_->trouble.empty()) break;
+    add(with_excuse(sim::check_comparison(comparison_), Exemption::interrupted_diff));
   }
   add(sim::check_comparison(comparison_));
 }
@@ -184,22 +189,14 @@ void World::look_at_directories() {
   if (plan_.knobs.typed_think_time == core::Duration{}) return;
   if (timeline_.time() > began_ + plan_.trouble) return;
   const auto host = directories_seen_++ % hosts_.size();
-  if (const auto stored = stored_on(host)) add(check_metadata(host, *stored));
+  add(check_metadata(host, stored_on(host)));
   timeline_.after(directories_seen_every, [this] { look_at_directories(); });
-}
-
-bool World::has_acts() const {
-  return std::ranges::any_of(plan_.faults,
-                             [](const Fault& fault) { return changes_members(fault.kind); });
 }
 
 // Each host is asked for all typed keys, as a client would ask.
 void World::check_types() {
   auto& book = typed_.book();
-  for (const auto& fault : plan_.faults) {
-    if (!changes_members(fault.kind) && (fault.kind != FaultKind::rot || !has_acts())) continue;
-    for (const auto host : fault.hosts) book.distrust(host);
-  }
+  book.excuse_removals([this](const core::Stamp& stamp) { return is_outside(stamp); });
   for (std::size_t host = 0; host < hosts_.size(); ++host) {
     typed_.read_all(host);
     book.on_synced(host, hosts_[host]->batches_written());
@@ -209,79 +206,91 @@ void World::check_types() {
   }
   if (typed_.snapshots().size() < members_)
     add({{"answers", "a read of all typed keys got no reply"}});
+  std::map<core::Bytes, KeyView> judged;  // Equal answers count once.
   for (const auto& [host, snapshot] : typed_.snapshots()) {
-    const auto violations_before = outcome_.violations.size();
     for (const auto& [key, view] : snapshot.views) {
-      add(book.check(key, view, snapshot.now_ms));
-      if (!has_acts()) add(book.check_journals(key, view, snapshot.now_ms));
+      if (const auto [first, is_new] = judged.try_emplace(key, view);
+          !is_new && first->second == view)
+        continue;
+      add_in_hindsight(book.check(key, view, snapshot.now_ms));
+      add_in_hindsight(book.check_journals(key, view, snapshot.now_ms));
     }
-    if (const auto stored = stored_on(host)) {
-      add(check_metadata(host, *stored));
-      add(check_swept(host, *stored));
-    }
-    if (outcome_.violations.size() > violations_before) break;  // The others hold the same records.
+    const auto stored = stored_on(host);
+    add(check_metadata(host, stored));
+    add(check_swept(host, stored));
   }
 }
 
-void World::audit() {
-  auto& stats = outcome_.stats;
-  const auto contents = contents_of(0);
+// The alarms of one process, before it ends.
+void World::check_counters(std::size_t host) {
+  const auto counters = hosts_[host]->status(node::Node::Members::none)->counters;
+  const auto report = [&](const char* invariant, std::uint64_t count, const char* what,
+                          Excuse excuse) {
+    if (count > 0) add({{invariant, std::format("host {} {}: {}", host, what, count), excuse}});
+  };
+  report("stamps unique", counters.same_stamp_conflicts, "met two records under one stamp",
+         excuse_if(std::ranges::contains(stamps_.violations(), Excuse{Exemption::stamp_of_copies},
+                                         &Violation::excuse),
+                   Exemption::stamp_of_copies));
+  report("no record below the horizon is lost", counters.lost_below_horizon, "gained records",
+         excuse_for_gain(counters.lost_below_horizon));
+  const auto refused = std::exchange(refused_invitees_[host], 0);
+  const auto early = std::exchange(early_heartbeats_[host], 0);
+  const auto errors = counters.protocol_errors - std::min(refused, counters.protocol_errors);
+  report("protocol", refused, "refused invitees", Exemption::forgotten_inviter);
+  report("protocol", errors, "met messages that made no sense",
+         excuse_if(errors <= early, Exemption::early_heartbeat));
+}
+
+void World::check_writes() {
   core::Hlc horizon;
   for (const auto& status : statuses()) horizon = std::max(horizon, status.horizon);
+  std::set<std::string> reported;  // What several hosts lack counts once.
+  std::optional<Contents> judged;
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    if (!hosts_[i]->has_lived()) continue;
     const auto held = contents_of(i);
+    if (!hosts_[i]->has_lived() || std::exchange(judged, held) == held) continue;
     auto safe = holdings_.rescued();
     add_siblings(safe, held);
     auto found = check_promises(clients_.history(), without_typed_keys(without_siblings(held)),
                                 horizon, safe, retired_);
-    if (!found.empty()) tell(std::format("host {} breaks promises", i));
-    add(found);
-    if (!found.empty()) break;  // The other hosts hold the same records.
+    std::erase_if(found, [&](const auto& one) { return !reported.insert(one.detail).second; });
+    add_in_hindsight(std::move(found));
   }
+}
+
+void World::audit() {
+  check_writes();
   add(check_answers(clients_.history()));
   add(stamps_.violations());
-  add(holdings_.violations());
-  add(clients_.reads().violations());
+  add_in_hindsight(holdings_.violations());
+  add_in_hindsight(clients_.reads().violations());
   add(leaks_.violations());
   add(typed_.violations());
   add(typed_.book().violations());
-  if (!has_acts()) {
-    add(conflicts_.violations());
-    std::set<SiblingBook::Write> set_aside;
-    for (auto& host : hosts_) set_aside.merge(host->set_aside());
-    add(siblings_.check(contents, set_aside));
+  add_in_hindsight(conflicts_.violations());
+  std::set<SiblingBook::Write> set_aside;
+  for (auto& host : hosts_) {
+    set_aside.merge(host->set_aside());
+    if (host->is_up()) check_counters(host->index());
   }
-  const bool are_clocks_ahead =
-      std::ranges::contains(plan_.faults, FaultKind::clocks_ahead, &Fault::kind);
-  const bool were_all_ahead = are_clocks_ahead && plan_.faults.size() == 1 &&
+  add_in_hindsight(siblings_.check(contents_of(0), set_aside));
+  const bool were_all_ahead = plan_.faults.size() == 1 &&
+                              plan_.faults.front().kind == FaultKind::clocks_ahead &&
                               plan_.faults.front().hosts.size() == plan_.hosts;
-  if (were_all_ahead && stats.ids_changed > 0) {
+  if (were_all_ahead && outcome_.stats.ids_changed > 0) {
     add({{"clocks that were ahead together set nothing aside", "but a host has taken a new id"}});
   }
+}
+
+void World::count() {
+  auto& stats = outcome_.stats;
+  const auto contents = contents_of(0);
   stats.siblings = siblings_.siblings();
   stats.conflicts = conflicts_.journaled();
-  stats.false_conflicts = conflicts_.false_ones();
-  stats.typed_conflicts = conflicts_.journaled(true);
-  stats.false_typed_conflicts = conflicts_.false_ones(true);
-  stats.falsely_lost_to_deletes = typed_.book().false_ones();
-  stats.lost_to_deletes = typed_.book().journaled_by_deletes();
   stats.typed_commands = typed_.book().commands_run();
   for (const auto& status : statuses()) {
     const auto& counters = status.counters;
-    if (counters.same_stamp_conflicts > 0 && !had_twins_) {
-      add({{"stamps unique", status.name + " met two records under one stamp"}});
-    }
-    if (counters.lost_below_horizon > 0 && rotten_.empty()) {
-      add({{"no record below the horizon is lost",
-            std::format("{} gained {} records", status.name, counters.lost_below_horizon)}});
-    }
-    // After acts, a host may receive messages for another node that had its address before.
-    // A host whose clock is right meets horizons in the future while the others are ahead.
-    if (counters.protocol_errors > 0 && !has_acts() && !are_clocks_ahead) {
-      add({{"protocol", std::format("{} met {} messages that made no sense", status.name,
-                                    counters.protocol_errors)}});
-    }
     stats.sessions_repaired += counters.sessions_repaired;
     stats.sessions_failed += counters.sessions_failed;
     stats.records_repaired += counters.exchanged_in;
@@ -296,8 +305,20 @@ void World::audit() {
   }
   stats.acknowledged = clients_.acknowledged();
   stats.refused = clients_.refused();
-  stats.may_be_lost = static_cast<std::uint64_t>(
-      std::ranges::count_if(clients_.history().writes(), &Write::may_be_lost));
+  stats.may_be_lost = static_cast<std::uint64_t>(std::ranges::count(
+      clients_.history().writes(), Excuse{Exemption::power_loss}, &Write::excuse));
+  auto& tally = outcome_.tally;
+  tally.add(Exemption::refused_call, clients_.refused() + typed_.refused());
+  tally.add(Basis::hosts, members_);
+  tally.add(Basis::calls, clients_.calls() + stats.typed_commands + typed_.refused());
+  tally.add(Basis::writes, stats.acknowledged + stats.typed_commands);
+  tally.add(Basis::typed_commands, stats.typed_commands);
+  tally.add(Basis::removals, stats.purged);
+  tally.add(Basis::string_entries, stats.conflicts);
+  tally.add(Basis::typed_entries, conflicts_.journaled(true));
+  tally.add(Basis::delete_entries, typed_.book().journaled_by_deletes());
+  tally.add(Basis::entries,
+            stats.conflicts + conflicts_.journaled(true) + typed_.book().journaled_by_deletes());
   stats.datagrams = network_.datagrams();
   stats.frames = network_.frames();
   outcome_.trace = trace_.hash();

@@ -142,17 +142,11 @@ void World::invite_missing() {
   if (!is_done) timeline_.after(meet_again_after, [this] { invite_missing(); });
 }
 
-// A cluster with another history does not know which deletes this host has purged. Nor does one
-// whose horizon is older, if both have forgotten members of the other.
 void World::join_again(std::size_t host, std::size_t through) {
-  const auto history_of = [&](std::size_t i) {
-    return hosts_[i]->roster().membership_history().history_id();
-  };
-  const bool is_kin = history_of(host) == history_of(through) &&
-                      hosts_[host]->status()->horizon <= hosts_[through]->status()->horizon;
-  if (!hosts_[host]->join(*hosts_[through]) || is_kin) return;
-  holdings_.forget_purged(book_of(host));
-  settle_losses();
+  const auto why = excuse_for_join(host, through);
+  if (!hosts_[host]->join(*hosts_[through])) return;
+  excuse_purged(book_of(host), why);
+  note_joining_copy(host);
 }
 
 // Two clusters with separate histories have met: the operator tells every host of one cluster to
@@ -168,11 +162,11 @@ void World::meet_apart() {
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (i == *through || !is_ready(i) || knows(i, *through) || knows(*through, i)) continue;
     is_done = false;
-    holdings_.forget_purged(book_of(i));
+    excuse_purged(book_of(i), Exemption::purged_before_join);
+    note_joining_copy(i);
     hosts_[i]->deliver(
         node::LocalMeet{hosts_[i]->reply_to(operator_id, ++orders_), hosts_[*through]->place()});
   }
-  settle_losses();  // The other cluster does not know the deletes that the joiners have purged.
   if (!is_done) timeline_.after(meet_again_after, [this] { meet_apart(); });
 }
 

@@ -1,0 +1,242 @@
+#include "sim/exemptions.h"
+
+#include <algorithm>
+#include <format>
+
+#include "core/assert.h"
+
+namespace starling::sim {
+namespace {
+
+// Name, ceiling in percent of a basis, the records that it covers, and the sentence of the manual.
+constexpr Terms all_terms[] = {
+    {Exemption::refused_call, "refused_call", 12, Basis::calls,
+     "calls that a node refuses in a plan with faults, or while the hosts join",
+     "Not every write is accepted."},
+    {Exemption::power_loss, "power_loss", 0.1, Basis::writes,
+     "fast writes in the batches that a power loss took; the next read of a key on that host",
+     "Power loss may take the `fast` writes of the last `sync` interval"},
+    {Exemption::lost_disk, "lost_disk", 1, Basis::writes,
+     "writes that only a wiped or replaced disk held; the next read of a key on that host",
+     "A write that has reached no other node is lost with its disk, or when an older copy replaces "
+     "that disk."},
+    {Exemption::rescue_list, "rescue_list", 1, Basis::writes,
+     "writes up to the version of their key that is on a rescue list; the next read of that key",
+     "This affects writes made before a host joined, after it was forgotten, with a clock far "
+     "ahead, or on one of two copies of a disk."},
+    {Exemption::held_by_forgotten_host, "held_by_forgotten_host", 0.05, Basis::writes,
+     "writes of a host that only forgotten hosts held when its old disk was put back, and what "
+     "they had replaced",
+     "If only a forgotten host holds them, they count as deleted when that host returns."},
+    {Exemption::purged_before_join, "purged_before_join", 0.1, Basis::writes,
+     "versions that a host had purged when it took a new id; writes only if no other host has had "
+     "them",
+     "A purged tombstone cannot be passed on. If the other cluster holds an older value, that "
+     "value returns."},
+    {Exemption::ttl_of_forgotten_host, "ttl_of_forgotten_host", 0.01, Basis::writes,
+     "TTLs of a value whose last TTL was set by a forgotten id, and has ended below the horizon",
+     "**A forgotten host had shortened the TTL**, and no member had heard of it."},
+    {Exemption::removed_outside, "removed_outside", 0.15, Basis::typed_commands,
+     "elements and increments whose removal is stamped outside the membership of its host",
+     "**The delete was made outside the cluster**: before its host joined, or after it was "
+     "forgotten."},
+    {Exemption::confirmed_by_copy, "confirmed_by_copy", 1.5, Basis::writes,
+     "records that a horizon passes while another disk has acknowledged under the id of a member",
+     "One copy can confirm a delete that only the other has."},
+    {Exemption::stamp_of_copies, "stamp_of_copies", 0.2, Basis::writes,
+     "stamps that two hosts have issued under one id",
+     "Two copies of a disk that run at once can do so, too."},
+    {Exemption::corrupt_record, "corrupt_record", 15, Basis::hosts,
+     "records that the plan has corrupted; root, key metadata and open repairs of their host",
+     "It counts as missing until a peer sends a good copy."},
+    {Exemption::older_read_under_rule, "older_read_under_rule", 0.02, Basis::calls,
+     "reads of an older value of a key under a conflict rule",
+     "Under a conflict rule, a key can read as an older value again when a concurrent write "
+     "arrives."},
+    {Exemption::deleted_meanwhile, "deleted_meanwhile", 0.5, Basis::entries,
+     "unjournaled losers below the horizon of their host, which another write had ended before",
+     "If it returns after all, it drops what was deleted meanwhile"},
+    {Exemption::outside_under_rule, "outside_under_rule", 0.01, Basis::writes,
+     "journaled writes under a conflict rule, stamped outside the membership of their host",
+     "A write that was made outside the cluster can go into the journal although a conflict rule "
+     "would keep it."},
+    {Exemption::false_conflict, "false_conflict", 0.5, Basis::string_entries,
+     "journaled strings that the winner had seen",
+     "A few entries are false: the winner had seen the write."},
+    {Exemption::false_typed_conflict, "false_typed_conflict", 7, Basis::typed_entries,
+     "journaled elements that the winning write of that element had seen",
+     "A few entries are false: the winner had seen the write."},
+    {Exemption::hidden_type, "hidden_type", 1.5, Basis::typed_commands,
+     "writes of another type than their key has in the end, or had when it was replaced",
+     "If two hosts give one key different types concurrently, one type hides the other."},
+    {Exemption::expired_share, "expired_share", 0.2, Basis::typed_commands,
+     "increments after an expiry, in a share that began before it",
+     "Its increments are lost when the key expires, even those made afterwards."},
+    {Exemption::field_ttl, "field_ttl", 0.1, Basis::typed_commands,
+     "writes of a field that had a TTL, although their last record has not expired",
+     "A host that holds an expired TTL acts on it, even if another host has changed that TTL in "
+     "time."},
+    {Exemption::expired_on_one_host, "expired_on_one_host", 0.4, Basis::typed_commands,
+     "writes before an expiry that some host has held, and another one has changed in time",
+     "A host that holds an expired TTL acts on it, even if another host has changed that TTL in "
+     "time."},
+    {Exemption::extended_ttl, "extended_ttl", 0.05, Basis::removals,
+     "elements that return to a node which removed them as expired while it was behind",
+     "**The key had expired**, and another host had extended its TTL in time."},
+    {Exemption::expired_by_wrong_clock, "expired_by_wrong_clock", 0.05, Basis::removals,
+     "purged values whose expiry a clock had passed before it was set back",
+     "Values that have expired by a clock that was ahead may stay expired when it is set back."},
+    {Exemption::early_heartbeat, "early_heartbeat", 3, Basis::hosts,
+     "protocol errors of a process, up to the number of heartbeats that were ahead of its clock",
+     "A node counts a protocol error for each heartbeat that confirms a time ahead of its own "
+     "clock."},
+    {Exemption::forgotten_inviter, "forgotten_inviter", 2, Basis::hosts,
+     "protocol errors for links to a host whose inviter was forgotten",
+     "So does a host whose inviter was forgotten, or changed its key, before that host had linked "
+     "to any member."},
+    {Exemption::unheard_expulsion, "unheard_expulsion", 0.05, Basis::writes,
+     "writes of a forgotten host that an outsider reads",
+     "**An expelled host is a member for each node that has not heard of the expulsion.**"},
+    {Exemption::repair_after_new_key, "repair_after_new_key", 3, Basis::hosts,
+     "repairs without a fault while keys change: unfinished ones, or after a refused rumour",
+     "`rotate-key` interrupts the node's links for a moment, which can cause a repair."},
+    {Exemption::repair_after_delete, "repair_after_delete", 5, Basis::hosts,
+     "repairs without a fault that move nothing but tombstones of elements",
+     "After a collection is deleted, nodes may count as unequal for a second or two, or need a "
+     "repair for the tombstone of an element."},
+    {Exemption::correction_while_joining, "correction_while_joining", 10, Basis::hosts,
+     "corrections without a fault while the hosts of a large cluster join",
+     "While many hosts join, the check `staleness` can fail and start its correction."},
+    {Exemption::interrupted_diff, "interrupted_diff", 1, Basis::hosts,
+     "up to four comparisons in a row that end without a result",
+     "A `diff` can end with an error if a link changes or deletes are purged meanwhile."},
+
+    // Expected failures, with their causes.
+    {Exemption::missed_extension, "missed_extension", 0.2, Basis::typed_commands,
+     "writes before an expiry that was changed in time, and that a later EXPIRE made final",
+     "**A host that missed the extension of a TTL can wipe the key on all hosts.**",
+     "types::stamp_to_amend makes the old expiry the stamp of the base record"},
+    {Exemption::lost_ttl, "lost_ttl", 0.4, Basis::typed_commands,
+     "elements that outlive the last TTL of their key, which lost to an earlier base record",
+     "**A key can lose its TTL, and never expire.**",
+     "EXPIRE amends the base record that its host holds, and loses with it"},
+    {Exemption::false_loser_of_delete, "false_loser_of_delete", 85, Basis::delete_entries,
+     "journaled elements that the host of the SET or DEL had stored",
+     "`DEL` or `SET` of a collection can journal elements although there was no conflict.",
+     "the context of a delete tells which rumours had arrived, not which elements"},
+    {Exemption::joined_backup, "joined_backup", 0.1, Basis::writes,
+     "as purged_before_join, if the inviter runs on a restored backup",
+     "**Members join a host that was restored from a backup.**",
+     "a restored store begins a cluster of its own, and may invite its former members"},
+    {Exemption::ttl_dropped_on_return, "ttl_dropped_on_return", 0.1, Basis::typed_commands,
+     "a TTL after an expiry, which a node drops while it is behind; the elements that it would end",
+     "A host that is still catching up after a join can lose an `EXPIRE` on a key that had expired "
+     "there before.",
+     "the base record has the old expiry as its stamp, below the horizon, so "
+     "LocalWriter::drop_or_rescue takes it for deleted"},
+    {Exemption::unjournaled_on_return, "unjournaled_on_return", 0.5, Basis::entries,
+     "losers whose winner is stamped outside the membership of its host",
+     "**A forgotten host that returns with `--keep-data` can overwrite values without a journal "
+     "entry**",
+     "Stability::held_with counts the horizon for a writer that was forgotten before it moved"},
+    {Exemption::joined_copy, "joined_copy", 0.15, Basis::writes,
+     "records of a copied id, from the copy up to the acknowledgement of the group that joins",
+     "When one group joins the other, the writes of the joining copy count as deleted.",
+     "an acknowledgement names an id, not a store"},
+    {Exemption::all_behind, "all_behind", 0.3, Basis::hosts,
+     "the first wait for agreement, if no host is current after a copy has joined",
+     "In another outcome, all nodes stay *behind*.",
+     "the last current member learns of its copy from the joiner, and takes a new id too"},
+    {Exemption::conflict_of_copies, "conflict_of_copies", 2, Basis::entries,
+     "losers and siblings, if they or their winner were written under an id after its disk was "
+     "copied",
+     "**Conflicts with the writes of a copied disk can be missed.**",
+     "contexts and acknowledgements name ids, so the writes of two disks look like one sequence"},
+    {Exemption::share_of_copies, "share_of_copies", 0.15, Basis::typed_commands,
+     "increments of a copied id on a number where two hosts have written one share",
+     "Two copies of a disk that increment one number can overwrite each other's increments.",
+     "both copies choose the same series, and the later sum replaces the other"},
+    {Exemption::endless_search, "endless_search", 1, Basis::hosts,
+     "purgeable records that are left while a member still looks for its former cluster",
+     "**A host with a new id can stop all purges.**",
+     "Rejoin::has_successors knows a former member only by its name or address, and a node that "
+     "searches acknowledges nothing"},
+};
+
+struct Sample {
+  std::string_view name;
+  std::uint64_t size_min;  // A smaller sample has the ceiling of this size.
+};
+
+// In the order of Basis.
+constexpr Sample samples[] = {
+    {"hosts", 800},
+    {"calls", 300'000},
+    {"writes", 200'000},
+    {"commands on typed keys", 20'000},
+    {"removed records", 50'000},
+    {"journal entries", 20'000},
+    {"journal entries of strings", 15'000},
+    {"journal entries of typed keys", 1'000},
+    {"journal entries of deleted elements", 1'000},
+};
+
+const Sample& sample_of(Basis basis) { return std::span{samples}[static_cast<std::size_t>(basis)]; }
+
+}
+
+std::span<const Terms> exemptions() { return all_terms; }
+
+const Terms& terms_of(Exemption exemption) {
+  const auto* found = std::ranges::find(all_terms, exemption, &Terms::exemption);
+  STARLING_ASSERT(found != std::end(all_terms));
+  return *found;
+}
+
+Tally& Tally::operator+=(const Tally& other) {
+  for (const auto& [exemption, count] : other.uses_) add(exemption, count);
+  for (const auto& [basis, count] : other.bases_) add(basis, count);
+  return *this;
+}
+
+std::uint64_t Tally::of(Exemption exemption) const {
+  return uses_.contains(exemption) ? uses_.at(exemption) : 0;
+}
+
+std::uint64_t Tally::of(Basis basis) const { return bases_.contains(basis) ? bases_.at(basis) : 0; }
+
+std::uint64_t Tally::ceiling_of(Exemption exemption) const {
+  const auto& terms = terms_of(exemption);
+  const auto size = std::max(of(terms.basis), sample_of(terms.basis).size_min);
+  return static_cast<std::uint64_t>(static_cast<double>(size) * terms.percent_max / 100);
+}
+
+std::size_t Tally::broken_ceilings() const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      uses_, [this](const auto& use) { return use.second > ceiling_of(use.first); }));
+}
+
+std::string Tally::text() const {
+  std::string text;
+  for (const auto& [exemption, count] : uses_) {
+    if (count == 0) continue;
+    const auto& terms = terms_of(exemption);
+    text += std::format("  {:<16} {:<24} {:>6} (at most {:>6}) in {} {}\n",
+                        terms.is_defect() ? "expected failure" : "exemption", terms.name, count,
+                        ceiling_of(exemption), of(terms.basis), sample_of(terms.basis).name);
+    if (count > ceiling_of(exemption))
+      text += std::format("  ABOVE ITS CEILING: {}\n", terms.covers);
+  }
+  return text;
+}
+
+std::string Tally::summary() const {
+  std::uint64_t limits = 0;
+  std::uint64_t defects = 0;
+  for (const auto& [exemption, count] : uses_)
+    (terms_of(exemption).is_defect() ? defects : limits) += count;
+  return std::format("{} cases exempt, {} expected failures, {} ceilings broken", limits, defects,
+                     broken_ceilings());
+}
+
+}

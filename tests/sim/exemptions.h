@@ -1,0 +1,114 @@
+#pragma once
+// All that the simulator excuses. A checker reports each violation of its promise. If the manual's
+// guarantees.md admits the case, the violation names an exemption, and is counted instead of
+// failing the run. exemptions.cc has the table.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace starling::sim {
+
+enum class Exemption {
+  // Limits of the design.
+  refused_call,
+  power_loss,
+  lost_disk,
+  rescue_list,
+  held_by_forgotten_host,
+  purged_before_join,
+  ttl_of_forgotten_host,
+  removed_outside,
+  confirmed_by_copy,
+  stamp_of_copies,
+  corrupt_record,
+  older_read_under_rule,
+  deleted_meanwhile,
+  outside_under_rule,
+  false_conflict,
+  false_typed_conflict,
+  hidden_type,
+  expired_share,
+  field_ttl,
+  expired_on_one_host,
+  extended_ttl,
+  expired_by_wrong_clock,
+  early_heartbeat,
+  forgotten_inviter,
+  unheard_expulsion,
+  repair_after_new_key,
+  repair_after_delete,
+  correction_while_joining,
+  interrupted_diff,
+  // Expected failures: defects that are not fixed yet.
+  missed_extension,
+  lost_ttl,
+  false_loser_of_delete,
+  joined_backup,
+  ttl_dropped_on_return,
+  unjournaled_on_return,
+  joined_copy,
+  all_behind,
+  conflict_of_copies,
+  share_of_copies,
+  endless_search,
+};
+
+using Excuse = std::optional<Exemption>;
+inline Excuse excuse_if(bool applies, Exemption exemption) {
+  return applies ? Excuse{exemption} : std::nullopt;
+}
+
+// The denominator of a ceiling.
+enum class Basis {
+  hosts,
+  calls,
+  writes,
+  typed_commands,
+  removals,
+  entries,
+  string_entries,
+  typed_entries,
+  delete_entries,
+};
+
+struct Terms {
+  Exemption exemption;
+  std::string_view name;
+  double percent_max;
+  Basis basis;
+  std::string_view covers;
+  std::string_view sentence;  // As it stands in guarantees.md.
+  // Only of an expected failure. exemptions_test.cc has a plan that must show it.
+  std::string_view cause{};
+
+  bool is_defect() const { return !cause.empty(); }
+};
+std::span<const Terms> exemptions();
+const Terms& terms_of(Exemption exemption);
+
+// How often each exemption was used, in one run or in many.
+class Tally {
+ public:
+  void add(Exemption exemption, std::uint64_t count = 1) { uses_[exemption] += count; }
+  void add(Basis basis, std::uint64_t count) { bases_[basis] += count; }
+  Tally& operator+=(const Tally& other);
+
+  std::uint64_t of(Exemption exemption) const;
+  std::uint64_t of(Basis basis) const;
+  // One accident can take most writes of its run. So a few runs may use as much as some hundreds.
+  std::uint64_t ceiling_of(Exemption exemption) const;
+  std::size_t broken_ceilings() const;
+  // A line for each exemption that was used.
+  std::string text() const;
+  std::string summary() const;
+
+ private:
+  std::map<Exemption, std::uint64_t> uses_;
+  std::map<Basis, std::uint64_t> bases_;
+};
+
+}

@@ -1,0 +1,91 @@
+// The table of exemptions must agree with the manual, and with what the nodes do.
+
+#include "sim/exemptions.h"
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <fstream>
+
+#include "sim/world.h"
+
+namespace starling::sim::exemptions_test {
+namespace {
+
+TEST_CASE("the manual admits each exemption as a limit, and each expected failure as a defect") {
+  std::ifstream manual{STARLING_TESTS_DIR "/../deploy/manual/guarantees.md"};
+  std::string limits;
+  std::string defects;
+  bool is_defect = false;
+  for (std::string word; manual >> word;) {
+    if (word.starts_with("**Defect")) is_defect = true;
+    if (word.starts_with("##")) is_defect = false;
+    (is_defect ? defects : limits) += word + ' ';
+  }
+  for (const auto& terms : exemptions()) {
+    INFO(std::string{terms.name}, ": ", std::string{terms.sentence});
+    CHECK(terms.sentence.size() > 20);
+    CHECK((terms.is_defect() ? defects : limits).contains(terms.sentence));
+  }
+}
+
+using namespace std::chrono_literals;
+
+Plan drawn(std::uint64_t seed) { return make_plan({.seed = seed, .hosts = 2}); }
+
+// The operator lets the restored host invite the other one, which was forgotten.
+Plan with_restored_inviter() {
+  Plan plan;
+  plan.hosts = 2;
+  plan.trouble = 40s;
+  plan.knobs = {.delay_min = 5ms,
+                .link_queue_bytes_max = 1 << 20,
+                .work_spread = 1ms,
+                .think_time = 300ms,
+                .clients_per_host = 1,
+                .keys = 40,
+                .erases_per_100 = 50,
+                .horizon_step_seconds = 1};
+  plan.faults = {{FaultKind::restore, 12s, 18s, {0}}, {FaultKind::forget, 29s, 10s, {1}}};
+  return plan;
+}
+
+TEST_CASE("each expected failure still occurs in its plan") {
+  using enum Exemption;
+  const std::map<Exemption, Plan> plans{
+      {missed_extension, drawn(9000154)},      {lost_ttl, drawn(9000136)},
+      {ttl_dropped_on_return, drawn(7021194)}, {false_loser_of_delete, drawn(9000049)},
+      {unjournaled_on_return, drawn(9000016)}, {joined_backup, with_restored_inviter()},
+      {joined_copy, drawn(7020827)},           {all_behind, drawn(7021241)},
+      {conflict_of_copies, drawn(9000011)},    {share_of_copies, drawn(9000034)},
+      {endless_search, drawn(7021309)},
+  };
+  for (const auto& terms : exemptions()) {
+    if (!terms.is_defect()) continue;
+    INFO("If ", std::string{terms.name},
+         " is fixed, remove it from exemptions.cc and from the manual. Otherwise find another seed "
+         "with --show.");
+    const auto outcome = World{plans.at(terms.exemption), false}.run();
+    INFO(outcome.plan.text(), outcome.text());
+    CHECK(outcome.tally.of(terms.exemption) > 0);
+    CHECK(outcome.violations.empty());
+  }
+}
+
+TEST_CASE("a ceiling grows with its own basis only") {
+  constexpr auto exemption = Exemption::false_conflict;
+  Tally tally;
+  tally.add(exemption, tally.ceiling_of(exemption));
+  CHECK(tally.broken_ceilings() == 0);
+  Tally more;
+  more.add(exemption);
+  more.add(Basis::writes, 1'000'000);
+  tally += more;
+  CHECK(tally.broken_ceilings() == 1);
+  CHECK(tally.text().contains("ABOVE ITS CEILING"));
+  tally.add(Basis::string_entries, 1'000'000);
+  CHECK(tally.broken_ceilings() == 0);
+}
+
+}
+}

@@ -1,0 +1,148 @@
+// Recognises the exemptions that depend on what has happened to disks and members (exemptions.h).
+
+#include <algorithm>
+
+#include "core/key.h"
+#include "sim/world.h"
+
+namespace starling::sim {
+
+// ---- when it happens ----------------------------------------------------------------------------
+
+void World::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk) {
+  const auto book = book_of(host);
+  holdings_.on_destroyed(book);
+  typed_.book().on_disk_lost(host);
+  siblings_.on_disk_lost(host);
+  clients_.history().lose(Exemption::lost_disk, [&](const Write& write) {
+    const auto& key = write.intent.key;
+    const bool stays = on_next_disk.contains(key) && on_next_disk.at(key).rank >= *write.at_least;
+    return !stays && holdings_.holds(book, key, *write.at_least) &&
+           !holdings_.is_safe(key, *write.at_least);
+  });
+}
+
+// The host goes on under its id without its newest writes, and acknowledges for them. If only a
+// forgotten host holds them when it returns, they count as deleted, with what they had replaced.
+void World::excuse_forgotten_writes(core::NodeId id) {
+  std::map<core::Bytes, Rank> newest;
+  for (const auto& write : clients_.history().writes()) {
+    if (!write.at_least || write.at_least->made().origin != id) continue;
+    newest[write.intent.key] = std::max(newest[write.intent.key], *write.at_least);
+  }
+  clients_.history().lose(Exemption::held_by_forgotten_host, [&](const Write& write) {
+    return *write.at_least <= newest[write.intent.key] &&
+           !holdings_.is_safe(write.intent.key, *write.at_least, retired_);
+  });
+}
+
+// The node joins others, and cannot pass on the deletes that it has purged.
+void World::excuse_purged(core::NodeId book, Exemption why) {
+  clients_.history().lose(why, [&](const Write& write) {
+    return holdings_.has_purged(book, write.intent.key, *write.at_least) &&
+           !holdings_.is_safe(write.intent.key, *write.at_least, {book});
+  });
+  holdings_.forget_purged(book, why);
+}
+
+Exemption World::excuse_for_join(std::size_t host, std::size_t through) {
+  const auto cluster = hosts_[through]->cluster();
+  const bool joins_backup = cluster != hosts_[host]->cluster() && restored_.contains(cluster);
+  return joins_backup ? Exemption::joined_backup : Exemption::purged_before_join;
+}
+
+// The host has got a copy of a disk, with its id.
+void World::note_fork(std::size_t host) {
+  const auto id = at(host).id();
+  core::Hlc newest;
+  for (const auto& [key, record] : contents_of(host)) {
+    if (record.head.made().origin == id) newest = std::max(newest, record.head.made().hlc);
+  }
+  auto& since = forked_.try_emplace(id, newest).first->second;
+  since = std::min(since, newest);
+}
+
+void World::note_shares(std::size_t host, const ports::Batch& changes) {
+  for (const auto& change : changes.records) {
+    const bool is_own = change.is_ours && change.after.head.stamp.origin == hosts_[host]->id();
+    if (is_own && core::is_share(change.key)) counters_of_share_[change.key].insert(host);
+  }
+}
+
+void World::note_joining_copy(std::size_t host) {
+  const auto roster = hosts_[host]->roster();
+  for (const auto id : roster.ids()) {
+    if (!forked_.contains(id)) continue;
+    joined_copies_[id] = std::max(joined_copies_[id], hosts_[host]->acknowledged());
+  }
+}
+
+void World::note_heartbeat(std::size_t host, const std::optional<gossip::Heartbeat>& heartbeat) {
+  if (!heartbeat) return;
+  const auto newest = std::max(heartbeat->horizon, heartbeat->acknowledgement);
+  if (newest > core::hlc_of(at(host).wall())) ++early_heartbeats_[host];
+}
+
+// In a plan without faults.
+Excuse World::excuse_for_repair(const node::Status& before, node::Status after,
+                                bool were_rumours_refused) const {
+  // A new key interrupts the links for a moment. A repair may begin then, and fail or stay open.
+  after.counters.sessions_failed = before.counters.sessions_failed;
+  after.sessions_open = 0;
+  // It also delays rumours. An amendment that overtakes its value is refused, and needs a repair.
+  if (plan_.changes_keys && (were_rumours_refused || check_no_repair(before, after).empty())) {
+    return Exemption::repair_after_new_key;
+  }
+  const bool has_collections = plan_.knobs.typed_think_time != core::Duration{};
+  return excuse_if(has_collections && !has_repaired_values_, Exemption::repair_after_delete);
+}
+
+// A current node has received this many records from below its horizon.
+Excuse World::excuse_for_gain(std::uint64_t records) const {
+  return excuse_if(records <= rotten_.size(), Exemption::corrupt_record);
+}
+
+// ---- in the end ---------------------------------------------------------------------------------
+
+// Its writer had not joined yet, or was forgotten before all members held the record.
+bool World::is_outside(const core::Stamp& stamp) const {
+  return !last_history_.covers(stamp.origin, stamp.hlc);
+}
+
+bool World::is_forked(const core::Stamp& stamp) const {
+  return forked_.contains(stamp.origin) && stamp.hlc > forked_.at(stamp.origin);
+}
+
+Excuse World::excuse_for_unpurged() {
+  return excuse_if(std::ranges::any_of(hosts_, &Host::is_searching), Exemption::endless_search);
+}
+
+Excuse World::excuse_in_hindsight(const Violation& violation) {
+  const auto& [invariant, detail, excuse, key, stamp, other] = violation;
+  if (invariant == "no loser in silence" || invariant == "rules see what no other write had seen") {
+    if (is_forked(stamp) || is_forked(other)) return Exemption::conflict_of_copies;
+    if (is_ruled(key))
+      return excuse_if(other.origin && is_outside(stamp) && detail.contains("is lost"),
+                       Exemption::outside_under_rule);
+    return excuse_if(other.origin && is_outside(other), Exemption::unjournaled_on_return);
+  }
+  const auto is_shared = [&](const auto& share) {
+    return share.first.starts_with(key) && share.second.size() > 1;
+  };
+  if (invariant == "every increment counts once" && copied_.contains(stamp.origin) &&
+      std::ranges::any_of(counters_of_share_, is_shared)) {
+    return Exemption::share_of_copies;
+  }
+  const auto is_dropped_ttl = [&](const Violation& one) {
+    return one.excuse == Exemption::ttl_dropped_on_return && one.other == other;
+  };
+  if (std::ranges::any_of(holdings_.violations(), is_dropped_ttl))
+    return Exemption::ttl_dropped_on_return;
+  const auto is_of_joined_copy = [this](const core::Stamp& one) {
+    return is_forked(one) && joined_copies_.contains(one.origin) &&
+           one.hlc <= joined_copies_.at(one.origin);
+  };
+  return excuse_if(is_of_joined_copy(stamp) || is_of_joined_copy(other), Exemption::joined_copy);
+}
+
+}
