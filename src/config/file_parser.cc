@@ -60,7 +60,12 @@ core::Result<void> check_limits(std::string_view text, const std::string& file) 
       return fail(Errc::bad_setting, file + ":" + std::to_string(line) + ": more than " +
                                          std::to_string(limit) + " " + what);
     };
+    const auto begin = at;
     if (is_one_of("\"'#")) at = end_of_literal(text, at);
+    if (is_one_of("\"")) {
+      items += static_cast<std::size_t>(std::ranges::count(text.substr(begin, at - begin), '\\'));
+    }
+    if (is_one_of("=,.[{")) ++items;
     if (is_one_of("]}") && brackets > 0) --brackets;
     if (is_one_of("=,\n")) dots = 0;
     if (is_one_of("[{") && ++brackets > limits::toml_depth_max) {
@@ -69,8 +74,8 @@ core::Result<void> check_limits(std::string_view text, const std::string& file) 
     if (is_one_of(".") && ++dots == limits::toml_depth_max) {
       return refuse(limits::toml_depth_max, "parts in a dotted name");
     }
-    if (is_one_of("=,.[{") && ++items > limits::toml_items_max) {
-      return refuse(limits::toml_items_max, "names and values");
+    if (items > limits::toml_items_max) {
+      return refuse(limits::toml_items_max, "names, values and escapes");
     }
   }
   return {};
@@ -110,7 +115,8 @@ void gather(const std::string& section, const toml::value& from, const std::stri
     found.push_back(placed(section, "", from, file));
   }
   for (const auto& [whole_name, value] : from.as_table()) {
-    const auto name = whole_name.substr(0, limits::toml_name_bytes_max);
+    auto name = whole_name.substr(0, limits::toml_name_bytes_max);
+    std::ranges::replace(name, '\n', ' ');  // An error shows the name, and has one line.
     if (value.is_table()) {
       gather(section.empty() ? name : section + "." + name, value, file, found);
     } else {

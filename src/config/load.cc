@@ -160,21 +160,7 @@ std::string checked(std::span<const Assignment> assignments,
   return text;
 }
 
-}
-
-Surroundings surroundings_of(int argc, const char* const* argv, const char* const* environment,
-                             std::string version) {
-  Surroundings surroundings{{argv + std::min(argc, 1), argv + argc}, {}, std::move(version)};
-  for (; *environment != nullptr; ++environment) {
-    const std::string_view variable{*environment};
-    const auto equals = std::min(variable.find('='), variable.size());
-    surroundings.environment.emplace(variable.substr(0, equals),
-                                     variable.substr(std::min(equals + 1, variable.size())));
-  }
-  return surroundings;
-}
-
-core::Result<StartOptions> load(const Surroundings& surroundings) {
+core::Result<StartOptions> start_options_of(const Surroundings& surroundings) {
   const auto flags = parse_flags(surroundings.arguments);
   if (!flags) return std::unexpected(flags.error());
   if (flags->task == Task::help) return StartOptions{flags->help, {}, {}, {}};
@@ -195,6 +181,27 @@ core::Result<StartOptions> load(const Surroundings& surroundings) {
     start_options.to_print = checked(start_options.assignments, start_options.warnings);
   }
   return start_options;
+}
+
+}
+
+Surroundings surroundings_of(int argc, const char* const* argv, const char* const* environment,
+                             std::string version) {
+  Surroundings surroundings{{argv + std::min(argc, 1), argv + argc}, {}, std::move(version)};
+  for (; *environment != nullptr; ++environment) {
+    const std::string_view variable{*environment};
+    const auto equals = std::min(variable.find('='), variable.size());
+    surroundings.environment.emplace(variable.substr(0, equals),
+                                     variable.substr(std::min(equals + 1, variable.size())));
+  }
+  return surroundings;
+}
+
+core::Result<StartOptions> load(const Surroundings& surroundings) {
+  auto loaded = start_options_of(surroundings);
+  // An error may quote a path, a flag or a variable.
+  if (!loaded) std::ranges::replace(loaded.error().detail, '\n', ' ');
+  return loaded;
 }
 
 Changes reload(StartOptions& running, const StartOptions& fresh) {

@@ -42,7 +42,8 @@ std::optional<std::int64_t> parse_bound(const Written& value, policy::Unit unit)
       if (number) break;
     }
   }
-  return number ? std::optional{static_cast<std::int64_t>(*number)} : std::nullopt;
+  if (!number || !std::in_range<std::int64_t>(*number)) return std::nullopt;
+  return static_cast<std::int64_t>(*number);
 }
 
 const char* allowed_for(policy::Unit unit) {
