@@ -60,9 +60,10 @@ void Cluster::run(const Line& line) {
     host.is_partitioned ? unlink(host) : link_all();
   } else if (line[0] == "!cold") {
     host.disk.set_faults({.misses = std::min<std::uint64_t>(line.number(1), 10) * 100});
-  } else if (line[0] == "!restart" || line[0] == "!crash") {
+  } else if (line[0] == "!restart" || line[0] == "!crash" || line[0] == "!new-id") {
     stop(host);
     if (line[0] == "!crash") host.disk.crash();
+    if (line[0] == "!new-id") static_cast<void>(app::renew_identity(host.store));
     start(host);
   } else if (host.process) {
     run_on_process(*host.process, line);
@@ -92,9 +93,13 @@ void Cluster::stop(Host& host) {
 
 void Cluster::start(Host& host) {
   host.store.sync().value();  // As RocksDB does when it opens.
+  if (app::read_number(host.store, ports::Meta::origin).value() == 0) {
+    has_lost_member_ = true;
+    const ports::Batch id{.meta = {{ports::Meta::origin, core::little_endian(next_id_++)}}};
+    app::write_durably(host.store, id).value();
+  }
   const auto identity = app::recall_identity(host.store);
-  // Without an id, the daemon would make a new key.
-  if (!identity || !identity->id || process_of(identity->id) != nullptr) return;
+  if (!identity || process_of(identity->id) != nullptr) return;
   host.process = std::make_unique<Process>(host.store, *identity, now_, settings_);
   settle();
   link_all();
@@ -113,7 +118,9 @@ void Cluster::link_all() {
     for (const auto& b : hosts_) {
       if (&a == &b || !a.process || !b.process || a.is_partitioned || b.is_partitioned) continue;
       const auto peer = b.process->id;
+      if (a.process->has_forgotten(peer) || b.process->has_forgotten(a.process->id)) continue;
       if (!links_.insert({a.process->id, peer}).second) continue;
+      a.process->deliver(node::DialAnswered{address_of_host(peer), peer});
       a.process->deliver(node::LinkUp{peer, address_of_host(peer), name_of_host(peer)});
     }
   }
@@ -180,8 +187,8 @@ void Cluster::settle() {
 void Cluster::pass(std::uint64_t ms) {
   now_.instant += std::chrono::milliseconds{ms};
   now_.wall.ms += static_cast<std::int64_t>(ms);
-  for (const auto& host : hosts_) {
-    if (host.process) host.process->deliver(node::TimePassed{});
+  for (auto& host : hosts_) {
+    host.process ? host.process->deliver(node::TimePassed{}) : start(host);
   }
   link_all();
   settle();
@@ -233,7 +240,7 @@ std::optional<std::string> Cluster::find_damage(bool repairs) {
   return damage;
 }
 
-// A host that was forgotten, or needs a new id, would have to join again.
+// After a host was forgotten or has lost its id, an operator may have to act.
 void Cluster::expect_convergence() {
   const auto last_write = core::cut_of(core::Hlc::from_ms(now_.wall.ms));
   for (int ticks = 0; hosts_.size() > 1 && !has_lost_member_; ++ticks) {

@@ -64,6 +64,7 @@ class Cluster {
   std::deque<Host> hosts_;
   std::set<std::pair<core::NodeId, core::NodeId>> links_;  // Has each link in both directions.
   bool has_lost_member_ = false;
+  std::uint64_t next_id_ = 20;
   std::size_t selected_ = 0;
   std::size_t client_ = 0;
 };

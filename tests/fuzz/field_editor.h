@@ -28,7 +28,7 @@ void choose_alternative(std::variant<T...>& value, std::uint64_t index) {
 class FieldEditor {
  public:
   // Applies the pairs FIELD VALUE that begin at `from`. A VALUE with a sign is added to a number; a
-  // VALUE that begins with a digit changes one byte of a text.
+  // VALUE that is a number changes one byte of a text.
   static void edit(auto& message, const fuzz::Line& line, std::size_t from) {
     const auto run = [&](std::size_t field, std::string_view value) {
       FieldEditor editor{field, value};
@@ -78,10 +78,10 @@ class FieldEditor {
   void visit_text(std::string& text) {
     if (!is_next()) return;
     const auto number = fuzz::number_in(value_);
-    if (number == 0 || text.empty()) {
+    if (value_.find_first_of("+-0123456789") != 0 || text.empty()) {
       text = value_;
     } else {
-      text[number % text.size()] ^= static_cast<char>(number / text.size() + 1);
+      text[number % text.size()] ^= static_cast<char>(number);
     }
   }
   template <typename T>

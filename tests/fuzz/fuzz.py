@@ -51,11 +51,11 @@ def processor_seconds():
 
 
 def fuzz(program, name, seconds, seed, profile):
-    """libFuzzer stops at its first finding."""
+    """libFuzzer stops at its first finding. LeakSanitizer runs once, at the exit."""
     folder = RESULTS / name
     (folder / "corpus").mkdir(parents=True, exist_ok=True)
     command = [program, f"--fuzzer={name}", f"-seed={seed}", f"-max_total_time={seconds}", "-max_len=2048", "-print_final_stats=1",
-               "-print_funcs=0", "-entropic_scale_per_exec_time=1", "-report_slow_units=600", f"-artifact_prefix={folder}/",
+               "-print_funcs=0", "-detect_leaks=0", "-entropic_scale_per_exec_time=1", "-report_slow_units=600", f"-artifact_prefix={folder}/",
                folder / "corpus", SEEDS / name]
     before = processor_seconds()
     with open(folder / "log", "w") as log:

@@ -34,6 +34,9 @@ class Process {
   // Everything that the client has received on its present connection.
   const std::string& heard_by(std::size_t client) const { return clients_[client].heard; }
   node::Status status() { return node_.status(now_); }
+  bool has_forgotten(core::NodeId peer) const {
+    return node_.trust_of(peer, {}) == node::PeerTrust::forgotten;
+  }
 
   const core::NodeId id;
   bool is_disk_stalled = false;  // The answers of the store wait.

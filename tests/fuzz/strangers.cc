@@ -154,6 +154,7 @@ class Attack {
     const auto address = free_address();
     const auto page = [] { return admin::HttpAnswer{.body = "the page"}; };
     const auto server = admin::HttpServer::start(loop_, {address, {}}, {{"/", page}}).value();
+    pending_ += "\r\n\r\n?\r\n";  // The server would wait for the end of an incomplete request.
     auto request = pending_;
     std::ranges::transform(request, request.begin(), core::to_lower);
     const bool may_read = request.contains("localhost") || request.contains("127.0.") ||
