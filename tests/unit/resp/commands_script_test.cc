@@ -198,7 +198,9 @@ TEST_CASE("a script that makes tables or strings slow is stopped within a call o
 }
 
 TEST_CASE("a function costs what it moves or returns, however large its table or text is") {
-  FakeServer server;
+  RespSettings settings;
+  settings.script_steps = 8'000'000;  // The limit on processor time grows with it: ASan needs that.
+  FakeServer server{settings};
   const std::string given = "local t, s, n = {}, ('abcdefghijklmnopqrstuvwxyz,'):rep(5000), 0 ";
   for (const std::string ordinary : {
            "for i = 1, 5000 do table.insert(t, i) end n = #t",
