@@ -91,7 +91,7 @@ TEST_CASE("when all members agree, the verdict says who wrote the record and sug
       key_report_of({row("edge-a", "wins"), row("edge-b", "wins")}, true, "only");
   CHECK(all_of(verdict_lines(key_report)) == "rule: all agree; written 9.8 s ago by edge-b.\n");
   CHECK(next_step(key_report).empty());
-  const auto nobody = key_report_of({absent("edge-a", "agrees")}, true, "nobody");
+  const auto nobody = key_report_of(Json::array({absent("edge-a", "agrees")}), true, "nobody");
   CHECK(all_of(verdict_lines(nobody)) == "rule: no member holds this key.\n");
 }
 
@@ -140,7 +140,7 @@ TEST_CASE("a malformed reply is an error, and bytes from a node cannot control t
   }
   auto evil = row("\x1b[2J", "wins");
   evil["origin"] = evil["hlc"] = evil["hash"] = evil["answer"] = "\x1b[2J";
-  const auto key_report = key_report_of({evil}, false, "only");
+  const auto key_report = key_report_of(Json::array({evil}), false, "only");
   for (const auto& cells : {row_of(key_report.holders[0]), plain_row(key_report.holders[0]),
                             verdict_lines(key_report)}) {
     for (const auto& cell : cells) CHECK(cell.find('\x1b') == std::string::npos);
