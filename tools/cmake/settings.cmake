@@ -91,10 +91,12 @@ foreach(pair lua:c++ lua_bitop:bitop lua_cjson:cjson lua_cmsgpack:cmsgpack lua_s
   endif()
 endforeach()
 target_link_libraries(PkgConfig::lua INTERFACE ${CMAKE_DL_LIBS} m)
-# Debian's RocksDB is a debug build. Its assertions help the sanitizer build; what users run has the release
+# Debian's RocksDB is a debug build. Its assertions help the builds with ASan; what users run has the release
 # build that deploy/toolchain/rocksdb made. Both have the same version, and so the same headers.
 set(release_rocksdb /opt/rocksdb/librocksdb.a)
-if(EXISTS ${release_rocksdb} AND NOT STARLING_SANITIZE)
+if(STARLING_SANITIZE STREQUAL thread)  # TSan must see the atomics of RocksDB. tools/dev makes this archive.
+  set_target_properties(PkgConfig::rocksdb PROPERTIES INTERFACE_LINK_LIBRARIES "${CMAKE_BINARY_DIR}/librocksdb.a;lz4")
+elseif(EXISTS ${release_rocksdb} AND NOT STARLING_SANITIZE)
   set_target_properties(PkgConfig::rocksdb PROPERTIES INTERFACE_LINK_LIBRARIES "${release_rocksdb};$<IF:$<BOOL:${STARLING_FOR_RELEASE}>,-l:liblz4.a,lz4>")
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${release_rocksdb})  # It may go away.
 else()

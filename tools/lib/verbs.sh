@@ -63,9 +63,18 @@ locked() {
 }
 
 configure() { # configure PRESET
+  [ "$1" != tsan ] || need_rocksdb_with_tsan || return
   [ -f "$top/build/$1/build.ninja" ] ||
     (cd "$top" && slowly "configuring $1" "$top/build/log/configure-$1.log" \
       locked "$1" cmake --preset "$1")
+}
+
+need_rocksdb_with_tsan() {
+  [ ! -e "$top/build/tsan/librocksdb.a" ] || return 0
+  need_packages liblz4-dev # This also gets the package lists, from which the script learns where sources are.
+  slowly "compiling RocksDB with TSan" "$top/build/log/rocksdb-tsan.log" locked tsan \
+    env CC=clang CXX=clang++ APT_OPTIONS="${STARLING_APT_OPTIONS:-}" \
+    sh "$toolchain/rocksdb" "$top/build/tsan/librocksdb.a" "-O1 -g1 -fsanitize=thread"
 }
 
 verb_build() {
