@@ -22,7 +22,10 @@ namespace starling::core {
 // that are not random, it takes at most twice as long as a binary search.
 auto lower_bound_of(auto& entries, NodeId id, auto id_of) {
   const auto size = entries.size();
-  if (size == 0) return entries.begin();
+  constexpr std::size_t scanned_max = 8;  // A scan of so few takes less time than the guesses.
+  if (size <= scanned_max) {
+    return std::ranges::find_if(entries, [id](NodeId there) { return there >= id; }, id_of);
+  }
   const auto id_at = [&](std::size_t at) -> NodeId { return std::invoke(id_of, entries[at]); };
   const auto places_for = [size](std::uint64_t distance) {
     return static_cast<std::size_t>(static_cast<unsigned __int128>(distance) * size >> 64);

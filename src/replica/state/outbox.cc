@@ -35,10 +35,14 @@ Requests Outbox::end_turn(ports::Batch batch, core::Instant now) {
     ++issued_;
     if (!batch.may_be_lost()) lasting_ = issued_;
   }
-  for (auto& waiting : for_written_) waiting.batch = std::min(waiting.batch, issued_);
-  for (auto* queue : {&for_synced_, &for_next_sync_}) {
-    for (auto& waiting : *queue) waiting.batch = std::min(waiting.batch, lasting_);
-  }
+  // The queues are in order of batches, so only their ends can wait for a later one.
+  const auto lower_to = [](std::deque<Waiting>& queue, std::uint64_t newest) {
+    for (auto at = queue.rbegin(); at != queue.rend() && at->batch > newest; ++at)
+      at->batch = newest;
+  };
+  lower_to(for_written_, issued_);
+  lower_to(for_synced_, lasting_);
+  lower_to(for_next_sync_, lasting_);
   if (!batch.is_empty()) {
     writing_bytes_ = lasting_ == issued_ ? batch.bytes : 0;
     writing_since_ = now;
