@@ -85,11 +85,15 @@ def check_order(here, there):
 
 def check_events(here, there):
     """A change is told on every host once the data is there, and so is the end of a key that is older than the listener."""
-    here.set("cfg:old", "1", px=2000)
-    wait_until(lambda: there.get("cfg:old"), 10, "the key on the other host")
-    listener = there.pubsub()
-    listener.psubscribe("__keyspace@0__:cfg:*")
-    assert listener.get_message(timeout=stretched(5))["type"] == "psubscribe"
+    for seconds in (2, 8, 32, 128):  # The key must outlive the start of the listener.
+        here.set("cfg:old", seconds, ex=seconds)
+        wait_until(lambda: there.get("cfg:old") == here.get("cfg:old"), 10, "the key on the other host")
+        listener = there.pubsub()
+        listener.psubscribe("__keyspace@0__:cfg:*")
+        assert listener.get_message(timeout=stretched(5))["type"] == "psubscribe"
+        if there.exists("cfg:old"):
+            break
+        listener.close()
     message = next_message(listener)
     assert (message["channel"], message["data"]) == (b"__keyspace@0__:cfg:old", b"expired"), message
     assert there.get("cfg:old") is None
@@ -136,7 +140,9 @@ def check_watch(cluster, folder):
         cluster["edge-b"].start().wait_ready()
         wait_until(lambda: newest().get("app:down") == "1" and newest()["app:7"] is None, 20, "what changed meanwhile")
         assert there.get("app:7") is None
-        here.set("app:brief", "1", px=1500)
+        here.set("app:brief", "1")
+        wait_until(lambda: newest().get("app:brief") == "1", 10, "a new key")
+        here.pexpire("app:brief", 1500)
         wait_until(lambda: newest().get("app:brief", "") is None, 10, "the end of a key")
     finally:
         watch.kill()

@@ -9,6 +9,7 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from timing import stretched  # noqa: E402
 
 LONG_NAME = "n" * 3000
 checks = Checks()
@@ -80,7 +81,9 @@ def differences(cluster, a, b):
         equal(names(entries), {("d:hash", "hash", "other", None), ("d:set", "set", "m", None), ("d:board", "zset", "m", None),
                                ("d:count", "string", None, a.name), ("d:brief", None, None, None)})
         by_key = {one["key"]: one for one in entries}
-        equal((summary["keys_differ"], by_key["d:count"]["op"], by_key["d:hash"]["a"]["value"]), (5, "differ", "2"))
+        equal((summary["keys_differ"], by_key["d:hash"]["op"], by_key["d:hash"]["a"]["value"]), (5, "differ", "2"))
+        # Node a has begun a second share if the members have confirmed its start between the two increments.
+        assert by_key["d:count"]["op"] in ("differ", "only_a"), by_key["d:count"]
         contains(says(a, "diff", b.name, code=1), "d:hash (field other)", f"d:count (increments of {a.name})",
                  f"TTL only on {a.name}")
     with checks.case("why tells that the elements of a key differ, and which version of one wins"):
@@ -124,10 +127,10 @@ def conflicts(cluster, a, b):
 
 
 def events(a, b):
-    steps = (("HSET e f 1 g 2", "hset"), ("HINCRBY e f 1", "hincrby"), ("HPEXPIRE e 300 FIELDS 1 g", "hexpire hexpired"),
+    steps = (("HSET e f 1 g 2", "hset"), ("HINCRBY e f 1", "hincrby"), ("HPEXPIRE e 3000 FIELDS 1 g", "hexpire hexpired"),
              ("EXPIRE e 1000", "expire"), ("PERSIST e", "persist"), ("HDEL e f", "hdel del"),
              ("SADD e a b", "sadd"), ("SREM e a", "srem"), ("DEL e", "del"),
-             ("ZADD e 1 a 2 b", "zadd"), ("ZINCRBY e 1 a", "zincr"), ("ZREM e b", "zrem"), ("PEXPIRE e 300", "expire expired"),
+             ("ZADD e 1 a 2 b", "zadd"), ("ZINCRBY e 1 a", "zincr"), ("ZREM e b", "zrem"), ("PEXPIRE e 3000", "expire expired"),
              ("INCR e", "incrby"), ("DEL e", "del"), ("SET e v", "set"))
     with checks.case("each host tells the events of keys with elements"), a.connect() as near, b.connect() as far:
         for listener in (near, far):
@@ -138,7 +141,7 @@ def events(a, b):
                 equal([listener.receive()[2].decode() for _ in expected.split()], expected.split(), command)
     with checks.case("watch prints a key whose elements have changed"):
         run(b, "HSET w:user name Ada")
-        with subprocess.Popen(["timeout", "20", b.cluster.binary("starling"), "--addr", b.socket_path, "watch", "w:", "--json",
+        with subprocess.Popen(["timeout", str(stretched(20)), b.cluster.binary("starling"), "--addr", b.socket_path, "watch", "w:", "--json",
                                "--initial"], stdout=subprocess.PIPE) as watcher:
             try:
                 equal(json.loads(watcher.stdout.readline())["elements"], [{"field": "name", "value": "Ada"}])

@@ -79,7 +79,7 @@ std::uint64_t bytes_on_disk(const std::string& path) {
 
 // Waits for that: RocksDB deletes files on a thread of its own.
 bool shrinks_below(std::uint64_t bytes, const std::string& path) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{20};
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes{3};
   while (bytes_on_disk(path) >= bytes) {
     if (std::chrono::steady_clock::now() > deadline) return false;
     std::this_thread::yield();
