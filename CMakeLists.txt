@@ -38,7 +38,8 @@ owns(app PkgConfig::systemd)
 
 optimise_less(starling_config)  # It reads options and files, once.
 if(CMAKE_BUILD_TYPE STREQUAL Debug)  # These are small, and unit tests spend much of their time in them.
-  set_property(TARGET starling_core starling_merkle starling_types APPEND PROPERTY COMPILE_OPTIONS -O1)
+  set_property(TARGET starling_core starling_merkle starling_types starling_membership starling_membership_test
+    APPEND PROPERTY COMPILE_OPTIONS -O1)
 endif()
 if(STARLING_FOR_RELEASE)  # No read or write of a record passes through these.
   optimise_less(starling_admin starling_views starling_identity starling_membership starling_observe starling_policy)

@@ -35,8 +35,8 @@ constexpr auto path = "/store";
 constexpr std::size_t memory_bytes = 1024 * 1024;  // Small memtables cause flushes and compactions.
 constexpr std::uint64_t keys = 60;
 constexpr std::size_t batches = 150;
-constexpr auto workloads_default = "8";
-constexpr auto cuts_default = "2000";
+constexpr auto workloads_default = "4";
+constexpr auto cuts_default = "400";
 constexpr std::size_t unbounded = 1 << 30;
 
 using Records = std::map<core::Bytes, core::Record>;

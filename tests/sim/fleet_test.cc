@@ -33,11 +33,14 @@ TEST_CASE("scenes meet their bars with 100 nodes") {
   play("deaths", {{.hosts = 100, .loss_per_1000 = 50}});
 }
 
-TEST_CASE("halves that unite move each record once, and share the work") {
+TEST_CASE("halves that unite move each record once, and share the work" *
+          doctest::test_suite("long")) {
   for (std::uint64_t seed = 1; seed <= 2; ++seed) play("halves", {{.hosts = 100, .seed = seed}});
 }
 
-TEST_CASE("writes reach 1,250 nodes once each") { play("writes", {{.hosts = 1'250}, 4s}); }
+TEST_CASE("writes reach 1,250 nodes once each" * doctest::test_suite("long")) {
+  play("writes", {{.hosts = 1'250}, 4s});
+}
 
 struct Founded {
   explicit Founded(FleetOptions options = {.hosts = 40}) : fleet{options} {

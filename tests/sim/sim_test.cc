@@ -145,7 +145,7 @@ TEST_CASE("what its writer had seen adds at most 40 bytes to a record that five 
   CHECK(stats.context_bytes <= 40 * stats.records);
 }
 
-TEST_CASE("a healthy cluster corrects nothing in a day") {
+TEST_CASE("a healthy cluster corrects nothing in a day" * doctest::test_suite("long")) {
   auto plan = make_plan({.seed = 11, .hosts = 3, .trouble = std::chrono::hours{24}});
   plan.is_calm = true;
   plan.changes_keys = false;  // They would change 12,000 times.

@@ -72,8 +72,9 @@ inline void FakeStore::write(const ports::Batch& batch) {
     corrupt.erase(key);
     evicted.erase(key);
   }
-  for (const auto& [key, record] : records) {
-    STARLING_ASSERT(!batch.purged || !batch.purged->contains(key, record.head));
+  if (batch.purged) {
+    for (const auto& [key, record] : records)
+      STARLING_ASSERT(!batch.purged->contains(key, record.head));
   }
   for (const auto& change : batch.records) {
     records.insert_or_assign(change.key, change.after);

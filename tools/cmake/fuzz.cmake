@@ -1,7 +1,6 @@
 # The fuzzers of tests/fuzz/, all in one program. The tests fuzz.<name> run each file of their seed corpus once.
 file(GLOB sources CONFIGURE_DEPENDS tests/fuzz/*.cc)
 add_executable(starling_fuzz EXCLUDE_FROM_ALL ${sources})
-set_target_properties(starling_fuzz PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
 target_compile_definitions(starling_fuzz PRIVATE STARLING_FUZZ_SEEDS="${CMAKE_SOURCE_DIR}/tests/fuzz/corpus")
 target_link_libraries(starling_fuzz PRIVATE starling_testing ${LOWER_LAYERS} PkgConfig::lua_cmsgpack)
 target_link_options(starling_fuzz PRIVATE -fsanitize=fuzzer)

@@ -52,8 +52,6 @@ endfunction()
 function(unit_test name)
   add_executable(starling_${name}_test EXCLUDE_FROM_ALL ${ARGN})
   target_link_libraries(starling_${name}_test PRIVATE starling_testing)
-  # Unlike GCC, clang counts names of namespaces as shadowed, and reports what RapidCheck's templates use.
-  target_compile_options(starling_${name}_test PRIVATE "$<$<CXX_COMPILER_ID:Clang>:-Wno-shadow;-Wno-deprecated-declarations>")
   add_test(NAME unit.${name} COMMAND starling_${name}_test)
   set_tests_properties(unit.${name} PROPERTIES LABELS unit PROCESSORS ${one_core})
   add_dependencies(unit_tests starling_${name}_test)

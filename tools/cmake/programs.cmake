@@ -26,14 +26,18 @@ function(web_page folder)
   target_sources(starling_${folder} PRIVATE ${output})
 endfunction()
 
+function(use_jemalloc program)
+  if(STARLING_JEMALLOC)
+    target_link_libraries(${program} PRIVATE PkgConfig::jemalloc)
+  endif()
+endfunction()
+
 # daemon(NAME MAIN): makes the program NAME from all layers and the source MAIN.
 function(daemon name main)
   add_executable(${name} ${main})
   target_link_libraries(${name} PRIVATE ${LOWER_LAYERS})
   target_compile_definitions(${name} PRIVATE STARLING_VERSION="${PROJECT_VERSION}")
-  if(STARLING_JEMALLOC)
-    target_link_libraries(${name} PRIVATE PkgConfig::jemalloc)
-  endif()
+  use_jemalloc(${name})
 endfunction()
 
 # client(NAME FOLDER LIBRARY...): makes a program that uses no layers but these foreign libraries. Its main function is
@@ -64,16 +68,14 @@ function(simulator name folder)
   target_link_libraries(starling_world PUBLIC starling_testing ${LOWER_LAYERS})
   add_executable(${name} ${folder}/sim_main.cc)
   target_link_libraries(${name} PRIVATE starling_world)
-  if(STARLING_JEMALLOC)
-    target_link_libraries(${name} PRIVATE PkgConfig::jemalloc)
-  endif()
+  use_jemalloc(${name})
   # Failing tests print a command line that replays them. This checks that such a command works.
   add_test(NAME sim.replay COMMAND ${name} --seed 1 --nodes 3)
   set_tests_properties(sim.replay PROPERTIES LABELS sim TIMEOUT 300)
 endfunction()
 
 # suite(NAME): makes one program for tests/NAME, and one ctest for each file in it, so that the files run in parallel
-# and a failure names its file.
+# and a failure names its file. Cases of the doctest suite "long" are left to tools/dev soak.
 function(suite name)
   file(GLOB tests CONFIGURE_DEPENDS tests/${name}/*_test.cc tests/${name}/*/*_test.cc)
   add_executable(starling_${name}_test ${tests})
@@ -81,14 +83,13 @@ function(suite name)
   target_compile_definitions(starling_${name}_test PRIVATE
     STARLING_TESTS_DIR="${CMAKE_SOURCE_DIR}/tests")
   optimise_less(starling_${name}_test)
-  if(name STREQUAL sim AND STARLING_JEMALLOC)
-    target_link_libraries(starling_sim_test PRIVATE PkgConfig::jemalloc)
-  endif()
+  set_target_properties(starling_${name}_test PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
+  use_jemalloc(starling_${name}_test)
   add_custom_target(${name}_tests DEPENDS starling_${name}_test)
   foreach(test IN LISTS tests)
     get_filename_component(file ${test} NAME)
     string(REPLACE "_test.cc" "" short ${file})
-    add_test(NAME ${name}.${short} COMMAND starling_${name}_test --source-file=*/${file})
+    add_test(NAME ${name}.${short} COMMAND starling_${name}_test --source-file=*/${file} --test-suite-exclude=long)
     set_tests_properties(${name}.${short} PROPERTIES LABELS ${name} TIMEOUT 1800 PROCESSORS ${one_core})
   endforeach()
 endfunction()
@@ -99,11 +100,13 @@ function(bounded_model folder)
   add_executable(starling_model_test ${sources})
   target_link_libraries(starling_model_test PRIVATE
     starling_types starling_merkle starling_stability starling_core starling_testing)
+  use_jemalloc(starling_model_test)
   add_test(NAME model.small COMMAND starling_model_test -sfe=*/guards_test.cc -tc=*small*)
   add_test(NAME model.long COMMAND starling_model_test -sfe=*/guards_test.cc -tce=*small*)
   add_test(NAME model.guards COMMAND starling_model_test -sf=*/guards_test.cc)
   set_tests_properties(model.small model.long model.guards PROPERTIES
     LABELS model TIMEOUT 1800 PROCESSORS ${one_core})
+  set_tests_properties(model.small PROPERTIES COST 100)  # It is the longest test, so it begins first.
 endfunction()
 
 # real_processes(FOLDER [BUSY TEST...]): adds tests that start real nodes, each test in its own network. Most of them wait
@@ -135,9 +138,7 @@ function(chaos folder daemon main)
   add_executable(${daemon}_next ${main})
   target_link_libraries(${daemon}_next PRIVATE ${LOWER_LAYERS})
   target_compile_definitions(${daemon}_next PRIVATE STARLING_VERSION="${PROJECT_VERSION}-next" STARLING_IS_NEXT)
-  if(STARLING_JEMALLOC)
-    target_link_libraries(${daemon}_next PRIVATE PkgConfig::jemalloc)
-  endif()
+  use_jemalloc(${daemon}_next)
   set_target_properties(${daemon}_next PROPERTIES
     OUTPUT_NAME ${daemon} RUNTIME_OUTPUT_DIRECTORY ${next})
   add_custom_command(TARGET ${daemon}_next POST_BUILD

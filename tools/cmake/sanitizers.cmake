@@ -1,7 +1,8 @@
 # The builds with sanitizers. They use clang, because it has libFuzzer.
 #
 # Optimising instrumented code more than doubles the time to compile it. Unit tests are too short to earn that back,
-# so the preset "debug" does without. Daemons, simulations and fuzzers get -O1.
+# so the preset "debug" does without. Daemons, simulations and fuzzers get -O1. Each folder is compiled as one
+# source, which takes about half the time of batches.
 set(CMAKE_CXX_FLAGS_DEBUG "-g1")
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g1")
 add_compile_options(-fsanitize=${STARLING_SANITIZE} -fno-sanitize-recover=all

@@ -30,7 +30,7 @@ add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Werror -fno-omit-frame-
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   add_compile_options(-Wno-subobject-linkage -Wno-maybe-uninitialized)
 else()
-  add_compile_options(-Wno-sign-conversion -Wno-missing-designated-field-initializers)
+  add_compile_options(-Wno-sign-conversion -Wno-missing-designated-field-initializers -Wno-shadow -Wno-deprecated-declarations)
 endif()
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64) # As on amd64, where the tests run.
   add_compile_options(-fsigned-char)
@@ -110,6 +110,7 @@ find_library(RAPIDCHECK rapidcheck REQUIRED)
 add_library(starling_testing STATIC tests/unit/main.cc tests/support/guards.cc tests/support/memory_store.cc
   tests/support/versioned_map.cc)
 target_include_directories(starling_testing PUBLIC src tests)
+target_compile_definitions(starling_testing PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 set_target_properties(starling_testing PROPERTIES UNITY_BUILD OFF)
 target_link_libraries(starling_testing INTERFACE ${RAPIDCHECK} Threads::Threads)
 

@@ -9,6 +9,7 @@ soak_parts() {
   cat <<'TEXT'
 model      computing  10  fresh random walks of the model of deletes
 power      computing  30  a power loss at every step of the work of 200 stores
+scenes     computing   3  simulations of 1,250 hosts, of halves that unite, and of a whole day
 large      computing  15  fresh simulations of 9 to 100 hosts
 sim-asan   computing  10  fresh simulations under ASan and UBSan
 sim        computing  20  fresh simulations of 2 to 8 hosts
@@ -41,6 +42,7 @@ soak_steps() {
       seq -w 0 5 195 | sed "s|.*|STARLING_POWER_SEED=$seed& STARLING_POWER_WORKLOADS=5 STARLING_POWER_CUTS=all \
 tools/dev test suite property -sf='*/power_test.cc'|"
       ;;
+    scenes) echo "tools/dev test suite sim --test-suite=long" ;;
     large) echo "tools/dev sim --seed ${seed}10000 --nodes 9-100 --seconds 10 --minutes $2" ;;
     sim-asan) echo "tools/dev --preset asan sim --seed ${seed}20000 --minutes $2" ;;
     sim) echo "tools/dev sim --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
@@ -114,6 +116,7 @@ build_for_soak() {
     case $part in
       model) echo release starling_model_test ;;
       power) echo release starling_property_test ;;
+      scenes) echo release starling_sim_test ;;
       sim | large) echo release starling_sim ;;
       sim-asan) echo asan starling_sim ;;
       fuzz) echo asan fuzzers ;;

@@ -31,7 +31,6 @@ class RumourTraffic {
         clock_{shared.clock},
         out_{shared.out},
         counters_{shared.counters},
-        options_{shared.options},
         log_{shared.rumours},
         waits_{shared, neighbours} {}
 
@@ -97,7 +96,6 @@ class RumourTraffic {
   replica::Clock& clock_;
   Outgoing& out_;
   Counters& counters_;
-  const NodeOptions& options_;
   gossip::RumourLog& log_;
   Waits waits_;
   gossip::RumourIntake intake_;

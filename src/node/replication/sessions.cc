@@ -14,7 +14,7 @@ using reconcile::Outcome;
 
 namespace {
 
-constexpr core::Duration told_again = std::chrono::minutes{1};
+constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
 
 }
 
@@ -292,7 +292,8 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
 // minute is enough then; the counters have the sums.
 void Sessions::log_repair(const reconcile::Ended& ended) {
   const auto now = clock_.instant();
-  if (ended.trouble.empty() && logged_repair_at_ && now < *logged_repair_at_ + told_again) {
+  if (ended.trouble.empty() && logged_repair_at_ &&
+      now < *logged_repair_at_ + repair_log_interval) {
     ++repairs_unlogged_;
     return;
   }

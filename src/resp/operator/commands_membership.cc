@@ -20,10 +20,10 @@ namespace starling::resp::commands {
 namespace {
 
 // Submits one event and replies with the text that answers it.
-class AdminOperation final : public AskingOperation {
+class MembershipOperation final : public AskingOperation {
  public:
   using Submit = std::function<void(const World&, node::ReplyTo)>;
-  AdminOperation(Caller caller, Submit submit)
+  MembershipOperation(Caller caller, Submit submit)
       : AskingOperation{caller}, submit_{std::move(submit)} {}
 
   void ask() override { submit_(service_.world, reply_to_); }
@@ -102,7 +102,7 @@ std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Repl
   if (words.size() > 3 && !is_expulsion) {
     return refuse(reply, "ERR usage: STARLING FORGET NODE [EXPEL]");
   }
-  return std::make_unique<AdminOperation>(
+  return std::make_unique<MembershipOperation>(
       caller, [member = words[2], is_expulsion](const World& world, node::ReplyTo reply_to) {
         world.submit(node::LocalForget{std::move(reply_to), member, is_expulsion});
       });
@@ -139,16 +139,17 @@ std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply&
     return refuse(reply, "ERR " + (invitation ? "usage: STARLING JOIN INVITATION [KEEPDATA]"
                                               : invitation.error().detail));
   }
-  return std::make_unique<AdminOperation>(caller, [keeps_data, invitation = *std::move(invitation)](
-                                                      const World& world, node::ReplyTo reply_to) {
-    world.join(std::move(reply_to), invitation, keeps_data);
-  });
+  return std::make_unique<MembershipOperation>(
+      caller, [keeps_data, invitation = *std::move(invitation)](const World& world,
+                                                                node::ReplyTo reply_to) {
+        world.join(std::move(reply_to), invitation, keeps_data);
+      });
 }
 
 std::unique_ptr<Operation> starling_rotatekey(Caller caller, Request&, Reply&) {
-  return std::make_unique<AdminOperation>(caller, [](const World& world, node::ReplyTo reply_to) {
-    world.rotate_key(std::move(reply_to));
-  });
+  return std::make_unique<MembershipOperation>(
+      caller,
+      [](const World& world, node::ReplyTo reply_to) { world.rotate_key(std::move(reply_to)); });
 }
 
 void starling_precedents(Caller caller, const Request&, Reply& reply) {
@@ -176,7 +177,7 @@ std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, R
   } else {
     return refuse(reply, precedent_usage);
   }
-  return std::make_unique<AdminOperation>(
+  return std::make_unique<MembershipOperation>(
       caller, [order, text = std::move(text)](const World& to, const node::ReplyTo& reply_to) {
         to.specify(reply_to.answer, order, text);
       });
@@ -193,7 +194,7 @@ std::unique_ptr<Operation> starling_specify(Caller caller, Request& request, Rep
   if (order == std::end(orders)) {
     return refuse(reply, "ERR usage: STARLING SPECIFY TEST|APPLY DOCUMENT, or REMOVE ID");
   }
-  return std::make_unique<AdminOperation>(
+  return std::make_unique<MembershipOperation>(
       caller, [act = order->second, text = request.arguments[3]](const World& world,
                                                                  const node::ReplyTo& reply_to) {
         world.specify(reply_to.answer, act, text);
@@ -209,7 +210,7 @@ std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Repl
   if (!minutes || *minutes == 0 || *minutes > day) {
     return refuse(reply, "ERR usage: STARLING REPORT [MINUTES, 1 to 1440]");
   }
-  return std::make_unique<AdminOperation>(
+  return std::make_unique<MembershipOperation>(
       caller, [minutes = *minutes](const World& world, const node::ReplyTo& reply_to) {
         world.report(reply_to.answer, minutes);
       });
@@ -221,7 +222,7 @@ std::unique_ptr<Operation> starling_meet(Caller caller, Request& request, Reply&
     return refuse(reply,
                   "ERR invalid address: give HOST:PORT, where the other node listens for peers");
   }
-  return std::make_unique<AdminOperation>(
+  return std::make_unique<MembershipOperation>(
       caller, [address](const World& world, node::ReplyTo reply_to) {
         world.submit(node::LocalMeet{std::move(reply_to), address, {}});
       });
@@ -234,7 +235,7 @@ std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Repl
     return refuse(reply,
                   "ERR a backup needs an absolute path of a directory that does not exist yet");
   }
-  return std::make_unique<AdminOperation>(
+  return std::make_unique<MembershipOperation>(
       caller, [folder](const World& world, const node::ReplyTo& reply_to) {
         world.back_up(reply_to.answer, folder);
       });

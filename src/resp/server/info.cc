@@ -186,27 +186,27 @@ void starling(Section section, Service&, const views::Measurements& from) {
   }
 }
 
-struct Named {
+struct NamedSection {
   std::string_view name;
   std::string_view title;
   bool is_default;
   void (*write)(Section, Service&, const views::Measurements&);
 };
 
-constexpr Named sections[] = {{"server", "Server", true, server},
-                              {"clients", "Clients", true, clients},
-                              {"memory", "Memory", true, memory},
-                              {"persistence", "Persistence", true, persistence},
-                              {"stats", "Stats", true, stats},
-                              {"replication", "Replication", true, replication},
-                              {"cpu", "CPU", true, cpu},
-                              {"commandstats", "Commandstats", false, commandstats},
-                              {"errorstats", "Errorstats", true, errorstats},
-                              {"cluster", "Cluster", true, cluster},
-                              {"keyspace", "Keyspace", true, keyspace},
-                              {"starling", "Starling", true, starling}};
+constexpr NamedSection sections[] = {{"server", "Server", true, server},
+                                     {"clients", "Clients", true, clients},
+                                     {"memory", "Memory", true, memory},
+                                     {"persistence", "Persistence", true, persistence},
+                                     {"stats", "Stats", true, stats},
+                                     {"replication", "Replication", true, replication},
+                                     {"cpu", "CPU", true, cpu},
+                                     {"commandstats", "Commandstats", false, commandstats},
+                                     {"errorstats", "Errorstats", true, errorstats},
+                                     {"cluster", "Cluster", true, cluster},
+                                     {"keyspace", "Keyspace", true, keyspace},
+                                     {"starling", "Starling", true, starling}};
 
-bool is_wanted(const Named& section, std::span<const core::Bytes> words) {
+bool is_wanted(const NamedSection& section, std::span<const core::Bytes> words) {
   if (words.empty()) return section.is_default;
   return std::ranges::any_of(words, [&](const core::Bytes& word) {
     return core::equals_ignoring_case(word, section.name) ||

@@ -24,7 +24,7 @@ namespace starling::cli {
 namespace {
 
 constexpr const char* keys_of_scan = "1000";
-constexpr std::size_t named_max = 10;  // Keys left out that are named.
+constexpr std::size_t named_keys_max = 10;  // Keys left out that are named.
 
 // Keys whose values are asked for at once. The server may hold all these values in memory. Their
 // names must fit into the buffers of a socket: a server that waits for us to read its replies may
@@ -283,7 +283,8 @@ class Exporter {
 
   void note_left_out(const std::string& key, const std::string& why) {
     ++totals_.left_out;
-    if (totals_.reasons.size() < named_max) totals_.reasons.push_back(escaped(key) + ": " + why);
+    if (totals_.reasons.size() < named_keys_max)
+      totals_.reasons.push_back(escaped(key) + ": " + why);
   }
 
   Outcome<void> write(std::string_view bytes) {

@@ -10,7 +10,7 @@
 namespace starling::cli {
 namespace {
 
-constexpr std::size_t shown_to_people = 20;
+constexpr std::size_t rescued_rows_max = 20;
 constexpr std::size_t asked_at_once = 256;
 
 class Round {
@@ -18,7 +18,7 @@ class Round {
   Round(const Rescue& command, Context context, Client client)
       : command_{command}, context_{context}, client_{std::move(client)} {
     const bool is_for_people = context_.output.shape() == Shape::people;
-    shown_max_ = command.keys_max.value_or(is_for_people ? shown_to_people : SIZE_MAX);
+    shown_max_ = command.keys_max.value_or(is_for_people ? rescued_rows_max : SIZE_MAX);
   }
 
   // Reads the rescue list page by page, or only the keys that were named.
