@@ -11,18 +11,20 @@ namespace starling::views {
 namespace {
 
 using Kind = core::ConflictRule::Kind;
+// For texts from outside. `Json` keeps the order of names, so it needs n² steps to parse n of them.
+using Parsed = nlohmann::json;
 
 // Fields are read one by one: the text may be that of another version of the program.
-std::uint64_t number_in(const Json& json, const char* name) {
+std::uint64_t number_in(const Parsed& json, const char* name) {
   const auto field = json.find(name);
   return field != json.end() && field->is_number_unsigned() ? field->get<std::uint64_t>() : 0;
 }
-std::string text_in(const Json& json, const char* name) {
+std::string text_in(const Parsed& json, const char* name) {
   const auto field = json.find(name);
   return field != json.end() && field->is_string() ? field->get<std::string>() : "";
 }
 // Bytes are stored in hexadecimal, because keys need not be UTF-8.
-core::Bytes bytes_in(const Json& json, const char* name) {
+core::Bytes bytes_in(const Parsed& json, const char* name) {
   const auto hex = text_in(json, name);
   core::Bytes bytes;
   for (std::size_t at = 0; at + 1 < hex.size(); at += 2) {
@@ -31,13 +33,13 @@ core::Bytes bytes_in(const Json& json, const char* name) {
   return bytes;
 }
 
-std::optional<Json> object_of(std::string_view text) {
+std::optional<Parsed> object_of(std::string_view text) {
   if (!is_flat_enough(text)) return std::nullopt;
-  auto json = Json::parse(text, nullptr, false);
+  auto json = Parsed::parse(text, nullptr, false);
   return json.is_object() ? std::optional{std::move(json)} : std::nullopt;
 }
 
-core::Space database_in(const Json& json) {
+core::Space database_in(const Parsed& json) {
   return static_cast<core::Space>(number_in(json, "database") % core::databases);
 }
 

@@ -28,7 +28,7 @@ TEXT
 
 # These do not run under a sanitizer. They measure memory (first line) or time (second), or preload a library (third).
 # "package" packs the programs of a release, and "page_alone" starts no daemon.
-not_sanitized='memory memory_by_command small_memory
+not_sanitized='costly_inputs memory memory_by_command small_memory
   healthy_load hot_key
   clock_ahead health hung_disk
   package page_alone'

@@ -676,6 +676,16 @@ int base_unpack(lua_State* lua) {
   return static_cast<int>(last - first + 1);
 }
 
+// As in Redis, the error of a command is returned as its text.
+int base_pcall(lua_State* lua) {
+  const int count = call_original(lua);
+  if (lua_toboolean(lua, 1) != 0 || !lua_istable(lua, 2)) return count;
+  lua_pushliteral(lua, "err");
+  lua_rawget(lua, 2);
+  lua_remove(lua, lua_type(lua, 3) == LUA_TSTRING ? 2 : 3);
+  return count;
+}
+
 // Lua calls the handler within the hook that has stopped the function, and there no hook can stop
 // it. So this calls it afterwards.
 int base_xpcall(lua_State* lua) {
@@ -991,7 +1001,7 @@ void lock(lua_State* lua) {
 constexpr Counted base_functions[] = {
     {"assert", nullptr},      {"error", nullptr},    {"getmetatable", nullptr},
     {"ipairs", nullptr},      {"next", nullptr},     {"pairs", base_pairs},
-    {"pcall", nullptr},       {"rawequal", nullptr}, {"rawget", nullptr},
+    {"pcall", base_pcall},    {"rawequal", nullptr}, {"rawget", nullptr},
     {"rawset", nullptr},      {"select", nullptr},   {"setmetatable", base_setmetatable},
     {"tonumber", with_texts}, {"tostring", nullptr}, {"type", nullptr},
     {"_VERSION", nullptr}};
@@ -1256,6 +1266,10 @@ int open_script_library(lua_State* lua) {
 
 int renew_json(lua_State* lua) {
   lua_getfield(lua, LUA_REGISTRYINDEX, json_functions);
+  // The old instance holds its buffer outside of Lua, where the collector does not count it.
+  lua_getfield(lua, -1, "encode_keep_buffer");
+  lua_pushboolean(lua, 0);
+  lua_call(lua, 1, 0);
   fill_json(lua, lua_gettop(lua));
   work_of(lua).has_set_json = false;
   return 0;

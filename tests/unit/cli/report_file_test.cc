@@ -64,6 +64,17 @@ TEST_CASE("deeply nested JSON in a file is refused") {
   CHECK_FALSE(verify_report(report().data + "\n" + signature).has_value());
 }
 
+TEST_CASE("an object with more names than any report has is refused, but a long list is not") {
+  std::string names = R"({"a":1)";
+  std::string list = "[1";
+  for (int i = 0; i < 9000; ++i) {
+    names += R"(,"a":1)";
+    list += R"(,{"a":1})";
+  }
+  CHECK(parse_json(names + "}").is_discarded());
+  CHECK(parse_json(list + "]").size() == 9001);
+}
+
 TEST_CASE("what nobody has signed is refused, and no data can break the formatting") {
   CHECK(verify_report(report_file(report(), ReportFormat::json)).error().what.contains("missing"));
   for (const auto* const rest :

@@ -197,6 +197,13 @@ TEST_CASE("a script that makes tables or strings slow is stopped within a call o
   CHECK(eval(server, "cjson.decode(ARGV[1])", {}, {json + "]"}).contains("script was stopped "));
 }
 
+TEST_CASE("pcall returns the error of a command as a text, and other errors as they are") {
+  FakeServer server;
+  CHECK(eval(server, "local _, e = pcall(redis.call, 'incr') return e:sub(1, 3)") == bulk("ERR"));
+  CHECK(eval(server, "local _, e = pcall(error, {code = 7}) return e.code") == ":7\r\n");
+  CHECK(eval(server, "local _, t = pcall(redis.pcall, 'incr') return type(t)") == bulk("table"));
+}
+
 TEST_CASE("a function costs what it moves or returns, however large its table or text is") {
   RespSettings settings;
   settings.script_steps = 8'000'000;  // The limit on processor time grows with it: ASan needs that.

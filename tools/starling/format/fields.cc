@@ -1,22 +1,29 @@
 #include "tools/starling/format/fields.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 
 Json parse_json(std::string_view text) {
-  constexpr int depth_max = 64;  // Copying or printing a value calls itself for each level.
-  int depth = 0;
+  constexpr std::size_t depth_max = 64;  // Copying or printing a value calls itself for each level.
+  constexpr int names_max = 8192;        // Parsing an object with n names takes n² steps.
+  std::vector<int> names{0};             // For each open level.
   bool is_quoted = false;
-  for (std::size_t at = 0; at < text.size() && depth <= depth_max; ++at) {
+  for (std::size_t at = 0; at < text.size(); ++at) {
     const char byte = text[at];
     if (byte == '\\') ++at;
     if (byte == '"') is_quoted = !is_quoted;
-    if (!is_quoted) depth += (byte == '[' || byte == '{') - (byte == ']' || byte == '}');
+    if (is_quoted) continue;
+    if (byte == ':') ++names.back();
+    if (byte == '[' || byte == '{') names.push_back(0);
+    if (byte == ']' || byte == '}') names.pop_back();
+    if (names.empty() || names.size() > depth_max || names.back() > names_max)
+      return Json(Json::value_t::discarded);
   }
-  return depth > depth_max ? Json(Json::value_t::discarded) : Json::parse(text, nullptr, false);
+  return Json::parse(text, nullptr, false);
 }
 
 const Json& part(const Json& object, const char* name) {

@@ -14,7 +14,7 @@ namespace starling::cli {
 
 using Json = nlohmann::ordered_json;
 
-// Returns a discarded value if `text` is not JSON, or is nested deeper than any report.
+// Returns a discarded value if `text` is not JSON, or is deeper or wider than any report.
 Json parse_json(std::string_view text);
 // Returns null if the field is missing, or if `object` is not an object.
 const Json& part(const Json& object, const char* name);
