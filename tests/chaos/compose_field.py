@@ -190,6 +190,10 @@ class ComposeField(HostsField):
         self.engine.signal(self._container(host.name), signals.Signals(signal).name)
 
     @as_field_errors
+    def _exit_code(self, host):
+        return self.engine.state(self._container(host.name))["ExitCode"]
+
+    @as_field_errors
     def _freeze(self, host, is_frozen):
         for again in reversed(range(FREEZE_TRIES)):
             try:

@@ -27,7 +27,9 @@ EMPTY_DELETE = Exemption(
 LOST_DISK = Exemption(
     "lost disk", 0.1, "writes",
     "A write that has reached no other node is lost with its disk, or when an older copy replaces that disk.")
-RESCUED = Exemption("rescue list", 0.1, "operations", "A write can move to the [rescue list]")
+RESCUED = Exemption(
+    "rescue list", 0.1, "operations",
+    "This affects writes made before a host joined, after it was forgotten, with a clock far ahead, or on one of two copies of a disk.")
 CLOCK_ORDER = Exemption(
     "clock order", 0.01, "reads", "Of two writes to a key, the one with the later clock reading wins on every node.")
 IN_PARTS = Exemption("in parts", 0.01, "reads", "Other nodes may receive a transaction in parts.")

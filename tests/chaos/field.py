@@ -84,6 +84,10 @@ class Field(abc.ABC):
         is down gives exit code 2; so does a command that takes longer than `timeout` seconds."""
 
     @abc.abstractmethod
+    def crashes(self):
+        """(node, text) for each process so far whose exit code no signal of the test explains."""
+
+    @abc.abstractmethod
     def is_running(self, node):
         """Whether the node's process exists; a paused one does."""
 

@@ -99,6 +99,11 @@ class Check:
         assert self.field.cli("edge-b", "status").returncode == 2
         self.field.start_node("edge-b")
         assert self.redis("edge-b", "GET", "kill") == b"1"
+        assert not self.field.crashes(), self.field.crashes()
+        self.field.kill("edge-b")
+        self.field.start_node("edge-b", wait=False, memory="none")
+        wait_until(self.field.crashes, 60, "the report of a process that has ended by itself")
+        self.field.start_node("edge-b", memory="96MiB")
 
     def pause(self):
         self.field.pause("edge-b")

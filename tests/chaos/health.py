@@ -22,6 +22,8 @@ QUIET_FOR = 3.0  # Seconds without a session after the clients have stopped and 
 # must serve its own clients during them.
 LOCAL_FAULTS = {"kill", "storm", "pause", "clock", "disk_full", "wipe", "put_back", "restore", "clone", "corrupt_sst",
                 "upgrade", "slow", "forget"}
+# Only these faults let their nodes put writes on a rescue list.
+RESCUING_FAULTS = {"forget", "put_back", "restore", "clone", "wipe", "corrupt_sst", "clock"}
 DROPPING_FAULTS = {"halves", "one_way", "isolate", "bridge", "ring", "flap", "slow", "loss", "forget"}
 DEFECT_OF_EVENT = {"alone": exemptions.SALVAGED_ALONE, "ignored": exemptions.JOIN_IGNORED}
 
@@ -36,6 +38,7 @@ def check(report):
     check_memory(report)
     check_nodes(report)
     check_identity(report)
+    check_rescues(report)
     check_evidence(report)
 
 
@@ -98,18 +101,28 @@ def check_sessions(report):
 
 # ---- service ----------------------------------------------------------------------------------
 def injured_windows(history, agreements):
-    """{node: [(from, to)]}: the times in which a node may refuse its own clients, at least until GRACE after its fault."""
+    """{node: [(fault, from, to)]}: the times of a node's own faults, at least until GRACE after their ends."""
     windows, open_since = collections.defaultdict(list), {}
     for event in sorted(history.events, key=lambda event: event.at):
-        for node in event.nodes:
-            if event.fault in LOCAL_FAULTS and event.what == "begin":
-                open_since.setdefault(node, event.at)
-            elif event.fault in LOCAL_FAULTS and event.what == "end" and node in open_since:
+        for node in event.nodes if event.fault in LOCAL_FAULTS else ():
+            # A forgotten node is only isolated, until it is told to join.
+            if event.what == ("joining" if event.fault == "forget" else "begin"):
+                open_since.setdefault((node, event.fault), event.at)
+            elif event.what == "end" and (node, event.fault) in open_since:
                 until = max(event.at + GRACE + event.extra, converged_at(agreements, event.at))
-                windows[node].append((open_since.pop(node), until))
-    for node, since in open_since.items():
-        windows[node].append((since, float("inf")))
+                windows[node].append((event.fault, open_since.pop((node, event.fault)), until))
+    for (node, fault), since in open_since.items():
+        windows[node].append((fault, since, NEVER))
     return windows
+
+
+def explains(fault, op, is_in_write):
+    """Whether this fault of its node lets the operation fail, or be late."""
+    if not op.error.partition(" ")[0].isupper():  # Not an error reply.
+        return True
+    if fault in ("clock", "disk_full"):
+        return is_in_write
+    return fault != "slow"  # The clients of the test share the slow link.
 
 
 def service(history):
@@ -126,11 +139,13 @@ def check_availability(report, agreements):
     """Refused: a node without a fault must serve every call, whatever happens to other nodes."""
     history, windows = report.history, injured_windows(report.history, agreements)
     limit = ANSWERED_WITHIN + 3 * late_between(history, 0.0, NEVER) if history.is_timed else NEVER
+    writing = {op.batch for op in history.operations if op.is_write} - {None}
     for op in history.operations:
         if op.outcome in ("ok", "stopped") and op.completed - op.invoked <= limit:
             continue
         ended = op.invoked if op.completed == NEVER else op.completed
-        if any(since <= ended and op.invoked <= until for since, until in windows[op.node]):
+        if any(since <= ended and op.invoked <= until and explains(fault, op, op.is_write or op.batch in writing)
+               for fault, since, until in windows[op.node]):
             report.excuse(exemptions.OWN_FAULT, op)
         elif "off its peers" in op.error and "clock" not in history.evidence:
             report.excuse(exemptions.DELAY_AS_CLOCK, op)
@@ -195,6 +210,15 @@ def check_identity(report):
             after = [s.id for s in history.samples if s.node == node and s.up and s.at > event.at + within][:1]
             if before and after and before == after:
                 report.add("identity", f"{node} was put back to an old copy by {event.at:.1f} and still uses the id {after[0]}")
+
+
+def check_rescues(report):
+    """Set aside: a node may put writes on its rescue list only after a fault of its own id, disk or clock."""
+    causes = [event for event in report.history.events_of("begin") if event.fault in RESCUING_FAULTS]
+    for event in report.history.events_of("rescued"):
+        node, = event.nodes
+        if not any(node in cause.nodes and event.since <= cause.at <= event.at for cause in causes):
+            report.add("set aside", f"{node} has {len(event.records)} records on its rescue list at {event.at:.1f}")
 
 
 def check_evidence(report):

@@ -110,6 +110,7 @@ class Event:
     "destroyed"     the disk of `nodes` has lost the writes since `since`
     "rescued"       the step that began at `since` has put `records`, pairs of key and element, on a node's rescue list
     "alone"         a node knows no other member after the salvage of its store, and is invited again
+    "joining"       a forgotten node is told to join again
     "ignored"       a forgotten node has answered `join` as if it were a member, and is asked again
     "paused"        the clients stop writing until the nodes are equal
     "final"         the final states are read

@@ -69,6 +69,8 @@ class HostsField(Field):
         self.hosts = {}
         self.clocks, self.is_over = False, False
         self.copies = 0
+        self._expected_codes = {}  # node -> the exit codes that the signals to its process explain
+        self._crashes = []
         self._counted, self._lock = collections.Counter(), threading.Lock()
         self._words = self._probe()
         self._how = {**weather.means(self._words), **self._other_means()}
@@ -101,6 +103,10 @@ class HostsField(Field):
     @abc.abstractmethod
     def _signal(self, host, signal):
         ...
+
+    @abc.abstractmethod
+    def _exit_code(self, host):
+        """Of the process that has ended, as a shell tells it: 128 + N after signal N."""
 
     @abc.abstractmethod
     def _freeze(self, host, is_frozen):
@@ -166,7 +172,24 @@ class HostsField(Field):
             **host.settings,
         }
         (host.folder / "starling.toml").write_text(config_text(settings))
+        self._note_end(host)
         self._start_process(host)
+        self._expected_codes[host.name] = set()
+
+    def _end(self, host, signal):
+        """A process that is still starting has no handler for SIGTERM yet."""
+        self._expected_codes[host.name] |= {0, 128 + signal}
+        self._signal(host, signal)
+
+    def _note_end(self, host):
+        if host.name in self._expected_codes and not self.is_running(host.name):
+            if (code := self._exit_code(host)) not in self._expected_codes.pop(host.name):
+                self._crashes.append((host.name, f"exit code {code}; its log ends with\n{self._log_tail(host.name, 8)}"))
+
+    def crashes(self):
+        for host in self.hosts.values():
+            self._note_end(host)
+        return self._crashes
 
     def invitation(self, node):
         """A line with which this node can join the others; "" if none of them runs."""
@@ -252,7 +275,7 @@ class HostsField(Field):
     def kill(self, node, signal=signals.SIGKILL):
         if not self.is_running(node):
             return
-        self._signal(self._host(node), signal)
+        self._end(self._host(node), signal)
         if signal in FATAL:
             self._await(lambda: not self.is_running(node), TIMEOUT, f"the end of {node} after signal {signal}")
         self._count("kill")
@@ -288,7 +311,7 @@ class HostsField(Field):
     def upgrade(self, node, build):
         host = self._host(node)
         if self.is_running(node):
-            self._signal(host, signals.SIGTERM)
+            self._end(host, signals.SIGTERM)
             self._await(lambda: not self.is_running(node), TIMEOUT, f"{node} stopped for its upgrade")
         host.bin_folder = pathlib.Path(build).resolve()
         self._launch(host)

@@ -118,6 +118,10 @@ class NamespaceField(HostsField):
     def _signal(self, host, signal):
         os.kill(self.processes[host.name].pid, signal)
 
+    def _exit_code(self, host):
+        code = self.processes[host.name].returncode
+        return code if code >= 0 else 128 - code
+
     def _freeze(self, host, is_frozen):
         self._signal(host, signals.SIGSTOP if is_frozen else signals.SIGCONT)
         stat = pathlib.Path(f"/proc/{self.processes[host.name].pid}/stat")

@@ -310,6 +310,7 @@ class Nemesis:
                 if member["id"] in self._to_forget and member["state"] == "dead":
                     if self._starling(asked, "forget", member["id"], "--yes", *(["--expel"] if expel else [])).returncode == 0:
                         self._to_forget.remove(member["id"])
+        self.recorder.event("joining", fault="forget", nodes=victims)
         self._join(victims)
 
     def _restore(self, victims):

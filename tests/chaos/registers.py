@@ -10,7 +10,7 @@ import heapq
 import itertools
 
 import exemptions
-from history import UNNAMED
+from history import UNNAMED, Operation
 
 
 def check_string(report, order, writes, reads):
@@ -47,6 +47,9 @@ class Register:
     def __init__(self, report, order, element, writes, replaces=()):
         """`replaces`: deletes of the whole key that no reader of this element should notice."""
         self.report, self.order, self.element, self.replaces = report, order, element, replaces
+        # A delete that answers 0 has read that the register is absent.
+        self.empty_deletes = [Operation(write.node, "get", write.key, write.invoked, write.completed, "ok")
+                              for write in writes if write.is_delete and not write.wrote]
         possible = sorted((write for write in writes if write.is_possible), key=lambda write: write.invoked)
         self.definite = sorted(filter(order.is_definite, possible), key=order.known_at)
         self.definite_at = [order.known_at(write) for write in self.definite]
@@ -58,7 +61,7 @@ class Register:
 
     def check(self, reads):
         places = collections.defaultdict(lambda: ([], []))
-        for read in reads:
+        for read in sorted(reads + self.empty_deletes, key=lambda read: read.invoked):
             places[self.order.place(read)][0].append(read)
         for write in self.definite:
             places[self.order.place(write)][1].append(write)

@@ -16,7 +16,7 @@ MEANING = {
     "doubled": "an increment counts more than once", "early": "data is gone before its expiry", "immortal": "a key has lost its TTL",
     "ttl": "an expiry time that no client gave", "torn": "a script saw a part of another script's writes",
     "interleaved": "two scripts ran on the same state", "sanitizer": "a sanitizer has reported an error",
-    "ceiling": "an exemption covers more than it may",
+    "set aside": "a node has put writes on its rescue list without a reason", "ceiling": "an exemption covers more than it may",
 }
 COLUMNS = ("keys", "acknowledged", "definite", "reads", "violations")
 EXIT_CODES = {"passed": 0, "violated": 1, "unknown": 2}

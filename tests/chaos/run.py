@@ -57,6 +57,8 @@ class Run:
                     self.recorder.event("trouble", text=str(error))  # What was seen until now is kept, and judged.
                 if self.options.sanitized:
                     self._ask_sanitizers()
+                for node, text in self.field.crashes():
+                    self.recorder.event("died", nodes=[node], text=text)
                 histories.save(self.recorder.history, self.folder / "history.jsonl")
                 report = checker.check(self.recorder.history)
                 reports.note_run(report, self)
@@ -200,16 +202,14 @@ class Run:
         return bool(reached)
 
     def _look_after(self):
-        """Records and restarts nodes that died by themselves, so that the run can continue."""
+        """Restarts nodes that died by themselves, so that the run can continue."""
         if time.monotonic() < self.next_look:
             return
         self.next_look = time.monotonic() + 1.0
         for node in (sample.node for sample in self.watcher.last() if not sample.up):
             if node in self.nemesis.down or node in self.dead or self.field.is_running(node):
                 continue
-            tail = "\n".join(self.field.log(node).splitlines()[-8:])
-            self.recorder.event("died", nodes=[node], text=f"it was not killed by a fault; its log ends with\n{tail}")
-            self.dead.add(node)  # Reported once for each node.
+            self.dead.add(node)  # Only once for each node.
             with contextlib.suppress(FieldError):
                 self.field.start_node(node, wait=False)
 

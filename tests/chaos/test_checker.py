@@ -161,16 +161,26 @@ class Exemptions(Case):
             self.h.set("a", "k", "unknown")
         self.finds("ceiling")
 
-    def lose_beside_a_rescue_list(self, node, key, after=0):
+    def lose_beside_a_rescue_list(self, node, key, after=0, fault="forget"):
         self.h.set("b", "other")
         self.h.set("a", "k")
         self.h.sleep(after)
+        self.h.event("begin", fault=fault, nodes=[node])
         self.h.event("rescued", nodes=[node], since=self.h.now, records=[[key, ""]])
         self.h.ends(k=None)
 
     def test_write_on_the_rescue_list(self):
         self.lose_beside_a_rescue_list("a", "k")
         self.passes(exemptions.RESCUED)
+
+    def test_rescue_list_after_a_kill(self):
+        self.lose_beside_a_rescue_list("a", "k", fault="kill")
+        self.finds("set aside")
+
+    def test_delete_that_misses_a_value_of_its_node(self):
+        self.h.ends(k=self.h.set("a", "k"))
+        self.h.delete("a", "k", wrote=False)
+        self.finds("backwards")
 
     def test_write_on_no_rescue_list(self):
         self.lose_beside_a_rescue_list("a", "l")

@@ -97,6 +97,17 @@ class Nodes(Case):
         self.h.event("end", fault="pause", nodes=["a"])
         self.passes()
 
+    def test_refused_behind_a_slow_link_or_while_forgotten(self):
+        for fault in ("slow", "forget"):
+            self.h.event("begin", fault=fault, nodes=["a"])
+        self.h.set("a", "k", "fail", error="ERR no quorum")
+        self.finds("refused")
+
+    def test_read_refused_on_a_full_disk(self):
+        self.h.event("begin", fault="disk_full", nodes=["a"])
+        self.h.write("a", "get", "k", "fail", error="ERR disk is full")
+        self.finds("refused")
+
     def test_died(self):
         self.h.event("died", nodes=["a"], text="exit code 134")
         self.finds("died")

@@ -85,6 +85,7 @@ class Hashes(Case):
 
     def test_rescue_list_covers_only_its_element(self):
         x, _ = self.put("a", "x"), self.put("a", "y")
+        self.h.event("begin", fault="forget", nodes=["a"])
         self.h.event("rescued", nodes=["a"], records=[[self.KEY, "x"]])
         self.h.ends(**{self.KEY: x})
         self.finds("lost")

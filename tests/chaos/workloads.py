@@ -280,7 +280,8 @@ class Leases(FreshKeys):
         else:
             commands = [self._on_ttl("PEXPIRE", key, ms, "XX")]
         if replies := client.call([write], *commands, self._on_ttl("PEXPIRETIME", key)):
-            write.wrote = number == 0 or self._only(replies[-2]) == 1
+            # If the key has a TTL, the command had to change it, whatever it has answered.
+            write.wrote = number == 0 or self._only(replies[-2]) == 1 or self._only(replies[-1]) > 0
             if write.ttl:
                 write.index = self._only(replies[-1])
 
