@@ -11,7 +11,7 @@ namespace {
 // Name, ceiling in percent of a basis, the records that it covers, and the sentence of the manual.
 constexpr Terms all_terms[] = {
     {Exemption::refused_call, "refused_call", 12, Basis::calls,
-     "calls that a node refuses in a plan with faults, or while the hosts join",
+     "calls that a node refuses while it starts, or for a reason that a fault of the plan explains",
      "Not every write is accepted."},
     {Exemption::power_loss, "power_loss", 0.1, Basis::writes,
      "fast writes in the batches that a power loss took; the next read of a key on that host",

@@ -355,7 +355,14 @@ void Holdings::on_twin_left_alone(core::NodeId book) {
 
 void Holdings::forget_purged(core::NodeId id, Exemption why) {
   auto& node = nodes_[id];
-  for (const auto& key : std::exchange(node.purged, {})) take_out(node, key, why);
+  for (const auto& key : std::exchange(node.purged, {})) {
+    if (node.newest.contains(key)) forgotten_[node.newest.at(key).head.made()] = why;
+    take_out(node, key, why);
+  }
+}
+
+Excuse Holdings::why_forgotten(const core::Stamp& made) const {
+  return forgotten_.contains(made) ? Excuse{forgotten_.at(made)} : std::nullopt;
 }
 
 void Holdings::on_impersonated(core::NodeId id, bool has_ended) {

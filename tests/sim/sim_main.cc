@@ -7,6 +7,7 @@
 
 #include <sys/resource.h>
 
+#include <algorithm>
 #include <charconv>
 #include <chrono>
 #include <cstdio>
@@ -80,7 +81,12 @@ bool run(starling::sim::PlanOptions options, const Series& series) {
   std::uint64_t failed = 0;
   for (; runs == 0 || (runs < runs_max && has_time()); ++options.seed) {
     const auto plan = starling::sim::make_plan(options);
-    if (!plan.text().contains(series.only)) continue;
+    if (!plan.text().contains(series.only)) {
+      constexpr std::uint64_t searched_max = 100'000;
+      if (runs > 0 || options.seed - first < searched_max) continue;
+      std::puts("FAILED: no plan contains the text of --only; a single run prints its plan");
+      return false;
+    }
     const auto outcome = starling::sim::World{plan, series.has_story}.run();
     tally += outcome.tally;
     ++runs;
@@ -134,6 +140,7 @@ int main(int count, char** arguments) {
   const starling::sim::Scene* scene = nullptr;
   starling::sim::SceneOptions of_scene;
   Series series;
+  bool needs_scene = false;
   for (int i = 1; i < count; ++i) {
     const std::string_view name = arguments[i];
     if (name == "--verbose") {
@@ -146,6 +153,9 @@ int main(int count, char** arguments) {
     }
     if (name == "--show" && i + 1 < count) {
       series.shown = arguments[++i];
+      if (!std::ranges::contains(starling::sim::exemptions(), series.shown,
+                                 &starling::sim::Terms::name))
+        return usage();
       continue;
     }
     if (name == "--minutes" && i + 1 < count) {
@@ -165,9 +175,12 @@ int main(int count, char** arguments) {
     const auto number = i + 1 < count ? number_of(arguments[++i]) : std::nullopt;
     if (!number) return usage();
     if (name == "--without") {  // The number of a guard in core/guards.h.
+      if (*number >= static_cast<std::uint64_t>(starling::core::Guard::last_of_them))
+        return usage();
       starling::core::left_out = static_cast<starling::core::Guard>(*number);
       continue;
     }
+    needs_scene |= name == "--loss" || name == "--records" || name == "--hosts-per-site";
     if (name == "--seed") {
       options.seed = of_scene.seed = *number;
     } else if (name == "--runs" && *number > 0) {
@@ -188,6 +201,6 @@ int main(int count, char** arguments) {
     }
   }
   if (scene != nullptr) return of_scene.hosts < 10 ? usage() : play(*scene, of_scene) ? 0 : 1;
-  if (options.hosts > starling::sim::plan_hosts_max) return usage();
+  if (needs_scene || options.hosts > starling::sim::plan_hosts_max) return usage();
   return run(options, series) ? 0 : 1;
 }

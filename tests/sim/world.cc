@@ -118,7 +118,10 @@ Outcome World::run() {
     check_comparison();
   }
   last_history_ = hosts_[0]->roster().membership_history();
-  if (are_equal) check_types();
+  if (are_equal) {
+    check_types();
+    check_writes();
+  }
   audit();
   count();
   return std::move(outcome_);
@@ -862,6 +865,12 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
   if (client != operator_id) {
     if (doomed_.contains(host)) {
       timeline_.after(0s, [this, host] { take_down(host, FaultKind::power_loss); });
+    }
+    if (const auto* refused = std::get_if<node::Refused>(&reply)) {
+      add({{"a host works without the network",
+            std::format("host {} refuses a call (replica::Refusal {})", host,
+                        std::to_underlying(refused->why)),
+            excuse_for_refusal(host, refused->why)}});
     }
     if (client == TypedClients::id) return typed_.on_reply(host, ticket, reply);
     return clients_.on_reply(host, ticket, reply, hosts_[host]->batches_written());

@@ -141,6 +141,9 @@ class World final : private Receiver, private Surroundings {
   Exemption excuse_for_join(std::size_t host, std::size_t through);
   Excuse excuse_for_repair(const node::Status& before, node::Status after,
                            bool were_rumours_refused) const;
+  bool has_wrong_clocks() const;
+  bool may_change_ids() const;
+  Excuse excuse_for_refusal(std::size_t host, node::Refusal why) const;
   Excuse excuse_for_gain(std::uint64_t records) const;
   Excuse excuse_for_unpurged();
   bool is_forked(const core::Stamp& stamp) const;
@@ -207,6 +210,7 @@ class World final : private Receiver, private Surroundings {
   std::vector<node::Status> statuses();
   void check_has_ended(std::size_t host, const core::RecordHead& purged);
   void check_quiet();
+  void check_final_roots();
   void check_comparison();
   void look_at_directories();
   void check_types();

@@ -141,6 +141,7 @@ void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
 void World::check_quiet() {
   // Sessions that were still open may end first. One that lost a frame ends by its timeout.
   timeline_.run_until(timeline_.time() + core::limits::session_timeout + 3s);
+  look_at_roots();
   const auto before = statuses();
   timeline_.run_until(timeline_.time() + quiet_for);
   const auto after = statuses();
@@ -167,6 +168,17 @@ void World::check_quiet() {
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     add(with_excuse(check_purged(i, contents_of(i), horizon), excuse_for_unpurged()));
     if (const auto status = hosts_[i]->status()) add(check_counts(*status, contents_of(i)));
+  }
+  check_final_roots();
+}
+
+// Hosts tell no roots for a moment while the horizon moves.
+void World::check_final_roots() {
+  const auto checked = outcome_.stats.root_checks;
+  const auto timeout = timeline_.time() + equal_within;
+  for (look_at_roots(); outcome_.stats.root_checks == checked; look_at_roots()) {
+    if (timeline_.time() > timeout) return add({{"root is the sum", "no root could be checked"}});
+    timeline_.run_until(next_look_);
   }
 }
 
@@ -260,7 +272,6 @@ void World::check_writes() {
 }
 
 void World::audit() {
-  check_writes();
   add(check_answers(clients_.history()));
   add(stamps_.violations());
   add_in_hindsight(holdings_.violations());
@@ -275,6 +286,9 @@ void World::audit() {
     if (host->is_up()) check_counters(host->index());
   }
   add_in_hindsight(siblings_.check(contents_of(0), set_aside));
+  if (!set_aside.empty() && !may_change_ids()) {
+    add({{"no write lost", "a rescue list has records, but no member, disk or clock has changed"}});
+  }
   const bool were_all_ahead = plan_.faults.size() == 1 &&
                               plan_.faults.front().kind == FaultKind::clocks_ahead &&
                               plan_.faults.front().hosts.size() == plan_.hosts;
@@ -308,7 +322,6 @@ void World::count() {
   stats.may_be_lost = static_cast<std::uint64_t>(std::ranges::count(
       clients_.history().writes(), Excuse{Exemption::power_loss}, &Write::excuse));
   auto& tally = outcome_.tally;
-  tally.add(Exemption::refused_call, clients_.refused() + typed_.refused());
   tally.add(Basis::hosts, members_);
   tally.add(Basis::calls, clients_.calls() + stats.typed_commands + typed_.refused());
   tally.add(Basis::writes, stats.acknowledged + stats.typed_commands);

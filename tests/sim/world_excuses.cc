@@ -97,6 +97,47 @@ Excuse World::excuse_for_repair(const node::Status& before, node::Status after,
   return excuse_if(has_collections && !has_repaired_values_, Exemption::repair_after_delete);
 }
 
+bool World::has_wrong_clocks() const {
+  return std::ranges::any_of(plan_.faults, [](const Fault& fault) { return fault.step_ms != 0; });
+}
+
+bool World::may_change_ids() const {
+  return has_wrong_clocks() || std::ranges::any_of(plan_.faults, is_act, &Fault::kind) ||
+         std::ranges::any_of(plan_.faults, is_attack, &Fault::kind);
+}
+
+// No fault of the network is a reason.
+Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
+  const auto has = [this](FaultKind kind) {
+    return std::ranges::contains(plan_.faults, kind, &Fault::kind);
+  };
+  const auto refused_if = [](bool has_cause) {
+    return excuse_if(has_cause, Exemption::refused_call);
+  };
+  switch (why) {
+    using enum node::Refusal;
+    case loading:
+    case no_roster:
+      return Exemption::refused_call;
+    case new_id:
+      return refused_if(may_change_ids());
+    case not_running:
+      return refused_if(stopping_.contains(host));
+    case clock_behind:
+    case clock_off:
+    case record_ahead:
+      return refused_if(has_wrong_clocks());
+    case corrupt:
+      return refused_if(!rotten_.empty());
+    case disk_full:
+      return refused_if(has(FaultKind::full_disks));
+    case overloaded:
+      return refused_if(has(FaultKind::slow_disk));
+    default:
+      return {};
+  }
+}
+
 // A current node has received this many records from below its horizon.
 Excuse World::excuse_for_gain(std::uint64_t records) const {
   return excuse_if(records <= rotten_.size(), Exemption::corrupt_record);
@@ -126,6 +167,9 @@ Excuse World::excuse_in_hindsight(const Violation& violation) {
                        Exemption::outside_under_rule);
     return excuse_if(other.origin && is_outside(other), Exemption::unjournaled_on_return);
   }
+  // A write to a typed key counts again, because the command that ended it was not passed on.
+  if (const auto why = holdings_.why_forgotten(other); why && detail.ends_with(", and counts"))
+    return why;
   const auto is_shared = [&](const auto& share) {
     return share.first.starts_with(key) && share.second.size() > 1;
   };

@@ -112,7 +112,7 @@ bool World::sees(std::size_t host, std::size_t other) {
 // operator misses them in `starling members`.
 void World::invite_missing() {
   const auto through = home();
-  if (!through) return;
+  if (!through) return timeline_.after(meet_again_after, [this] { invite_missing(); });
   bool is_done = true;
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (i == *through || !hosts_[i]->has_lived()) continue;
@@ -154,7 +154,7 @@ void World::join_again(std::size_t host, std::size_t through) {
 void World::meet_apart() {
   if (!have_lived_apart_) return;
   const auto through = home();
-  if (!through) return;
+  if (!through) return timeline_.after(meet_again_after, [this] { meet_apart(); });
   bool is_done = true;
   const auto knows = [&](std::size_t one, std::size_t other) {
     return holdings_.has_in_roster(book_of(one), hosts_[other]->id());
