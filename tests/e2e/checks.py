@@ -10,6 +10,8 @@ from cluster import wait_until
 
 # The programs have a sanitizer (tools/dev --preset). So they take far more memory, and link the RocksDB of Debian.
 IS_SANITIZED = bool(os.environ.get("STARLING_SANITIZED"))
+# Settings for tests in which a node judges its own memory.
+AMPLE_MEMORY = {"memory": "2GiB"} if IS_SANITIZED else {}
 
 
 class Checks:

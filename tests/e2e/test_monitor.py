@@ -19,7 +19,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
 import browser as browsers  # noqa: E402
-from checks import Checks, contains, equal  # noqa: E402
+from checks import AMPLE_MEMORY, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 
 checks = Checks()
@@ -113,7 +113,7 @@ def look_at_page(cluster, a, c):
 
 
 def main(folder):
-    with Cluster(folder, 3) as cluster:
+    with Cluster(folder, 3, AMPLE_MEMORY) as cluster:
         a, b, c = checks.nodes = cluster.nodes
         cluster.wait_linked()
         a.redis("MSET", *(word for i in range(3000) for word in (f"k:{i}", "v" * 50)))

@@ -13,7 +13,7 @@ import urllib.request
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
-from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
+from checks import AMPLE_MEMORY, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 
 EXPORTER = "prometheus-redis-exporter"  # Debian's package and program.
@@ -68,7 +68,7 @@ def scrape():
 
 
 def exporter(folder):
-    with Cluster(folder, 1) as cluster:
+    with Cluster(folder, 1, AMPLE_MEMORY) as cluster:
         node, = checks.nodes = cluster.nodes
         for number in range(100):
             node.redis("SET", f"key:{number}", "v", *(("EX", "1000") if number < 30 else ()))
@@ -89,7 +89,7 @@ def exporter(folder):
                 equal(found['redis_db_keys{db="db0"}'], "100")
                 equal(found['redis_db_keys_expiring{db="db0"}'], "30")
                 used = float(found["redis_memory_used_bytes"]) / float(found["redis_memory_max_bytes"])
-                assert used < 0.9 or IS_SANITIZED, f"{used:.0%} of maxmemory"
+                assert used < 0.9, f"{used:.0%} of maxmemory"
                 assert "errorstat_" not in node.redis("INFO", "errorstats").decode(), node.redis("INFO", "errorstats")
         finally:
             process.kill()

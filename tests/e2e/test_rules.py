@@ -8,7 +8,7 @@ import tempfile
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
-from checks import Checks, contains, equal  # noqa: E402
+from checks import AMPLE_MEMORY, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 
 ID = "EDGE_SYNC_SPEC_V2"
@@ -35,7 +35,7 @@ def follow(cluster, version):
 def main(folder):
     sample = (TOP / "deploy/specs/edge-sync.toml").read_text()
     document = folder / "edge.toml"
-    with Cluster(folder / "c", 3) as cluster:
+    with Cluster(folder / "c", 3, AMPLE_MEMORY) as cluster:
         a, b, c = checks.nodes = cluster.nodes
         cluster.wait_linked()
         a.redis("MSET", *(word for i in range(2000) for word in (f"k:{i}", i)))
