@@ -14,6 +14,10 @@
 #include <string_view>
 #include <utility>
 
+#if __has_feature(address_sanitizer)
+#include <sanitizer/lsan_interface.h>
+#endif
+
 #include "app/assembly.h"
 #include "app/backup.h"
 #include "app/process.h"
@@ -111,6 +115,9 @@ int run(int argc, char** argv) {
   if (!assembly) return complain(assembly.error().detail, exit_code_of(assembly.error()));
   const auto end = (*assembly)->run();
   log.close();  // Writes the queued lines.
+#if __has_feature(address_sanitizer)
+  __lsan_do_leak_check();  // _Exit would skip it.
+#endif
   // From here no destructor runs, because some wait: for name look-ups that no server answers, or
   // for the disk. Nothing depends on them: acknowledged writes are in the log of the store.
   if (end == app::Assembly::End::stopped) std::_Exit(0);
