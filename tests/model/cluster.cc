@@ -246,6 +246,11 @@ void Cluster::find_copy(Host& host) {
 
 void Cluster::renew_shared(Host& host) {
   host.shared = host.id;
+  // As in the daemon, it acknowledges nothing until it has found a former fellow member.
+  const auto fellow = std::ranges::find_if(hosts_, [&](const Host& other) {
+    return other.id != host.id && host.membership_history().contains({other.id});
+  });
+  if (fellow != hosts_.end()) host.unmet |= static_cast<std::uint8_t>(bit(number_of_host(*fellow)));
   renew(host);
 }
 
