@@ -79,7 +79,7 @@ def main():
                                 flags=re.MULTILINE))
     with starling() as port, Connection(port) as client:
         commands = {row[0] for command in client.command("COMMAND") for row in (command, *command[9])}
-    is_good = True
+    missed = []
     for unit in sys.argv[2:] or UNITS:
         refused = set()
         theirs, _ = passed(source, unit, lambda: redis_with_only(commands), refused)
@@ -93,8 +93,10 @@ def main():
         for line in re.findall(r"^\[exception\].*", text, re.MULTILINE):
             print(f"    {line}")
         print("    left out:", "; ".join(sorted(refused)) or "none", flush=True)
-        is_good &= len(ours & theirs) >= SHARE_LEAST * len(theirs) > 0
-    sys.exit(not is_good)
+        if not len(ours & theirs) >= SHARE_LEAST * len(theirs) > 0:
+            missed.append(f"{unit} ({len(ours & theirs)} of {len(theirs)})")
+    print(f"units below {SHARE_LEAST:.0%}:", ", ".join(missed) or "none")
+    sys.exit(bool(missed))
 
 
 main()

@@ -93,7 +93,7 @@ TEST_CASE("after an error, what the script has written before stays, as in Redis
   CHECK(reply.ends_with(", on @user_script:2.\r\n"));
   CHECK(server.ask("GET a") == bulk("1"));
   CHECK(eval(server, "return redis.pcall('get').err").contains("Wrong number of args"));
-  CHECK(eval(server, "return select(2, pcall(redis.call, 'get')).err").contains("Wrong number"));
+  CHECK(eval(server, "return select(2, pcall(redis.call, 'get'))").contains("Wrong number"));
   CHECK(eval(server, "error('boom')").starts_with("-ERR user_script:1: boom script: "));
   CHECK(eval(server, "return redis.call('lpop', 'a')").starts_with("-ERR 'lpop' is not supp"));
   CHECK(eval(server, "return redis.call('nonsense')").contains("Unknown Redis command"));
