@@ -140,7 +140,8 @@ constexpr Terms all_terms[] = {
      "entry**",
      "Stability::held_with counts the horizon for a writer that was forgotten before it moved"},
     {Exemption::joined_copy, "joined_copy", 0.15, Basis::writes,
-     "records of a copied id, from the copy up to the acknowledgement of the group that joins",
+     "records of a copied id, from the copy until its group joins; a joiner's own only if it has "
+     "acknowledged them",
      "When one group joins the other, the writes of the joining copy count as deleted.",
      "an acknowledgement names an id, not a store"},
     {Exemption::all_behind, "all_behind", 0.3, Basis::hosts,
@@ -161,6 +162,10 @@ constexpr Terms all_terms[] = {
      "**A host with a new id can stop all purges.**",
      "Rejoin::has_successors knows a former member only by its name or address, and a node that "
      "searches acknowledges nothing"},
+    {Exemption::behind_corrupt_record, "behind_corrupt_record", 0.15, Basis::hosts,
+     "the wait for agreement, if the current hosts lack only records that are corrupt there",
+     "**A corrupt record can keep a joining host behind.**",
+     "the joiner sends its older version in each repair, and Merger::may_take refuses it"},
 };
 
 struct Sample {

@@ -55,6 +55,7 @@ enum class Exemption {
   conflict_of_copies,
   share_of_copies,
   endless_search,
+  behind_corrupt_record,
 };
 
 using Excuse = std::optional<Exemption>;

@@ -58,7 +58,7 @@ TEST_CASE("each expected failure still occurs in its plan") {
       {unjournaled_on_return, drawn(9000016)}, {joined_backup, with_restored_inviter()},
       {joined_copy, drawn(7020827)},           {all_behind, drawn(7021241)},
       {conflict_of_copies, drawn(9000011)},    {share_of_copies, drawn(9000034)},
-      {endless_search, drawn(7021309)},
+      {endless_search, drawn(7021309)},        {behind_corrupt_record, drawn(88400915)},
   };
   for (const auto& terms : exemptions()) {
     if (!terms.is_defect()) continue;

@@ -356,13 +356,17 @@ void Holdings::on_twin_left_alone(core::NodeId book) {
 void Holdings::forget_purged(core::NodeId id, Exemption why) {
   auto& node = nodes_[id];
   for (const auto& key : std::exchange(node.purged, {})) {
-    if (node.newest.contains(key)) forgotten_[node.newest.at(key).head.made()] = why;
+    if (node.newest.contains(key)) forgotten_.insert({key, {node.newest.at(key).rank, why}});
     take_out(node, key, why);
   }
 }
 
-Excuse Holdings::why_forgotten(const core::Stamp& made) const {
-  return forgotten_.contains(made) ? Excuse{forgotten_.at(made)} : std::nullopt;
+Excuse Holdings::why_forgotten(const core::Bytes& key, const core::Stamp& after) const {
+  for (const auto& [place, version] : forgotten_) {
+    const bool concerns = place.starts_with(key) || place == core::key_for_users(key);
+    if (concerns && version.first.made() > after) return version.second;
+  }
+  return {};
 }
 
 void Holdings::on_impersonated(core::NodeId id, bool has_ended) {

@@ -61,8 +61,9 @@ class Holdings {
   void on_twin_left_alone(core::NodeId book);
   // The node joins a cluster that may not know which keys it has purged.
   void forget_purged(core::NodeId node, Exemption why = Exemption::purged_before_join);
-  // The reason that forget_purged() got for the version with this stamp, if any.
-  Excuse why_forgotten(const core::Stamp& made) const;
+  // The reason that forget_purged() got for a later version of this record, of its shares or of its
+  // base record.
+  Excuse why_forgotten(const core::Bytes& key, const core::Stamp& after) const;
   // A thief begins or ceases to run under this id, and to acknowledge what the node does not hold.
   void on_impersonated(core::NodeId node, bool has_ended);
   // Some node stores a sibling of this key. This book knows no more of siblings.
@@ -138,7 +139,7 @@ class Holdings {
   std::map<core::NodeId, Node> nodes_;
   std::set<core::Bytes> with_siblings_;
   std::set<core::Stamp> passed_early_;  // So that later horizons do not count them again.
-  std::map<core::Stamp, Exemption> forgotten_;
+  std::multimap<core::Bytes, std::pair<Rank, Exemption>> forgotten_;
   core::Hlc newest_stamp_;  // Of all records so far.
   Violations violations_;
 };

@@ -145,6 +145,7 @@ class World final : private Receiver, private Surroundings {
   bool may_change_ids() const;
   Excuse excuse_for_refusal(std::size_t host, node::Refusal why) const;
   Excuse excuse_for_gain(std::uint64_t records) const;
+  Excuse excuse_for_difference();
   Excuse excuse_for_unpurged();
   bool is_forked(const core::Stamp& stamp) const;
   void note_fork(std::size_t host);

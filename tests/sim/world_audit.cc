@@ -79,8 +79,10 @@ bool World::wait_until_equal(bool may_adopt) {
     adopt_fullest();
     return wait_until_equal(false);
   }
-  add({{"convergence", std::format("not equal {} s after healing: {}", seconds_of(equal_within),
-                                   what_differs().value_or("just now"))}});
+  add({{"convergence",
+        std::format("not equal {} s after healing: {}", seconds_of(equal_within),
+                    what_differs().value_or("just now")),
+        excuse_for_difference()}});
   for (const auto& status : statuses()) {
     std::string members;
     for (const auto& member : status.members) {
@@ -97,11 +99,13 @@ bool World::wait_until_equal(bool may_adopt) {
         status.sessions_open, status.pending_calls, members));
   }
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    core::Hlc newest;
+    const auto next = (i + 1) % hosts_.size();
+    const auto theirs = contents_of(next);
     for (const auto& [key, record] : contents_of(i)) {
-      newest = std::max(newest, record.head.made().hlc);
+      if (theirs.empty() || (theirs.contains(key) && theirs.at(key).head == record.head)) continue;
+      tell(std::format("host {} has {} of {}, unlike host {}", i, text_of_key(key),
+                       rank_text(Rank{record.head}), next));
     }
-    tell(std::format("host {}: its newest record is stamped {}", i, newest.ms()));
   }
   return false;
 }

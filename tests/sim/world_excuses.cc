@@ -73,7 +73,10 @@ void World::note_joining_copy(std::size_t host) {
   const auto roster = hosts_[host]->roster();
   for (const auto id : roster.ids()) {
     if (!forked_.contains(id)) continue;
-    joined_copies_[id] = std::max(joined_copies_[id], hosts_[host]->acknowledged());
+    // The host knows only its own id as copied. For the others it believes the cluster's horizon.
+    const auto up_to = id == hosts_[host]->id() ? hosts_[host]->acknowledged()
+                                                : core::hlc_of(hosts_[host]->wall());
+    joined_copies_[id] = std::max(joined_copies_[id], up_to);
   }
 }
 
@@ -118,9 +121,8 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
     using enum node::Refusal;
     case loading:
     case no_roster:
+    case new_id:  // Also while it restarts after a join.
       return Exemption::refused_call;
-    case new_id:
-      return refused_if(may_change_ids());
     case not_running:
       return refused_if(stopping_.contains(host));
     case clock_behind:
@@ -154,6 +156,25 @@ bool World::is_forked(const core::Stamp& stamp) const {
   return forked_.contains(stamp.origin) && stamp.hlc > forked_.at(stamp.origin);
 }
 
+// A host that is behind has records that a current one lacks, and all of them are corrupt there.
+Excuse World::excuse_for_difference() {
+  bool has_corrupt = false;
+  for (const auto& behind : hosts_) {
+    if (!behind->is_up() || behind->status()->is_current) continue;
+    for (const auto& current : hosts_) {
+      if (!current->is_up() || !current->status()->is_current) continue;
+      const auto held = contents_of(current->index());
+      const auto corrupt = current->everything().corrupt;
+      for (const auto& [key, record] : contents_of(behind->index())) {
+        if (held.contains(key)) continue;
+        if (!std::ranges::contains(corrupt, key)) return {};
+        has_corrupt = true;
+      }
+    }
+  }
+  return excuse_if(has_corrupt, Exemption::behind_corrupt_record);
+}
+
 Excuse World::excuse_for_unpurged() {
   return excuse_if(std::ranges::any_of(hosts_, &Host::is_searching), Exemption::endless_search);
 }
@@ -168,8 +189,9 @@ Excuse World::excuse_in_hindsight(const Violation& violation) {
     return excuse_if(other.origin && is_outside(other), Exemption::unjournaled_on_return);
   }
   // A write to a typed key counts again, because the command that ended it was not passed on.
-  if (const auto why = holdings_.why_forgotten(other); why && detail.ends_with(", and counts"))
-    return why;
+  if (detail.ends_with(", and counts")) {
+    if (const auto why = holdings_.why_forgotten(key, stamp)) return why;
+  }
   const auto is_shared = [&](const auto& share) {
     return share.first.starts_with(key) && share.second.size() > 1;
   };
