@@ -25,7 +25,7 @@ class Client(threading.Thread):
         self.group, self.recorder = group, group.recorder
         self.endpoint, self.node, self.level, self.rate = endpoint, node, level, rate
         self.dice = random.Random(f"{self.recorder.history.seed} {self.name}")
-        self.connection = None
+        self.connection, self.used_at = None, 0.0
         self.trouble = None  # An error of the test program, not of the node.
 
     def run(self):
@@ -61,6 +61,7 @@ class Client(threading.Thread):
         """Sends one command, or several as a transaction, and records the operations. Returns the replies of the
         commands if all succeeded, else None. `refusal`: the outcome after an error reply."""
         invoked, outcome, result = self.recorder.now(), "fail", None
+        idle = invoked - self.used_at if self.connection else 0.0
         try:
             self._connect()
             invoked, outcome = self.recorder.now(), "unknown"
@@ -75,7 +76,9 @@ class Client(threading.Thread):
         for op in operations:
             op.invoked, op.completed, op.outcome, op.acks, op.batch = invoked, completed, outcome, acks, batch
             op.error = "" if outcome == "ok" else str(result)
+            op.idle = idle if isinstance(result, ConnectionError) else 0.0
             self.recorder.operation(op)
+        self.used_at = invoked
         return result if outcome == "ok" else None
 
     # ---- the connection -----------------------------------------------------------------------

@@ -144,7 +144,7 @@ def check_availability(report, agreements):
         if op.outcome in ("ok", "stopped") and op.completed - op.invoked <= limit:
             continue
         ended = op.invoked if op.completed == NEVER else op.completed
-        if any(since <= ended and op.invoked <= until and explains(fault, op, op.is_write or op.batch in writing)
+        if any(since <= ended and op.invoked - op.idle <= until and explains(fault, op, op.is_write or op.batch in writing)
                for fault, since, until in windows[op.node]):
             report.excuse(exemptions.OWN_FAULT, op)
         elif "off its peers" in op.error and "clock" not in history.evidence:

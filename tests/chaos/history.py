@@ -51,6 +51,7 @@ class Operation:
     `found`: None for an absent key, else the index read, {element: index} of a collection, or the value of a counter.
     `ttl`: the seconds that a write gave. `expiry`: the time that a read found.
     `level`: fast or durable. `acks`: how many other nodes hold the write, as WAIT said.
+    `idle`: if the connection was found closed, the seconds since its last use. It may have ended that much earlier.
     """
     node: str
     kind: str
@@ -68,6 +69,7 @@ class Operation:
     expiry: float = NEVER
     batch: int | None = None
     error: str = ""
+    idle: float = 0.0
 
     @property
     def is_write(self):

@@ -108,6 +108,13 @@ class Nodes(Case):
         self.h.write("a", "get", "k", "fail", error="ERR disk is full")
         self.finds("refused")
 
+    def test_idle_client_finds_the_connection_of_a_killed_node(self):
+        for what in ("begin", "end"):
+            self.h.event(what, fault="kill", nodes=["a"])
+        self.h.sleep(10)
+        self.h.write("a", "get", "k", "fail", idle=11)
+        self.passes()
+
     def test_died(self):
         self.h.event("died", nodes=["a"], text="exit code 134")
         self.finds("died")

@@ -113,7 +113,8 @@ class Stream(threading.Thread):
         self.port, self.requests, self.at, self.count, self.transaction = port, requests, first, count, transaction
 
     def run(self):
-        with socket.create_connection(("127.0.0.1", self.port), 60) as connection:
+        # The transactions of all clients can take minutes. A stream that gave up would leave its own on the node.
+        with socket.create_connection(("127.0.0.1", self.port), 900) as connection:
             sender = threading.Thread(target=self.send, args=[connection], daemon=True)
             sender.start()
             with contextlib.suppress(OSError):
