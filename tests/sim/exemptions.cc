@@ -166,6 +166,10 @@ constexpr Terms all_terms[] = {
      "the wait for agreement, if the current hosts lack only records that are corrupt there",
      "**A corrupt record can keep a joining host behind.**",
      "the joiner sends its older version in each repair, and Merger::may_take refuses it"},
+    {Exemption::delay_as_clock, "delay_as_clock", 0.1, Basis::calls,
+     "writes that a node refuses because of its clock, in a plan that changes no clock",
+     "a node mistakes a lasting delay above 500 ms for a wrong clock",
+     "the offset of a peer's clock includes the delay of its message"},
 };
 
 struct Sample {

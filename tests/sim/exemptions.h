@@ -56,6 +56,7 @@ enum class Exemption {
   share_of_copies,
   endless_search,
   behind_corrupt_record,
+  delay_as_clock,
 };
 
 using Excuse = std::optional<Exemption>;

@@ -50,6 +50,15 @@ Plan with_restored_inviter() {
   return plan;
 }
 
+Plan with_long_delays() {
+  auto plan = with_restored_inviter();
+  plan.hosts = 4;
+  plan.faults.clear();
+  plan.knobs.delay_min = 600ms;
+  plan.knobs.horizon_step_seconds = 8;
+  return plan;
+}
+
 TEST_CASE("each expected failure still occurs in its plan") {
   using enum Exemption;
   const std::map<Exemption, Plan> plans{
@@ -59,6 +68,7 @@ TEST_CASE("each expected failure still occurs in its plan") {
       {joined_copy, drawn(7020827)},           {all_behind, drawn(7021241)},
       {conflict_of_copies, drawn(9000011)},    {share_of_copies, drawn(9000034)},
       {endless_search, drawn(7021309)},        {behind_corrupt_record, drawn(88400915)},
+      {delay_as_clock, with_long_delays()},
   };
   for (const auto& terms : exemptions()) {
     if (!terms.is_defect()) continue;
