@@ -174,9 +174,9 @@ class Draw {
   static void mend(node::MemberMetrics& metrics) {
     metrics.place %= std::uint32_t{core::limits::roster_members_max};
   }
-  static void mend(node::WhyReply& reply) {
-    auto& head = reply.finding.head;
-    const auto holding = reply.finding.holding;
+  static void mend(node::KeyFinding& finding) {
+    auto& head = finding.head;
+    const auto holding = finding.holding;
     if (holding == node::Holding::found && !head) head = any_record().head;
     if (holding != node::Holding::found && holding != node::Holding::corrupt) head.reset();
   }
