@@ -150,7 +150,9 @@ class Draw {
   }
 
   // Changes fields that do not match others of their message.
-  static void mend(auto&) {}
+  static void mend(auto& message) {
+    if constexpr (requires { message.finding; }) mend(message.finding);
+  }
   static void mend(gossip::Rumours& rumours) {
     rumours.first_sequence = (rumours.first_sequence >> 1) | 1;
   }
