@@ -250,7 +250,7 @@ def copied(a, b, c):
             with contextlib.suppress(OSError):
                 return len({old, *(node.status()["id"] for node in cluster.nodes if node.status()["ready"])}) == 4
 
-        wait_until(are_renewed, 30, "two new ids")
+        wait_until(are_renewed, 30, lambda: "two new ids\n" + "\n".join(node.log_tail() for node in cluster.nodes))
         cluster.heal()
         cluster.wait_equal()
         journals = "".join(node.cli("conflicts", "list", "--json", check=True).stdout for node in cluster.nodes)
