@@ -92,11 +92,16 @@ build_for_e2e() { build_stage "building daemon and client" "$chosen" $e2e_progra
 step_prepare_gate() { together check_sources build_for_e2e; }
 
 # Tests of real nodes mostly wait. So all others are compiled and run beside them, at a low priority.
-step_gate() { together gate_e2e gate_others; }
+# Unit tests come after them: some use real sockets, whose timeouts a starved process misses.
+step_gate() { together gate_e2e_and_units gate_others; }
+gate_e2e_and_units() {
+  together gate_e2e && e2e_status=0 || e2e_status=1
+  test_unit && return "$e2e_status"
+}
 gate_others() { nice -n 15 "$top/tools/dev" step gate_compiled; }
 step_gate_compiled() {
   export CMAKE_BUILD_PARALLEL_LEVEL="${JOBS:-$(nproc)}"
-  together gate_suites gate_units
+  together gate_suites build_units
 }
 
 gate_e2e() {
@@ -109,7 +114,7 @@ gate_suites() {
   build_stage "building the suites" release all && test_stage "simulations, model and properties" release -LE 'unit|e2e|chaos'
 }
 
-gate_units() { test_unit; }
+build_units() { build_stage "building the unit tests" debug unit_tests; }
 
 # Runs more tests at a time than there are processors, because those of real nodes mostly wait. programs.cmake sets
 # how much of the machine each test uses.
