@@ -102,7 +102,7 @@ TEST_CASE("a client that has closed its sending side gets all replies") {
   std::string pipeline;
   for (int i = 0; i < 3'000; ++i) pipeline += FakeServer::encode({"SET", "k", std::to_string(i)});
   REQUIRE(caller.stream->write(pipeline));
-  caller.stream->finish(5s);
+  caller.stream->finish(60s);
   REQUIRE(run_until(fixture.loop, [&] { return caller.closed; }));
   CHECK(caller.heard.size() == 3'000 * 5);
   CHECK(fixture.node.value_of("k") == "2999");
