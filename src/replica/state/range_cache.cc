@@ -7,12 +7,14 @@
 
 #include "core/limits.h"
 #include "merkle/hash.h"
+#include "replica/limits.h"
 
 namespace starling::replica {
 namespace {
 
 using core::limits::run_rows;
 
+constexpr std::size_t short_run_rows = run_rows / 4;
 constexpr std::size_t evictions_at_once_max = 4096;
 constexpr std::size_t idle_calls_max = 4096;
 constexpr std::size_t hints_per_run = 4;  // At least; fewer than twice as many.
@@ -21,6 +23,13 @@ constexpr std::size_t rows_prefetched_max = 16;
 // Without its rows; with the node of the map, the hints, and the blocks of the shared pointers.
 std::size_t memory_of(const RangeCache::Run& run) {
   return sizeof run + 208 + run.range.begin.capacity() + run.range.end.capacity();
+}
+
+bool should_join(const RangeCache::Run& first, const RangeCache::Run& second) {
+  if (first.range.end != second.range.begin) return false;
+  if (first.count == 0 || second.count == 0) return true;
+  return !first.rows == !second.rows && first.count + second.count <= run_rows &&
+         first.bytes + second.bytes <= limits::run_bytes;
 }
 
 // The rows of the listing, as they are after the changes.
@@ -163,15 +172,56 @@ std::shared_ptr<RangeCache::Run> RangeCache::add(core::Range range, Rows rows) {
   for (const auto& row : rows) run->bytes += row.memory();
   run->rows = std::make_shared<Rows>(std::move(rows));
   bytes_ += memory_of(*run) + run->bytes;
-  runs_.emplace(run->range.begin, run);
+  note_if_joinable(runs_.emplace(run->range.begin, run).first);
   return run;
 }
 
 RangeCache::ByBegin::iterator RangeCache::erase(ByBegin::iterator at) {
   bytes_ -= memory_of(*at->second) + at->second->bytes;
+  if (!at->second->rows) counts_bytes_ -= memory_of(*at->second);
   last_ = runs_.end();
   hint_for(at->first) = nullptr;
   return runs_.erase(at);
+}
+
+RangeCache::ByBegin::iterator RangeCache::joinable_at(ByBegin::iterator at) {
+  if (at == runs_.end()) return at;
+  if (at != runs_.begin() && should_join(*std::prev(at)->second, *at->second)) return std::prev(at);
+  const auto next = std::next(at);
+  return next != runs_.end() && should_join(*at->second, *next->second) ? at : runs_.end();
+}
+
+void RangeCache::note_if_joinable(ByBegin::iterator at) {
+  if (joinable_at(at) != runs_.end()) joinable_.emplace(at->first);
+}
+
+void RangeCache::join_with_next(ByBegin::iterator at) {
+  const auto first = at->second;
+  const auto second = std::next(at)->second;
+  const auto behind = erase(erase(at));
+  if (first->count == 0) {
+    first->rows = second->rows;
+  } else if (first->rows && second->rows) {
+    std::ranges::move(*second->rows, std::back_inserter(*first->rows));
+  }
+  first->range.end = second->range.end;
+  first->count += second->count;
+  first->bytes += second->bytes;
+  first->is_used |= second->is_used;
+  bytes_ += memory_of(*first) + first->bytes;
+  if (!first->rows) counts_bytes_ += memory_of(*first);
+  runs_.emplace_hint(behind, first->range.begin, first);
+}
+
+void RangeCache::join_short_runs() {
+  std::erase_if(joinable_, [this](const core::Bytes& place) {
+    for (auto at = joinable_at(run_of(place)); at != runs_.end(); at = joinable_at(run_of(place))) {
+      // A waiting call relies on the runs that it holds.
+      if (at->second.use_count() > 1 || std::next(at)->second.use_count() > 1) return false;
+      join_with_next(at);
+    }
+    return true;
+  });
 }
 
 void RangeCache::on_change(core::BytesView key, bool was_there, const core::Record* after) {
@@ -180,6 +230,7 @@ void RangeCache::on_change(core::BytesView key, bool was_there, const core::Reco
   auto& run = *at->second;
   if (!run.rows) {
     run.count = run.count + (after != nullptr ? 1 : 0) - (was_there ? 1 : 0);
+    if (after == nullptr && run.count <= short_run_rows) note_if_joinable(at);
     if (run.count > 8 * run_rows) erase(at);
     return;
   }
@@ -198,6 +249,7 @@ void RangeCache::on_change(core::BytesView key, bool was_there, const core::Reco
   }
   bytes_ += run.bytes;
   run.count = rows.size();
+  if (after == nullptr && run.count <= short_run_rows) note_if_joinable(at);
   if (rows.size() < 2 * run_rows || run.rows.use_count() > 1) return;
   const auto whole = at->second;
   erase(at);
@@ -210,7 +262,11 @@ void RangeCache::forget(core::BytesView key) {
 }
 
 void RangeCache::limit(std::size_t bytes_max) {
-  if (++idle_calls_ > idle_calls_max) bytes_max = 0;
+  join_short_runs();
+  const auto counts_bytes_max = bytes_max / 4;
+  if (++idle_calls_ > idle_calls_max) {
+    bytes_max = bytes_max / 8 + std::min(counts_bytes_, counts_bytes_max);
+  }
   if (bytes_ <= bytes_max) return;
   auto at = runs_.lower_bound(hand_);
   auto steps = std::min(evictions_at_once_max, 2 * runs_.size());
@@ -218,9 +274,12 @@ void RangeCache::limit(std::size_t bytes_max) {
     if (at == runs_.end()) at = runs_.begin();
     auto& run = *at->second;
     const bool is_held = at->second.use_count() > 1;
+    const bool keeps_count =
+        run.count >= short_run_rows && (run.rows || counts_bytes_ <= counts_bytes_max);
     if (std::exchange(run.is_used, false) || run.rows.use_count() > 1) {
       ++at;
-    } else if (is_held || (run.rows && run.count >= run_rows / 4)) {
+    } else if (is_held || keeps_count) {
+      if (run.rows) counts_bytes_ += memory_of(run);
       run.rows.reset();
       bytes_ -= std::exchange(run.bytes, 0);
       ++at;

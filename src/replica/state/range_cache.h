@@ -6,13 +6,15 @@
 //   keys ──[ run: rows ]──[ run: rows ]──────gap──────[ run: count only ]──
 //
 // When memory is short, a long run first drops its rows and keeps their count. So finding a rank
-// among a million members needs 1 MiB.
+// among a million members needs 3 MiB. Short neighbours are joined, so a walk costs what its rows
+// cost, however many were removed and however the runs were listed.
 
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -80,8 +82,9 @@ class RangeCache {
   void on_change(core::BytesView key, bool was_there, const core::Record* after);
   // Drops the run of this key.
   void forget(core::BytesView key);
-  // Evicts part of the excess over `bytes_max`. Call it regularly, but not while runs are being
-  // read. If no run has been read for many calls, all runs count as excess.
+  // Joins short runs, and evicts part of the excess over `bytes_max`. Call it regularly, but not
+  // while runs are being read. Counts may keep a quarter of `bytes_max`. If no run has been read
+  // for many calls, the other runs shrink to an eighth.
   void limit(std::size_t bytes_max);
 
   std::size_t bytes() const { return bytes_; }
@@ -94,15 +97,22 @@ class RangeCache {
   std::shared_ptr<Run> add(core::Range range, Rows rows);
   void add_runs(core::Range range, Rows::iterator begin, Rows::iterator end, Runs& added);
   ByBegin::iterator erase(ByBegin::iterator at);
+  // The first of two runs that should be one, of which `at` is either; else the end.
+  ByBegin::iterator joinable_at(ByBegin::iterator at);
+  void note_if_joinable(ByBegin::iterator at);
+  void join_with_next(ByBegin::iterator at);
+  void join_short_runs();
 
   ByBegin runs_;
   ByBegin::iterator last_ = runs_.end();  // A command uses one run several times.
   // Shortcuts to runs, by a hash of the key at which they begin. Most keys have only one run, and
   // searching the map for it takes a tenth of the time of an HGETALL.
   std::vector<Run*> hints_;
+  std::set<core::Bytes> joinable_;  // Where runs begin that join_short_runs() must look at.
   std::size_t bytes_ = 0;
-  std::size_t idle_calls_ = 0;  // Calls of limit() since a run was read.
-  core::Bytes hand_;            // Where the eviction goes on (the CLOCK algorithm).
+  std::size_t counts_bytes_ = 0;  // The part of `bytes_` for runs without rows.
+  std::size_t idle_calls_ = 0;    // Calls of limit() since a run was read.
+  core::Bytes hand_;              // Where the eviction goes on (the CLOCK algorithm).
 };
 
 }

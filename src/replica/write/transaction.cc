@@ -26,6 +26,18 @@ bool is_there(const ports::ReadResult& stored) {
   return stored.presence == Presence::found && !stored.record.head.tombstone;
 }
 
+// In an index, a listing goes on beyond the range. Otherwise a range that ends at "now" would need
+// a new listing in each call.
+core::Range range_to_list(core::BytesView begin, core::BytesView end, Direction direction) {
+  core::Range range{core::Bytes{begin}, core::Bytes{end}};
+  if (!begin.starts_with(core::index_prefix)) return range;
+  const auto bytes = types::begin_of_index(core::base_of_derived(begin), 0, {}).size();
+  const auto index = begin.substr(0, bytes);
+  if (index.size() < bytes || !end.starts_with(index)) return range;
+  direction == Direction::forwards ? range.end = core::end_of_prefix(index) : range.begin = index;
+  return range;
+}
+
 core::Hlc made_of(const ports::ReadResult& stored) {
   return stored.presence == Presence::found ? stored.record.head.made().hlc : core::Hlc{};
 }
@@ -184,7 +196,7 @@ RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool
   auto* run = ranges.find(place, direction);
   if (run != nullptr && (run->rows || !needs_rows)) return run;
   if (run != nullptr) ranges.forget(run->range.begin);
-  auto gap = ranges.gap({core::Bytes{rest.begin}, core::Bytes{rest.end}}, direction);
+  auto gap = ranges.gap(range_to_list(rest.begin, rest.end, direction), direction);
   if (listed_ < limits::listed_at_once_max) {
     const auto runs = records_.list_now(gap, direction);
     listed_ += 8;
