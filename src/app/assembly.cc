@@ -32,6 +32,7 @@
 #include "node/node.h"
 #include "observe/metrics_page.h"
 #include "resp/resp_server.h"
+#include "store/conversion.h"
 #include "store/salvage.h"
 #include "store/takeover.h"
 #include "transport/datagrams.h"
@@ -233,6 +234,11 @@ core::Result<void> Assembly::Inside::open_and_recall() {
       });
   if (!opened) return std::unexpected(opened.error());
   store = std::move(opened->store);
+  const auto converted = store::convert_store(*store, [this](std::uint64_t records) {
+    supervisor.still_starting("converting the store: " + std::to_string(records) + " records");
+    notice({core::Severity::info, "store", "converting the store of release 0.1"});
+  });
+  if (!converted) return converted;
   if (opened->salvage) {
     if (auto noted = note_salvage(*opened->salvage); !noted) return noted;
   }

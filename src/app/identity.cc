@@ -111,6 +111,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.acknowledged =
       acknowledged ? core::Hlc{node::decode_meta_number(*acknowledged)} : persisted.completeness;
   persisted.rescued_records = facts.take(store.count_rescued());
+  persisted.delivered = facts.bytes(ports::Meta::delivered);
   persisted.tree = facts.bytes(ports::Meta::tree);
   persisted.leaves = facts.take(store.read_leaves());
   persisted.live_records = core::decode_by_space(facts.bytes(ports::Meta::live_records));

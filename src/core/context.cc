@@ -25,8 +25,7 @@ Context join(const Record& record, Context other) {
 void shorten(Context& context, NodeId writer,
              const std::function<bool(const Stamp&)>& is_known_to_all) {
   std::erase_if(context, [&](const Stamp& seen) {
-    return !seen.origin || is_reserved(seen.origin) || seen.origin == writer ||
-           is_known_to_all(seen);
+    return !seen.origin || seen.origin == writer || is_known_to_all(seen);
   });
   while (context.size() > limits::context_entries_max) {
     context.erase(std::ranges::min_element(context));

@@ -51,7 +51,18 @@ enum class Guard : std::uint8_t {
   ahead_together,   // If they have, no member sets anything aside.
   unexpired_stays,  // The horizon passes no record that the wall clock has not expired.
   // ---- TTLs and counters
-  horizon_settles,  // The horizon waits for writes concurrent with the records that it passes.
+  horizon_settles,       // The horizon waits for writes concurrent with the records that it passes.
+  longest_generation,    // A write goes into the generation of its key that ends last.
+  new_generation,        // A generation that has ended here is never written again.
+  reuse_removes_ttl,     // A key that is created in a generation whose TTL runs loses that TTL.
+  share_per_generation,  // A node's share in a new generation leaves its older shares alone.
+  expire_all,            // EXPIRE and PERSIST change every generation that their node reads.
+  delete_leaves_ttl,     // SET and DEL leave TTL records alone.
+  ended_stay,            // An ended generation is only hidden until the horizon passes its end.
+  late_writes_journaled,  // What was written after that end goes into the journal.
+  no_late_rumours,        // No rumour of an element is taken that this node must have had already.
+  increment_copies_ttl,   // The first increment of a string or field copies its TTL into a record.
+  expire_of_number,       // A new TTL of a string or field that is a number goes there, too.
   // ---- within one node
   value_hash,  // A record whose value does not match its hash counts as missing.
   last_of_them,

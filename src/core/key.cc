@@ -57,14 +57,22 @@ bool names_element(BytesView rest) {
   rest.remove_prefix(1);
   const auto sub_key = take_text(rest);
   if (!sub_key || sub_key->size() > limits::sub_key_bytes_max) return false;
+  const auto takes_id = [&] {
+    const auto generation = take_generation(rest);
+    return generation && generation->deadline_ms == 0;
+  };
+  const auto names_share = [&] { return take_generation(rest) && rest.size() == share_bytes; };
   switch (kind) {
+    case Kind::ttl:
+      return sub_key->empty() && takes_id() && rest.empty();
     case Kind::number:
-      return sub_key->empty() && rest.size() == share_bytes;
+      return sub_key->empty() && names_share();
     case Kind::member:
       return rest.empty();
     case Kind::field:
+      return rest.empty() || (takes_id() && (rest.empty() || names_share()));
     case Kind::scored:
-      return rest.empty() || rest.size() == share_bytes;
+      return rest.empty() || names_share();
   }
   return false;
 }
@@ -138,10 +146,22 @@ Bytes encode_element(BytesView base, Kind kind, BytesView sub_key) {
   return key;
 }
 
-Bytes encode_share(BytesView element, NodeId origin, std::uint64_t series) {
+Bytes encode_field_ttl(BytesView field, const Stamp& generation) {
   Bytes key;
-  key.reserve(element.size() + share_bytes);
-  key.append(element);
+  key.reserve(field.size() + generation_bytes_max);
+  append_generation(key.append(field), {generation});
+  return key;
+}
+
+Bytes encode_key_ttl(BytesView base, const Stamp& generation) {
+  return encode_field_ttl(encode_element(base, Kind::ttl, {}), generation);
+}
+
+Bytes encode_share(BytesView begin, const Generation& generation, NodeId origin,
+                   std::uint64_t series) {
+  Bytes key;
+  key.reserve(begin.size() + generation_bytes_max + share_bytes);
+  append_generation(key.append(begin), generation);
   append_little_endian(key, origin.value, origin_bytes);
   append_little_endian(key, series, share_bytes - origin_bytes);
   return key;
@@ -159,8 +179,26 @@ ElementKey split_element(BytesView encoded, std::size_t base_bytes) {
   STARLING_ASSERT(end != BytesView::npos);
   const auto element = encoded.substr(0, end + end_mark.size());
   const Kind kind{encoded[begin - 1]};
-  return {base, kind, encoded.substr(begin, end - begin), kind == Kind::number ? encoded : element,
-          element.size() < encoded.size()};
+  const auto suffix = encoded.substr(element.size());
+  const bool names_node = suffix.size() >= generation_bytes_min + share_bytes;
+  return {base,
+          kind,
+          encoded.substr(begin, end - begin),
+          kind == Kind::number || kind == Kind::ttl ? encoded : element,
+          names_node,
+          !names_node && !suffix.empty(),
+          suffix};
+}
+
+Generation ElementKey::generation() const {
+  auto rest = suffix;
+  if (kind == Kind::field) take_generation(rest);
+  return take_generation(rest).value_or(Generation{});
+}
+
+Stamp ElementKey::first_generation() const {
+  auto rest = suffix;
+  return take_generation(rest).value_or(Generation{}).id;
 }
 
 Bytes unescape(BytesView escaped) {

@@ -6,7 +6,11 @@
 //
 //   base record  'u' + database  user key, 0x00 as 0x00 0xFF  0x00 0x01  's'
 //   element      'u' + elements  base record  kind  sub-key, escaped likewise  0x00 0x01
-//   share        the key of its element, then 8 bytes for its node and 8 for its series
+//   share        the key of its element  generation  8 bytes for its node  8 for its series
+//   TTL record   the key of an element of the kind `ttl`  generation
+//
+// A field has generations of its own. Its TTL records lie under its key, and its shares name its
+// generation before that of the key.
 //
 // Within a space, encoded keys sort like user keys, so ranges, scans and diffs are in user-key
 // order.
@@ -16,6 +20,7 @@
 
 #include "core/assert.h"
 #include "core/bytes.h"
+#include "core/generation.h"
 #include "core/ids.h"
 #include "core/result.h"
 
@@ -28,7 +33,7 @@ inline constexpr Space databases = 16;
 inline constexpr Space documents = databases;
 // Writes that the newest write of their key had not seen: core/siblings.h.
 inline constexpr Space siblings = documents + 1;
-// Fields of hashes, members of sets, and shares of numbers.
+// Fields of hashes, members of sets, shares of numbers, and their TTL records.
 inline constexpr Space elements = siblings + 1;
 inline constexpr std::size_t spaces = elements + 1;
 
@@ -53,6 +58,7 @@ BytesView record_of_sibling(BytesView sibling);
 BytesView key_for_users(BytesView encoded);
 
 enum class Kind : char {
+  ttl = 'e',     // The TTL records of the key, under an empty sub-key. They sort before its data.
   field = 'h',   // A field of a hash.
   number = 'n',  // The key itself, as a counter. It has shares only, and an empty sub-key.
   member = 's',  // A member of a set.
@@ -64,18 +70,30 @@ Bytes begin_of_elements(BytesView base);
 Bytes begin_of_elements(BytesView base, Kind kind);
 // Requires: `sub_key` is at most limits::sub_key_bytes_max long.
 Bytes encode_element(BytesView base, Kind kind, BytesView sub_key);
-inline constexpr std::size_t share_bytes = 16;  // The bytes that a share adds to its element's key.
-Bytes encode_share(BytesView element, NodeId origin, std::uint64_t series);
+inline constexpr std::size_t share_bytes = 16;  // Node and series, at the end of a share's key.
+// `begin`: the key of the element; for a field, that of the TTL record of the field's generation.
+Bytes encode_share(BytesView begin, const Generation& generation, NodeId origin,
+                   std::uint64_t series);
+// The key of the TTL record of a field's generation. The shares of that generation follow it.
+Bytes encode_field_ttl(BytesView field, const Stamp& generation);
+Bytes encode_key_ttl(BytesView base, const Stamp& generation);
 
 // The parts of a key in the space `elements`. They refer to its bytes.
 struct ElementKey {
   BytesView base;
   Kind kind;
   BytesView escaped;  // The sub-key as it is encoded: see unescape().
-  // The whole key without the suffix of a share. A share of a counter keeps the suffix, because it
-  // is an element by itself.
+  // The whole key without the suffix. A share of a counter and a TTL record of the key keep the
+  // suffix, because they belong to no other record.
   BytesView element;
   bool is_share;
+  bool is_ttl;
+  BytesView suffix;  // Of a share or TTL record.
+
+  // Of a share: the generation of the key.
+  Generation generation() const;
+  // Of a share or TTL record: the generation by which it sorts. Under a field, that of the field.
+  Stamp first_generation() const;
 };
 // Requires that is_encoded_key() holds for the key, and that it is in the space `elements`.
 ElementKey split_element(BytesView encoded);
@@ -100,6 +118,9 @@ constexpr bool is_element(BytesView bytes) {
 }
 inline bool is_share(BytesView encoded) {
   return is_element(encoded) && split_element(encoded).is_share;
+}
+inline bool is_ttl_record(BytesView encoded) {
+  return is_element(encoded) && split_element(encoded).is_ttl;
 }
 
 // A node derives some entries from its records and stores them like records: key metadata, score

@@ -17,8 +17,8 @@ inline constexpr std::size_t key_bytes_max = 4 * 1024;
 // bytes of the name and a hash of 16 bytes.
 inline constexpr std::size_t short_name_bytes_max = 1024;
 inline constexpr std::size_t sub_key_bytes_max = short_name_bytes_max + 16;
-// Escaping doubles a key of zero bytes. The key of a share (core/key.h) has 24 more.
-inline constexpr std::size_t encoded_key_bytes_max = 2 * (key_bytes_max + sub_key_bytes_max) + 24;
+// Escaping doubles a key of zero bytes. The key of a share (core/key.h) has up to 66 more.
+inline constexpr std::size_t encoded_key_bytes_max = 2 * (key_bytes_max + sub_key_bytes_max) + 66;
 // One record must fit into one frame.
 inline constexpr std::size_t value_bytes_max = 16 * 1024 * 1024;
 // An expiry is compared with HLC time, which has 48 bits of milliseconds.

@@ -21,15 +21,10 @@
 
 namespace starling::core {
 
-// The base record of a key with elements may have a stamp that no node has issued: types/floors.h.
-// Such a base record is an amended tombstone, and its stamp has one of these origins. They are
-// small, so that the base record loses against a write with the same reading. Ids of nodes are 64
-// random bits.
-inline constexpr NodeId origin_without_floor{0x51A0};
+// The origin of an amendment that every node computes alike: stability/ttl_limit.h. Ids of nodes
+// are 64 random bits.
 inline constexpr NodeId origin_of_expiry{0x51A1};
-constexpr bool is_reserved(NodeId origin) {
-  return origin == origin_without_floor || origin == origin_of_expiry;
-}
+constexpr bool is_reserved(NodeId origin) { return origin == origin_of_expiry; }
 
 struct RecordHead {
   Stamp stamp{};                 // Identifies the write or delete.

@@ -271,6 +271,11 @@ std::size_t RumourLog::held_by(core::Hlc stamp) const {
       std::ranges::count_if(peers_, [stamp](const auto& row) { return row.second.held >= stamp; }));
 }
 
+core::Hlc RumourLog::held_by_all() const {
+  if (peers_.empty()) return {};
+  return std::ranges::min(peers_ | std::views::values | std::views::transform(&Peer::held));
+}
+
 bool RumourLog::is_behind(core::NodeId id, core::Hlc bound) const {
   const auto found = peers_.find(id);
   if (found == peers_.end()) return false;

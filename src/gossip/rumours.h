@@ -80,6 +80,8 @@ class RumourLog {
   auto peers() const { return std::views::keys(peers_); }
   // The number of peers that hold `stamp`.
   std::size_t held_by(core::Hlc stamp) const;
+  // Every peer holds the records up to here; zero if there is no peer.
+  core::Hlc held_by_all() const;
   // The peer has not acknowledged some record stamped at or below `bound`.
   bool is_behind(core::NodeId peer, core::Hlc bound) const;
   // The records that the peer has not acknowledged, and will get from the log.

@@ -15,7 +15,7 @@
 
 namespace starling::merkle {
 
-inline constexpr std::uint16_t digest_version = 2;
+inline constexpr std::uint16_t digest_version = 3;
 
 // Not keyed. Computed when a write is accepted, and checked whenever the record leaves the node.
 std::uint64_t value_hash(core::BytesView value);

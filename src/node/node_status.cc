@@ -32,7 +32,6 @@ const char* reason_of(Refusal refusal) {
     case Refusal::corrupt:
     case Refusal::too_large:
     case Refusal::too_many_elements:
-    case Refusal::strings_only:
     case Refusal::overloaded:
       break;  // These refuse single calls, not all writes.
   }

@@ -104,6 +104,8 @@ enum class Meta : std::uint8_t {
   invitation,        // The hash of the invitation of the configuration that was used.
   places_met,        // Where this node has met each member last.
   max_ttl,           // core/by_space.h: the limits, in seconds, that all stored records obey.
+  conversion,        // How far the records of a former format are converted: store/conversion.h.
+  delivered,         // Own writes that all members had got: replica/write/local_writer.cc.
   host_expected,     // 8 bytes: until then, a host that was let in may be on its way.
 };
 

@@ -12,6 +12,12 @@ using namespace std::chrono_literals;
 // ---- elements ---------------------------------------------------------------------------------
 // A SET or DEL itself amends the shares among this many records. A sweep amends the rest.
 inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
+// An element gets a mark (types/README.md) if so many dead shares lie before its live ones.
+inline constexpr std::size_t dead_shares_max = 16;
+// A write of an element also replaces the expired increments in so many records before its mark.
+inline constexpr std::size_t shares_before_mark = 32;
+// A call that would write more entries of a name index drops that index.
+inline constexpr std::size_t names_at_once_max = 1024;
 // Elements that one run of a call may look at: some 50 ms.
 inline constexpr std::size_t call_rows_max = 2'000'000;
 // The size of one listing of elements. A call that reads many elements gets longer listings: see

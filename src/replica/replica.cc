@@ -38,13 +38,17 @@ void Replica::begin_serving() {
 
 bool Replica::begin_renewing() {
   if (storage.is_renewing()) return false;
+  writer.save_delivered();
   storage.set_lifecycle(Lifecycle::renewing);
   return true;
 }
 
 void Replica::begin_stopping(Outbox::Continuation done) {
   // A node that takes a new id restarts anyway.
-  if (!storage.is_renewing()) storage.set_lifecycle(Lifecycle::stopping);
+  if (!storage.is_renewing()) {
+    writer.save_delivered();
+    storage.set_lifecycle(Lifecycle::stopping);
+  }
   leaf_saver_.finish(std::move(done));
 }
 

@@ -113,6 +113,10 @@ core::BytesView name_of(ports::Meta meta) {
       return "places_met";
     case ports::Meta::max_ttl:
       return "life_max";
+    case ports::Meta::conversion:
+      return "conversion";
+    case ports::Meta::delivered:
+      return "delivered";
     case ports::Meta::host_expected:
       return "host_expected";
   }

@@ -25,6 +25,7 @@
 #include "core/key.h"
 #include "store/cached_reads.h"
 #include "store/conflict_row.h"
+#include "store/conversion.h"
 #include "store/key_layout.h"
 #include "store/limits.h"
 #include "store/log_files.h"
@@ -40,9 +41,7 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr std::string_view format_key = "format";
-constexpr std::string_view format_version = "8";
-// Their large values lie under the key alone, until they are replaced. 6 has no elements.
-constexpr std::string_view former_versions[] = {"6", "7"};
+constexpr std::string_view format_version = "9";
 constexpr auto room_interval = 200ms;  // Between two checks for free space.
 constexpr std::uint64_t room_to_resume = 1024 * 1024;
 // Unless it is urgent, free_space() rewrites the records when at least one of this many is stale.
@@ -162,7 +161,7 @@ core::Result<void> check_never_written(const Inside& inside) {
 }
 
 core::Result<void> check_version(const Inside& inside, const std::string& found) {
-  if (found == format_version || std::ranges::contains(former_versions, found)) return {};
+  if (found == format_version || is_former_format(found)) return {};
   const bool is_number = found.size() <= 9 && std::ranges::all_of(found, [](char digit) {
                            return '0' <= digit && digit <= '9';
                          });
@@ -694,7 +693,13 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   if (status.IsNotFound() || (status.ok() && found != format_version)) {
     rocksdb::WriteOptions durably;
     durably.sync = true;
-    status = db->Put(durably, inside->families[meta], slice(format_key), slice(format_version));
+    rocksdb::WriteBatch batch;
+    batch.Put(inside->families[meta], slice(format_key), slice(format_version));
+    if (status.ok()) {
+      batch.Put(inside->families[meta], slice(name_of(ports::Meta::conversion)),
+                slice(conversion_from_start));
+    }
+    status = db->Write(durably, &batch);
   }
   if (!status.ok()) return failure(status, options.path);
   return std::make_unique<RocksStore>(std::move(inside));

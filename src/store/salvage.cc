@@ -17,6 +17,7 @@
 
 #include "core/key.h"
 #include "store/conflict_row.h"
+#include "store/conversion.h"
 #include "store/durable_files.h"
 #include "store/key_layout.h"
 #include "store/log_files.h"
@@ -269,6 +270,9 @@ class Copy {
 
   core::Result<void> add_fact(core::BytesView name, core::BytesView value) {
     if (const auto meta = meta_named(name)) batch_.meta.emplace_back(*meta, value);
+    if (name == "format" && is_former_format(value)) {
+      batch_.meta.emplace_back(ports::Meta::conversion, conversion_from_start);
+    }
     return {};
   }
 

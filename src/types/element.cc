@@ -25,6 +25,12 @@ bool has_long_name(const core::ElementKey& key) {
   return key.escaped.size() - escapes > short_name_bytes_max;
 }
 
+void append_long_name(core::Bytes& value, core::BytesView name) {
+  if (name.size() <= short_name_bytes_max) return;
+  core::append_little_endian(value, name.size(), length_bytes);
+  value.append(name);
+}
+
 void append_big_endian(core::Bytes& out, std::uint64_t number) {
   core::append_little_endian(out, std::byteswap(number), 8);
 }
@@ -68,12 +74,19 @@ core::Range range_of_element(core::BytesView element) {
   return core::range_beginning(core::Bytes{element});
 }
 
-core::Bytes element_value(core::BytesView name, core::BytesView payload) {
-  if (name.size() <= short_name_bytes_max) return core::Bytes{payload};
+core::Bytes element_value(const core::Generation& generation, core::BytesView name,
+                          core::BytesView payload) {
   core::Bytes value;
-  core::append_little_endian(value, name.size(), length_bytes);
-  value.append(name).append(payload);
+  core::append_generation(value, generation);
+  append_long_name(value, name);
+  value.append(payload);
   return value;
+}
+
+core::Bytes share_value(core::BytesView name, const Share& share) {
+  core::Bytes value;
+  append_long_name(value, name);
+  return value.empty() ? share.encode() : value + share.encode();
 }
 
 core::Bytes encode_score(double score) {
@@ -85,11 +98,13 @@ double decode_score(core::BytesView payload) {
 }
 
 ElementValue split_value(const core::ElementKey& key, core::BytesView value) {
-  if (!has_long_name(key)) return {{}, value};
+  const auto generation = key.is_share ? key.generation() : core::take_generation(value);
+  if (!generation) return {};
+  if (!has_long_name(key)) return {{}, value, *generation};
   if (value.size() < length_bytes) return {};
   const auto name =
       value.substr(length_bytes, core::from_little_endian(value.substr(0, length_bytes)));
-  return {name, value.substr(length_bytes + name.size())};
+  return {name, value.substr(length_bytes + name.size()), *generation};
 }
 
 core::Bytes name_of(const core::ElementKey& key, core::BytesView value) {
@@ -99,16 +114,22 @@ core::Bytes name_of(const core::ElementKey& key, core::BytesView value) {
 }
 
 bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
-  if (core::is_reserved(record.head.stamp.origin)) return false;
-  if (record.head.tombstone) return !key.is_share && record.head.expiry_ms == 0;
-  const auto [long_name, payload] = split_value(key, record.value);
+  const auto& head = record.head;
+  // No clock has shown a later generation, and new ones must get above it.
+  const auto has_begun = [&](const core::Stamp& id) {
+    return id.hlc != core::Hlc{} && id.hlc <= head.made().hlc;
+  };
+  if (!key.suffix.empty() && !has_begun(key.first_generation())) return false;
+  if (head.tombstone) return !key.is_share && head.expiry_ms == 0;
+  if (key.is_ttl) return record.value.empty() && head.expiry_ms > Share::taken_expiry_ms;
+  const auto [long_name, payload, generation] = split_value(key, record.value);
+  if (!has_begun(generation.id) || (generation.id.origin && key.kind != Kind::number)) return false;
   if (has_long_name(key) && sub_key_of(long_name) != core::unescape(key.escaped)) return false;
-  if (key.kind != Kind::field && !key.is_share && record.head.expiry_ms != 0) return false;
   if (key.is_share) {
     const auto share = Share::decode(payload);
-    return share && share->record_expiry_ms() == record.head.expiry_ms &&
-           (key.kind == Kind::field || share->expiry_ms == 0);
+    return share && share->record_expiry_ms(generation) == head.expiry_ms;
   }
+  if (key.kind != Kind::field && head.expiry_ms != generation.deadline_ms) return false;
   if (key.kind == Kind::scored) return payload.size() == 8 && !std::isnan(decode_score(payload));
   return key.kind == Kind::field || payload.empty();
 }
@@ -116,12 +137,12 @@ bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
 core::Record join_shares(const core::ElementKey& key, const core::Record& a,
                          const core::Record& b) {
   STARLING_ASSERT(a.head.stamp == b.head.stamp);
-  const auto [long_name, payload] = split_value(key, a.value);
+  const auto [long_name, payload, generation] = split_value(key, a.value);
   const auto share =
       join(*Share::decode(payload), *Share::decode(split_value(key, b.value).payload));
-  core::Record joined{a.head, element_value(long_name, share.encode())};
+  core::Record joined{a.head, share_value(long_name, share)};
   joined.head.amended = std::max(a.head.amended, b.head.amended);
-  joined.head.expiry_ms = share.record_expiry_ms();
+  joined.head.expiry_ms = share.record_expiry_ms(generation);
   joined.head.value_hash = merkle::value_hash(joined.value);
   return joined;
 }
@@ -129,26 +150,50 @@ core::Record join_shares(const core::ElementKey& key, const core::Record& a,
 // ---- an element with its shares -----------------------------------------------------------------
 
 void Reading::add(const core::ElementKey& key, const Row& row, const Floors& floors,
-                  std::uint64_t now_ms) {
-  const auto value = split_value(key, row.value);
-  const auto share = key.is_share ? Share::decode(value.payload) : std::nullopt;
-  if (key.is_share && (!share || !share->has_gain())) return;
-  if (floors.ends(key.is_share, row.stamp)) {
-    has_dead = true;
+                  std::uint64_t now_ms, Admit admit) {
+  if (key.element.size() < row.key.size() && !has_live_share_) {
+    mark = key.first_generation().hlc;
+    ++rows_to_mark;
+  }
+  if (key.is_ttl) {
+    of_record_ = {key.first_generation(), row.expiry_ms};
+    if (!of_record_.generation.origin) newest_generation = of_record_.generation.hlc;
+    if (key.kind == Kind::ttl) return;
+  } else if (!floors.ends(key.is_share, row.stamp) && add_part(key, row, now_ms, admit)) {
     return;
   }
-  const bool is_endless = row.expiry_ms == 0 || (is_counted && expiry_ms == 0);
-  expiry_ms = is_endless ? 0 : std::max(expiry_ms, row.expiry_ms);
+  dead_weight += row_weight + row.value.size();
+}
+
+bool Reading::add_part(const core::ElementKey& key, const Row& row, std::uint64_t now_ms,
+                       Admit admit) {
+  const auto value = split_value(key, row.value);
+  const auto share = key.is_share ? Share::decode(value.payload) : std::nullopt;
+  if (key.is_share && (!share || !share->has_gain())) return false;
+  Part part{.generation = value.generation, .is_share = key.is_share};
+  if (key.kind == Kind::number) part.gain = share->gain();
+  if (key.kind == Kind::field) {
+    if (!share) of_value_ = {row.stamp, own_expiry(row.expiry_ms, value.generation)};
+    part.field_generation = share ? key.first_generation() : row.stamp;
+    // While the value is there, its own TTL holds for its increments.
+    const auto& ttl = part.field_generation == of_value_.generation ? of_value_ : of_record_;
+    if (ttl.generation == part.field_generation) part.end_ms = ttl.end_ms;
+  }
+  if (!admit(part)) return false;
+
+  expiry_ms = is_counted ? later_end(expiry_ms, part.end_ms) : part.end_ms;
   is_counted = true;
   long_name = value.long_name;
   if (share) {
-    newest = std::max(newest, {share->added_at, row.stamp.origin});
     newest_share = std::max(newest_share, row.stamp.hlc);
   } else {
-    newest = written = row.stamp;
+    written = row.stamp;
+    weight += row.value.size();
   }
-  if (row.expiry_ms != 0 && row.expiry_ms <= now_ms) return;
+  if (is_over(part.end_ms, now_ms)) return !share;
   is_live = true;
+  has_live_share_ |= key.is_share;
+  newest = std::max(newest, share ? core::Stamp{share->added_at, row.stamp.origin} : row.stamp);
   if (!share) payload = value.payload;
   if (key.kind == Kind::scored) {
     // Adding to zero also turns -0 into 0.
@@ -157,6 +202,7 @@ void Reading::add(const core::ElementKey& key, const Row& row, const Floors& flo
   } else if (share) {
     gain = gain.value_or(Decimal{}) + share->gain();
   }
+  return true;
 }
 
 std::optional<core::Bytes> sum_of(std::optional<core::BytesView> text, Decimal gain) {
@@ -167,11 +213,11 @@ std::optional<core::Bytes> sum_of(std::optional<core::BytesView> text, Decimal g
 
 // ---- indexes ------------------------------------------------------------------------------------
 
-core::Bytes begin_of_index(core::BytesView base, std::uint64_t generation, Kind kind) {
+core::Bytes begin_of_index(core::BytesView base, std::uint64_t epoch, Kind kind) {
   core::Bytes begin;
   begin.reserve(core::index_prefix.size() + base.size() + 9);
   begin.append(core::index_prefix).append(base);
-  append_big_endian(begin, generation);
+  append_big_endian(begin, epoch);
   begin.push_back(static_cast<char>(kind));
   return begin;
 }
@@ -189,6 +235,14 @@ IndexEntry split_index_entry(core::BytesView begin, const Row& row) {
   const auto rest = row.key.substr(begin.size());
   return {std::byteswap(core::little_endian_at(rest)),
           row.value.empty() ? rest.substr(8) : row.value};
+}
+
+core::Bytes name_index_key(core::BytesView base, std::uint64_t epoch, core::BytesView element) {
+  return begin_of_index(base, epoch, Kind::member).append(element.substr(1 + base.size()));
+}
+
+core::Bytes mark_key(core::BytesView base, core::BytesView element) {
+  return name_index_key(base, ~std::uint64_t{0}, element);
 }
 
 std::uint64_t rank_of_score(double score) {

@@ -6,17 +6,18 @@
 //              scored member      the score: a double, 8 bytes, little-endian
 //              share              see share.h
 //
-// The value of the record is the payload. If the name is too long for the key, the value begins
-// with its length (4 bytes) and the name.
+// The value of an element's record begins with its generation; that of a share is in its key. If
+// the name is too long for the key, its length (4 bytes) and the name follow. Then the payload.
 
 #include <cstdint>
 #include <optional>
 #include <string_view>
 
+#include "core/function_ref.h"
 #include "core/key.h"
 #include "core/range.h"
 #include "core/record.h"
-#include "types/floors.h"
+#include "types/generations.h"
 #include "types/share.h"
 
 namespace starling::types {
@@ -34,7 +35,9 @@ core::Bytes sub_key_of(core::BytesView name);
 core::Bytes element_key(core::BytesView base, core::Kind kind, core::BytesView name);
 // The record of an element, and its shares.
 core::Range range_of_element(core::BytesView element);
-core::Bytes element_value(core::BytesView name, core::BytesView payload);
+core::Bytes element_value(const core::Generation& generation, core::BytesView name,
+                          core::BytesView payload);
+core::Bytes share_value(core::BytesView name, const Share& share);
 
 core::Bytes encode_score(double score);
 // Requires that is_well_formed() holds for the record.
@@ -44,12 +47,13 @@ double decode_score(core::BytesView payload);
 struct ElementValue {
   core::BytesView long_name;  // Empty: the sub-key is the name.
   core::BytesView payload;
+  core::Generation generation;  // Of the key.
 };
 ElementValue split_value(const core::ElementKey& key, core::BytesView value);
 // The name of the field or member. Of a long name whose value was left out, only the first KiB.
 core::Bytes name_of(const core::ElementKey& key, core::BytesView value);
 
-// Whether a node can have written this record of an element or share. It must not be bare.
+// Whether a node can have written this element, share or TTL record. It must not be bare.
 bool is_well_formed(const core::ElementKey& key, const core::Record& record);
 // Merges two well-formed versions of a share that have the same stamp.
 core::Record join_shares(const core::ElementKey& key, const core::Record& a, const core::Record& b);
@@ -63,23 +67,71 @@ struct Row {
   std::uint64_t expiry_ms = 0;
 };
 
+// What a row costs a walk beside its value, in bytes.
+inline constexpr std::uint64_t row_weight = 256;
+// A call may walk over so much of dead rows, however few live ones there are.
+inline constexpr std::uint64_t dead_weight_free = 256 * row_weight;
+
+// What a SET or DEL has ended.
+struct Floors {
+  core::Stamp elements{};  // Elements that are stamped at or below it are dead.
+  core::Hlc shares{};      // So are shares that began at or below it, until they are amended.
+
+  bool ends(bool is_share, const core::Stamp& stamp) const {
+    return is_share ? stamp.hlc <= shares : stamp <= elements;
+  }
+};
+
+// The record of an element, or a share with a gain, above the floors.
+struct Part {
+  core::Generation generation{};   // Of the key.
+  core::Stamp field_generation{};  // These two only for a field.
+  std::uint64_t end_ms = 0;
+  bool is_share = false;
+  Decimal gain{};  // Only for a counter.
+};
+// The field's own TTL in the expiry of its record; 0: it has none.
+constexpr std::uint64_t own_expiry(std::uint64_t expiry_ms, const core::Generation& generation) {
+  return expiry_ms == generation.deadline_ms ? 0 : expiry_ms;
+}
+
 // Adds up the record of an element and its shares. It refers to the bytes of the rows.
 struct Reading {
-  // Some part is above the floors, even if its own TTL is over.
-  bool is_counted = false;
+  // Gets each part once. False: its generation of the key has ended.
+  using Admit = core::FunctionRef<bool(const Part&)>;
+
+  bool is_counted = false;  // Some part was admitted, even if the TTL of its field is over.
   bool is_live = false;
-  bool has_dead = false;        // Some part is at or below the floors.
   std::uint64_t expiry_ms = 0;  // When the last counted part ends; 0: never.
-  core::Stamp newest{};         // The last write or increment of a counted part.
+  core::Stamp newest{};         // The last write or increment of a live part.
   core::Stamp written{};        // The stamp of the element's own record, if that is counted.
   core::Hlc newest_share{};     // When the youngest counted share began.
   core::BytesView long_name{};
   std::optional<core::BytesView> payload{};  // From the element's own record, if that is live.
   std::optional<Decimal> gain{};             // The sum of the live shares, if there are any.
   double score = 0;
+  std::uint64_t weight = row_weight;  // Of the element, if it is counted.
+  std::uint64_t dead_weight = 0;      // Of the rows that add nothing to it.
+  core::Hlc newest_generation{};  // The largest id with a TTL record, strings and values left out.
+  core::Hlc mark{};               // No share that sorts before this generation is live.
+  std::uint32_t rows_to_mark = 0;
 
   // Takes the rows of one element in key order, so that all nodes add scores in the same order.
-  void add(const core::ElementKey& key, const Row& row, const Floors& floors, std::uint64_t now_ms);
+  void add(const core::ElementKey& key, const Row& row, const Floors& floors, std::uint64_t now_ms,
+           Admit admit);
+
+ private:
+  struct FieldTtl {
+    core::Stamp generation{};
+    std::uint64_t end_ms = 0;
+  };
+
+  // False: the row adds nothing.
+  bool add_part(const core::ElementKey& key, const Row& row, std::uint64_t now_ms, Admit admit);
+
+  FieldTtl of_value_{};
+  FieldTtl of_record_{};  // The last TTL record.
+  bool has_live_share_ = false;
 };
 
 // Returns the number in a string or field plus the gain of its shares. Returns none if the text is
@@ -88,9 +140,9 @@ std::optional<core::Bytes> sum_of(std::optional<core::BytesView> text, Decimal g
 
 // ---- indexes ------------------------------------------------------------------------------------
 // An entry of a score index or expiry index has this key: core::index_prefix, key of the base
-// record, generation, kind, rank, sub-key. The rank of a field is its expiry. The value is empty,
+// record, epoch, kind, rank, sub-key. The rank of a field is its expiry. The value is empty,
 // or a long name.
-core::Bytes begin_of_index(core::BytesView base, std::uint64_t generation, core::Kind kind);
+core::Bytes begin_of_index(core::BytesView base, std::uint64_t epoch, core::Kind kind);
 // `begin`: from begin_of_index().
 core::Bytes index_key(core::BytesView begin, std::uint64_t rank, core::BytesView sub_key = {});
 struct IndexEntry {
@@ -98,6 +150,11 @@ struct IndexEntry {
   core::BytesView name;
 };
 IndexEntry split_index_entry(core::BytesView begin, const Row& row);
+// The name index lists the live elements of a key that has many dead ones. `element` is the key of
+// an element, or a beginning of it that includes the base record.
+core::Bytes name_index_key(core::BytesView base, std::uint64_t epoch, core::BytesView element);
+// An element with many dead shares has an entry here: KeyMetadata::counted_epoch, Reading::mark.
+core::Bytes mark_key(core::BytesView base, core::BytesView element);
 // Ranks sort like their scores. No score has the rank 2^64 - 1.
 std::uint64_t rank_of_score(double score);
 double score_of_rank(std::uint64_t rank);

@@ -1,8 +1,11 @@
 #include "types/key_metadata.h"
 
 #include <algorithm>
+#include <bit>
+#include <tuple>
 #include <utility>
 
+#include "core/limits.h"
 #include "core/little_endian.h"
 
 namespace starling::types {
@@ -10,64 +13,114 @@ namespace {
 
 constexpr std::array all_types{Type::string, Type::hash, Type::set, Type::zset};
 
-// The stored form: 2 bytes of flags, 1 for `journaled_for`, 1 for the number of writers, and 4 that
-// tell which numbers are not zero. Then these numbers, the writers, and `counted_to`.
-constexpr std::size_t fixed_entry_bytes = 8;
+// The stored form begins with a word: 21 bits of flags, 3 for `journaled_for`, 8 for the number of
+// writers, and 32 that tell which numbers are not zero. Then come these numbers, the generations,
+// the writers, and `counted_to`. A generation is a mask of 2 bytes and its numbers; an empty mask
+// ends the list.
 constexpr std::size_t numbers_max = 32;
+constexpr std::size_t mask_bytes = 2;
+using GenerationNumbers = std::array<std::uint64_t, 10>;
 
-auto flags_of(auto& entry) {
-  return std::array{&entry.has_elements,      &entry.has_shares,  &entry.has_uncounted,
-                    &entry.has_index,         &entry.has_string,  &entry.needs_recount,
-                    &entry.is_counting,       &entry.is_removing, &entry.has_old_indexes,
-                    &entry.has_element_shares};
+void visit_flags(auto& entry, const auto& visit) {
+  [&](auto&... flag) {
+    (visit(flag), ...);
+  }(entry.has_elements, entry.has_shares, entry.has_element_shares, entry.has_ttl_records,
+    entry.has_index, entry.has_name_index, entry.has_marks, entry.has_string, entry.has_live_string,
+    entry.has_expired, entry.needs_recount, entry.is_counting, entry.is_removing,
+    entry.restarts_removal, entry.removes_passed, entry.has_old_indexes);
 }
 
-// `gain`: the low and the high half of that of the entry.
-void visit_numbers(auto& entry, std::array<std::uint64_t, 2>& gain, const auto& visit) {
-  const auto stamp = [&](auto& one) {
-    visit(one.hlc.value);
-    visit(one.origin.value);
-  };
-  for (auto& [count, newest] : entry.types) {
-    visit(count);
-    stamp(newest);
+void visit_numbers(auto& entry, const auto& visit) {
+  const auto all = [&](auto&... number) { (visit(number), ...); };
+  for (auto& [count, newest] : entry.types) all(count, newest.hlc.value, newest.origin.value);
+  all(entry.floor.hlc.value, entry.floor.origin.value, entry.newest_element.hlc.value,
+      entry.newest_element.origin.value, entry.newest_share.value, entry.expiring,
+      entry.first_expiry_ms, entry.last_expiry_ms, entry.weight, entry.epoch, entry.counted_epoch,
+      entry.changes, entry.dead_weight, entry.hidden_since_ms, entry.removable_from.value,
+      entry.newest_generation.value, entry.untaken_from.value, entry.last_ended.hlc.value,
+      entry.last_ended.origin.value, entry.clears_up_to.value);
+}
+
+char* put_generation(char* const begin, const LiveGeneration& one) {
+  const GenerationNumbers numbers{one.generation.id.hlc.value,
+                                  one.generation.id.origin.value,
+                                  one.generation.deadline_ms,
+                                  one.ttl.ms,
+                                  one.ttl.final_at.value ^ core::Hlc::from_ms(one.ttl.ms).value,
+                                  one.lasting,
+                                  one.last_field_ms,
+                                  one.is_last_field_gone,
+                                  static_cast<std::uint64_t>(one.gain.bits()),
+                                  static_cast<std::uint64_t>(one.gain.bits() >> 64)};
+  unsigned mask = 0;
+  char* end = begin + mask_bytes;
+  for (std::size_t at = 0; at < numbers.size(); ++at) {
+    if (numbers[at] == 0 && at > 0) continue;
+    mask |= 1U << at;
+    end = core::put_little_endian(end, numbers[at]);
   }
-  for (auto* floors : {&entry.counted_above, &entry.dead}) {
-    stamp(floors->elements);
-    visit(floors->shares.value);
-  }
-  stamp(entry.newest_element);
-  visit(gain[0]);
-  visit(gain[1]);
-  for (auto* number : {&entry.newest_share.value, &entry.expiring, &entry.last_expiry_ms,
-                       &entry.removed_at.value, &entry.generation, &entry.changes,
-                       &entry.base_expiry_ms, &entry.base_made.value, &entry.clears_up_to.value}) {
-    visit(*number);
-  }
+  begin[0] = static_cast<char>(mask);
+  begin[1] = static_cast<char>(mask >> 8);
+  return end;
+}
+
+LiveGeneration generation_of(const GenerationNumbers& numbers) {
+  const auto [hlc, origin, deadline_ms, end_ms, final_at, lasting, last_field_ms, is_gone, low,
+              high] = numbers;
+  return {{{{hlc}, {origin}}, deadline_ms},
+          {end_ms, {final_at ^ core::Hlc::from_ms(end_ms).value}},
+          lasting,
+          last_field_ms,
+          is_gone != 0,
+          Decimal::from_bits(Decimal::Bits{high} << 64 | low)};
 }
 
 KeyMetadata unknown_entry() {
   KeyMetadata entry;
-  entry.has_elements = entry.has_shares = entry.has_uncounted = entry.has_index = true;
-  entry.has_element_shares = entry.needs_recount = true;
+  entry.has_elements = entry.has_shares = entry.has_element_shares = entry.has_ttl_records = true;
+  entry.has_index = entry.has_marks = entry.needs_recount = true;
   return entry;
 }
 
 }
 
-bool KeyMetadata::is_empty() const {
-  return std::ranges::all_of(types, [](const OfType& one) { return one.count == 0; });
+void LiveGeneration::add(const Part& part) {
+  gain = gain + part.gain;
+  if (part.end_ms == 0) {
+    ++lasting;
+  } else if (part.end_ms >= last_field_ms) {
+    last_field_ms = part.end_ms;
+    is_last_field_gone = false;
+  }
+}
+
+void LiveGeneration::remove(const Part& part) {
+  gain = gain - part.gain;
+  if (part.end_ms == 0) {
+    lasting -= std::min<std::uint64_t>(lasting, 1);
+  } else if (part.end_ms == last_field_ms) {
+    is_last_field_gone = true;
+  }
+}
+
+LiveGeneration* KeyMetadata::find(const core::Generation& generation) {
+  const auto at = std::ranges::find(generations, generation, &LiveGeneration::generation);
+  return at == generations.end() ? nullptr : &*at;
+}
+
+bool KeyMetadata::has(const core::Generation& generation) const {
+  return std::ranges::contains(generations, generation, &LiveGeneration::generation);
+}
+
+std::uint64_t KeyMetadata::elements() const {
+  return of(Type::hash).count + of(Type::set).count + of(Type::zset).count;
 }
 
 bool KeyMetadata::has_two_types() const {
   const auto is_there = [this](Type type) {
-    return of(type).count > 0 || (type == Type::string && has_string && !base_has_ended());
+    return of(type).count > 0 || (type == Type::string && has_live_string);
   };
   return std::ranges::count_if(all_types, is_there) > 1;
-}
-
-bool KeyMetadata::base_has_ended() const {
-  return base_expiry_ms != 0 && counted_above.shares > base_made;
 }
 
 Type KeyMetadata::newest_type(bool has_fields) const {
@@ -85,103 +138,155 @@ bool KeyMetadata::needs_sweep() const {
 }
 
 bool KeyMetadata::may_need_sweep(core::Hlc horizon) const {
-  const bool has_ended = base_expiry_ms != 0 && base_expiry_ms <= horizon.ms();
-  return needs_sweep() || has_ended || is_empty() ||
+  const auto has_ended = [&](const auto& one) { return one.has_ended(horizon.ms(), horizon); };
+  return needs_sweep() || is_empty() || std::ranges::any_of(generations, has_ended) ||
+         (removable_from != core::Hlc{} && removable_from <= horizon) ||
          (expiring > 0 && last_expiry_ms <= horizon.ms());
 }
 
-core::RecordHead KeyMetadata::remembered_base() const {
-  return {.stamp = {base_made, core::origin_without_floor},
-          .tombstone = true,
-          .expiry_ms = base_expiry_ms};
+bool KeyMetadata::is_cluttered() const {
+  return (has_elements || has_element_shares) && dead_weight >= dead_weight_free + 2 * weight;
 }
 
 Type KeyMetadata::type_at(std::uint64_t now_ms) const {
   // A key that is being counted is listed, even if that may find nothing.
   if (is_empty() && (is_counting || needs_recount)) return has_elements ? Type::hash : Type::string;
-  const auto floors = floors_at(remembered_base(), now_ms);
-  if (newest_element <= floors.elements && newest_share <= floors.shares) return Type::none;
+  const auto is_read = [&](const LiveGeneration& one) {
+    return one.is_read(now_ms) && !is_over(one.end_ms(), now_ms);
+  };
+  if (std::ranges::none_of(generations, is_read)) return Type::none;
   return newest_type(expiring < of(Type::hash).count || now_ms < last_expiry_ms);
 }
 
-bool KeyMetadata::is_affected(const Floors& before, const Floors& after) const {
-  return (has_elements && after.elements > before.elements) ||
-         (has_shares && after.shares > before.shares);
-}
-
-// Elements that are being removed stay dead, even if another base record has come meanwhile.
-void KeyMetadata::follow_final(const Floors& final) {
-  is_removing |= is_affected(dead, final);
-  dead = is_removing ? higher(dead, final) : final;
-}
-
-Floors KeyMetadata::floors_under(const std::optional<core::RecordHead>& base,
-                                 std::uint64_t now_ms) const {
-  const auto own = higher(dead, {{}, clears_up_to});
-  return base ? higher(floors_at(*base, now_ms), own) : own;
-}
+// ---- changes ------------------------------------------------------------------------------------
 
 void KeyMetadata::follow(const std::optional<core::RecordHead>& base, std::uint64_t now_ms,
                          core::Hlc horizon) {
-  // The store may have purged an expired base record before the sweep came to this key.
-  if (!base && base_expiry_ms != 0) follow_final(final_floors(remembered_base(), horizon));
-  follow_final(base ? final_floors(*base, horizon) : Floors{});
   has_string = base && !base->tombstone;
-  base_expiry_ms = base ? base->expiry_ms : 0;
-  base_made = base_expiry_ms != 0 ? base->made().hlc : core::Hlc{};
-  if (base && base_expiry_ms == 0 && base->stamp.origin == core::origin_of_expiry) {
-    // The old expiry still ends shares. A TTL that had ended at once has the same floors.
-    base_expiry_ms = 1;
-    base_made = {base->stamp.hlc.value - 1};
+  has_live_string = base && base->is_live(now_ms);
+  bool has_ended = false;
+  for (auto& one : generations) {
+    if (has_string && one.generation.id == base->stamp) one.ttl = End::of(*base);
+    has_ended |= one.has_ended(now_ms, horizon);
   }
-
-  const auto floors = floors_under(base, now_ms);
-  const bool may_revive = has_uncounted && counted_above.exceeds(floors);
-  const bool may_end = is_affected(counted_above, floors);
-  if (!may_revive && !may_end) {
-    counted_above = floors;
-    return;
-  }
-  const bool ends_all = !may_revive && !is_counting && !needs_recount &&
-                        newest_element <= floors.elements && newest_share <= floors.shares;
-  ends_all ? count_nothing(floors) : begin_count(floors);
+  if (has_ended) end_generations(now_ms, horizon);
+  follow_floor(base ? base->stamp : core::Stamp{});
+  if (needs_recount || now_ms < hidden_since_ms || is_in_doubt(now_ms)) begin_count();
+  if (removable_from == core::Hlc{} || removable_from > horizon) return;
+  removable_from = {};
+  is_removing = restarts_removal = removes_passed = true;
 }
 
-void KeyMetadata::count_nothing(const Floors& floors) {
+void KeyMetadata::follow_floor(const core::Stamp& stamp) {
+  // Elements that are being removed stay dead, even if their base record is purged meanwhile.
+  if (stamp < floor && is_removing) return;
+  if (std::exchange(floor, stamp) >= stamp || !has_elements) return;
+  is_removing = restarts_removal = true;
+  if (newest_element <= floor && newest_share == core::Hlc{}) return count_nothing();
+  needs_recount = true;
+}
+
+void KeyMetadata::end_generations(std::uint64_t now_ms, core::Hlc horizon) {
+  std::uint64_t parts = 0;
+  std::uint64_t last_ms = 0;
+  std::erase_if(generations, [&](const LiveGeneration& one) {
+    if (!one.has_ended(now_ms, horizon)) return false;
+    note_hidden(one.end_ms(), now_ms);
+    parts += one.lasting;
+    if (one.end_ms() >= last_ms && one.is_read(one.end_ms())) {
+      last_ms = one.end_ms();
+      last_ended = one.generation.id;
+    }
+    return true;
+  });
+  has_expired = generations.empty() && !has_live_string;
+  if (generations.empty()) return count_nothing();
+  ++changes;
+  // An element may have parts in several generations. A share of a counter stands alone.
+  needs_recount |= elements() > 0;
+  auto& shares = of(Type::string).count;
+  dead_weight += std::min(shares, parts) * row_weight;
+  shares -= std::min(shares, parts);
+}
+
+// An upper bound would decide the type or the TTL of the key, and other nodes may have another one.
+bool KeyMetadata::is_in_doubt(std::uint64_t now_ms) const {
+  if (first_expiry_ms == 0 || is_counting) return false;
+  if (first_expiry_ms <= now_ms && has_two_types()) return true;
+  const auto is_loose = [&](const LiveGeneration& one) {
+    return one.lasting == 0 && one.is_last_field_gone && one.is_read(now_ms);
+  };
+  const auto differs = [&](const auto& one) { return one.end_ms() != generations[0].end_ms(); };
+  return std::ranges::any_of(generations, is_loose) && std::ranges::any_of(generations, differs);
+}
+
+void KeyMetadata::note_hidden(std::uint64_t end_ms, std::uint64_t now_ms) {
+  hidden_since_ms = std::max(hidden_since_ms, std::min(end_ms, now_ms));
+  note_removable(core::Hlc::from_ms(end_ms));
+}
+
+void KeyMetadata::note_writer(const core::Stamp& written) {
+  core::add_to(writers, written);
+  if (writers.size() > core::limits::context_entries_max) {
+    writers.erase(std::ranges::min_element(writers));
+  }
+}
+
+void KeyMetadata::note_removable(core::Hlc from) {
+  removable_from.value = earlier_end(removable_from.value, from.value);
+}
+
+void KeyMetadata::tidy() {
+  std::erase_if(generations, [this](const LiveGeneration& one) {
+    return one.lasting == 0 && (one.last_field_ms == 0 || of(Type::hash).count == 0);
+  });
+  if (has_name_index && !is_counting && dead_weight < dead_weight_free / 2 + weight) {
+    drop_name_index();
+  }
+}
+
+void KeyMetadata::drop_name_index() { has_old_indexes |= std::exchange(has_name_index, false); }
+
+void KeyMetadata::count_nothing() {
+  dead_weight += std::exchange(weight, 0) + of(Type::string).count * row_weight;
   types = {};
-  gain = {};
-  counted_above = floors;
+  generations.clear();
   newest_element = {};
   newest_share = {};
-  expiring = last_expiry_ms = 0;
-  ++generation;
+  expiring = first_expiry_ms = last_expiry_ms = 0;
+  ++epoch;
   ++changes;
-  has_uncounted = true;
   has_old_indexes |= std::exchange(has_index, false);
-  needs_recount = is_counting = false;
+  has_name_index = (has_name_index && is_counting) || is_cluttered();
+}
+
+void KeyMetadata::begin_count() {
+  const bool wants_names = has_name_index || is_cluttered();
+  count_nothing();
+  has_name_index = wants_names;
+  counted_epoch = epoch;
+  dead_weight = hidden_since_ms = 0;
+  needs_recount = false;
+  is_counting = true;
   counted_to.clear();
 }
 
-void KeyMetadata::begin_count(const Floors& floors) {
-  count_nothing(floors);
-  has_uncounted = false;  // Until the count meets one.
-  is_counting = true;
-}
+// ---- the stored form ----------------------------------------------------------------------------
 
 core::Bytes KeyMetadata::encode() const {
   const auto write = [this](char* const begin, std::size_t) {
     std::uint64_t fixed = is_key() ? 1 : 0;
     int bit = 1;
-    for (const auto* flag : flags_of(*this)) fixed |= std::uint64_t{*flag} << bit++;
-    fixed |= static_cast<std::uint64_t>(journaled_for) << 16 | writers.size() << 24;
+    visit_flags(*this, [&](bool flag) { fixed |= std::uint64_t{flag} << bit++; });
+    fixed |= static_cast<std::uint64_t>(journaled_for) << 21 | writers.size() << 24;
     bit = 32;
-    char* end = begin + fixed_entry_bytes;
-    std::array halves{static_cast<std::uint64_t>(gain.bits()),
-                      static_cast<std::uint64_t>(gain.bits() >> 64)};
-    visit_numbers(*this, halves, [&](std::uint64_t number) {
+    char* end = begin + sizeof fixed;
+    visit_numbers(*this, [&](std::uint64_t number) {
       fixed |= std::uint64_t{number != 0} << bit++;
       if (number != 0) end = core::put_little_endian(end, number);
     });
+    for (const auto& one : generations) end = put_generation(end, one);
+    end = std::fill_n(end, mask_bytes, '\0');
     for (const auto& [hlc, origin] : writers) {
       end = core::put_little_endian(core::put_little_endian(end, hlc.value), origin.value);
     }
@@ -189,31 +294,37 @@ core::Bytes KeyMetadata::encode() const {
     return static_cast<std::size_t>(std::ranges::copy(counted_to, end).out - begin);
   };
   core::Bytes out;
-  out.resize_and_overwrite(
-      fixed_entry_bytes + 8 * (numbers_max + 2 * writers.size()) + counted_to.size(), write);
+  out.resize_and_overwrite(8 * (1 + numbers_max + 2 * writers.size()) + mask_bytes +
+                               generations.size() * (mask_bytes + sizeof(GenerationNumbers)) +
+                               counted_to.size(),
+                           write);
   return out;
 }
 
 KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
   bool is_whole = true;
-  const auto take = [&] {
-    is_whole &= bytes.size() >= 8;
+  const auto take = [&](std::size_t width = 8) {
+    is_whole &= bytes.size() >= width;
     if (!is_whole) return std::uint64_t{0};
-    const auto number = core::little_endian_at(bytes);
-    bytes.remove_prefix(8);
+    const auto number = width == 8 ? core::little_endian_at(bytes)
+                                   : core::from_little_endian(bytes.substr(0, width));
+    bytes.remove_prefix(width);
     return number;
   };
   KeyMetadata entry;
   const auto fixed = take();
   int bit = 1;
-  for (auto* flag : flags_of(entry)) *flag = (fixed >> bit++ & 1) != 0;
-  entry.journaled_for = static_cast<Type>(fixed >> 16 & 0xFF);
+  visit_flags(entry, [&](bool& flag) { flag = (fixed >> bit++ & 1) != 0; });
+  entry.journaled_for = static_cast<Type>(fixed >> 21 & 7);
   bit = 32;
-  std::array<std::uint64_t, 2> halves{};
-  visit_numbers(entry, halves, [&](std::uint64_t& number) {
+  visit_numbers(entry, [&](std::uint64_t& number) {
     if ((fixed >> bit++ & 1) != 0) number = take();
   });
-  entry.gain = Decimal::from_bits(Decimal::Bits{halves[1]} << 64 | halves[0]);
+  while (auto mask = take(mask_bytes) % (1U << std::tuple_size_v<GenerationNumbers>)) {
+    GenerationNumbers numbers{};
+    for (; mask != 0; mask &= mask - 1) numbers[std::countr_zero(mask)] = take();
+    entry.generations.push_back(generation_of(numbers));
+  }
   entry.writers.resize(fixed >> 24 & 0xFF);
   for (auto& writer : entry.writers) writer = {{take()}, {take()}};
   entry.counted_to = bytes;

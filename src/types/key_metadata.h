@@ -1,48 +1,79 @@
 #pragma once
 // Key metadata: a local summary of the elements of one key. The entry exists as long as the key has
-// an element or a share other than a tombstone, dead ones included. It changes in the same batch as
-// the element, the share or the base record.
+// an element, share or TTL record other than a tombstone, dead ones included. It changes in the
+// same batch as these records and the base record.
 
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "core/context.h"
 #include "types/element.h"
-#include "types/floors.h"
+#include "types/generations.h"
 
 namespace starling::types {
+
+// A generation that has not ended, and what is counted of it.
+struct LiveGeneration {
+  core::Generation generation{};
+  End ttl{};
+  std::uint64_t lasting = 0;        // Its elements and shares that no TTL of a field ends.
+  std::uint64_t last_field_ms = 0;  // The last end among the others,
+  bool is_last_field_gone = false;  // or only an upper bound for it.
+  Decimal gain{};                   // Of its shares of a counter.
+
+  std::uint64_t end_ms() const { return earlier_end(ttl.ms, generation.deadline_ms); }
+  bool has_ended(std::uint64_t now_ms, core::Hlc horizon) const {
+    return is_over(end_ms(), now_ms) || ttl.is_final(horizon);
+  }
+  bool is_read(std::uint64_t now_ms) const { return lasting > 0 || now_ms < last_field_ms; }
+  void add(const Part& part);
+  void remove(const Part& part);
+};
 
 struct KeyMetadata {
   struct OfType {
     std::uint64_t count = 0;  // Fields whose own TTL is over count until they are reaped.
-    core::Stamp newest{};     // No counted element was written or incremented later.
+    core::Stamp newest{};     // No live element was written or incremented later.
   };
 
   // ---- what is counted
   std::array<OfType, 4> types{};  // The shares of a counter count as elements of `string`.
-  Decimal gain{};                 // The total gain of the counter's shares.
-  Floors counted_above{};
+  std::vector<LiveGeneration> generations{};  // Mostly one.
+  core::Stamp floor{};                        // Elements that are stamped up to here are dead.
   core::Stamp newest_element{};  // Upper bounds for the stamps of counted elements and shares.
   core::Hlc newest_share{};
-  std::uint64_t expiring = 0;        // Counted fields with a TTL of their own.
-  std::uint64_t last_expiry_ms = 0;  // An upper bound for the expiries of those fields.
-  core::Context writers{};           // The newest element of each of the last writers.
-  core::Hlc removed_at{};            // When an element was removed last.
-  std::uint64_t generation = 0;      // Names the indexes. Raising it empties them at once.
-  std::uint64_t changes = 0;         // For WATCH.
+  std::uint64_t expiring = 0;         // Counted fields with a TTL of their own.
+  std::uint64_t first_expiry_ms = 0;  // No part of a counted field ends earlier; 0: none ends.
+  std::uint64_t last_expiry_ms = 0;   // The last expiry among the `expiring` fields.
+  std::uint64_t weight = 0;           // About what a walk over the counted elements costs.
+  core::Context writers{};            // The newest element of each of the last writers.
+  std::uint64_t epoch = 0;            // Names the indexes. Raising it empties them at once.
+  std::uint64_t counted_epoch = 0;    // The epoch at which the last count began.
+  std::uint64_t changes = 0;          // For WATCH.
+
+  // ---- what is stored, but not counted
+  std::uint64_t dead_weight = 0;      // About what it adds to a walk.
+  std::uint64_t hidden_since_ms = 0;  // Before this time, some of it would be read.
+  core::Hlc removable_from{};         // A horizon from here on may let some of it go; zero: none.
+  core::Hlc newest_generation{};      // The largest id with a TTL record, strings left out.
+  core::Hlc untaken_from{};           // No share of a counter in an older generation has a gain.
+  core::Stamp last_ended{};           // The generation that ended last,
+  bool has_expired = false;           // and whether the whole key ended with it.
 
   // ---- what may be stored
   bool has_elements = false;
   bool has_shares = false;
   bool has_element_shares = false;  // Shares of fields or scores.
-  bool has_uncounted = false;       // Records at or below `counted_above`.
-  bool has_index = false;           // Index entries of this generation.
+  bool has_ttl_records = false;
+  bool has_index = false;       // Index entries of this epoch.
+  bool has_name_index = false;  // Every live element has an entry in the name index.
+  bool has_marks = false;       // See mark_key().
 
   // ---- the base record
   bool has_string = false;  // Expired or not.
-  std::uint64_t base_expiry_ms = 0;
-  core::Hlc base_made{};
+  bool has_live_string = false;
 
   // ---- what a sweep has to do
   // A SET or DEL of this node has yet to amend the shares that began up to here; zero: none.
@@ -50,14 +81,20 @@ struct KeyMetadata {
   bool needs_recount = false;  // Count again before the next use.
   bool is_counting = false;    // Only elements below `counted_to` are counted so far.
   core::Bytes counted_to{};
-  Floors dead{};                    // See final_floors().
-  bool is_removing = false;         // Dead elements may still be stored.
-  bool has_old_indexes = false;     // Index entries of earlier generations may remain.
+  bool is_removing = false;         // Records may be stored that are dead for good.
+  bool restarts_removal = false;    // Also among those that the removal has looked at.
+  bool removes_passed = false;      // A step of the horizon has made them so.
+  bool has_old_indexes = false;     // Index entries that are out of use may remain.
   Type journaled_for = Type::none;  // The elements that this type hides are in the journal.
 
   OfType& of(Type type) { return types[static_cast<std::size_t>(type) - 1]; }
   const OfType& of(Type type) const { return types[static_cast<std::size_t>(type) - 1]; }
-  bool is_empty() const;
+  // Null: it has ended, or nothing of it is counted.
+  LiveGeneration* find(const core::Generation& generation);
+  bool has(const core::Generation& generation) const;
+  Floors floors() const { return {floor, clears_up_to}; }
+  std::uint64_t elements() const;
+  bool is_empty() const { return elements() == 0 && of(Type::string).count == 0; }
   // Two hosts have created the key with different types.
   bool has_two_types() const;
   // The type that was written last. `has_fields`: not all fields have expired.
@@ -70,18 +107,24 @@ struct KeyMetadata {
   bool needs_sweep() const;
   // A sweep may find something to do now, even if no change has asked for one.
   bool may_need_sweep(core::Hlc horizon) const;
+  // A walk over the elements would mostly meet dead ones.
+  bool is_cluttered() const;
   // The type for SCAN, which has no base record at hand. None: the base record alone decides.
   Type type_at(std::uint64_t now_ms) const;
-  // The TTL of the base record as it was last seen, as the head of a base record without a floor.
-  core::RecordHead remembered_base() const;
 
-  // Updates the entry for the key's base record, if it has one. May begin a new count or a removal.
+  // Updates the entry for the key's base record, the time and the horizon. May begin a new count or
+  // a removal.
   void follow(const std::optional<core::RecordHead>& base, std::uint64_t now_ms, core::Hlc horizon);
-  // The floors that apply to reads of the key.
-  Floors floors_under(const std::optional<core::RecordHead>& base, std::uint64_t now_ms) const;
-  // Nothing above these floors is stored.
-  void count_nothing(const Floors& floors);
-  void begin_count(const Floors& floors);
+  // Notes that a record is stored which has ended at `end_ms`.
+  void note_hidden(std::uint64_t end_ms, std::uint64_t now_ms);
+  void note_writer(const core::Stamp& written);
+  void note_removable(core::Hlc from);
+  // Forgets generations without records, and a name index that does not pay any more.
+  void tidy();
+  void drop_name_index();
+  // All that is counted so far is dead.
+  void count_nothing();
+  void begin_count();
 
   core::Bytes encode() const;
   // Anything that encode() cannot have made, such as no bytes at all, gives an entry that knows
@@ -91,9 +134,9 @@ struct KeyMetadata {
   static bool is_key(core::BytesView bytes) { return !bytes.empty() && (bytes[0] & 1) != 0; }
 
  private:
-  bool base_has_ended() const;
-  void follow_final(const Floors& final);
-  bool is_affected(const Floors& before, const Floors& after) const;
+  void follow_floor(const core::Stamp& stamp);
+  void end_generations(std::uint64_t now_ms, core::Hlc horizon);
+  bool is_in_doubt(std::uint64_t now_ms) const;
 };
 
 }

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "core/function_ref.h"
 #include "core/key.h"
 #include "core/record.h"
 #include "types/decimal.h"
@@ -15,14 +16,21 @@
 namespace starling::types {
 
 struct Share {
-  // Each of the three parts has a reading, and the later one wins. For a score, the sums hold the
+  // Each part has a reading, and the later one wins. For a score, the sums hold the
   // bits of a double.
   Decimal sum{};  // All increments so far. Only the node that owns the share changes it.
   core::Hlc added_at{};
   Decimal taken{};  // The sum as a replacement has seen it, and its `added_at`.
   core::Hlc taken_at{};
-  std::uint64_t expiry_ms = 0;  // The expiry of the field that the share belongs to; 0: never.
-  core::Hlc expiry_set_at{};
+  // Earlier values of `sum` and `added_at`, which change with these. All members had got `heard`.
+  // So a node that is forgotten later knows which increments to rescue. `sent` is the next one.
+  struct Earlier {
+    Decimal sum{};
+    core::Hlc added_at{};
+    friend bool operator==(const Earlier&, const Earlier&) = default;
+  };
+  Earlier heard{};
+  Earlier sent{};
 
   bool has_gain() const { return added_at > taken_at; }
   Decimal gain() const { return sum - taken; }
@@ -32,9 +40,15 @@ struct Share {
     taken = sum;
     taken_at = added_at;
   }
+  // Leaves only the gain that came after this state.
+  void take_up_to(const Earlier& earlier);
+  // Call it before an increment. `is_heard`: all members have got the version of that reading.
+  void note_heard(core::FunctionRef<bool(core::Hlc)> is_heard);
   // The expiry of the record. A share without gain has expired, so it is purged.
   static constexpr std::uint64_t taken_expiry_ms = 1;
-  std::uint64_t record_expiry_ms() const { return has_gain() ? expiry_ms : taken_expiry_ms; }
+  std::uint64_t record_expiry_ms(const core::Generation& generation) const {
+    return has_gain() ? generation.deadline_ms : taken_expiry_ms;
+  }
 
   core::Bytes encode() const;
   // None for bytes that encode() cannot have made.

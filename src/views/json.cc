@@ -92,25 +92,6 @@ std::string_view operation_of(const node::CompareEntry& entry) {
   return "differ";
 }
 
-std::string score_text(double score) {
-  std::array<char, 32> text{};
-  return {text.data(), std::to_chars(text.data(), text.data() + text.size(), score).ptr};
-}
-
-// The value of a record as users know it. Of a share: what it adds.
-core::Bytes readable_value(core::BytesView key, const core::Record& record) {
-  if (!core::is_element(key)) return record.value;
-  const auto element = core::split_element(key);
-  if (!types::is_well_formed(element, record)) return record.value;
-  const auto payload = types::split_value(element, record.value).payload;
-  const bool is_scored = element.kind == core::Kind::scored;
-  if (!element.is_share) {
-    return is_scored ? score_text(types::decode_score(payload)) : core::Bytes{payload};
-  }
-  const auto share = *types::Share::decode(payload);
-  return is_scored ? score_text(share.gain_of_score()) : share.gain().text();
-}
-
 }
 
 Json member_json(const node::MemberStatus& member) {
@@ -361,6 +342,9 @@ std::string conflict_json(const ports::Conflict& conflict, const MemberNames& na
   json["lost"] = side_object(key, loser.head, value_bytes, names, now.common);
   json["won"] =
       side_object(core::key_for_users(key), winner.head, winner.value.size(), names, now.common);
+  // It was written after the end of its key or field.
+  if (is_element && winner.head.expiry_ms != 0 && !winner.is_bare && winner.value.empty())
+    json["won"]["life_time_only"] = true;
   if (winner.is_bare) json["won"].erase("bytes");  // Not known here.
   json["rule"] = winner.head.stamp.hlc == loser.head.stamp.hlc ? "origin" : "hlc";
   json["kept"] = !is_element && core::stays_as_sibling(winner, loser, {});

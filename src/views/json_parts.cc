@@ -1,5 +1,8 @@
 #include "views/json_parts.h"
 
+#include <algorithm>
+#include <array>
+#include <charconv>
 #include <chrono>
 #include <string_view>
 
@@ -56,6 +59,8 @@ void put_key(Json& json, core::BytesView encoded, const MemberNames& names, core
   }
   if (!key || !core::is_element(encoded)) return;
   const auto element = core::split_element(encoded);
+  if (element.is_ttl) json["ttl_of"] = text_of(element.first_generation().hlc);
+  if (element.kind == core::Kind::ttl) return;
   json["key_type"] = types::name_of(types::type_of(element.kind));
   if (element.kind != core::Kind::number)
     put_bytes(json, "element", types::name_of(element, value));
@@ -64,9 +69,28 @@ void put_key(Json& json, core::BytesView encoded, const MemberNames& names, core
         names, {core::from_little_endian(encoded.substr(encoded.size() - core::share_bytes))});
 }
 
+core::Bytes readable_value(core::BytesView key, const core::Record& record) {
+  if (!core::is_element(key)) return record.value;
+  const auto element = core::split_element(key);
+  if (!types::is_well_formed(element, record)) return record.value;
+  const auto payload = types::split_value(element, record.value).payload;
+  const auto score_text = [](double score) {
+    std::array<char, 32> text{};
+    return std::string{text.data(), std::to_chars(text.begin(), text.end(), score).ptr};
+  };
+  const bool is_scored = element.kind == core::Kind::scored;
+  if (!element.is_share) {
+    return is_scored ? score_text(types::decode_score(payload)) : core::Bytes{payload};
+  }
+  const auto share = *types::Share::decode(payload);
+  return is_scored ? score_text(share.gain_of_score()) : share.gain().text();
+}
+
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
                  const MemberNames& names, core::Hlc now) {
-  const bool is_ttl = core::is_reserved(head.stamp.origin);
+  const bool is_ttl = core::is_ttl_record(key);
+  if (core::is_element(key) && !core::is_share(key))
+    bytes -= std::min<std::uint64_t>(bytes, core::generation_bytes_min);
   const auto& stamp = is_ttl || core::is_share(key) ? head.made() : head.stamp;
   const auto age = now.ms() > stamp.hlc.ms() ? now.ms() - stamp.hlc.ms() : 0;
   Json side{{"hlc", text_of(stamp.hlc)},

@@ -29,13 +29,16 @@ std::string name_in(const MemberNames& names, core::NodeId id);
 // Adds `bytes` as `name`, or as `<name>_b64` when they are not UTF-8.
 void put_bytes(Json& json, const std::string& name, core::BytesView bytes);
 // Adds the decoded form of `encoded` as `key`, or as `key_b64` when it is not UTF-8. Of an element
-// or share it adds `key_type`, its name as `element`, and the node of a share as `share_of`.
+// or share it adds `key_type`, its name as `element`, and the node of a share as `share_of`. A TTL
+// record has its generation as `ttl_of`.
 // Without the record's `value`, a name is cut after core::limits::short_name_bytes_max.
 void put_key(Json& json, core::BytesView encoded, const MemberNames& names = {},
              core::BytesView value = {});
+// The value of a record as users know it. Of a share: what it adds.
+core::Bytes readable_value(core::BytesView key, const core::Record& record);
 // One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its TTL
-// was changed later. Its age is that at `now`. A base record that only holds a TTL has
-// `life_time_only`. For such a base record and for a share, stamp and age are those of the last
+// was changed later. Its age is that at `now`. A TTL record has
+// `life_time_only`. For such a record and for a share, stamp and age are those of the last
 // change.
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
                  const MemberNames& names, core::Hlc now);

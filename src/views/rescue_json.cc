@@ -58,6 +58,7 @@ std::string rescue_entry_json(const node::RescueEntry& entry, const MemberNames&
   Json json{{"type", "rescued"}};
   put_key(json, entry.key, names);
   json["outcome"] = name_of(entry.outcome);
+  if (entry.share) put_bytes(json, "adds", readable_value(entry.key, *entry.share));
   json["rescued"] =
       entry.rescued ? side_object(entry.key, *entry.rescued, entry.bytes, names, now) : Json();
   json["present"] = entry.present

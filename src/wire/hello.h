@@ -14,7 +14,7 @@ namespace starling::wire {
 
 // The versions of the protocol that a node speaks. By default those of the schema.
 struct Versions {
-  std::uint16_t oldest = 10;
+  std::uint16_t oldest = 11;
   std::uint16_t newer = 0;  // The number of versions after `oldest`.
 
   constexpr std::uint16_t newest() const { return static_cast<std::uint16_t>(oldest + newer); }

@@ -1,465 +1,333 @@
 #include "model/one_key.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
+#include <chrono>
 #include <deque>
-#include <unordered_map>
 
-#include "core/assert.h"
-#include "merkle/hash.h"
-#include "stability/rules.h"
-#include "types/other_horizon.h"
+#include "model/one_key_host.h"
+#include "stability/settling.h"
 
 namespace starling::model::one_key {
 namespace {
 
-constexpr std::uint64_t wait_ms = 100;
-constexpr std::size_t base_place = 0;
+using replica::Collection;
+using replica::Transaction;
+using types::Type;
 
-constexpr std::size_t place_of(Item item) { return item * places_of_item; }
-constexpr bool is_share(std::size_t place) { return place % places_of_item != 0; }
+constexpr core::BytesView the_field = "f";
 
-core::ElementKey key_at(std::size_t place) {
-  const auto kind = place < places_of_item ? core::Kind::number : core::Kind::field;
-  return {.base = {}, .kind = kind, .escaped = {}, .element = {}, .is_share = is_share(place)};
+Commands bits_of(core::BytesView text) {
+  return static_cast<Commands>(std::stoul(core::Bytes{text}));
 }
 
-struct Placed {
-  std::size_t place;
-  core::Record record;
-};
+// The commands in an element or share, also those that a replacement has taken.
+Commands bits_of(core::BytesView key, const core::Record& record) {
+  if (!core::is_element(key) || record.value.empty()) return 0;
+  const auto split = core::split_element(key);
+  const auto payload = types::split_value(split, record.value).payload;
+  return split.is_share ? bits_of(types::Share::decode(payload)->sum.text()) : bits_of(payload);
+}
 
-// All records of all states, so that a state is small.
-class Pool {
+View view_of(Item item, Collection& key, Transaction& transaction) {
+  const auto state = key.state();
+  View view{0, state.expiry_ms};
+  if (item == Item::number && state.type == Type::string) {
+    view.writes = bits_of(key.gain().value_or(types::Decimal{}).text());
+    const auto& string = transaction.hold(Host::key, ports::Want::values)->record;
+    if (!string.value.empty() && string.head.is_live(transaction.now_ms()))
+      view.writes += bits_of(string.value);
+  } else if (item == Item::field && state.type == Type::hash) {
+    if (const auto field = key.find(Type::hash, the_field))
+      view = {bits_of(field->value), field->expiry_ms};
+  } else if (item == Item::hash && state.type == Type::hash) {
+    std::uint64_t fields = 0;
+    key.each(Type::hash, {}, 0, [&](const replica::Element& field) {
+      view.writes += bits_of(field.value);
+      return ++fields > 0;
+    });
+    if (fields != state.size) view.writes = ~Commands{0};
+  }
+  if (view.end_ms == 0) view.end_ms = never;
+  return view.writes == 0 ? View{} : view;
+}
+
+void run_command(Item item, const Command& command, Commands bit, Collection& key) {
+  const auto text = std::to_string(bit);
+  const auto name = item == Item::field ? core::Bytes{the_field} : std::to_string(command.field);
+  const auto expiry_ms = command.end_ms == never ? 0 : command.end_ms;
+  if (command.act == Act::set) {
+    if (item == Item::number) return key.replace({{.expiry_ms = expiry_ms}, text});
+    return void(key.put(Type::hash, {.name = name, .value = text, .expiry_ms = expiry_ms}));
+  }
+  if (command.act == Act::erase && item != Item::field) return key.replace({{.tombstone = true}});
+  if (command.act == Act::erase || command.act == Act::remove)
+    return void(key.erase(Type::hash, name));
+  if (command.act != Act::expire) {
+    const auto amount = types::Decimal::from_integer(bit);
+    if (item == Item::hash) key.put(Type::hash, {name, text});
+    if (item == Item::number) key.add(amount);
+    if (item == Item::field) key.add_to_field(name, amount);
+  }
+  if (command.end_ms == 0) return;
+  item == Item::field ? key.amend_field(name, expiry_ms) : key.amend(expiry_ms);
+}
+
+class World {
  public:
-  RecordId id_of(std::size_t place, core::Record record) {
-    if (!record.head.tombstone) record.head.value_hash = merkle::value_hash(record.value);
-    const auto bytes = core::encode_record(record) + static_cast<char>(place);
-    const auto [known, is_new] = ids_.try_emplace(bytes, static_cast<RecordId>(all_.size() + 1));
-    if (is_new) all_.push_back({place, std::move(record)});
-    return known->second;
-  }
-  const Placed& operator[](RecordId id) const { return all_[id - 1]; }
-
- private:
-  std::unordered_map<core::Bytes, RecordId> ids_;
-  std::deque<Placed> all_;
-};
-Pool pool;
-
-const core::RecordHead& head_of(RecordId id) { return pool[id].record.head; }
-
-bool is_passed(RecordId id, core::Hlc horizon) {
-  const auto from = core::purgeable_from(head_of(id));
-  return from && *from <= horizon;
-}
-
-Commands commands_in(types::Decimal sum) {
-  return static_cast<Commands>(sum.bits() / types::Decimal::from_integer(1).bits());
-}
-
-}
-
-// One step of one host: what replica/ does, without a disk.
-class State::Turn {
- public:
-  Turn(State& state, std::size_t host, Rule left_out)
-      : state_{state}, host_{state.hosts_[host]}, index_{host}, left_out_{left_out} {
-    entry_.has_elements = entry_.has_shares = true;
-    entry_.dead = host_.dead;
-    entry_.is_removing = host_.is_removing != 0;
-    entry_.base_expiry_ms = host_.base_expiry_ms;
-    entry_.base_made = host_.base_made;
-    follow_base();
+  explicit World(const Play& play) : play_{play} {
+    for (std::size_t at = 0; at < hosts; ++at) hosts_.emplace_back(at, now_, play.max_ttl_seconds);
   }
 
-  Commands read(Item item) const {
-    const auto now_ms = state_.now_ms();
-    const auto floors = entry_.floors_under(base(), now_ms);
-    types::Reading reading;
-    for (auto place = place_of(item); place < place_of(item) + places_of_item; ++place) {
-      if (host_.records[place] == 0) continue;
-      const auto& [head, value, is_bare, context] = pool[host_.records[place]].record;
-      if (place == base_place && head.is_live(now_ms)) reading.payload = value;
-      if (place == base_place || head.tombstone) continue;
-      reading.add(key_at(place), {{}, value, head.stamp, head.expiry_ms}, floors, now_ms);
-    }
-    if (!reading.payload && !reading.gain) return 0;
-    const auto sum = types::sum_of(reading.payload, reading.gain.value_or(types::Decimal{}));
-    return static_cast<Commands>(std::stoul(sum.value()));
-  }
-
-  bool run(const Step& step) {
-    const bool has_item = step.act <= Act::erase;
-    const auto item = has_item ? static_cast<Item>(step.what) : number;
-    const bool is_hash = (read(field_f) | read(field_g)) != 0;
-    const bool is_string = read(number) != 0;
-    const bool writes_value = step.act == Act::set || step.act == Act::increment;
-    if (item != number ? is_string : step.act == Act::increment && is_hash) return false;
-    if (!writes_value && (item == number ? !is_hash && !is_string : read(item) == 0)) return false;
-    if (step.act == Act::persist && state_.expiry_ms(index_) == 0) return false;
-
-    const auto index = state_.commands_run_;
-    const auto at_ms = static_cast<std::uint16_t>(state_.now_ms() + 1);
-    stamp_ = {core::Hlc::from_ms(at_ms), {0x10000 + index_}};
-    command_ = &state_.commands_[index];
-    *command_ = {step,
-                 at_ms,
-                 0,
-                 host_.seen,
-                 host_.bases_seen,
-                 read(item),
-                 false,
-                 std::countr_one(host_.held) == state_.rumours_sent_};
-    const bool is_set = step.act == Act::set && item == number;
-    if (writes_value && !is_set && !is_hash && !is_string) before_creating();
-    write(step, item, std::int64_t{1} << index);
-    host_.seen |= static_cast<Commands>(1u << index);
-    if (command_->has_base) host_.bases_seen |= static_cast<Commands>(1u << index);
-    ++state_.commands_run_;
-    return true;
-  }
-
-  // False: the rumour is refused.
-  bool hear(RecordId id) {
-    const auto& [place, record] = pool[id];
-    const auto ours = host_.records[place];
-    const bool amends_ours =
-        ours != 0 && record.head.is_amended() && record.head.stamp <= head_of(ours).stamp;
-    const bool is_fresh =
-        types::is_fresh_amendment(record.head, is_share(place), state_.complete_) &&
-        (ours == 0 || is_passed(ours, host_.horizon));
-    if (!is_fresh &&
-        !stability::takes_rumour(host_.horizon, record.head.stamp.hlc, amends_ours, true)) {
-      return false;
-    }
-    if (place == base_place) {
-      if (holds(Rule::base_beyond_horizon) && types::is_beyond(record.head, host_.horizon)) {
-        return false;
-      }
-      if (holds(Rule::set_beyond_horizon) && base() &&
-          types::may_revive_shares(record, *base(), host_.horizon, state_.complete_)) {
-        return false;
-      }
-    }
-    take(id);
-    return !is_share(place) || !is_dead(id);
-  }
-
-  // What a session finds at this place; zero: nothing.
-  RecordId offer(std::size_t place) const {
-    const auto id = host_.records[place];
-    return id == 0 || is_passed(id, host_.horizon) || is_dead(id) ? 0 : id;
-  }
-
-  void take_from_session(RecordId id) {
-    const auto before = host_.records;
-    take(id);
-    // A share may have been removed here while a SET was on its way.
-    const bool is_below = head_of(id).made().hlc <= host_.horizon && !is_share(pool[id].place);
-    if (is_below && host_.records != before) ++state_.gains_below_horizon_;
-  }
-
-  void sweep() {
-    for (auto& id : host_.records) {
-      if (id != 0 && is_dead(id)) id = 0;
-    }
-    forget_dead_shares();
-    entry_.is_removing = false;
-    follow_base();
+  std::string run(std::span<const Step> steps) {
+    for (const auto& step : steps) apply(step);
+    if (broken_.empty()) repair();
+    if (broken_.empty()) let_all_end();
+    return broken_;
   }
 
  private:
-  bool holds(Rule rule) const { return rule != left_out_; }
+  struct Rumour {
+    ports::KeyedRecord record;
+    std::size_t command;
+    std::array<bool, hosts> has_reached{};
+  };
+  using Views = std::array<View, 3>;  // By item.
 
-  std::optional<core::RecordHead> base() const {
-    const auto id = host_.records[base_place];
-    return id == 0 ? std::nullopt : std::optional{head_of(id)};
+  std::uint64_t now_ms() const { return static_cast<std::uint64_t>(now_.wall.ms); }
+  void pass(std::uint64_t ms) { now_ = testing::after(now_, std::chrono::milliseconds{ms}); }
+  void tick() { pass(tick_ms - now_ms() % tick_ms); }
+  void require(bool holds, const std::string& otherwise) {
+    if (!holds && broken_.empty()) broken_ = otherwise;
+  }
+  static Views read(Host& host) {
+    Views views;
+    host.call([&](Collection& key, Transaction& transaction) {
+      for (std::uint8_t at = 0; at < views.size(); ++at)
+        views[at] = view_of(Item{at}, key, transaction);
+    });
+    return views;
+  }
+  static View read(Host& host, Item item) { return read(host)[static_cast<std::size_t>(item)]; }
+
+  void apply(const Step& step) {
+    pass(2);
+    if (step.act == Act::tick) return tick();
+    if (step.act == Act::acknowledge) return acknowledge(step.ticks);
+    hear(step.host, step.hears);
+    if (step.act < Act::tick) return command(step);
+    if (step.act == Act::hear) return;
+    auto& host = hosts_[step.host];
+    const auto before = read(host);
+    host.move_horizon(horizon_, step.act == Act::restart ? step.ticks : SIZE_MAX);
+    if (step.act == Act::restart) host.restart();
+    require(read(host) == before, "a step of the horizon changes what is read");
   }
 
-  void follow_base() {
-    entry_.follow(base(), state_.now_ms(), host_.horizon);
-    host_.dead = entry_.dead;
-    host_.is_removing = entry_.is_removing;
-    host_.base_expiry_ms = entry_.base_expiry_ms;
-    host_.base_made = entry_.base_made;
-  }
-
-  bool is_dead(RecordId id) const {
-    const auto& [place, record] = pool[id];
-    return place != base_place && !record.head.tombstone &&
-           entry_.dead.ends(is_share(place), record.head.stamp);
-  }
-
-  // Another base record may let them count again. Then the trees differ until the host has them
-  // back.
-  void forget_dead_shares() {
-    for (std::size_t i = 0; i < state_.rumours_sent_; ++i) {
-      const auto id = state_.rumours_[i];
-      const bool is_above = head_of(id).made().hlc > host_.horizon;
-      if (is_above && is_share(pool[id].place) && is_dead(id)) host_.held &= ~(1ull << i);
+  void hear(std::size_t host, std::uint64_t which) {
+    for (std::size_t at = 0; at < rumours_.size(); ++at) {
+      if ((which >> at % 64 & 1) == 0) continue;
+      rumours_[at].has_reached[host] |= hosts_[host].take({rumours_[at].record}, false);
     }
   }
 
-  void note_seen(RecordId id) {
-    const auto& [place, record] = pool[id];
-    if (is_share(place)) {
-      host_.seen |= commands_in(types::Share::decode(record.value)->sum);
+  void acknowledge(std::size_t left_out) {
+    const bool is_all = left_out == 0 || left_out > log_.size();
+    const auto reached =
+        core::Hlc::from_ms((is_all ? now_ms() : log_[log_.size() - left_out].at_ms) - 1);
+    if (reached <= complete_) return;
+    complete_ = reached;
+    for (std::size_t host = 0; host < hosts; ++host) {
+      for (auto& [record, command, has_reached] : rumours_) {
+        if (record.record.head.made().hlc > reached || has_reached[host]) continue;
+        require(has_reached[host] = hosts_[host].take({record}, true), "a repair refuses a record");
+      }
+      hosts_[host].on_complete(reached);
+    }
+    horizon_ = std::max(horizon_, settling_.on_reached(reached, core::Hlc::from_ms(now_ms()), 0));
+  }
+
+  void command(const Step& step) {
+    auto& host = hosts_[step.host];
+    const auto item = play_.item.value_or(step.item);
+    const auto before = read(host, item);
+    const bool is_of_hash = step.act == Act::overwrite || step.act == Act::remove;
+    const bool has_other_type =
+        read(host, item == Item::number ? Item::hash : Item::number).writes != 0;
+    if (log_.size() == commands_max || (item == Item::hash ? step.act == Act::set : is_of_hash) ||
+        (has_other_type && (item != Item::number || step.act != Act::set)) ||
+        (step.act > Act::set && before.writes == 0) ||
+        (step.act == Act::expire && step.ticks == 0 && before.end_ms == never)) {
       return;
     }
-    for (std::size_t i = 0; i < state_.commands_run_; ++i) {
-      const auto& command = state_.commands_[i];
-      const auto at = core::Hlc::from_ms(command.at_ms);
-      const auto bit = static_cast<Commands>(1u << i);
-      if (at == record.head.stamp.hlc) host_.seen |= bit;
-      if (at == record.head.made().hlc && place == base_place) {
-        host_.bases_seen |= bit | command.bases_seen;
+    const Commands bit = 1U << log_.size();
+    auto made = describe(step, item, before);
+    for (auto& record : host.call([&](auto& key, auto&) { run_command(item, made, bit, key); })) {
+      rumours_.push_back({std::move(record), log_.size()});
+      rumours_.back().has_reached[step.host] = true;
+    }
+    const auto after = read(host, item);
+    made.told_ms = after.end_ms;
+    require(step.act > Act::set || (after.writes & bit) != 0, "a host does not read its own write");
+    if (redis_.end_ms <= now_ms()) redis_ = {};
+    require(!is_like_redis() || before == redis_, "not as Redis");
+    redis_ = {made.read, made.read == 0     ? 0
+                         : made.end_ms != 0 ? made.end_ms
+                         : made.creates     ? never
+                                            : before.end_ms};
+    require(!is_like_redis() || after == redis_, "not as Redis");
+    log_.push_back(made);
+  }
+  bool is_like_redis() const { return play_.item && !is_concurrent_; }
+
+  // What the laws must know of the command that is about to run.
+  Command describe(const Step& step, Item item, const View& view) {
+    const Commands bit = 1U << log_.size();
+    Command made{.act = step.act,
+                 .host = step.host,
+                 .at_ms = now_ms(),
+                 .field = log_.size(),
+                 .read = view.writes & (bit - 1)};
+    for (const auto write : numbers_in(made.read)) made.origins |= log_[write].origins;
+    if (step.act == Act::overwrite) made.field = 0;
+    if (step.act == Act::remove) made.field = log_[std::countr_zero(view.writes)].field;
+    for (const auto write : numbers_in(made.read)) {
+      if (log_[write].field == made.field) made.read &= ~(1U << write);
+    }
+    if (step.act <= Act::overwrite) {
+      if (view.writes == 0) describe_creation(made);
+      made.read |= bit;
+    } else if (step.act == Act::set || step.act == Act::erase) {
+      for (const auto& [key, record] : hosts_[step.host].store.records) {
+        if (core::is_share(key)) made.took |= bits_of(key, record);
+      }
+      made.creates = step.act == Act::set;
+      made.origins = made.read = made.creates ? bit : 0;
+    }
+    if (step.act == Act::expire || step.act == Act::set) made.end_ms = never;
+    if (step.ticks > 0 && step.act != Act::remove && step.act != Act::erase) {
+      made.end_ms = (now_ms() / tick_ms + step.ticks) * tick_ms;
+    }
+    describe_knowledge(item, made);
+    return made;
+  }
+
+  // Creations within one second count as one. So do those under a TTL that still runs.
+  void describe_creation(Command& made) const {
+    made.creates = true;
+    made.origins = 1U << log_.size();
+    for (const auto& other : log_) {
+      if (other.creates && other.act != Act::set && other.at_ms / 1000 == now_ms() / 1000)
+        made.origins |= other.origins;
+    }
+    for (const auto& [record, command, has_reached] : rumours_) {
+      if (!has_reached[made.host] || record.record.head.expiry_ms <= now_ms()) continue;
+      made.reuses = true;
+      made.origins |= log_[command].origins;
+    }
+  }
+
+  void describe_knowledge(Item item, Command& made) {
+    const Commands earlier = (1U << log_.size()) - 1;
+    Commands strings = 0;
+    for (const auto at : numbers_in(earlier)) strings |= Commands{log_[at].act == Act::set} << at;
+    Commands unheard = 0;
+    Commands unheard_ttls = 0;
+    for (const auto& [record, command, has_reached] : rumours_) {
+      if (has_reached[made.host]) continue;
+      is_concurrent_ = true;
+      unheard |= 1U << command;
+      // The copy of a string's TTL, and what has replaced that string, are changes of the TTL.
+      if (core::is_ttl_record(record.key)) {
+        if (log_[command].end_ms == 0) unheard_ttls |= log_[command].origins & strings;
+      } else if (item != Item::hash && !core::is_share(record.key) &&
+                 (made.origins & strings) != 0) {
+        unheard_ttls = earlier;
       }
     }
-  }
-
-  void take(RecordId id) {
-    const auto& [place, record] = pool[id];
-    note_seen(id);
-    const auto ours = host_.records[place];
-    if (ours == id || (holds(Rule::no_late_elements) && is_dead(id))) return;
-    if (ours == 0) return store(id);
-    const auto& held = pool[ours].record;
-    if (is_share(place) && held.head.stamp == record.head.stamp && holds(Rule::shares_join)) {
-      return store(pool.id_of(place, types::join_shares(key_at(place), held, record)));
-    }
-    if (core::wins_over(record, held)) store(id);
-  }
-
-  void store(RecordId id) {
-    const auto& [place, record] = pool[id];
-    host_.records[place] = id;
-    if (place == base_place) return follow_base();
-    if (record.head.tombstone) {
-      host_.removed_at = std::max(host_.removed_at, record.head.made().hlc);
+    made.heard = earlier & ~unheard & ~unheard_ttls;
+    for (const auto write : numbers_in(made.read)) {
+      const auto origins = write == log_.size() ? made.origins : log_[write].origins;
+      if ((origins & strings & unheard) == 0) made.sure |= 1U << write;
     }
   }
 
-  void send(std::size_t place, core::Record record) {
-    const auto id = pool.id_of(place, std::move(record));
-    store(id);
-    if (place == base_place) command_->has_base = true;
-    STARLING_ASSERT(state_.rumours_sent_ < rumours_max);
-    host_.held |= std::uint64_t{1} << state_.rumours_sent_;
-    state_.rumours_[state_.rumours_sent_++] = id;
-  }
-
-  void write(const Step& step, Item item, std::int64_t amount) {
-    if (step.act == Act::increment) return add(item, amount);
-    if (step.act == Act::persist) return amend(0);
-    if (step.act == Act::expire) {
-      command_->expiry_ms = static_cast<std::uint16_t>((state_.waits_ + step.what) * wait_ms);
-      return amend(command_->expiry_ms);
+  void repair() {
+    pass(2);
+    for (std::size_t at = 0; at < hosts; ++at) {
+      hosts_[at].move_horizon(horizon_);
+      hear(at, all_rumours);
     }
-    core::Record record{{.stamp = stamp_, .tombstone = step.act == Act::erase}};
-    if (step.act == Act::set) record.value = std::to_string(amount);
-    if (item == number && base() &&
-        types::keeps_ended_shares(*base(), state_.now_ms(), host_.horizon)) {
-      record.context = {types::stamp_of_ended_shares(*base())};
-    }
-    const auto end = item == number ? places : place_of(item) + places_of_item;
-    take_shares(place_of(item), end);
-    send(place_of(item), std::move(record));
+    for (std::size_t at = 0; at < 2 * hosts - 1; ++at)
+      hosts_[(at + 1) % hosts].take(hosts_[at % hosts].tree(), true);
+    for (const auto& host : hosts_)
+      require(host.tree() == hosts_[0].tree(), "repair leaves hosts unequal");
   }
 
-  void take_shares(std::size_t begin, std::size_t end, core::Hlc begun_up_to = {~0ull}) {
-    for (auto place = begin; place < end; ++place) {
-      const auto id = host_.records[place];
-      if (!is_share(place) || id == 0) continue;
-      auto share = *types::Share::decode(pool[id].record.value);
-      if (!share.has_gain() || head_of(id).stamp.hlc > begun_up_to) continue;
-      share.take_all();
-      send_share(place, share, head_of(id).stamp);
-    }
-  }
-
-  void send_share(std::size_t place, const types::Share& share, const core::Stamp& since) {
-    send(place, {{.stamp = since,
-                  .expiry_ms = share.record_expiry_ms(),
-                  .amended = since == stamp_ ? core::Stamp{} : stamp_},
-                 share.encode()});
-  }
-
-  void add(Item item, std::int64_t amount) {
-    const auto place = place_of(item) + 1 + index_;
-    types::Share share;
-    auto since = stamp_;
-    if (const auto id = host_.records[place]; id != 0) {
-      const auto old = *types::Share::decode(pool[id].record.value);
-      if (old.has_gain() &&
-          !entry_.floors_under(base(), state_.now_ms()).ends(true, head_of(id).stamp)) {
-        share = old;
-        since = head_of(id).stamp;
+  // The first host lets the horizon pass everything at each tick. The last one counts anew.
+  void let_all_end() {
+    const Laws laws{play_.item.value_or(Item::hash), play_.item ? log_ : std::vector<Command>{}};
+    auto last_ms = now_ms() + 1000 * play_.max_ttl_seconds;
+    for (const auto& one : log_) last_ms = std::max(last_ms, one.end_ms == never ? 0 : one.end_ms);
+    auto& purging = hosts_.front();
+    Views views;
+    View view;
+    for (last_ms += 3 * tick_ms; now_ms() <= last_ms; tick()) {  // Purges are a second apart.
+      views = read(hosts_[1]);
+      require(read(purging) == views && read(hosts_[2]) == views,
+              "hosts with equal records differ");
+      purging.on_complete(core::Hlc::from_ms(now_ms()));
+      purging.move_horizon(core::Hlc::from_ms(now_ms()));
+      require(read(purging) == views, "a step of the horizon changes what is read");
+      if (const auto entry = hosts_[2].store.records.find(core::metadata_key(Host::key));
+          entry != hosts_[2].store.records.end() && now_ms() % 1500 < tick_ms) {
+        entry->second.value.clear();
+        hosts_[2].restart();
       }
+      if (!play_.item) continue;
+      view = views[static_cast<std::size_t>(*play_.item)];
+      require(!is_like_redis() || view == (redis_.end_ms > now_ms() ? redis_ : View{}),
+              "not as Redis");
+      require(false, laws.broken_by(view, now_ms()));
     }
-    share.sum = share.sum + types::Decimal::from_integer(amount);
-    share.added_at = stamp_.hlc;
-    send_share(place, share, since);
-  }
-
-  void amend(std::uint64_t expiry_ms) {
-    const auto old = base();
-    auto stamp = types::stamp_to_amend(old, state_.now_ms(), host_.horizon);
-    if (stamp.origin == core::origin_of_expiry && stamp != old->stamp) {
-      if (holds(Rule::expire_takes_shares)) take_shares(0, places, stamp.hlc);
-      if (!holds(Rule::floor_after_expiry) && old->tombstone) stamp = old->stamp;
+    purging.move_horizon(core::Hlc::from_ms(now_ms() - tick_ms));
+    for (const auto& host : hosts_) {
+      for (const auto& lost : host.store.conflicts) view.writes |= bits_of(lost.key, lost.loser);
     }
-    core::Record record{{.stamp = stamp, .tombstone = true}};
-    if (old && old->stamp == stamp) record = pool[host_.records[base_place]].record;
-    record.head.expiry_ms = expiry_ms;
-    record.head.amended = stamp_;
-    send(base_place, std::move(record));
+    require(false, laws.broken_in_the_end(view.writes));
+    const std::size_t documents = play_.max_ttl_seconds > 0 ? 1 : 0;
+    require(documents == 0 || views == Views{}, "a key outlives the max_ttl");
+    require(views != Views{} || purging.store.records.size() == documents, "records stay for ever");
   }
 
-  void before_creating() {
-    if (state_.expiry_ms(index_) == 0 || !holds(Rule::creation_ends_ttl)) return;
-    const auto amended = base()->made().hlc;
-    if (host_.removed_at > amended || host_.horizon >= amended) amend(0);
-  }
-
-  State& state_;
-  Host& host_;
-  const std::size_t index_;
-  const Rule left_out_;
-  types::KeyMetadata entry_;
-  core::Stamp stamp_;  // Of the command that runs.
-  Command* command_ = nullptr;
+  const Play play_;
+  core::Now now_ = testing::noon_now;
+  std::deque<Host> hosts_;
+  std::vector<Command> log_;
+  std::vector<Rumour> rumours_;
+  stability::Settling settling_;
+  core::Hlc complete_;
+  core::Hlc horizon_;
+  bool is_concurrent_ = false;
+  View redis_;  // What one server would hold.
+  std::string broken_;
 };
 
-// Commands have the even milliseconds.
-std::uint64_t State::now_ms() const { return waits_ * wait_ms + 2u * commands_run_ + 1; }
-
-std::uint64_t State::expiry_ms(std::size_t host) const {
-  const auto id = hosts_[host].records[base_place];
-  return id == 0 || head_of(id).is_expired(now_ms()) ? 0 : head_of(id).expiry_ms;
-}
-
-Values State::read(std::size_t host) const {
-  auto copy = *this;
-  const Turn turn{copy, host, Rule::none};
-  return {turn.read(number), turn.read(field_f), turn.read(field_g)};
-}
-
-// The newest reading up to which all hosts hold everything.
-core::Hlc State::held_by_all() const {
-  const auto first =
-      static_cast<std::size_t>(std::countr_one(hosts_[0].held & hosts_[1].held & hosts_[2].held));
-  return core::Hlc::from_ms(first < rumours_sent_ ? head_of(rumours_[first]).made().hlc.ms() - 1
-                                                  : now_ms());
-}
-
-bool State::apply(const Step& step, Rule left_out) {
-  auto& host = hosts_[step.host];
-  switch (step.act) {
-    case Act::wait:
-      ++waits_;
-      return true;
-    case Act::hear:
-      if (step.what >= rumours_sent_) return false;
-      if (!Turn{*this, step.host, left_out}.hear(rumours_[step.what])) return false;
-      host.held |= std::uint64_t{1} << step.what;
-      return true;
-    case Act::give:
-    case Act::repair:
-      return repair(step, left_out);
-    case Act::acknowledge:
-      acknowledge(left_out);
-      return true;
-    case Act::move_horizon:
-      return std::exchange(host.horizon, horizon_) != horizon_;
-    case Act::sweep:
-      Turn{*this, step.host, left_out}.sweep();
-      return true;
-    case Act::purge:
-      // The store purges without a look at the key metadata.
-      std::ranges::replace_if(
-          host.records, [&](RecordId id) { return id != 0 && is_passed(id, host.horizon); }, 0);
-      return true;
-    default:
-      return commands_run_ < commands_max && rumours_sent_ + places <= rumours_max &&
-             Turn{*this, step.host, left_out}.run(step);
-  }
-}
-
-bool State::repair(const Step& step, Rule left_out) {
-  auto& one = hosts_[step.host];
-  auto& other = hosts_[step.peer];
-  if (step.host == step.peer || one.horizon != other.horizon) return false;
-  Turn ours{*this, step.host, left_out};
-  Turn theirs{*this, step.peer, left_out};
-  const auto give = [](const Turn& from, Turn& to, std::size_t place) {
-    const auto id = from.offer(place);
-    if (id != 0) to.take_from_session(id);
-  };
-  if (step.act == Act::give) {
-    give(ours, theirs, step.what);
-    return true;
-  }
-  for (std::size_t place = 0; place < places; ++place) {
-    give(ours, theirs, place);
-    give(theirs, ours, place);
-  }
-  one.held = other.held = one.held | other.held;
-  one.seen = other.seen = one.seen | other.seen;
-  one.bases_seen = other.bases_seen = one.bases_seen | other.bases_seen;
-  return true;
-}
-
-void State::acknowledge(Rule left_out) {
-  const auto held = held_by_all();
-  const auto settled = settling_.on_reached(held, core::Hlc::from_ms(now_ms()), 0);
-  const auto next = left_out == Rule::settled_horizon ? held : settled;
-  if (next <= horizon_) return;
-  horizon_ = next;
-  complete_ = held;
-}
-
-void State::finish(Rule left_out) {
-  const auto for_all = [&](Act act) {
-    for (std::uint8_t host = 0; host < hosts; ++host) {
-      apply({act, host, 0, static_cast<std::uint8_t>((host + 1) % hosts)}, left_out);
-    }
-  };
-  for_all(Act::move_horizon);
-  for_all(Act::repair);
-  for_all(Act::sweep);
-  for_all(Act::repair);
-  if (are_equal()) return;
-  // A share may be dead only on the hosts that still have the base record.
-  for_all(Act::purge);
-  for_all(Act::sweep);
-  for_all(Act::repair);
-}
-
-void State::pass_everything(Rule left_out) {
-  horizon_ = core::Hlc::from_ms(now_ms());
-  for (std::uint8_t host = 0; host < hosts; ++host) {
-    for (const auto act : {Act::move_horizon, Act::purge, Act::sweep}) apply({act, host}, left_out);
-  }
-}
-
-bool State::are_equal() const {
-  const auto tree_of = [](const Host& host) {
-    auto tree = host.records;
-    std::ranges::replace_if(
-        tree, [&](RecordId id) { return id != 0 && is_passed(id, host.horizon); }, 0);
-    return tree;
-  };
-  return tree_of(hosts_[0]) == tree_of(hosts_[1]) && tree_of(hosts_[0]) == tree_of(hosts_[2]);
 }
 
 std::string text_of(const Step& step) {
-  constexpr const char* acts[] = {"set",          "increment", "erase", "expire", "persist",
-                                  "wait",         "hear",      "give",  "repair", "acknowledge",
-                                  "move_horizon", "sweep",     "purge"};
+  constexpr std::array acts{"add",  "overwrite", "set",         "remove", "erase",  "expire",
+                            "tick", "hear",      "acknowledge", "learn",  "restart"};
+  constexpr std::array items{"hash", "number", "field"};
   return std::string{"{"} + acts[static_cast<std::size_t>(step.act)] + ", " +
-         std::to_string(step.host) + ", " + std::to_string(step.what) + ", " +
-         std::to_string(step.peer) + "}";
+         std::to_string(step.host) + ", " + std::to_string(step.ticks) + ", " +
+         (step.hears == all_rumours ? "all_rumours" : std::to_string(step.hears)) + ", " +
+         items[static_cast<std::size_t>(step.item)] + "}";
+}
+
+std::string broken_law(const Play& play, std::span<const Step> steps) {
+  return World{play}.run(steps);
 }
 
 }

@@ -99,10 +99,10 @@ function(bounded_model folder)
   file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
   add_executable(starling_model_test ${sources})
   target_link_libraries(starling_model_test PRIVATE
-    starling_types starling_merkle starling_stability starling_core starling_testing)
+    starling_testing starling_replica starling_membership)
   use_jemalloc(starling_model_test)
   add_test(NAME model.small COMMAND starling_model_test -sfe=*/guards_test.cc -tc=*small*)
-  add_test(NAME model.long COMMAND starling_model_test -sfe=*/guards_test.cc -tce=*small*)
+  add_test(NAME model.long COMMAND starling_model_test -sfe=*/guards_test.cc -tce=*small* -tse=long)
   add_test(NAME model.guards COMMAND starling_model_test -sf=*/guards_test.cc)
   set_tests_properties(model.small model.long model.guards PROPERTIES
     LABELS model TIMEOUT 1800 PROCESSORS ${one_core})

@@ -141,7 +141,7 @@ function element_text(entry) {
   const name = typeof entry.element === "string" ? escaped(entry.element)
              : text(entry.element_b64) ? `base64:${escaped(entry.element_b64)}` : null;
   const parts = [name !== null && `${entry.key_type === "hash" ? "field" : "member"} ${name}`,
-                 text(entry.share_of) && "increments"].filter(Boolean);
+                 text(entry.share_of) && "increments", text(entry.ttl_of) && "TTL"].filter(Boolean);
   return parts.length === 0 ? "" : ` (${parts.join(", ")})`;
 }
 

@@ -102,6 +102,7 @@ struct RescueEntry {
   std::optional<core::RecordHead> present{};  // The record of the key before this call.
   std::uint64_t present_bytes = 0;
   RescueOutcome outcome = RescueOutcome::waits;
+  std::optional<core::Record> share{};  // Of increments: those that applying them adds.
 };
 struct RescueChunk {
   std::vector<RescueEntry> entries;

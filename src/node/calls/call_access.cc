@@ -152,13 +152,24 @@ bool CallAccess::erase(core::BytesView key) {
   return was_there;
 }
 
+// Another node may be incrementing a number. Then its TTL concerns more than this record.
+void CallAccess::amend_string(core::BytesView key, std::uint64_t expiry_ms) {
+  const auto* const string = transaction_.hold(key, Want::values);
+  if (string == nullptr) return;
+  if (core::space_of(key) < core::databases && types::Decimal::parse(string->record.value)) {
+    collection(key).amend(expiry_ms);
+  } else {
+    transaction_.amend(key, expiry_ms);
+  }
+}
+
 bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
   STARLING_ASSERT(call_->is_write);
   if (describe(key).type == Type::none) return false;
   if (!is_plain(key) && collection(key).state().type != Type::none) {
     collection(key).amend(expiry_ms);
   } else if (const auto* base = base_of(key, Want::heads); base && base->head.is_live(now_ms())) {
-    if (!transaction_.set_written_expiry(key, expiry_ms)) transaction_.amend(key, expiry_ms);
+    if (!transaction_.set_written_expiry(key, expiry_ms)) amend_string(key, expiry_ms);
   }
   // Amends every concurrent write, so that a delete that had seen them all removes them all.
   for (const auto& [place, stored] : transaction_.siblings_of(key, Want::values)) {

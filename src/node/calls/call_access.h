@@ -57,6 +57,7 @@ class CallAccess final : public RecordAccess {
   const core::Record* string_of(core::BytesView key, ports::Want want);
   // The base record and its siblings; nothing for a key without siblings.
   std::vector<const core::Record*> concurrent_writes(core::BytesView key, ports::Want want);
+  void amend_string(core::BytesView key, std::uint64_t expiry_ms);
   void replace(core::BytesView key, core::Record&& base);
 
   replica::Replica& replica_;

@@ -36,30 +36,38 @@ void KeyChanges::on_string(const core::Bytes& key, const std::optional<core::Rec
   changed_.changes.push_back({key, how, after.expiry_ms});
 }
 
-// It is a delete, the TTL of a key with elements, or both: see types/floors.h.
 void KeyChanges::on_base_tombstone(const ports::RecordChange& change) {
   const auto& key = change.key;
   const auto& before = change.before;
   const auto& after = change.after.head;
-  const bool is_delete =
-      !core::is_reserved(after.stamp.origin) && (!before || before->stamp != after.stamp);
+  const bool is_delete = !before || before->stamp != after.stamp;
   const bool had_value = before && !before->tombstone;
   if (is_delete && (had_value || is_ruled(key) || change.may_end_elements)) {
     changed_.changes.push_back({key, has_siblings(key) ? How::written : How::deleted});
     shrunk_.erase(key);
   }
-  if (after.expiry_ms != 0) {
-    changed_.changes.push_back({key, How::expiry_set, after.expiry_ms});
-  } else if (!is_delete && before && before->expiry_ms != 0) {
-    changed_.changes.push_back({key, How::expiry_removed});
+}
+
+void KeyChanges::on_ttl_record(const core::ElementKey& key, const core::RecordHead& after) {
+  // An amended one repeats the TTL of a string or field, or belongs to the creation of its key.
+  if (after.is_amended() || after.is_expired(replica_.written_since_ms())) return;
+  if (key.kind == core::Kind::field) {
+    return add_of_element(key, after.tombstone ? How::field_expiry_removed : How::field_expiry_set);
   }
+  const auto how = after.tombstone ? How::expiry_removed : How::expiry_set;
+  auto& changes = changed_.changes;
+  const bool is_repeated = !changes.empty() && changes.back().key == key.base &&
+                           changes.back().how == how && changes.back().expiry_ms == after.expiry_ms;
+  if (!is_repeated) changes.push_back({core::Bytes{key.base}, how, after.expiry_ms});
 }
 
 void KeyChanges::on_element(const core::ElementKey& key,
                             const std::optional<core::RecordHead>& before,
                             const core::RecordHead& after) {
   const auto since_ms = replica_.written_since_ms();
-  if (key.is_share && after.expiry_ms == types::Share::taken_expiry_ms) {
+  if (key.is_ttl) {
+    on_ttl_record(key, after);
+  } else if (key.is_share && after.expiry_ms == types::Share::taken_expiry_ms) {
     taken_.emplace(key.base, types::type_of(key.kind));
   } else if (after.tombstone) {
     // A field or score may have consisted of shares only.
@@ -87,8 +95,33 @@ void KeyChanges::add_of_element(const core::ElementKey& key, How how) {
   if (!is_repeated) changes.push_back({core::Bytes{key.base}, how, 0, type});
 }
 
+// A TTL record may have outlived its data, and a field may have ended with its key. Requires that
+// the base record and the key metadata are pinned.
+void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
+  const auto key = core::split_element(encoded);
+  auto& transaction = replica_.transaction;
+  transaction.begin(replica::Transaction::Role::upkeep);
+  auto& collection = transaction.collection(key.base);
+  const auto& entry = collection.entry();
+  const auto generation = key.first_generation();
+  if (key.kind == core::Kind::field) {
+    const bool is_news =
+        !key.is_ttl || collection.has_data_under(encoded) || transaction.lacks_records();
+    if (is_news && !(entry.has_expired && entry.is_empty()))
+      add_of_element(key, How::field_expired);
+  } else if (generation == entry.last_ended && !(entry.has_string && generation == entry.floor)) {
+    changed_.changes.push_back(
+        {core::Bytes{key.base}, entry.has_expired ? How::expired : How::written});
+  }
+  transaction.drop();
+}
+
 void KeyChanges::on_expired(const core::Bytes& key) {
-  if (core::is_element(key)) return add_of_element(core::split_element(key), How::field_expired);
+  if (core::is_element(key)) {
+    const core::Bytes base{core::key_for_users(key)};
+    return storage_.when_readable({base, core::metadata_key(base)}, ports::Want::heads, key.size(),
+                                  [this, key] { on_end_within_key(key); });
+  }
   const core::Bytes record{core::key_for_users(key)};
   if (core::space_of(record) >= core::databases) return;
   auto writes = storage_.records.siblings().of(record);

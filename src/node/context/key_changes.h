@@ -36,6 +36,8 @@ class KeyChanges {
   void on_base_tombstone(const ports::RecordChange& change);
   void on_element(const core::ElementKey& key, const std::optional<core::RecordHead>& before,
                   const core::RecordHead& after);
+  void on_ttl_record(const core::ElementKey& key, const core::RecordHead& after);
+  void on_end_within_key(const core::Bytes& encoded);
   void add_of_element(const core::ElementKey& key, How how);
   bool is_ruled(core::BytesView key) const;
   bool has_siblings(core::BytesView key) const;

@@ -96,15 +96,19 @@ void HorizonTracker::end_turn() {
     persist_completeness();
     // Limited by our durable completeness. Otherwise power loss could leave this node behind a
     // horizon that it moved itself.
-    const auto complete = std::min(storage_.stability.next_horizon(),
-                                   storage_.stability.step_below(durable_completeness_));
+    const auto passable = [this](core::Hlc reading) {
+      return storage_.stability.step_below(
+          stability::passable(reading, wall_of_members(), storage_.records.has_expiring()));
+    };
+    // A TTL can be prolonged until its end, so settling begins only then.
+    const auto complete =
+        passable(std::min(storage_.stability.next_horizon(), durable_completeness_));
     // Settling a reading that purges nothing would delay the next one by a whole round.
     const auto settled =
         replica_.purger().has_purgeable_at(complete)
             ? settling_.on_reached(complete, clock_.hlc(), storage_.stability.collection())
             : core::Hlc{};
-    const auto reached = storage_.stability.step_below(
-        stability::passable(settled, wall_of_members(), storage_.records.has_expiring()));
+    const auto reached = passable(settled);
     const bool may_move = replica_.purger().has_purgeable_at(reached);
     wants_history_id_ = may_move && !storage_.stability.membership_history().history_id();
     if (may_move && !wants_history_id_) raise_horizon(reached);

@@ -234,28 +234,44 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
         // The listing must have all that clients have seen.
         out_.after_written(
             [this, key, finding = finding_of(stored), then = std::move(then)]() mutable {
-              add_elements(core::range_beginning(core::begin_of_elements(key)), finding,
+              add_elements(core::range_beginning(core::begin_of_elements(key)), finding, {},
                            std::move(then));
             });
       });
 }
 
 // Leaves out what reads as absent, because nodes remove that at different times.
-void KeyReports::add_elements(core::Range range, KeyFinding finding,
+// `ended`: the generations of the key that are known to have ended.
+void KeyReports::add_elements(core::Range range, KeyFinding finding, std::set<core::Stamp> ended,
                               std::move_only_function<void(KeyFinding)> done) {
-  auto on_listed = [this, end = range.end, finding, done = std::move(done)](
-                       core::BytesView covered_end, std::vector<merkle::KeyHead> heads) mutable {
+  auto on_listed = [this, end = range.end, finding, ended = std::move(ended),
+                    done = std::move(done)](const ports::Listing& listing) mutable {
     const auto now_ms = clock_.expiry_now().ms();
-    const auto floors = finding.head ? types::floors_at(*finding.head, now_ms) : types::Floors{};
-    for (const auto& [key, head] : heads) {
-      if (!head.is_live(now_ms) || floors.ends(core::is_share(key), head.stamp)) continue;
-      finding.elements_hash += storage_.index.digest_key().item(key, head).low;
-      if (++finding.elements == core::limits::key_report_elements_max) return done(finding);
+    const types::Floors floors{finding.head ? finding.head->stamp : core::Stamp{}};
+    for (const auto& [encoded, record, bytes] : listing.records) {
+      const auto key = core::split_element(encoded);
+      const auto& head = record.head;
+      if (key.kind == core::Kind::ttl && head.is_expired(now_ms))
+        ended.insert(key.first_generation());
+      if (!head.is_live(now_ms)) continue;
+      if (!key.is_ttl) {
+        if (floors.ends(key.is_share, head.stamp)) continue;
+        if (ended.contains(types::split_value(key, record.value).generation.id)) continue;
+        ++finding.elements;
+      }
+      finding.elements_hash += storage_.index.digest_key().item(encoded, head).low;
+      if (finding.elements == core::limits::key_report_elements_max) return done(finding);
     }
-    if (covered_end >= end) return done(finding);
-    add_elements({core::Bytes{covered_end}, std::move(end)}, finding, std::move(done));
+    if (listing.covered.end < end) {
+      return add_elements({listing.covered.end, std::move(end)}, finding, std::move(ended),
+                          std::move(done));
+    }
+    if (finding.elements == 0) finding.elements_hash = 0;  // A TTL without data.
+    done(finding);
   };
-  storage_.list_heads(range, core::limits::scan_records_max, std::move(on_listed));
+  storage_.list(
+      range, {ports::Want::values, core::limits::scan_records_max, core::limits::listing_bytes_max},
+      std::move(on_listed));
 }
 
 KeyFinding KeyReports::finding_of(const ports::ReadResult& stored) const {

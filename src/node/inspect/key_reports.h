@@ -14,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "membership/membership.h"
 #include "node/api/event.h"
@@ -89,7 +90,7 @@ class KeyReports {
   void answer(std::uint64_t serial, const KeyFinding& finding);
   void send(core::NodeId peer, StreamBody body);
   // Adds the elements and shares in `range` to `finding`.
-  void add_elements(core::Range range, KeyFinding finding,
+  void add_elements(core::Range range, KeyFinding finding, std::set<core::Stamp> ended,
                     std::move_only_function<void(KeyFinding)> done);
   KeyFinding finding_of(const ports::ReadResult& stored) const;
 

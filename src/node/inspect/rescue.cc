@@ -13,19 +13,6 @@ namespace {
 
 core::Range range_of_key(const core::Bytes& key) { return {key, key + '\0'}; }
 
-// The rescued share without what the present version of the same share counts or has counted.
-core::Record beyond_present(const core::ElementKey& key, core::Record rescued,
-                            const core::Record& present) {
-  const auto [long_name, payload] = types::split_value(key, rescued.value);
-  auto share = *types::Share::decode(payload);
-  const auto known = types::Share::decode(types::split_value(key, present.value).payload);
-  if (!known || known->added_at <= share.taken_at) return rescued;
-  share.taken = known->sum;
-  share.taken_at = known->added_at;
-  rescued.value = types::element_value(long_name, share.encode());
-  return rescued;
-}
-
 }
 
 void Rescue::on_local(LocalRescue call) {
@@ -46,7 +33,7 @@ void Rescue::on_local(LocalRescue call) {
 }
 
 void Rescue::begin(LocalRescue call) {
-  const bool needs_values = call.act == LocalRescue::Act::apply;
+  const bool needs_values = call.act != LocalRescue::Act::discard;
   const ports::ListOptions options{needs_values ? ports::Want::values : ports::Want::heads,
                                    std::min(call.records_max, limits::rescue_chunk_records),
                                    core::limits::batch_bytes_max};
@@ -147,6 +134,8 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Lis
   } else if (stored != nullptr && stored->presence == ports::Presence::corrupt) {
     corrupt = stored->record.head;
   }
+  if (core::is_share(listed.key) && act != LocalRescue::Act::discard)
+    entry.share = uncounted_part_of(listed);
   entry.outcome = act == LocalRescue::Act::discard ? RescueOutcome::discarded : judge(entry);
   if (act == LocalRescue::Act::apply && entry.outcome == RescueOutcome::waits) {
     if (corrupt) storage_.note_corrupt(listed.key, *corrupt);
@@ -170,21 +159,51 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Lis
   return entry;
 }
 
+// The rescued share without the increments that the cluster counts, or has counted.
+core::Record Rescue::uncounted_part_of(const ports::Listed& listed) {
+  const auto key = core::split_element(listed.key);
+  auto record = listed.record;
+  if (!types::is_well_formed(key, record)) return record;
+  const auto share_in = [&](const core::Record& one) {
+    return *types::Share::decode(types::split_value(key, one.value).payload);
+  };
+  auto share = share_in(record);
+  if (replica_.writer.former_deliveries().has_witness(
+          {share.heard.added_at, record.head.stamp.origin},
+          storage_.stability.membership_history())) {
+    share.take_up_to(share.heard);
+  }
+  const auto* const present = replica_.transaction.hold(listed.key, ports::Want::values);
+  if (present != nullptr && present->presence == ports::Presence::found &&
+      present->record.head.stamp == record.head.stamp) {
+    const auto known = share_in(present->record);
+    share.take_up_to(known.added_at < share.added_at
+                         ? types::Share::Earlier{known.sum, known.added_at}
+                         : types::Share::Earlier{share.sum, share.added_at});
+  }
+  record.head.expiry_ms = share.record_expiry_ms(key.generation());
+  record.value = types::share_value(types::split_value(key, record.value).long_name, share);
+  return record;
+}
+
 bool Rescue::is_delete(const core::RecordHead& base) const {
   // Repeating such an old delete would end the elements on the list that were written after it.
   const bool is_old = base.is_amended() && base.stamp.hlc <= storage_.stability.horizon();
-  return base.tombstone && !core::is_reserved(base.stamp.origin) && !is_old;
+  return base.tombstone && !is_old;
 }
 
 // Whether this node holds something newer, which writing the record would replace or bring back.
 RescueOutcome Rescue::judge(const RescueEntry& entry) {
   const auto& rescued = *entry.rescued;
-  const auto& collection = replica_.transaction.collection(core::key_for_users(entry.key));
+  auto& collection = replica_.transaction.collection(core::key_for_users(entry.key));
   // A share that has begun anew does not include these increments.
   const bool is_other_share =
       core::is_share(entry.key) && entry.present && entry.present->stamp != rescued.stamp;
   bool is_newer_here = entry.present && *entry.present > rescued && !is_other_share;
-  if (core::is_element(entry.key)) {
+  if (core::is_ttl_record(entry.key)) {
+    // The members may have removed that TTL, and have purged the removal.
+    is_newer_here |= !rescued.tombstone && !entry.present && collection.has_data_under(entry.key);
+  } else if (core::is_element(entry.key)) {
     is_newer_here |= collection.is_covered(core::split_element(entry.key), rescued);
   } else if (!rescued.tombstone || is_delete(rescued)) {
     for (const auto& [count, newest] : collection.entry().types) {
@@ -205,8 +224,6 @@ RescueOutcome Rescue::write(const ports::Listed& listed) {
     return RescueOutcome::written;
   }
   if (is_delete(head)) collection.replace({{.tombstone = true}});
-  // The elements of the key come later on the list. A TTL that is over would end others.
-  if (head.is_amended() && !head.is_expired(transaction.now_ms())) collection.amend(head.expiry_ms);
   return RescueOutcome::written;
 }
 
@@ -214,22 +231,29 @@ RescueOutcome Rescue::write_element(const ports::Listed& listed) {
   auto& transaction = replica_.transaction;
   const auto key = core::split_element(listed.key);
   if (!types::is_well_formed(key, listed.record)) return RescueOutcome::corrupt;
-  if (listed.record.head.is_expired(transaction.now_ms())) return RescueOutcome::written;
+  auto& collection = transaction.collection(key.base);
+  if (key.is_ttl) {  // What it ends comes later on the list.
+    collection.restore_ttl(listed.key, listed.record.head.expiry_ms);
+    return RescueOutcome::written;
+  }
+  const auto field_ms =
+      key.is_share && key.kind == core::Kind::field ? collection.field_expiry_of(key) : 0;
+  if (types::is_over(types::earlier_end(listed.record.head.expiry_ms, field_ms),
+                     transaction.now_ms()) ||
+      collection.has_ended(types::split_value(key, listed.record.value).generation)) {
+    return RescueOutcome::written;
+  }
   auto record = listed.record;
   const core::Record* string = nullptr;
   if (key.is_share) {
-    const auto* const present = transaction.hold(listed.key, ports::Want::values);
-    if (present != nullptr && present->presence == ports::Presence::found &&
-        present->record.head.stamp == record.head.stamp) {
-      record = beyond_present(key, std::move(record), present->record);
-    }
+    record = uncounted_part_of(listed);
     const auto* const base = transaction.hold(key.base, ports::Want::values);
     if (base != nullptr && base->presence == ports::Presence::found &&
         base->record.head.is_live(transaction.now_ms())) {
       string = &base->record;
     }
   }
-  const auto done = replica::rewrite(transaction.collection(key.base), listed.key, record, string);
+  const auto done = replica::rewrite(collection, listed.key, record, string);
   return done == replica::Rewritten::done ? RescueOutcome::written : RescueOutcome::misfit;
 }
 

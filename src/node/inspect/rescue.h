@@ -64,6 +64,7 @@ class Rescue {
   RescueOutcome write(const ports::Listed& listed);
   RescueOutcome write_element(const ports::Listed& listed);
   // Whether the base record deletes its key. Other tombstones only hold a TTL.
+  core::Record uncounted_part_of(const ports::Listed& listed);
   bool is_delete(const core::RecordHead& base) const;
   void drop(const core::Bytes& key);
   void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.reply_to, why); }

@@ -186,7 +186,11 @@ void RumourTraffic::end_turn() {
   update_peers();
   if (!shared_.is_frozen()) push();
   acknowledge();
-  if (std::exchange(has_news_, false)) waits_.review();
+  if (!std::exchange(has_news_, false)) return;
+  waits_.review();
+  if (log_.peers().size() + 1 >= storage_.stability.member_count()) {
+    replica_.writer.on_delivered(log_.held_by_all());
+  }
 }
 
 void RumourTraffic::fill_status(Status& status) const {

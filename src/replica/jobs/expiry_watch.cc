@@ -4,7 +4,6 @@
 #include <iterator>
 
 #include "replica/limits.h"
-#include "types/share.h"
 
 namespace starling::replica {
 namespace {
@@ -19,11 +18,11 @@ constexpr core::Duration pause_for_each = 50us;
 constexpr std::uint64_t wait_ms_max = 1000;
 constexpr std::size_t listed_late_max = 4 * 1024;
 
-// A tombstone with an expiry holds the TTL of a key with elements. The expiry of a share that
-// was taken is no TTL.
+// Members and shares expire only with their generation, whose TTL record is reported.
 bool has_ttl(core::BytesView key, const core::RecordHead& head) {
-  return head.expiry_ms != 0 &&
-         !(head.expiry_ms == types::Share::taken_expiry_ms && core::is_share(key));
+  if (head.expiry_ms == 0 || !core::is_element(key)) return head.expiry_ms != 0;
+  const auto element = core::split_element(key);
+  return element.is_ttl || (element.kind == core::Kind::field && !element.is_share);
 }
 
 // The store lists the record at its end, and not at its stamp.
@@ -49,24 +48,19 @@ bool ExpiryWatch::is_reported(const core::Bytes& key, const core::RecordHead& he
                                  : !listed_late_.contains({head.expiry_ms, key});
 }
 
-// The TTL of a key stays when its last element is removed.
-void ExpiryWatch::report(const core::Bytes& key, const core::RecordHead& head) {
-  if (!head.tombstone || storage_.records.metadata_filter().may_have(key)) on_expired_(key);
-}
-
 void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                              const core::RecordHead& after, std::uint64_t since) {
   const bool was_live = before && before->is_live(since);
   const bool has_ended = before && before->is_expired(since);
   if (before && has_ttl(key, *before)) {
-    if (has_ended && !is_reported(key, *before)) report(key, *before);
+    if (has_ended && !is_reported(key, *before)) on_expired_(key);
     listed_late_.erase({before->expiry_ms, key});
   }
   if (!has_ttl(key, after)) return;
   if (is_listed_in_time(after) && !reported_->has_passed(key, after)) {
     core::take_earlier(next_, core::purgeable_from(after));
   } else if (after.is_expired(since)) {
-    if (after.tombstone ? !has_ended : was_live) report(key, after);
+    if (core::is_ttl_record(key) ? !has_ended : was_live) on_expired_(key);
   } else {
     listed_late_.emplace(after.expiry_ms, key);
     if (listed_late_.size() <= listed_late_max) return;
@@ -122,7 +116,7 @@ void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
     const bool is_news = has_ttl(key, head) && !changed->contains(key) && is_listed_in_time(head) &&
                          !reported_->has_passed(key, head);
     if (!is_news) continue;
-    report(key, head);
+    on_expired_(key);
     may_list_at_ += pause_for_each;
   }
   reported_ =

@@ -48,7 +48,6 @@ class ExpiryWatch {
 
  private:
   bool is_reported(const core::Bytes& key, const core::RecordHead& head) const;
-  void report(const core::Bytes& key, const core::RecordHead& head);
   void on_listed(core::PurgePoint end, ports::PurgeListing listing);
 
   Storage& storage_;

@@ -107,7 +107,7 @@ void MaxTtlJob::on_walked(const ports::Listing& listing) {
   std::size_t bytes = 0;
   for (const auto& [key, record, value_bytes] : listing.records) {
     const auto ttl = max_ttl_.of(key);
-    if (!ttl || (ttl->allows(record.head) && !core::is_element(key))) continue;
+    if (!ttl || ttl->allows(record.head)) continue;
     if (bytes > core::limits::listing_bytes_max) {
       rest.begin = key;
       break;
@@ -130,7 +130,7 @@ void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
   const auto* const database = max_ttl_.find(key);
   const auto& stored = records.pinned(key);
   if (database == nullptr || stored.presence != ports::Presence::found) return;
-  if (database->ttl.allows(stored.record.head) && !core::is_element(key)) return;
+  if (database->ttl.allows(stored.record.head)) return;
   auto record = stored.record;
   // The node that declared the limit saw an empty database, so nobody meant it for older values.
   const bool is_older =
@@ -157,7 +157,8 @@ void MaxTtlJob::end_walk() {
   storage_.notice(core::Severity::warning, "life_max",
                   std::to_string(std::exchange(set_aside_, 0)) +
                       " records were in a database that got a maximum TTL. They are older than "
-                      "that, or no strings. Copies are kept: starling rescue list");
+                      "that, or elements whose writers did not know of it. Copies are kept: "
+                      "starling rescue list");
 }
 
 // ---- records that have aged ---------------------------------------------------------------------

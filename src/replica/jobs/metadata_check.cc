@@ -84,9 +84,12 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     const auto key = core::split_element(encoded);
     if (key.element != element_) end_element();
     element_ = key.element;
-    const auto& floors = keys_[core::Bytes{key.base}].entry.counted_above;
-    reading_.add(key, {encoded, record.value, record.head.stamp, record.head.expiry_ms}, floors,
-                 clock_.expiry_now().ms());
+    const auto& entry = keys_[core::Bytes{key.base}].entry;
+    const auto lives = [&](const types::Part& part) {
+      return entry.has(part.generation) || entry.hidden_since_ms == 0;
+    };
+    reading_.add(key, {encoded, record.value, record.head.stamp, record.head.expiry_ms},
+                 entry.floors(), clock_.expiry_now().ms(), lives);
   }
 
   void end_element() {

@@ -88,10 +88,10 @@ void Purger::ask_for_step() {
 void Purger::on_step_listed(core::Hlc up_to, ports::PurgeListing listing) {
   const auto point = listing.is_complete ? core::PurgePoint::end_of(up_to) : listing.covered;
   for (const auto& [key, head] : listing.records) {
-    const bool has_expired = head.expiry_ms != 0 || head.stamp.origin == core::origin_of_expiry;
-    const bool ends_elements = has_expired && core::space_of(key) < core::databases;
-    if (ends_elements && storage_.records.metadata_filter().may_have(key)) {
-      sweeper_.visit(key, true);
+    const auto base = core::key_for_users(key);
+    if (types::has_ttl(core::space_of(key), head) &&
+        storage_.records.metadata_filter().may_have(base)) {
+      sweeper_.visit(base, true);
     }
   }
   const bool is_taken = storage_.records.pass(point, std::move(listing.records));
@@ -128,13 +128,17 @@ void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::Pur
   std::size_t removed = 0;
   for (const auto& [key, head] : listing.records) {
     if (!bound.has_passed(key, head)) continue;
-    const bool is_free = !touched->contains(key) && !storage_.pending_reads().is_waited_for(key);
+    const auto base = core::key_for_users(key);
+    const bool has_metadata = storage_.records.metadata_filter().may_have(base);
+    // A TTL leaves the store after all that it ends.
+    const bool is_needed = has_metadata && head.expiry_ms != 0 && sweeper_.is_behind_with(base);
+    const bool is_free =
+        !is_needed && !touched->contains(key) && !storage_.pending_reads().is_waited_for(key);
     if (is_free && storage_.records.remove(key, head)) {
       ++removed;
       if (head.expiry_ms != 0 && !core::is_element(key)) ++expired_;
       // The key may no longer need its metadata.
-      const auto base = core::key_for_users(key);
-      if (storage_.records.metadata_filter().may_have(base)) sweeper_.visit(base);
+      if (has_metadata) sweeper_.visit(base);
     } else {
       has_left_some_ = true;
     }

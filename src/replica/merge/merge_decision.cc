@@ -17,7 +17,6 @@ bool holds(core::Writes siblings, const core::Stamp& stamp) {
 bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core::Record& loser,
                  bool is_unseen) {
   const auto& [stamp, value_hash, tombstone, expiry_ms, amended] = loser.head;
-  if (core::is_reserved(stamp.origin)) return false;  // It has only a TTL.
   const auto& stability = facts.stability;
   const bool is_covered = stability.membership_history().covers(stamp.origin, stamp.hlc);
   // The mark of a context covers only what nodes wrote while they were members.
@@ -53,14 +52,13 @@ MergeDecision decide_merge(const MergeFacts& facts) {
   // The head of a corrupt record is often readable. If that record is newer than the incoming one,
   // a peer will send it again, and the conflict is found then.
   const bool has_head = stored.record.head.stamp.origin != core::NodeId{};
-  const bool journals = (wins ? has_head && !facts.is_stored_dead : is_found) &&
+  const bool journals = (wins ? has_head : is_found) && !facts.is_no_conflict &&
                         is_conflict(facts, winner, loser, wins && is_by_copy(facts));
   // If a current node lacks a record below the horizon, it has seen a write that replaced it.
   const bool is_new = wins || !facts.stability.is_current() ||
                       incoming.head.stamp.hlc > facts.stability.horizon() ||
                       holds(facts.siblings, incoming.head.stamp);
   const bool keeps = is_found && is_new && !facts.has_passed(loser.head) &&
-                     !core::is_reserved(loser.head.stamp.origin) &&
                      core::stays_as_sibling(winner, loser, facts.siblings);
   const bool fits_journal = stored.value_bytes() <= limits::conflict_winner_bytes_max;
   return {.wins = wins,

@@ -20,7 +20,7 @@ struct MergeFacts {
   std::function<bool(const core::RecordHead&)> has_passed;
   bool has_written_stored;      // This process has issued the stamp of the stored record.
   std::uint64_t now_ms;         // For TTLs.
-  bool is_stored_dead = false;  // The stored record is an element that its base record has ended.
+  bool is_no_conflict = false;  // The loser is dead, or has no data that the winner lacks.
 };
 
 struct MergeDecision {

@@ -14,7 +14,7 @@
 #include "replica/limits.h"
 #include "replica/merge/merge_decision.h"
 #include "stability/rules.h"
-#include "types/other_horizon.h"
+#include "types/generations.h"
 
 namespace starling::replica {
 namespace {
@@ -53,8 +53,16 @@ bool is_sound(const ports::KeyedRecord& whole) {
   const auto& [key, record] = whole;
   const auto& head = record.head;
   if (!head.tombstone && merkle::value_hash(record.value) != head.value_hash) return false;
+  if (core::is_reserved(head.stamp.origin)) return false;
   if (core::is_element(key)) return types::is_well_formed(core::split_element(key), record);
-  return !core::is_reserved(head.stamp.origin) || (head.tombstone && head.is_amended());
+  return !head.tombstone || head.expiry_ms == 0;
+}
+
+// Two hosts that create a key independently may write the same into two generations.
+bool have_equal_payloads(const core::ElementKey& key, const core::Record& a,
+                         const core::Record& b) {
+  return !a.value.empty() && !b.value.empty() &&
+         types::split_value(key, a.value).payload == types::split_value(key, b.value).payload;
 }
 
 }
@@ -147,9 +155,8 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
   }
   storage_.origins.note(incoming.record.head);
   const auto& stored = records.pinned(incoming.key);
-  if (!work.terms && types::is_beyond(incoming.record.head, storage_.stability.horizon())) {
-    wait_for_horizon(work, std::move(incoming));
-  } else if (!may_take(work, incoming, stored)) {
+  if (!work.terms && has_had(incoming, stored)) return;
+  if (!may_take(work, incoming, stored)) {
     ++work.merged.refused;
   } else if (core::space_of(incoming.key) == core::siblings) {
     take_sibling(work, std::move(incoming));
@@ -182,12 +189,6 @@ void Merger::take_base(Work& work, ports::KeyedRecord incoming) {
   auto& collection = transaction.collection(incoming.key);
   const auto& stored = storage_.records.pinned(incoming.key);
   const bool is_found = stored.presence == ports::Presence::found;
-  if (!work.terms && is_found && collection.entry().has_shares &&
-      types::may_revive_shares(incoming.record, stored.record.head, storage_.stability.horizon(),
-                               storage_.stability.completeness())) {
-    transaction.drop();
-    return wait_for_horizon(work, std::move(incoming));
-  }
   if (!is_found || incoming.record.head > stored.record.head) {
     collection.stage(incoming.key, incoming.record);
   }
@@ -202,7 +203,9 @@ void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
   auto& collection = transaction.collection(split.base);
   const auto* const stored = transaction.hold(key, ports::Want::values);
   if (transaction.lacks_records()) return take_again(work, std::move(incoming));
-  if (collection.is_dead(split, record.head)) return refuse_dead(work, incoming, collection);
+  if (const auto ender = collection.ended_by(key, record)) {
+    return refuse_dead(work, incoming, collection, *ender);
+  }
   const bool is_found = stored->presence == ports::Presence::found;
   const auto& ours = stored->record;
   // An older version of a share may still be the newest one of some cut.
@@ -217,18 +220,23 @@ void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
   }
   const bool is_joined = is_found && split.is_share && ours.head.stamp == record.head.stamp;
   const bool wins = !is_found || (is_joined ? record.head != ours.head : record.head > ours.head);
-  const bool is_stored_dead = is_found && wins && collection.is_covered(split, ours.head);
+  const bool is_no_conflict =
+      split.is_ttl ||
+      (is_found && !split.is_share &&
+       (have_equal_payloads(split, ours, record) || (wins && collection.is_hidden(split, ours))));
   if (wins) collection.stage(key, record);
   if (!transaction.finish()) return take_again(work, std::move(incoming));
   if (older) storage_.records.merge_in(key, *older);
   const bool is_stored = split.is_share ? wins && take_share(work, std::move(incoming))
-                                        : take_record(work, std::move(incoming), is_stored_dead);
+                                        : take_record(work, std::move(incoming), is_no_conflict);
   is_stored ? void(transaction.commit()) : transaction.drop();
 }
 
-void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection) {
+void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
+                         const core::Bytes& ender) {
   auto& transaction = transaction_;
-  if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record);
+  if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record, ender);
+  if (knows_better(work) && !storage_.records.is_pinned(ender)) transaction.lack(ender);
   // Nodes that got the element before its end have lost the tombstone that it replaces. If the
   // element is late, a repair may have restored their tombstones, so this node keeps its own.
   const auto& ours = storage_.records.pinned(incoming.key);
@@ -236,21 +244,24 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
       core::cut_of(incoming.record.head.made().hlc) <= storage_.index.newest_cut();
   if (!has_cut_passed && ours.presence == ports::Presence::found && ours.record.head.tombstone &&
       ours.record.head < incoming.record.head) {
-    collection.remove_dead(incoming.key);
+    collection.remove_deleted(incoming.key);
   }
   if (!transaction.finish()) return take_again(work, incoming);
   transaction.commit();
-  // A base record that the horizon has passed is hidden from the peer. If the current members hold
-  // an element that it ends, they have dropped it, or never knew it. The next session brings the
-  // element.
-  const core::Bytes base{core::key_for_users(incoming.key)};
-  const auto& stored = storage_.records.pinned(base);
-  if (stored.presence != ports::Presence::found || !knows_better(work) ||
-      !storage_.index.has_passed(base, stored.record.head)) {
+  // A delete or TTL that the horizon has passed is hidden from the peer. If the current members
+  // hold an element that it ends, they have dropped it, or never knew it. The next session brings
+  // the element.
+  if (!knows_better(work) || !storage_.records.is_pinned(ender)) return;
+  const auto& stored = storage_.records.pinned(ender);
+  if (stored.presence != ports::Presence::found ||
+      !storage_.index.has_passed(ender, stored.record.head)) {
     return;
   }
-  if (stored.bytes_left_out > 0) return work.records.push_back(incoming);
-  writer_.drop_or_rescue(base, core::RecordHead{stored.record.head}, storage_.stability.horizon());
+  if (stored.bytes_left_out > 0) {
+    work.lacks.keys.insert(ender);
+    return work.records.push_back(incoming);
+  }
+  writer_.drop_or_rescue(ender, core::RecordHead{stored.record.head}, storage_.stability.horizon());
 }
 
 // Versions of a share are no conflict: they join, or the later one has begun the share again.
@@ -273,7 +284,7 @@ bool Merger::take_share(Work& work, ports::KeyedRecord incoming) {
 
 // ---- single records -----------------------------------------------------------------------------
 
-bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored_dead) {
+bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_no_conflict) {
   auto& [key, record] = incoming;
   auto& records = storage_.records;
   const auto& stored = records.pinned(key);
@@ -289,7 +300,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_stored
        .has_passed = [&](const auto& head) { return storage_.index.has_passed(key, head); },
        .has_written_stored = writer_.has_written(stored.record.head.stamp),
        .now_ms = clock_.expiry_now().ms(),
-       .is_stored_dead = is_stored_dead});
+       .is_no_conflict = is_no_conflict});
   const auto& winner = wins ? record : stored.record;
   const auto& loser = wins ? stored.record : record;
   if (needs_stored_value && stored.bytes_left_out > 0) {
@@ -448,18 +459,17 @@ bool Merger::is_fresh_amendment(const ports::KeyedRecord& incoming,
   const bool is_gone = stored.presence == ports::Presence::absent ||
                        storage_.index.has_passed(key, stored.record.head);
   return is_gone && stability.is_current() && record.head.stamp.hlc <= stability.horizon() &&
-         types::is_fresh_amendment(record.head, core::is_share(key), stability.completeness());
+         types::is_fresh_amendment(key, record.head, stability.completeness());
 }
 
-// It counts as refused: if the horizon does not move soon, repair brings it.
-void Merger::wait_for_horizon(Work& work, ports::KeyedRecord incoming) {
-  ++work.merged.refused;
-  if (beyond_horizon_.records() == 0) waiting_at_ = storage_.stability.horizon();
-  beyond_horizon_.add(std::move(incoming));
-}
-
-bool Merger::has_horizon_moved() const {
-  return beyond_horizon_.records() > 0 && waiting_at_ != storage_.stability.horizon();
+// The rumour is a late copy of an element. Its generation may have been removed meanwhile, with
+// the TTL record that would end it.
+bool Merger::has_had(const ports::KeyedRecord& rumour, const ports::ReadResult& stored) const {
+  const auto& made = rumour.record.head.made();
+  return core::is_element(rumour.key) && made.hlc <= storage_.stability.completeness() &&
+         stored.presence == ports::Presence::absent &&
+         storage_.stability.membership_history().covers(made.origin, made.hlc) &&
+         core::holds(core::Guard::no_late_rumours);
 }
 
 // A peer that was current under an old horizon need not be current now.
@@ -505,16 +515,13 @@ void Merger::on_time() {
     merge_slice(std::move(work));
   }
   auto due = future_records_.take_up_to(clock_.newest_acceptable());
-  if (has_horizon_moved()) {
-    std::ranges::move(beyond_horizon_.take_up_to({~std::uint64_t{0}}), std::back_inserter(due));
-  }
   // The terms under which they arrived are not kept. The rules for rumours are the strictest; a
   // later session brings again what they refuse.
   if (!due.empty()) merge(std::move(due), std::nullopt, [](Merged) {});
 }
 
 std::optional<core::Instant> Merger::next_deadline() const {
-  if (!sliced_.empty() || has_horizon_moved()) return clock_.next_turn();
+  if (!sliced_.empty()) return clock_.next_turn();
   const auto oldest = future_records_.oldest();
   if (!oldest) return std::nullopt;
   const auto common_ms = core::hlc_of(clock_.common()).ms();

@@ -78,11 +78,12 @@ class Merger {
   // `want` says how much of the stored records is read. Records that need more are merged later.
   void merge_when_readable(Work work, ports::Want want);
   void take(Work& work, ports::KeyedRecord incoming);
-  // False: nothing was stored. `is_stored_dead`: the stored record is no conflict for this one.
-  bool take_record(Work& work, ports::KeyedRecord incoming, bool is_stored_dead = false);
+  // False: nothing was stored. `is_no_conflict`: the loser does not go into the journal.
+  bool take_record(Work& work, ports::KeyedRecord incoming, bool is_no_conflict = false);
   void take_base(Work& work, ports::KeyedRecord incoming);
   void take_element(Work& work, ports::KeyedRecord incoming);
-  void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection);
+  void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
+                   const core::Bytes& ender);
   bool take_share(Work& work, ports::KeyedRecord incoming);
   void take_again(Work& work, ports::KeyedRecord incoming);
   void take_slice(Work work);
@@ -94,8 +95,7 @@ class Merger {
                 const ports::ReadResult& stored) const;
   bool is_fresh_amendment(const ports::KeyedRecord& incoming,
                           const ports::ReadResult& stored) const;
-  void wait_for_horizon(Work& work, ports::KeyedRecord incoming);
-  bool has_horizon_moved() const;
+  bool has_had(const ports::KeyedRecord& rumour, const ports::ReadResult& stored) const;
   stability::RepairTerms terms_now(stability::RepairTerms terms) const;
   bool knows_better(const Work& work) const;
   bool was_lost(const Work& work, const core::RecordHead& head,
@@ -110,8 +110,6 @@ class Merger {
   Sweeper& sweeper_;
   std::deque<Work> sliced_;  // Large batches, each waiting for a turn of the loop.
   FutureRecords future_records_;
-  FutureRecords beyond_horizon_;  // Rumours that need a later horizon than `waiting_at_`.
-  core::Hlc waiting_at_;
 };
 
 }

@@ -55,8 +55,7 @@ const MaxTtl::Database* MaxTtl::find(core::BytesView key) const {
 bool MaxTtl::admits(core::BytesView key, const core::RecordHead& head) const {
   const auto* const database = databases_.empty() ? nullptr : find(key);
   if (database == nullptr) return true;
-  return !core::is_element(key) && database->ttl.allows(head) &&
-         core::purgeable_from(head) > database->bound;
+  return database->ttl.allows(head) && core::purgeable_from(head) > database->bound;
 }
 
 core::BySpace MaxTtl::seconds() const {

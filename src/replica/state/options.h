@@ -65,6 +65,7 @@ struct Persisted {
   MetadataFilter metadata_filter{};
   bool needs_sweeps = false;
   core::BySpace max_ttl_seconds{};  // See Meta::max_ttl.
+  core::Bytes delivered{};          // See Meta::delivered.
 
   // Call it for each entry of the key metadata, after `horizon` is set.
   void note_entry(core::BytesView key, core::BytesView value) {

@@ -52,6 +52,7 @@ RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
 void RecordTable::prefetch(core::BytesView base, core::BytesView element) {
   prefetch(base);
   recent_.prefetch(hashed(core::metadata_key(base)).hash, RecentRecords::Lane::metadata);
+  if (element.empty()) return;
   recent_.prefetch(hashed(element).hash, RecentRecords::Lane::element);
 }
 

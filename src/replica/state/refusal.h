@@ -20,7 +20,6 @@ enum class Refusal : std::uint8_t {
   rules,              // The node violates a specification that says so: see policy/.
   too_large,          // The values that the call reads are larger than one call may hold.
   too_many_elements,  // The call reads or changes more elements than one call may.
-  strings_only,       // The call writes an element in a database with a max_ttl.
   overloaded,         // Too many calls are waiting.
   not_running,        // The node is stopping.
 };

@@ -122,10 +122,10 @@ void Storage::read(std::vector<core::Bytes> keys, decltype(FetchRecords::done) d
 }
 
 void Storage::prefetch(core::BytesView base, types::Type type, core::BytesView name) {
+  // The place of a share depends on the key metadata.
   const bool is_counter = type == types::Type::string;
-  auto element = types::element_key(base, types::kind_of(type), is_counter ? "" : name);
-  if (is_counter) element = core::encode_share(element, options.id, 0);
-  records.prefetch(base, element);
+  records.prefetch(
+      base, is_counter ? core::Bytes{} : types::element_key(base, types::kind_of(type), name));
 }
 
 void Storage::look_again(const core::Bytes& key) {

@@ -6,11 +6,12 @@
 #include <utility>
 #include <vector>
 
+#include "core/guards.h"
 #include "core/limits.h"
-#include "merkle/hash.h"
+#include "core/little_endian.h"
 #include "replica/limits.h"
+#include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"
-#include "types/other_horizon.h"
 
 namespace starling::replica {
 
@@ -19,17 +20,6 @@ using core::Kind;
 using types::Reading;
 using types::Row;
 using types::Type;
-
-namespace {
-
-void note_writer(core::Context& writers, const core::Stamp& written) {
-  core::add_to(writers, written);
-  if (writers.size() > core::limits::context_entries_max) {
-    writers.erase(std::ranges::min_element(writers));
-  }
-}
-
-}
 
 ScoreRange ScoreRange::all() {
   constexpr auto infinity = std::numeric_limits<double>::infinity();
@@ -54,31 +44,30 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
     entry_ = types::KeyMetadata::decode(stored->record.value);
     was_key_ = entry_.is_key();
   }
-  // It is unknown which generations of the indexes are stored. Following the base record may
-  // resolve that.
-  if (entry_.needs_recount) entry_.generation = std::max(entry_.generation, clock.hlc().value);
+  // It may be unknown which epochs of the indexes are stored.
+  if (entry_.needs_recount) entry_.epoch = std::max(entry_.epoch, clock.hlc().value);
   follow_base();
-  if (entry_.needs_recount) entry_.begin_count(entry_.counted_above);
+  lacks_name_index_ = !entry_.has_name_index && entry_.is_cluttered();
+  if (entry_.expiring > 0) {
+    field_weight_ = entry_.weight / std::max(entry_.expiring, entry_.elements());
+  }
   if (entry_.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
 }
 
-void Collection::follow_base() { entry_.follow(base_, now_ms_, storage_.stability.horizon()); }
-
-// A change of the base record by this node brings nothing back, and ends either nothing or
-// everything.
-void Collection::follow_own_base() {
-  const auto floors = entry_.floors_under(base_, now_ms_);
-  if (base_ && base_->is_expired(now_ms_)) entry_.count_nothing(floors);
-  entry_.counted_above = floors;
-  follow_base();
-  is_changed_ = true;
-}
+void Collection::follow_base() { entry_.follow(base_, now_ms_, horizon()); }
 
 void Collection::flush() {
-  const bool is_needed =
-      is_stored_ || entry_.has_elements || entry_.has_shares || entry_.removed_at != core::Hlc{};
-  is_changed_ &= is_needed;
+  is_changed_ &= is_stored_ || entry_.has_elements || entry_.has_shares || entry_.has_ttl_records;
   if (!is_changed_) return;
+  if (std::exchange(has_lost_last_expiry_, false)) {
+    const auto begin = begin_of_index(Kind::field);
+    const auto end = types::index_key(begin, std::exchange(entry_.last_expiry_ms, 0) + 1);
+    const auto take_last = [&](const Row& row) {
+      entry_.last_expiry_ms = types::split_index_entry(begin, row).rank;
+      return false;
+    };
+    if (entry_.expiring > 0) transaction_.each({begin, end}, Direction::backwards, 0, take_last);
+  }
   transaction_.set_derived(core::metadata_key(key_),
                            is_dropped_ ? std::nullopt : std::optional{entry_.encode()},
                            is_stored_ ? Transaction::Known::nothing : Transaction::Known::absent);
@@ -87,7 +76,7 @@ void Collection::flush() {
 // ---- reading ------------------------------------------------------------------------------------
 
 core::Bytes Collection::begin_of_index(Kind kind) const {
-  return types::begin_of_index(key_, entry_.generation, kind);
+  return types::begin_of_index(key_, entry_.epoch, kind);
 }
 
 core::Range Collection::expired_fields() const {
@@ -96,10 +85,21 @@ core::Range Collection::expired_fields() const {
   return {std::move(begin), std::move(end)};
 }
 
+// The fields that are counted, although they have expired.
+std::uint64_t Collection::count_expired() {
+  if (entry_.expiring == 0 || now_ms_ < entry_.first_expiry_ms) return 0;
+  return entry_.last_expiry_ms <= now_ms_ ? entry_.expiring : transaction_.count(expired_fields());
+}
+
+bool Collection::has_many_expired() {
+  return count_expired() * field_weight_ >= types::dead_weight_free;
+}
+
 std::uint64_t Collection::size_of(Type type) {
   const auto counted = entry_.of(type).count;
-  if (type != Type::hash || entry_.expiring == 0) return counted;
-  return counted - std::min(counted, transaction_.count(expired_fields()));
+  const auto expired = type == Type::hash ? count_expired() : 0;
+  if (expired * field_weight_ >= types::dead_weight_free) transaction_.sweeper_.visit(key_);
+  return counted - std::min(counted, expired);
 }
 
 KeyState Collection::state() {
@@ -108,7 +108,8 @@ KeyState Collection::state() {
   if (type == Type::none && base_ && base_->is_live(now_ms_)) type = Type::string;
   if (type == Type::none) return {};
   const auto size = type == Type::string ? 0 : type == Type::hash ? fields : size_of(type);
-  return {type, base_ && !base_->is_expired(now_ms_) ? base_->expiry_ms : 0, size};
+  const auto longest = longest_generation(type);
+  return {type, longest ? longest->end_ms : 0, size};
 }
 
 std::uint64_t Collection::version() {
@@ -117,33 +118,51 @@ std::uint64_t Collection::version() {
   return entry_.changes + entry_.of(type).newest.hlc.value + (size << 32) + 1;
 }
 
-Reading Collection::read(core::BytesView element) {
+// Zero: the element has none.
+core::Hlc Collection::mark_of(core::BytesView element) {
+  if (!entry_.has_marks || !entry_.has_element_shares) return {};
+  const auto* const stored = transaction_.read(types::mark_key(key_, element), ports::Want::values);
+  if (stored == nullptr) return no_generation;  // This run is dropped, and need not list them all.
+  const core::BytesView value = stored->record.value;
+  const bool is_valid = stored->presence == ports::Presence::found && value.size() == 16 &&
+                        core::little_endian_at(value) == entry_.counted_epoch;
+  return {is_valid ? core::little_endian_at(value, 8) : 0};
+}
+
+Reading Collection::read(core::BytesView element, core::Hlc mark, Admit admit) {
   Reading reading;
   const auto key = core::split_element(element, key_.size());
-  if (entry_.has_element_shares && (key.kind == Kind::field || key.kind == Kind::scored)) {
-    transaction_.each(
-        types::range_of_element(element), Direction::forwards, 0, [&](const Row& row) {
-          reading.add(core::split_element(row.key), row, entry_.counted_above, now_ms_);
-          return true;
-        });
-  } else if (key.is_share ? entry_.has_shares : entry_.has_elements) {
+  const auto floors = entry_.floors();
+  const bool has_shares =
+      entry_.has_element_shares && (key.kind == Kind::field || key.kind == Kind::scored);
+  const bool has_mark = mark != core::Hlc{};
+  if ((!has_shares || has_mark) && (key.is_share ? entry_.has_shares : entry_.has_elements)) {
     const auto* const stored = transaction_.read(element, ports::Want::values);
-    if (stored == nullptr || stored->presence != ports::Presence::found) return reading;
-    const auto& [head, value, is_bare, context] = stored->record;
-    if (head.tombstone) return reading;
-    reading.add(key, {element, value, head.stamp, head.expiry_ms}, entry_.counted_above, now_ms_);
+    if (stored != nullptr && stored->presence == ports::Presence::found &&
+        !stored->record.head.tombstone) {
+      const auto& [head, value, is_bare, context] = stored->record;
+      reading.add(key, {element, value, head.stamp, head.expiry_ms}, floors, now_ms_, admit);
+    }
   }
+  if (!has_shares) return reading;
+  auto range = types::range_of_element(element);
+  if (has_mark) range.begin = core::encode_field_ttl(element, {mark, {}});
+  transaction_.each(range, Direction::forwards, 0, [&](const Row& row) {
+    reading.add(core::split_element(row.key, key_.size()), row, floors, now_ms_, admit);
+    return true;
+  });
   return reading;
 }
 
-void Collection::each_reading(const core::Range& range, std::uint64_t skip, VisitReading visit) {
+void Collection::each_reading(const core::Range& range, std::uint64_t skip, Admit admit,
+                              VisitReading visit) {
   if (skip > 0) {  // It may end between the shares of an element.
     core::Range rest{range.end, range.end};
     transaction_.each(range, Direction::forwards, skip, [&](const Row& row) {
       rest.begin = core::split_element(row.key).element;
       return false;
     });
-    return each_reading(rest, 0, visit);
+    return each_reading(rest, 0, admit, visit);
   }
   std::optional<core::ElementKey> key;
   Reading reading;
@@ -151,10 +170,10 @@ void Collection::each_reading(const core::Range& range, std::uint64_t skip, Visi
   transaction_.each(range, Direction::forwards, 0, [&](const Row& row) {
     const auto next = core::split_element(row.key, key_.size());
     // The shares of an element follow its own record.
-    if (key && (!next.is_share || key->element != next.element))
+    if (key && (next.suffix.empty() || key->element != next.element))
       goes_on = visit(*key, std::exchange(reading, {}));
     key = next;
-    if (goes_on) reading.add(next, row, entry_.counted_above, now_ms_);
+    if (goes_on) reading.add(next, row, entry_.floors(), now_ms_, admit);
     return goes_on;
   });
   if (key && goes_on) visit(*key, reading);
@@ -189,13 +208,38 @@ std::optional<Element> Collection::find(Type type, core::BytesView name) {
 
 void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit visit) {
   if (entry_.of(type).count == 0) return;
+  if (lacks_name_index_ || has_many_expired()) return transaction_.wait_for_count(key_);
   const auto kind = types::kind_of(type);
   auto range = core::range_beginning(core::begin_of_elements(key_, kind));
   if (!from.empty()) range.begin = core::encode_element(key_, kind, from);
+  if (entry_.has_name_index) return each_by_name(range, skip, visit);
   core::Bytes name;
   core::Bytes text;
-  each_reading(range, skip, [&](const core::ElementKey& key, const Reading& reading) {
+  each_reading(range, skip, is_listed(), [&](const core::ElementKey& key, const Reading& reading) {
     return !reading.is_live || visit(element_of(key, reading, name, text));
+  });
+}
+
+// Reads the elements that the name index has in `range`, one by one.
+void Collection::each_by_name(const core::Range& range, std::uint64_t skip, Visit visit) {
+  const auto prefix = core::begin_of_elements(key_);
+  const auto index_bytes = types::name_index_key(key_, entry_.epoch, prefix).size();
+  const core::Range names{types::name_index_key(key_, entry_.epoch, range.begin),
+                          types::name_index_key(key_, entry_.epoch, range.end)};
+  std::size_t may_lack = limits::dead_shares_max;  // Each run asks for more than the one before.
+  transaction_.each(names, Direction::forwards, skip, [&](const Row& row) {
+    const auto place = core::Bytes{prefix}.append(row.key.substr(index_bytes));
+    const auto reading = read(place);
+    if (transaction_.lacks_records()) return --may_lack > 0;
+    may_lack += 2;
+    if (!reading.is_live) return true;
+    core::Bytes name;
+    core::Bytes text;
+    auto element = element_of(core::split_element(place, key_.size()), reading, name, text);
+    // The visit may read other records into the same memory.
+    element.name = name = core::Bytes{element.name};
+    element.value = text = core::Bytes{element.value};
+    return visit(element);
   });
 }
 
@@ -226,7 +270,9 @@ std::uint64_t Collection::count(const ScoreRange& range) {
 
 std::optional<types::Decimal> Collection::gain() {
   if (entry_.of(Type::string).count == 0) return std::nullopt;
-  return entry_.gain;
+  types::Decimal sum;
+  for (const auto& one : entry_.generations) sum = sum + one.gain;
+  return sum;
 }
 
 // ---- following a change of one element ----------------------------------------------------------
@@ -249,55 +295,106 @@ bool Collection::has_place(core::BytesView place) {
 }
 
 void Collection::uncount(const core::ElementKey& key, const Reading& reading) {
+  const auto lower = [](std::uint64_t& number, std::uint64_t by) {
+    number -= std::min(number, by);
+  };
+  lower(entry_.dead_weight, reading.dead_weight);
   if (!reading.is_counted) return;
   if (const auto place = place_in_index(key, reading)) {
-    if (key.kind == Kind::field && !has_place(*place)) return;
-    if (key.kind == Kind::field) --entry_.expiring;
+    if (key.kind == Kind::field) {
+      if (!has_place(*place)) return lower(entry_.dead_weight, reading.weight);
+      --entry_.expiring;
+      has_lost_last_expiry_ |= reading.expiry_ms == entry_.last_expiry_ms;
+    }
     transaction_.set_derived(*place, std::nullopt, Transaction::Known::present);
   }
-  if (key.kind == Kind::number) entry_.gain = entry_.gain - *reading.gain;
-  auto& counted = entry_.of(types::type_of(key.kind)).count;
-  counted -= std::min<std::uint64_t>(counted, 1);
+  if (key.kind != Kind::number) lower(entry_.weight, reading.weight);
+  lower(entry_.of(types::type_of(key.kind)).count, 1);
 }
 
 void Collection::count(const core::ElementKey& key, const Reading& reading) {
-  entry_.has_uncounted |= reading.has_dead;
+  entry_.dead_weight += reading.dead_weight;
   if (!reading.is_counted) return;
-  auto& [counted, newest] = entry_.of(types::type_of(key.kind));
-  newest = counted == 0 ? reading.newest : std::max(newest, reading.newest);
   entry_.newest_element = std::max(entry_.newest_element, reading.written);
   entry_.newest_share = std::max(entry_.newest_share, reading.newest_share);
-  if (reading.written.origin) note_writer(entry_.writers, reading.written);
+  if (reading.written.origin) entry_.note_writer(reading.written);
+  if (!reading.is_live) {
+    entry_.dead_weight += reading.weight;
+    return entry_.note_hidden(reading.expiry_ms, now_ms_);
+  }
+  auto& [counted, newest] = entry_.of(types::type_of(key.kind));
+  newest = counted == 0 ? reading.newest : std::max(newest, reading.newest);
   if (const auto place = place_in_index(key, reading)) {
     core::Bytes long_name{key.kind == Kind::scored ? reading.long_name : core::BytesView{}};
     if (key.kind == Kind::field) {
       if (has_place(*place)) return;
       ++entry_.expiring;
+      has_lost_last_expiry_ &= reading.expiry_ms < entry_.last_expiry_ms;
       entry_.last_expiry_ms = std::max(entry_.last_expiry_ms, reading.expiry_ms);
     }
     entry_.has_index = true;
     transaction_.set_derived(*place, std::move(long_name), Transaction::Known::absent);
   }
-  if (key.kind == Kind::number) entry_.gain = entry_.gain + *reading.gain;
+  if (key.kind != Kind::number) entry_.weight += reading.weight;
   ++counted;
 }
 
-bool Collection::change_element(core::BytesView element,
+// Counts the part in its generation. False: that has ended.
+bool Collection::add_part(const types::Part& part) {
+  if (part.is_share && part.end_ms != 0) entry_.note_removable(core::Hlc::from_ms(part.end_ms));
+  auto* const generation = admit(part.generation);
+  if (generation == nullptr) return false;
+  generation->add(part);
+  if (part.end_ms > now_ms_) {
+    entry_.first_expiry_ms = types::earlier_end(entry_.first_expiry_ms, part.end_ms);
+  }
+  return true;
+}
+
+void Collection::set_name_entry(const core::ElementKey& key, bool is_live) {
+  if (!entry_.has_name_index || key.kind == Kind::number) return;
+  if (++names_written_ > limits::names_at_once_max) return entry_.drop_name_index();
+  entry_.has_index = true;
+  transaction_.set_derived(types::name_index_key(key_, entry_.epoch, key.element),
+                           is_live ? std::optional{core::Bytes{}} : std::nullopt);
+}
+
+void Collection::set_mark(core::BytesView element, core::Hlc mark) {
+  entry_.has_marks = true;
+  entry_.note_hidden(now_ms_, now_ms_);
+  transaction_.set_derived(
+      types::mark_key(key_, element),
+      core::little_endian(entry_.counted_epoch) + core::little_endian(mark.value));
+}
+
+bool Collection::change_element(core::BytesView element, core::Hlc oldest,
                                 core::FunctionRef<void(const Reading&)> change) {
-  const auto key = core::split_element(element);
+  const auto key = core::split_element(element, key_.size());
   // It will be changed or read again, so it is read from the store only once.
   if (key.is_share || entry_.has_elements) transaction_.hold(element, ports::Want::values);
-  const auto before = read(element);
-  const bool had_two_types = entry_.has_two_types();
-  change(before);
-  const auto after = read(element);
   is_changed_ = true;
   ++entry_.changes;
-  // A count that is under way has not come here yet.
-  if (entry_.is_counting && element >= entry_.counted_to) return before.is_live;
+  if (entry_.is_counting && element >= entry_.counted_to) {  // The count has not come here yet.
+    change({});
+    return false;
+  }
+  const auto stored_mark = mark_of(element);
+  auto mark = std::min(stored_mark, oldest);
+  const auto before = read(element, mark, [this](const types::Part& part) {
+    auto* const generation = entry_.find(part.generation);
+    if (generation != nullptr) generation->remove(part);
+    return generation != nullptr;
+  });
+  const bool had_two_types = entry_.has_two_types();
+  change(before);
+  const auto after = read(element, mark, [this](const auto& part) { return add_part(part); });
   const bool was_newest = before.newest == entry_.of(types::type_of(key.kind)).newest;
   uncount(key, before);
   count(key, after);
+  if (after.is_live ? !before.is_live : before.is_counted) set_name_entry(key, after.is_live);
+  if (after.rows_to_mark > limits::dead_shares_max) mark = after.mark;
+  if (mark != stored_mark) set_mark(element, mark);
+  entry_.tidy();
   // Only a count finds the newest element of each type, which decides between two types.
   const bool has_lost_newest = was_newest && after.newest < before.newest;
   if (entry_.has_two_types() && (!had_two_types || has_lost_newest) && !entry_.is_counting) {
@@ -309,89 +406,86 @@ bool Collection::change_element(core::BytesView element,
 // ---- changes of this node -----------------------------------------------------------------------
 
 core::Hlc Collection::stamps_above() const {
-  return std::max({entry_.counted_above.highest(), entry_.newest_element.hlc, entry_.newest_share,
+  return std::max({entry_.floor.hlc, entry_.newest_element.hlc, entry_.newest_share,
                    base_ ? base_->made().hlc : core::Hlc{}});
 }
 
-// A key that is created anew has no TTL. But if nothing shows that the key was emptied, its
-// elements may still be on their way here.
-void Collection::before_creating() {
-  if (!base_ || base_->expiry_ms == 0 || base_->is_expired(now_ms_)) return;
-  if (state().type != Type::none) return;
-  const auto set_at = base_->made().hlc;
-  const bool was_emptied =
-      entry_.removed_at > set_at || entry_.expiring > 0 || storage_.stability.horizon() >= set_at;
-  if (was_emptied) amend(0);
-}
-
-// While the common clock is ahead of the wall clock, a stamp can lie beyond the expiry of its key.
-// A later amendment of the base record ends that element, too.
-void Collection::after_writing() {
-  const bool is_running = base_ && base_->expiry_ms != 0 && !base_->is_expired(now_ms_);
-  if (is_running && clock_.hlc().ms() >= base_->expiry_ms) amend(base_->expiry_ms);
-}
-
-void Collection::write_element(core::BytesView element, core::Record record) {
+// Returns whether the element was live before.
+bool Collection::write_element(core::BytesView element, core::Record record, core::Hlc generation) {
   if (entry_.is_removing) journal_if_dead(element);
-  const bool is_removal = record.head.tombstone;
-  const auto* const written = transaction_.write(element, std::move(record), stamps_above());
-  entry_.has_elements |= !is_removal;
-  if (written != nullptr && is_removal) entry_.removed_at = written->head.stamp.hlc;
+  return change_element(element, no_generation, [&](const Reading&) {
+    if (entry_.has_element_shares) take_shares_of(element);
+    entry_.has_elements |= !record.head.tombstone;
+    transaction_.write(element, std::move(record), std::max(stamps_above(), generation));
+  });
+}
+
+void Collection::note_share(const core::ElementKey& key) {
+  entry_.has_shares = true;
+  if (key.kind != Kind::number) {
+    entry_.has_element_shares = true;
+  } else if (entry_.untaken_from != core::Hlc{}) {
+    entry_.untaken_from = std::min(entry_.untaken_from, key.first_generation().hlc);
+  }
 }
 
 void Collection::write_share(core::BytesView key, core::BytesView long_name,
                              const types::Share& share, const core::Stamp& since,
                              const core::Stamp& now) {
-  core::Record record{{.stamp = since, .expiry_ms = share.record_expiry_ms()},
-                      types::element_value(long_name, share.encode())};
+  const auto generation = core::split_element(key, key_.size()).generation();
+  core::Record record{{.stamp = since, .expiry_ms = share.record_expiry_ms(generation)},
+                      types::share_value(long_name, share)};
   if (now != since) record.head.amended = now;
-  entry_.has_shares = true;
   transaction_.write_stamped(key, std::move(record));
 }
 
-// Amends those shares in `range` that have a gain, and that `how` changes.
-void Collection::amend_shares(
-    const core::Range& range,
-    core::FunctionRef<void(types::Share&, const core::Stamp& since, core::Hlc)> how) {
+// Replaces the gains of the shares in `range`, also of expired ones.
+void Collection::take_shares(const core::Range& range, core::Hlc begun_up_to) {
   if (!entry_.has_shares) return;
   std::vector<core::Bytes> keys;
   transaction_.each(range, Direction::forwards, 0, [&](const Row& row) {
-    const auto key = core::split_element(row.key);
-    if (!key.is_share) return true;
-    const auto share = types::Share::decode(types::split_value(key, row.value).payload);
-    if (share && share->has_gain()) keys.emplace_back(row.key);
+    if (row.expiry_ms != types::Share::taken_expiry_ms && row.stamp.hlc <= begun_up_to &&
+        core::is_share(row.key)) {
+      keys.emplace_back(row.key);
+    }
     return keys.size() <= core::limits::call_records_max;
   });
   for (const auto& key : keys) {
     const auto* const stored = transaction_.hold(key, ports::Want::values);
     if (stored == nullptr || stored->presence != ports::Presence::found) continue;
     const auto head = stored->record.head;
-    const auto [long_name, payload] =
-        types::split_value(core::split_element(key), stored->record.value);
-    const auto before = types::Share::decode(payload).value_or(types::Share{});
-    const auto now = transaction_.stamp_above(head.made().hlc);
-    auto share = before;
-    how(share, head.stamp, now.hlc);
-    if (share != before) write_share(key, long_name, share, head.stamp, now);
+    const auto value = types::split_value(core::split_element(key), stored->record.value);
+    auto share = types::Share::decode(value.payload).value_or(types::Share{});
+    share.take_all();
+    write_share(key, value.long_name, share, head.stamp, transaction_.stamp_above(head.made().hlc));
   }
 }
 
-void Collection::take_shares(const core::Range& range, core::Hlc begun_up_to) {
-  amend_shares(range, [&](types::Share& share, const core::Stamp& since, core::Hlc) {
-    if (since.hlc <= begun_up_to) share.take_all();
-  });
+void Collection::take_shares_of(core::BytesView element) {
+  auto range = types::range_of_element(element);
+  if (const auto mark = mark_of(element); mark != core::Hlc{}) {
+    const core::Range expired{range.begin, core::encode_field_ttl(element, {mark, {}})};
+    transaction_.each(expired, Direction::backwards, limits::shares_before_mark, [&](auto& row) {
+      range.begin = row.key;
+      return false;
+    });
+  }
+  take_shares(range);
 }
 
-// Where the key may have shares.
+// Where the key may have shares with a gain.
 core::Range Collection::range_of_shares() const {
-  return core::range_beginning(entry_.has_element_shares
-                                   ? core::begin_of_elements(key_)
-                                   : core::begin_of_elements(key_, Kind::number));
+  auto range = core::range_beginning(core::begin_of_elements(key_));
+  range.begin = core::begin_of_elements(key_, Kind::field);
+  if (entry_.has_element_shares) return range;
+  const auto number = core::encode_element(key_, Kind::number, {});
+  return {core::encode_field_ttl(number, {entry_.untaken_from, {}}), core::end_of_prefix(number)};
 }
 
 // The call cannot amend them all, beside those of its other keys.
 bool Collection::has_many_shares() {
-  if (!entry_.has_element_shares) return false;
+  const bool has_many_dead = entry_.dead_weight > limits::dead_shares_max * types::row_weight;
+  if (!entry_.has_element_shares && !(entry_.has_shares && has_many_dead)) return false;
   auto& left = transaction_.rows_to_clear_;
   bool has_many = left == 0;
   if (has_many) return true;
@@ -401,18 +495,13 @@ bool Collection::has_many_shares() {
 }
 
 bool Collection::put(Type type, const Element& element) {
-  before_creating();
-  const auto key = types::element_key(key_, types::kind_of(type), element.name);
-  core::Record record{
-      {.expiry_ms = element.expiry_ms},
-      types::element_value(
-          element.name, type == Type::zset ? types::encode_score(element.score) : element.value)};
-  const bool was_live = change_element(key, [&](const Reading&) {
-    if (type != Type::set) take_shares(types::range_of_element(key));
-    write_element(key, std::move(record));
-  });
-  after_writing();
-  return !was_live;
+  const auto generation = generation_to_write(type);
+  core::Record record{{.expiry_ms = types::earlier_end(element.expiry_ms, generation.deadline_ms)},
+                      types::element_value(
+                          generation, element.name,
+                          type == Type::zset ? types::encode_score(element.score) : element.value)};
+  return !write_element(types::element_key(key_, types::kind_of(type), element.name),
+                        std::move(record), generation.id.hlc);
 }
 
 bool Collection::erase(Type type, core::BytesView name) {
@@ -422,69 +511,56 @@ bool Collection::erase(Type type, core::BytesView name) {
     replace({{.tombstone = true}});
     return true;
   }
-  const auto key = types::element_key(key_, types::kind_of(type), name);
-  change_element(key, [&](const Reading&) {
-    if (type != Type::set) take_shares(types::range_of_element(key));
-    write_element(key, {{.tombstone = true}});
-  });
+  write_element(types::element_key(key_, types::kind_of(type), name), {{.tombstone = true}}, {});
   return true;
 }
 
-void Collection::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
-  const auto key = types::element_key(key_, Kind::field, name);
-  change_element(key, [&](const Reading& before) {
-    if (before.payload) transaction_.amend(key, expiry_ms);
-    amend_shares(types::range_of_element(key),
-                 [&](types::Share& share, const core::Stamp&, core::Hlc now) {
-                   if (share.expiry_ms != 0 && share.expiry_ms <= now_ms_) return;
-                   share.expiry_ms = expiry_ms;
-                   share.expiry_set_at = now;
-                 });
-  });
-}
-
-void Collection::add_to_share(core::BytesView element, core::BytesView name,
+void Collection::add_to_share(Type type, core::BytesView name,
                               core::FunctionRef<void(types::Share&)> add) {
-  before_creating();
+  const auto generation = generation_to_write(type);
+  auto begin = types::element_key(key_, types::kind_of(type), name);
+  if (!core::holds(core::Guard::share_per_generation) && entry_.is_empty()) {
+    take_shares(types::range_of_element(begin));
+  }
+  entry_.has_element_shares |= type != Type::string;
+  if (type == Type::hash) begin = field_generation_to_write(begin);
   // A new sum in the place of a corrupt share would replace the good copies of peers.
   core::Bytes key;
+  const ports::ReadResult* stored = nullptr;
   for (auto series = writer_.series();; ++series) {
-    key = core::encode_share(element, storage_.options.id, series);
-    const auto* const stored = transaction_.hold(key, ports::Want::values);
-    if (stored == nullptr || stored->presence != ports::Presence::corrupt) break;
-  }
-  const auto split = core::split_element(key);
-  change_element(split.element, [&](const Reading& before) {
-    const auto* const stored = transaction_.hold(key, ports::Want::values);
+    key = core::encode_share(begin, generation, storage_.options.id, series);
+    stored = transaction_.hold(key, ports::Want::values);
     if (stored == nullptr) return;
+    if (stored->presence != ports::Presence::corrupt) break;
+  }
+  const auto split = core::split_element(key, key_.size());
+  const auto first = split.first_generation().hlc;
+  change_element(split.element, first, [&](const Reading&) {
     const auto head = stored->record.head;
-    const auto now = transaction_.stamp_above(std::max(stamps_above(), head.made().hlc));
+    const auto now = transaction_.stamp_above(
+        std::max({stamps_above(), head.made().hlc, generation.id.hlc, first}));
     // A share that counts nothing any more begins again.
     const bool goes_on = stored->presence == ports::Presence::found && head.is_live(now_ms_) &&
-                         !entry_.counted_above.ends(true, head.stamp);
-    types::Share share;
-    if (goes_on) {
-      share = *types::Share::decode(types::split_value(split, stored->record.value).payload);
-    } else if (before.is_live && before.expiry_ms != 0) {
-      share.expiry_ms = before.expiry_ms;
-      share.expiry_set_at = now.hlc;
+                         !is_covered(split, head);
+    auto share =
+        goes_on ? *types::Share::decode(types::split_value(split, stored->record.value).payload)
+                : types::Share{};
+    if (goes_on && storage_.stability.member_count() > 1) {
+      share.note_heard([&](core::Hlc at) { return writer_.is_delivered(at); });
     }
     add(share);
     share.added_at = now.hlc;
-    entry_.has_element_shares |= split.kind != Kind::number;
+    note_share(split);
     write_share(key, name, share, goes_on ? head.stamp : now, now);
   });
-  after_writing();
 }
 
 void Collection::add(types::Decimal amount) {
-  add_to_share(core::encode_element(key_, Kind::number, {}), {},
-               [&](types::Share& share) { share.sum = share.sum + amount; });
+  add_to_share(Type::string, {}, [&](types::Share& share) { share.sum = share.sum + amount; });
 }
 
 void Collection::add_to_field(core::BytesView name, types::Decimal amount) {
-  add_to_share(types::element_key(key_, Kind::field, name), name,
-               [&](types::Share& share) { share.sum = share.sum + amount; });
+  add_to_share(Type::hash, name, [&](types::Share& share) { share.sum = share.sum + amount; });
 }
 
 double Collection::add_to_score(core::BytesView name, double amount) {
@@ -496,9 +572,8 @@ double Collection::add_to_score(core::BytesView name, double amount) {
     put(Type::zset, {.name = name, .score = wanted});
     return wanted;
   }
-  const auto key = types::element_key(key_, Kind::scored, name);
   const auto add = [&](double one) {
-    add_to_share(key, name, [&](types::Share& share) { share.add_to_score(one); });
+    add_to_share(Type::zset, name, [&](types::Share& share) { share.add_to_score(one); });
     return score_now();
   };
   // Sums of doubles depend on their order. The second step mostly gives what one server would have.
@@ -513,151 +588,15 @@ void Collection::replace(core::Record base) {
   for (const auto& [hlc, origin] : entry_.writers) {
     base.context.push_back({std::min(hlc, writer_.heard_up_to(origin)), origin});
   }
-  if (base_ && types::keeps_ended_shares(*base_, now_ms_, storage_.stability.horizon())) {
-    base.context.push_back(types::stamp_of_ended_shares(*base_));
-  }
+  if (!core::holds(core::Guard::delete_leaves_ttl)) amend(0);
   const auto* const written = transaction_.write(key_, std::move(base), stamps_above());
   if (written == nullptr) return;
   base_ = written->head;
   if (needs_sweep) entry_.clears_up_to = base_->stamp.hlc;
-  entry_.count_nothing({});
-  follow_own_base();
-}
-
-void Collection::amend(std::uint64_t expiry_ms) {
-  const auto held = std::min(storage_.stability.horizon(), storage_.stability.completeness());
-  const auto stamp = types::stamp_to_amend(base_, now_ms_, held);
-  if (base_ && stamp == base_->stamp) {
-    const auto* const amended = transaction_.amend(key_, expiry_ms, stamps_above());
-    if (amended != nullptr) base_ = amended->head;
-  } else {
-    // Otherwise they would stay for as long as the key is given new TTLs.
-    if (stamp.origin == core::origin_of_expiry && !has_many_shares()) {
-      take_shares(range_of_shares(), stamp.hlc);
-    }
-    base_ = {.stamp = stamp,
-             .tombstone = true,
-             .expiry_ms = expiry_ms,
-             .amended = transaction_.stamp_above(std::max(stamps_above(), stamp.hlc))};
-    transaction_.write_stamped(key_, {*base_});
-  }
-  follow_own_base();
-}
-
-// ---- records of peers ---------------------------------------------------------------------------
-
-bool Collection::is_dead(const core::ElementKey& key, const core::RecordHead& head) const {
-  return !head.tombstone && entry_.dead.ends(key.is_share, head.stamp);
-}
-
-bool Collection::is_covered(const core::ElementKey& key, const core::RecordHead& head) const {
-  return entry_.counted_above.ends(key.is_share, head.stamp);
-}
-
-void Collection::journal(core::BytesView key, core::Record loser, core::Record winner) {
-  const auto bytes = loser.value.size();
-  if (winner.value.size() > limits::conflict_winner_bytes_max) {
-    winner = {winner.head, {}, true};
-  }
-  transaction_.journal(
-      {core::Bytes{key}, std::move(loser), std::move(winner), clock_.expiry_now(), bytes});
-}
-
-// Bare if its value is not in memory.
-core::Record Collection::base_record() {
-  const auto* const stored = transaction_.read(key_, ports::Want::heads);
-  if (stored == nullptr) return {};
-  auto record = stored->record;
-  record.is_bare = stored->bytes_left_out > 0;
-  return record;
-}
-
-void Collection::journal_dead(core::BytesView key, const core::Record& dead) {
-  const auto& stamp = dead.head.stamp;
-  const bool is_deleted = base_ && !core::is_reserved(base_->stamp.origin) && stamp < base_->stamp;
-  if (!is_deleted || core::is_share(key) || dead.head.is_expired(now_ms_)) return;
-  // A context leaves out what all members hold. Such a write has met the delete on the node that
-  // made it, or on its own.
-  const auto& stability = storage_.stability;
-  const auto held =
-      std::max(stability.horizon(), stability.held_by_all(base_->stamp.origin, stamp.origin));
-  if (stamp.hlc <= held && stability.membership_history().covers(stamp.origin, stamp.hlc)) return;
-  auto base = base_record();
-  if (!core::has_seen(base, stamp)) journal(key, dead, std::move(base));
-}
-
-void Collection::journal_if_dead(core::BytesView key) {
-  const auto* const stored = transaction_.hold(key, ports::Want::values);
-  if (stored != nullptr && stored->presence == ports::Presence::found &&
-      is_dead(core::split_element(key), stored->record.head)) {
-    journal_dead(key, stored->record);
-  }
-}
-
-// Increments that a text hides: the text is no number, and its writer had not seen them.
-void Collection::journal_gains(core::BytesView element) {
-  const auto key = core::split_element(element);
-  const bool is_number = key.kind == Kind::number;
-  if (!entry_.has_shares || key.kind == Kind::scored ||
-      !(is_number ? gain() : read(element).gain)) {
-    return;
-  }
-  const auto* const stored = transaction_.hold(is_number ? key_ : element, ports::Want::values);
-  if (stored == nullptr || stored->presence != ports::Presence::found) return;
-  const auto& text = stored->record;
-  if (!text.head.is_live(now_ms_) || (!is_number && is_covered(key, text.head))) return;
-  if (types::Decimal::parse(is_number ? text.value : types::split_value(key, text.value).payload)) {
-    return;
-  }
-  transaction_.each(types::range_of_element(element), Direction::forwards, 0, [&](const Row& row) {
-    Reading one;
-    one.add(core::split_element(row.key), row, entry_.counted_above, now_ms_);
-    if (one.gain) journal(row.key, record_of(row), text);
-    return true;
-  });
-}
-
-core::Record Collection::record_of(const Row& row) {
-  return {
-      {.stamp = row.stamp, .value_hash = merkle::value_hash(row.value), .expiry_ms = row.expiry_ms},
-      core::Bytes{row.value}};
-}
-
-// Stands in the journal for the type that hides the others.
-core::Record Collection::winning_type() const {
-  return {{.stamp = entry_.of(entry_.newest_type()).newest}, {}, true};
-}
-
-void Collection::stage(core::BytesView key, const core::Record& record) {
+  entry_.untaken_from = no_generation;
+  entry_.count_nothing();
   is_changed_ = true;
-  if (!core::is_element(key)) {
-    const bool had_two_types = entry_.has_two_types();
-    transaction_.stage(key, record);
-    base_ = record.head;
-    follow_base();
-    entry_.needs_recount |= !had_two_types && entry_.has_two_types();
-    if (!record.is_bare) journal_gains(core::encode_element(key_, Kind::number, {}));
-    return;
-  }
-  const auto split = core::split_element(key);
-  if (entry_.is_removing) journal_if_dead(key);
-  change_element(split.element, [&](const Reading&) {
-    transaction_.stage(key, record);
-    entry_.has_shares |= split.is_share;
-    entry_.has_element_shares |= split.is_share && split.kind != Kind::number;
-    entry_.has_elements |= !split.is_share && !record.head.tombstone;
-    if (record.head.tombstone) {
-      entry_.removed_at = std::max(entry_.removed_at, record.head.stamp.hlc);
-    } else if (!split.is_share) {
-      note_writer(entry_.writers, record.head.stamp);  // Also if it has expired with its key.
-    }
-  });
-  const bool is_hidden = entry_.has_two_types() && !entry_.is_counting &&
-                         entry_.newest_type() != types::type_of(split.kind);
-  if (is_hidden && record.head.is_live(now_ms_) && !is_covered(split, record.head)) {
-    journal(key, record, winning_type());
-  }
-  if (split.kind != Kind::member) journal_gains(split.element);
+  follow_base();
 }
 
 }

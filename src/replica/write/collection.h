@@ -1,12 +1,13 @@
 #pragma once
 // One key with its elements and shares, within a transaction. Applies the CRDT rules of `types/`,
-// and updates the key metadata, the score index and the expiry index with each change.
+// and updates the key metadata and the indexes with each change.
 //
 // If the transaction lacks records, any function may answer as if they did not exist. That is
 // harmless, because the run is dropped and repeated. Callers need not check, but must terminate.
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "core/function_ref.h"
 #include "core/range.h"
@@ -51,9 +52,11 @@ struct ScoreRange {
 // How far a sweep has come in a phase that the metadata entry does not record.
 struct SweepProgress {
   core::Bytes cleared_to{};
-  types::Floors removing{};
   core::Bytes removed_to{};
+  std::uint64_t dead_weight_before = 0;  // In the metadata, when the removal began.
+  std::uint64_t dead_weight_left = 0;
   core::Bytes journaled_to{};
+  bool is_awaited = false;  // A call waits for this sweep.
 };
 
 class Collection {
@@ -108,71 +111,132 @@ class Collection {
   // Differs after each change of an element, and after the key has expired.
   std::uint64_t version();
 
-  // ---- records of peers -------------------------------------------------------------------------
-  // The element or share must not be taken: the base record has ended it for good.
-  bool is_dead(const core::ElementKey& key, const core::RecordHead& head) const;
-  // The base record makes the element or share read as absent, though perhaps not for good.
+  // ---- records that an operator restores --------------------------------------------------------
+  bool has_ended(const core::Generation& generation);
+  // Further writes of this transaction end with this generation, if its TTL still runs.
+  void resume(const core::Generation& generation);
+  // The end of the field's generation that this share names; 0: none.
+  std::uint64_t field_expiry_of(const core::ElementKey& share) {
+    return field_end_of(share).first.ms;
+  }
+  // Writes the TTL record at `place`.
+  void restore_ttl(core::BytesView place, std::uint64_t end_ms);
+  // Whether the TTL record at this place concerns an element or a gain.
+  bool has_data_under(core::BytesView ttl_place);
+
+  // ---- records of peers (collection_merge.cc) ---------------------------------------------------
+  // The key of the record that has ended this element or share for good: a delete, or a TTL that
+  // the horizon has passed. None: it may be stored.
+  std::optional<core::Bytes> ended_by(core::BytesView key, const core::Record& record);
+  // A SET or DEL has ended the element or share.
   bool is_covered(const core::ElementKey& key, const core::RecordHead& head) const;
-  // Puts a dead element into the journal, if the delete that has ended it had not seen it.
-  void journal_dead(core::BytesView key, const core::Record& dead);
-  // Removes the record at this place from the node.
-  void remove_dead(core::BytesView key);
-  // The caller is about to store this base record, element or share.
+  // The element reads as absent, though perhaps not for good.
+  bool is_hidden(const core::ElementKey& key, const core::Record& record);
+  // Puts a record for which ended_by() has named `ender` into the journal, if that delete had not
+  // seen it, or if it was written after that TTL was over.
+  void journal_dead(core::BytesView key, const core::Record& dead, core::BytesView ender);
+  // Removes the record at this place from the node, for the delete of its key.
+  void remove_deleted(core::BytesView key);
+  // The caller is about to store this base record, element, share or TTL record.
   void stage(core::BytesView key, const core::Record& record);
 
   // ---- sweeps (collection_sweep.cc) -------------------------------------------------------------
   // Does the next part of the sweep that the key metadata calls for, at most core::limits::run_rows
   // elements. Returns true when the sweep is complete.
   bool sweep(SweepProgress& progress);
+  // A call that waits for the sweep could not run yet.
+  bool keeps_calls_waiting();
   const types::KeyMetadata& entry() const { return entry_; }
 
  private:
   friend class Transaction;
   using VisitReading = core::FunctionRef<bool(const core::ElementKey&, const types::Reading&)>;
+  using Admit = types::Reading::Admit;
+  // A TTL record that a creation has written is amended. So it is told from EXPIRE and PERSIST.
+  enum class TtlCause : std::uint8_t { command, creation };
+  static constexpr core::Hlc no_generation{~std::uint64_t{0}};
 
   // Gives the transaction the metadata entry, if that has changed.
   void flush();
   // By how much the changes so far raise the number of keys: -1, 0 or 1.
   int keys_added() const { return int{entry_.is_key()} - int{was_key_}; }
   void follow_base();
-  void follow_own_base();
+  core::Hlc horizon() const { return storage_.stability.horizon(); }
 
-  types::Reading read(core::BytesView element);
-  void each_reading(const core::Range& range, std::uint64_t skip, VisitReading visit);
+  auto is_listed() const {
+    return [this](const types::Part& part) { return entry_.has(part.generation); };
+  }
+  core::Hlc mark_of(core::BytesView element);
+  types::Reading read(core::BytesView element) {
+    return read(element, mark_of(element), is_listed());
+  }
+  types::Reading read(core::BytesView element, core::Hlc mark, Admit admit);
+  void each_reading(const core::Range& range, std::uint64_t skip, Admit admit, VisitReading visit);
+  void each_by_name(const core::Range& range, std::uint64_t skip, Visit visit);
   static Element element_of(const core::ElementKey& key, const types::Reading& reading,
                             core::Bytes& name, core::Bytes& text);
   core::Bytes begin_of_index(core::Kind kind) const;
   core::Range range_of(const ScoreRange& range) const;
   core::Range expired_fields() const;
+  std::uint64_t count_expired();
+  bool has_many_expired();
   std::uint64_t size_of(types::Type type);
 
   // Runs `change`, which changes records of this element, and updates the key metadata and the
-  // indexes. Returns whether the element was live before.
-  bool change_element(core::BytesView element,
+  // indexes. Returns whether the element was live before. `oldest`: no share that sorts before this
+  // generation can come to life.
+  bool change_element(core::BytesView element, core::Hlc oldest,
                       core::FunctionRef<void(const types::Reading& before)> change);
   std::optional<core::Bytes> place_in_index(const core::ElementKey& key,
                                             const types::Reading& reading) const;
   bool has_place(core::BytesView place);
   void uncount(const core::ElementKey& key, const types::Reading& reading);
   void count(const core::ElementKey& key, const types::Reading& reading);
+  bool add_part(const types::Part& part);
+  void set_name_entry(const core::ElementKey& key, bool is_live);
+  void set_mark(core::BytesView element, core::Hlc mark);
+
+  // collection_ttl.cc
+  std::optional<core::RecordHead> head_at(core::BytesView key);
+  bool is_of_string(const core::Stamp& generation) const {
+    return base_ && !base_->tombstone && base_->stamp == generation;
+  }
+  types::End end_of(const core::Stamp& generation);
+  std::pair<types::End, core::Bytes> field_end_of(const core::ElementKey& share);
+  types::LiveGeneration* admit(const core::Generation& generation);
+  void follow_ttl(const core::Stamp& generation, const types::End& before);
+  void note_ttl_record(const core::Stamp& generation);
+  std::uint64_t deadline_from(core::Hlc begin) const;
+  std::optional<types::Candidate> longest_generation(types::Type type) const;
+  core::Generation generation_to_write(types::Type type);
+  bool may_be_set_aside(const types::Candidate& candidate);
+  core::Generation reuse_generation();
+  core::Generation begin_generation(std::uint64_t end_ms);
+  core::Bytes field_generation_to_write(core::BytesView field);
+  core::Hlc last_change_of(core::BytesView place);
+  void copy_ttl(core::BytesView place, const core::RecordHead& value);
+  void write_ttl_record(core::BytesView place, std::uint64_t end_ms, TtlCause cause);
+  void write_ttl(const core::Stamp& generation, std::uint64_t end_ms,
+                 TtlCause cause = TtlCause::command);
+  void amend_value(core::BytesView key, core::BytesView ttl_place, std::uint64_t expiry_ms,
+                   bool is_number);
 
   core::Hlc stamps_above() const;
-  void before_creating();
-  void after_writing();
-  void write_element(core::BytesView element, core::Record record);
+  bool write_element(core::BytesView element, core::Record record, core::Hlc generation);
+  void note_share(const core::ElementKey& key);
   void write_share(core::BytesView key, core::BytesView long_name, const types::Share& share,
                    const core::Stamp& since, const core::Stamp& now);
-  void amend_shares(
-      const core::Range& range,
-      core::FunctionRef<void(types::Share&, const core::Stamp& since, core::Hlc)> how);
   void take_shares(const core::Range& range, core::Hlc begun_up_to = {~std::uint64_t{0}});
-  void add_to_share(core::BytesView element, core::BytesView name,
+  void take_shares_of(core::BytesView element);
+  void add_to_share(types::Type type, core::BytesView name,
                     core::FunctionRef<void(types::Share&)> add);
   core::Range range_of_shares() const;
   bool has_many_shares();
 
   static core::Record record_of(const types::Row& row);
-  core::Record base_record();
+  core::Record record_at(core::BytesView key);
+  std::optional<core::Bytes> ended_by(const types::Row& row);
+  void stage_base(const core::Record& record);
   core::Record winning_type() const;
   void journal(core::BytesView key, core::Record loser, core::Record winner);
   void journal_if_dead(core::BytesView key);
@@ -181,9 +245,11 @@ class Collection {
   void clear_some(SweepProgress& progress);
   void count_some();
   void remove_some(SweepProgress& progress);
+  std::uint64_t look_at_kept(const types::Row& row);
+  core::Bytes remove_marks(const core::Bytes& from);
   std::size_t remove_index_entries(const core::Range& range);
   void remove_old_indexes();
-  bool reap();
+  bool reap(std::uint64_t up_to_ms);
   void journal_hidden(SweepProgress& progress);
   void drop_if_unused();
 
@@ -199,6 +265,12 @@ class Collection {
   bool was_key_ = false;
   bool is_changed_ = false;
   bool is_dropped_ = false;
+  bool has_lost_last_expiry_ = false;
+  // These two are of the stored entry, because a sweep does not see the changes of this run.
+  bool lacks_name_index_ = false;
+  std::uint64_t field_weight_ = 0;  // On average.
+  std::size_t names_written_ = 0;
+  std::optional<core::Generation> resumed_;
   core::Bytes text_;  // The value that find() has computed.
 };
 

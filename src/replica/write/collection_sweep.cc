@@ -1,9 +1,11 @@
 // The work on one key that is done in the background, a part at a time. `sweeper` decides when.
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "core/limits.h"
+#include "core/little_endian.h"
 #include "replica/limits.h"
 #include "replica/write/collection.h"
 #include "replica/write/transaction.h"
@@ -29,6 +31,10 @@ core::Range elements_from(core::BytesView base, const core::Bytes& from) {
   auto range = core::range_beginning(core::begin_of_elements(base));
   if (!from.empty()) range.begin = from;
   return range;
+}
+
+core::Range marks_of(core::BytesView base) {
+  return core::range_beginning(types::mark_key(base, core::begin_of_elements(base)));
 }
 
 // Visits the next part of `range`. Returns where the part after it begins; empty: there is none.
@@ -57,17 +63,26 @@ bool Collection::sweep(SweepProgress& progress) {
     clear_some(progress);
   } else if (entry_.is_counting) {
     count_some();
+  } else if (progress.is_awaited && has_many_expired()) {
+    if (!reap(now_ms_)) entry_.begin_count();
+  } else if (progress.is_awaited && lacks_name_index_) {
+    entry_.begin_count();
   } else if (entry_.is_removing) {
     remove_some(progress);
   } else if (entry_.has_old_indexes) {
     remove_old_indexes();
   } else if (entry_.needs_sweep()) {
     journal_hidden(progress);
-  } else if (!reap()) {
+  } else if (!reap(has_many_expired() ? now_ms_ : std::min(now_ms_, horizon().ms()))) {
     drop_if_unused();
-    return true;
+    return !entry_.needs_sweep();
   }
   return false;
+}
+
+bool Collection::keeps_calls_waiting() {
+  return entry_.blocks_calls() || (!entry_.has_name_index && entry_.is_cluttered()) ||
+         has_many_expired();
 }
 
 // Neither calls nor records of peers have come since the delete, so it has seen all these shares.
@@ -79,7 +94,6 @@ void Collection::clear_some(SweepProgress& progress) {
   if (!progress.cleared_to.empty()) return;
   // No share that began earlier has a gain now, so nothing comes back without this floor.
   entry_.clears_up_to = {};
-  entry_.counted_above = entry_.floors_under(base_, now_ms_);
 }
 
 void Collection::count_some() {
@@ -87,44 +101,100 @@ void Collection::count_some() {
   std::vector<std::pair<core::ElementKey, types::Reading>> found;
   Part part;
   core::Bytes next;
-  each_reading(elements_from(key_, entry_.counted_to), 0,
-               [&](const core::ElementKey& key, const types::Reading& reading) {
-                 if (part.is_full()) {
-                   next = key.element;
-                   return false;
-                 }
-                 part.add(reading.long_name.size() + reading.payload.value_or("").size());
-                 found.emplace_back(key, reading);
-                 return true;
-               });
-  for (const auto& [key, reading] : found) count(key, reading);
+  each_reading(
+      elements_from(key_, entry_.counted_to), 0,
+      [this](const types::Part& one) { return add_part(one); },
+      [&](const core::ElementKey& key, const types::Reading& reading) {
+        part.add(reading.weight + reading.dead_weight - types::row_weight);
+        found.emplace_back(key, reading);
+        if (part.is_full()) next = core::end_of_prefix(key.element);
+        return next.empty();
+      });
+  for (const auto& [key, reading] : found) {
+    if (key.kind == core::Kind::ttl) note_ttl_record(key.first_generation());
+    count(key, reading);
+    if (reading.is_live) set_name_entry(key, true);
+    if (reading.rows_to_mark > limits::dead_shares_max) set_mark(key.element, reading.mark);
+  }
   entry_.is_counting = !next.empty();
   entry_.counted_to = std::move(next);
+  entry_.tidy();
 }
 
-// A base record that an expiry has made is in the cuts from its amendment on.
-void Collection::remove_dead(core::BytesView key) {
-  const auto& floor = entry_.dead.elements;
-  const bool is_of_expiry =
-      base_ && base_->stamp.origin == core::origin_of_expiry && base_->stamp.hlc == floor.hlc;
-  const bool has_passed = base_ && storage_.index.has_passed(key_, *base_);
-  transaction_.remove(key, is_of_expiry && !has_passed ? base_->made().hlc : floor.hlc);
-}
+void Collection::remove_deleted(core::BytesView key) { transaction_.remove(key, entry_.floor.hlc); }
 
-void Collection::remove_some(SweepProgress& progress) {
-  if (std::exchange(progress.removing, entry_.dead) != entry_.dead) progress.removed_to.clear();
-  std::vector<core::Bytes> dead;
-  progress.removed_to =
-      visit_part(transaction_, elements_from(key_, progress.removed_to), [&](const auto& row) {
-        if (entry_.dead.ends(core::is_share(row.key), row.stamp)) dead.emplace_back(row.key);
-      });
-  for (const auto& key : dead) {
-    journal_if_dead(key);
-    remove_dead(key);
+// A row that a removal leaves. Notes when to look at it again, and returns its dead weight.
+std::uint64_t Collection::look_at_kept(const types::Row& row) {
+  const auto key = core::split_element(row.key, key_.size());
+  if (key.kind == core::Kind::ttl) return 0;
+  bool is_dead = key.is_ttl || types::is_over(row.expiry_ms, now_ms_);
+  if (!key.is_ttl && row.expiry_ms != types::Share::taken_expiry_ms) {
+    const auto generation = types::split_value(key, row.value).generation;
+    if (!entry_.has(generation)) {
+      is_dead = true;
+      entry_.note_removable(end_of(generation.id).final_at);
+    }
+    if (key.is_share && key.kind == core::Kind::field) {
+      const auto end = field_end_of(key).first;
+      is_dead |= types::is_over(end.ms, now_ms_);
+      entry_.note_removable(end.final_at);
+    }
   }
-  if (!progress.removed_to.empty()) return;
-  entry_.is_removing = false;
-  entry_.has_uncounted &= entry_.counted_above.exceeds(entry_.dead);
+  // The purger takes what has passed by its own expiry.
+  const bool has_passed =
+      types::is_over(row.expiry_ms, horizon().ms()) && row.stamp.hlc <= horizon();
+  return is_dead && !has_passed ? types::row_weight + row.value.size() : 0;
+}
+
+// First the marks, which sort before the elements.
+void Collection::remove_some(SweepProgress& progress) {
+  auto& from = progress.removed_to;
+  if (std::exchange(entry_.restarts_removal, false) || from.empty()) {
+    from.clear();
+    progress.dead_weight_before = entry_.dead_weight;
+    progress.dead_weight_left = 0;
+  }
+  if (entry_.has_marks && !core::is_element(from)) {
+    from = remove_marks(from);
+    if (!from.empty()) return;
+  }
+  std::vector<std::pair<core::Bytes, bool>> dead;
+  from = visit_part(transaction_, elements_from(key_, from), [&](const types::Row& row) {
+    if (ended_by(row)) {
+      dead.emplace_back(row.key, row.stamp <= entry_.floor && !core::is_share(row.key));
+    } else {
+      progress.dead_weight_left += look_at_kept(row);
+    }
+  });
+  for (const auto& [key, is_deleted] : dead) {
+    journal_if_dead(key);
+    is_deleted ? remove_deleted(key) : transaction_.remove(key, {});
+  }
+  if (!from.empty()) return;
+  entry_.is_removing = entry_.removes_passed = false;
+  entry_.dead_weight -= std::min(entry_.dead_weight, progress.dead_weight_before);
+  entry_.dead_weight += progress.dead_weight_left;
+  entry_.tidy();
+}
+
+// Removes the marks in the next part that the horizon has passed: the shares before them go now.
+// Returns where to go on; empty: nowhere.
+core::Bytes Collection::remove_marks(const core::Bytes& from) {
+  auto range = marks_of(key_);
+  if (!from.empty()) range.begin = from;
+  std::vector<core::Bytes> passed;
+  bool has_others = !from.empty();
+  auto next = visit_part(transaction_, range, [&](const types::Row& row) {
+    const core::Hlc mark{row.value.size() == 16 ? core::little_endian_at(row.value, 8) : 0};
+    if (mark <= horizon()) return void(passed.emplace_back(row.key));
+    has_others = true;
+    entry_.note_removable(mark);
+  });
+  for (const auto& key : passed) {
+    transaction_.set_derived(key, std::nullopt, Transaction::Known::present);
+  }
+  entry_.has_marks = has_others || !next.empty();
+  return next;
 }
 
 // Removes the next part of the entries in `range`. Returns how many.
@@ -138,27 +208,39 @@ std::size_t Collection::remove_index_entries(const core::Range& range) {
 }
 
 void Collection::remove_old_indexes() {
-  const auto all = core::range_beginning(core::Bytes{core::index_prefix} + key_);
-  entry_.has_old_indexes =
-      remove_index_entries({all.begin, begin_of_index(core::Kind::field)}) > 0 ||
-      remove_index_entries(
-          {types::begin_of_index(key_, entry_.generation + 1, core::Kind::field), all.end}) > 0;
+  const auto next_epoch = types::begin_of_index(key_, entry_.epoch + 1, core::Kind::field);
+  const auto names = core::range_beginning(begin_of_index(core::Kind::member));
+  entry_.has_old_indexes = remove_index_entries({core::Bytes{core::index_prefix} + key_,
+                                                 begin_of_index(core::Kind::field)}) > 0 ||
+                           remove_index_entries({next_epoch, marks_of(key_).begin}) > 0 ||
+                           (!entry_.has_name_index && remove_index_entries(names) > 0);
 }
 
-// Takes expired fields out of the count. False: there were none.
-bool Collection::reap() {
+// Takes some fields that have expired by this time out of the count. False: there were none.
+bool Collection::reap(std::uint64_t up_to_ms) {
   if (entry_.expiring == 0) return false;
-  // Until the horizon has passed it, a field lives again if the clock is set back.
-  auto passed = expired_fields();
-  passed.end =
-      std::min(passed.end, types::index_key(passed.begin, storage_.stability.horizon().ms() + 1));
-  const auto reaped = remove_index_entries(passed);
-  if (reaped == 0) return false;
-  entry_.expiring -= std::min<std::uint64_t>(entry_.expiring, reaped);
+  const auto begin = begin_of_index(core::Kind::field);
+  const core::Range expired{begin, types::index_key(begin, up_to_ms + 1)};
+  std::vector<core::Bytes> named;
+  visit_part(transaction_, expired, [&](const types::Row& row) {
+    const auto [end_ms, sub_key] = types::split_index_entry(begin, row);
+    if (entry_.has_name_index)
+      named.push_back(core::encode_element(key_, core::Kind::field, sub_key));
+    if (end_ms <= horizon().ms()) return;
+    entry_.note_hidden(end_ms, now_ms_);
+    entry_.dead_weight += field_weight_;
+  });
+  for (const auto& field : named) {
+    // Its record may have been purged, and written again.
+    if (!read(field).is_live) set_name_entry(core::split_element(field), false);
+  }
+  const std::uint64_t reaped = remove_index_entries(expired);
+  entry_.expiring -= std::min(entry_.expiring, reaped);
+  entry_.weight -= std::min(entry_.weight, reaped * field_weight_);
   auto& fields = entry_.of(types::Type::hash).count;
-  fields -= std::min<std::uint64_t>(fields, reaped);
-  entry_.removed_at = std::max(entry_.removed_at, storage_.stability.horizon());
-  return true;
+  fields -= std::min(fields, reaped);
+  entry_.tidy();
+  return reaped > 0;
 }
 
 void Collection::journal_hidden(SweepProgress& progress) {
@@ -172,7 +254,7 @@ void Collection::journal_hidden(SweepProgress& progress) {
       visit_part(transaction_, elements_from(key_, progress.journaled_to), [&](const auto& row) {
         const auto key = core::split_element(row.key);
         types::Reading reading;
-        reading.add(key, row, entry_.counted_above, now_ms_);
+        reading.add(key, row, entry_.floors(), now_ms_, is_listed());
         if (reading.is_live && types::type_of(key.kind) != type) {
           journal(row.key, record_of(row), winning_type());
         }
@@ -182,13 +264,13 @@ void Collection::journal_hidden(SweepProgress& progress) {
 
 void Collection::drop_if_unused() {
   if (!entry_.has_two_types()) entry_.journaled_for = types::Type::none;
-  // Until the horizon has passed it, a removal shows that the key was emptied: see before_creating.
-  const bool tells_of_removal = entry_.removed_at > storage_.stability.horizon() &&
-                                entry_.removed_at > entry_.counted_above.elements.hlc;
-  if (!entry_.is_empty() || tells_of_removal) return;
+  if (!entry_.is_empty()) return;
   is_dropped_ = true;
   transaction_.each(elements_from(key_, {}), core::Direction::forwards, 0,
                     [this](const types::Row&) { return is_dropped_ = false; });
+  if (!is_dropped_ || !entry_.has_marks) return;
+  entry_.has_old_indexes = remove_index_entries(marks_of(key_)) > 0;
+  is_dropped_ = !entry_.has_old_indexes;
 }
 
 }

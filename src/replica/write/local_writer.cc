@@ -10,7 +10,6 @@
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "stability/rules.h"
-#include "types/floors.h"
 
 namespace starling::replica {
 namespace {
@@ -26,6 +25,7 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
     : storage_{storage},
       clock_{clock},
       shared_since_{persisted.shared_since},
+      former_deliveries_{Deliveries::decode(persisted.delivered)},
       durable_below_{persisted.clock_lease} {}
 
 std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
@@ -53,9 +53,8 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
   if (!record.head.tombstone && (is_write || core::is_element(key))) {
     record.head.value_hash = merkle::value_hash(record.value);
   }
-  const bool may_replace = is_write || core::is_reserved(record.head.stamp.origin);
-  const auto places = may_replace && !core::is_element(key) ? records_.siblings().of(key)
-                                                            : std::vector<core::Bytes>{};
+  const auto places =
+      is_write && !core::is_element(key) ? records_.siblings().of(key) : std::vector<core::Bytes>{};
   if (is_write) {
     seen_.clear();
     const auto see = [&](const ports::ReadResult& stored) {
@@ -65,27 +64,14 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
     for (const auto& place : places) see(records_.pinned(place));
     record.context = context_of(pin, seen_, record.context);
   }
-  for (const auto& place : places) {
-    const bool is_replaced =
-        is_write || (records_.is_pinned(place) &&
-                     core::replaces(record, records_.pinned(place).record.head.stamp));
-    if (is_replaced) records_.remove_pinned(place);
-  }
+  for (const auto& place : places) records_.remove_pinned(place);
   records_.write_local(pin, std::move(record));
 }
 
 std::uint64_t LocalWriter::series() {
+  has_incremented_ = true;
   is_confirmed_ |= core::end_of(stability_.acknowledgement()) >= clock_.first_reading();
   return is_confirmed_ ? 0 : clock_.first_reading().value;
-}
-
-// The key got its TTL on a node that was behind, so the base record is as old as what that node
-// held then. Now a current member has shown that there is no delete which that base record had not
-// seen.
-void LocalWriter::keep_ttl(const core::Bytes& key, core::RecordHead base) {
-  base.stamp = types::stamp_without_floor(stability_.horizon());
-  base.amended = *issue_above(base.amended.hlc);
-  store_own(records_.pin_of(key), {base}, false);
 }
 
 void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead& head,
@@ -96,9 +82,8 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
   if (stored.presence != ports::Presence::found || stored.record.head != head) return;
   // Without its value the record cannot go to the rescue list; a later session asks again.
   if (stored.bytes_left_out > 0) return;
-  // A share holds the increments up to its amendment. Some base records have nothing but their TTL.
-  const bool is_ttl = core::is_reserved(head.stamp.origin) && head.expiry_ms != 0;
-  const auto& written = core::is_share(key) || is_ttl ? head.made() : head.stamp;
+  // A share holds the increments up to its amendment.
+  const auto& written = core::is_share(key) ? head.made() : head.stamp;
   const auto covers = [this](const core::Stamp& stamp) {
     return stability_.membership_history().covers(stamp.origin, stamp.hlc);
   };
@@ -110,11 +95,6 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
       stability::is_unheard(written, shared_since_.origin, stability_.acknowledged());
   const auto fate = stability::fate_of(fence, head.stamp.hlc, is_covered && !is_unheard);
   if (fate == stability::Fate::stays) return;
-  const bool is_new_ttl = head.stamp.origin == core::origin_without_floor &&
-                          head.stamp.hlc <= horizon && head.made().hlc > horizon;
-  if (is_new_ttl && !refusal({.needs_room = false}) && clock_.can_stamp_above(head)) {
-    return keep_ttl(key, head);
-  }
   auto record = stored.record;
   if (!records_.remove(key, head)) return;
   if (core::space_of(key) == core::documents) {
@@ -122,6 +102,10 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
   }
   if (core::space_of(key) != core::siblings) storage_.request_recount(core::key_for_users(key));
   if (fate != stability::Fate::rescued) return;
+  // The members have counted these increments, and have replaced them since.
+  if (core::is_share(key) && former_deliveries_.contains(written) &&
+      former_deliveries_.has_witness(written, stability_.membership_history()))
+    return;
   // The rescue list has one record for each key, so a sibling goes into the journal.
   if (core::space_of(key) == core::siblings) {
     const auto bytes = record.value.size();
@@ -177,11 +161,6 @@ core::Context LocalWriter::context_of(const RecordTable::Pin& pin,
   core::shorten(context, storage_.options.id, [&](const core::Stamp& one) {
     return one.hlc <= context_bound(one.origin) && members.covers(one.origin, one.hlc);
   });
-  // It stands for no write: see types/other_horizon.h.
-  const auto ended = std::ranges::find(beside, core::origin_of_expiry, &core::Stamp::origin);
-  if (ended != beside.end() && context.size() < core::limits::context_entries_max) {
-    core::add_to(context, *ended);
-  }
   return context;
 }
 
@@ -205,6 +184,29 @@ core::Context LocalWriter::take_lost_context(const core::Bytes& key) {
   auto context = std::move(lost->second);
   lost_contexts_.erase(lost);
   return context;
+}
+
+void LocalWriter::save_delivered() {
+  const auto id = storage_.options.id;
+  auto saved = former_deliveries_;
+  if (saved.writer != id) {
+    // Those of the former id serve until its records have been judged and applied.
+    const bool are_needed = saved.writer && (records_.rescued() > 0 || !stability_.is_current());
+    if (are_needed || records_.metadata_filter().entries() == 0) return;
+    saved = {id};
+  }
+  if (has_incremented_ && delivered_ > clock_.first_reading()) {
+    saved = {id, clock_.first_reading(), delivered_};
+  }
+  if (saved.from <= stability_.acknowledged())
+    saved = {id, {}, std::max(saved.to, stability_.acknowledged())};
+  saved.set_witnesses(stability_.membership_history());
+  records_.write_meta(ports::Meta::delivered, saved.encode());
+}
+
+bool LocalWriter::is_delivered(core::Hlc write) const {
+  return write <= stability_.acknowledged() ||
+         (clock_.first_reading() <= write && write <= delivered_);
 }
 
 void LocalWriter::end_turn() {

@@ -4,6 +4,7 @@
 //
 //   store_own ─▶ open batch ──end_turn──▶ in flight ──on_written──▶ stored ──sync──▶ may_send
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -12,6 +13,7 @@
 
 #include "core/context.h"
 #include "replica/state/clock.h"
+#include "replica/state/deliveries.h"
 #include "replica/state/refusal.h"
 #include "replica/state/storage.h"
 
@@ -54,6 +56,15 @@ class LocalWriter {
   // overwrites count as conflicts.
   void keep_context(const core::Bytes& key, const core::Record& ours);
 
+  // ---- what the members have got ----------------------------------------------------------------
+  // All other members hold the writes of this process up to here.
+  void on_delivered(core::Hlc up_to) { delivered_ = std::max(delivered_, up_to); }
+  // The process ends. Keeps that knowledge for the next ones.
+  void save_delivered();
+  // All members have got this node's write of that reading.
+  bool is_delivered(core::Hlc write) const;
+  const Deliveries& former_deliveries() const { return former_deliveries_; }
+
   // ---- the way to the disk ----------------------------------------------------------------------
   // The open batch is about to close. Adds the clock lease to it, if that must be renewed.
   void end_turn();
@@ -84,7 +95,6 @@ class LocalWriter {
   // writes leave them out.
   core::Hlc context_bound(core::NodeId origin) const;
   core::Context take_lost_context(const core::Bytes& key);
-  void keep_ttl(const core::Bytes& key, core::RecordHead base);
   void renew_lease();
   void note_when_durable(core::Hlc bound);
 
@@ -93,6 +103,9 @@ class LocalWriter {
   RecordTable& records_ = storage_.records;
   const stability::Stability& stability_ = storage_.stability;
   const core::Stamp shared_since_;  // See Persisted.
+  const Deliveries former_deliveries_;
+  core::Hlc delivered_;
+  bool has_incremented_ = false;
   bool is_refused_by_rules_ = false;
   bool is_confirmed_ = false;  // This node has held all that the members held when it started.
 

@@ -26,9 +26,10 @@ bool can_add(std::optional<core::BytesView> text, types::Decimal gain) {
   return number && number->checked_sum(gain);
 }
 
-Rewritten add_gain(Collection& collection, core::Kind kind, core::BytesView name,
+Rewritten add_gain(Collection& collection, const core::ElementKey& key, core::BytesView name,
                    const types::Share& share, const core::Record* string) {
   if (!share.has_gain()) return Rewritten::done;
+  const auto kind = key.kind;
   if (kind == core::Kind::number) {
     const auto text =
         string == nullptr ? std::nullopt : std::optional{core::BytesView{string->value}};
@@ -48,8 +49,9 @@ Rewritten add_gain(Collection& collection, core::Kind kind, core::BytesView name
   if (!can_add(is_new ? std::nullopt : std::optional{present->value}, share.gain())) {
     return Rewritten::no_number;
   }
+  const auto expiry_ms = collection.field_expiry_of(key);
   collection.add_to_field(name, share.gain());
-  if (is_new && share.expiry_ms != 0) collection.amend_field(name, share.expiry_ms);
+  if (is_new && expiry_ms != 0) collection.amend_field(name, expiry_ms);
   return Rewritten::done;
 }
 
@@ -62,16 +64,19 @@ Rewritten rewrite(Collection& collection, core::BytesView encoded, const core::R
   const auto present = collection.state().type;
   if (present != type && present != types::Type::none) return Rewritten::other_type;
   const auto name = types::name_of(key, record.value);
-  const auto payload = types::split_value(key, record.value).payload;
+  const auto [long_name, payload, generation] = types::split_value(key, record.value);
+  if (present == types::Type::none && !record.head.tombstone) collection.resume(generation);
   if (key.is_share) {
-    return add_gain(collection, key.kind, name, *types::Share::decode(payload), string);
+    return add_gain(collection, key, name, *types::Share::decode(payload), string);
   }
   if (record.head.tombstone) {
     erase_by_key(collection, key, name);
   } else if (type == types::Type::zset) {
     collection.put(type, {.name = name, .score = types::decode_score(payload)});
   } else {
-    collection.put(type, {.name = name, .value = payload, .expiry_ms = record.head.expiry_ms});
+    collection.put(type, {.name = name,
+                          .value = payload,
+                          .expiry_ms = types::own_expiry(record.head.expiry_ms, generation)});
   }
   return Rewritten::done;
 }

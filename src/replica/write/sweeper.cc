@@ -48,6 +48,11 @@ void Sweeper::set_overdue(Job& job, bool is_overdue) {
   if (std::exchange(job.is_overdue, is_overdue) != is_overdue) is_overdue ? ++overdue_ : --overdue_;
 }
 
+bool Sweeper::is_behind_with(core::BytesView base) const {
+  const auto at = jobs_.find(base);
+  return must_search_ || search_ || (at != jobs_.end() && at->second.is_overdue);
+}
+
 bool Sweeper::is_busy() const { return jobs_.size() >= limits::sweeps_max / 2; }
 
 // Removals take space on the disk, as those of the purger do.
@@ -86,6 +91,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   auto& transaction = transaction_;
   transaction.begin(Transaction::Role::upkeep);
   auto progress = job.progress;
+  progress.is_awaited = !job.waiting.empty();
   auto& collection = transaction.collection(base);
   // Amending shares is a write of this node.
   const bool is_refused =
@@ -93,6 +99,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
       (writer_.refusal({.needs_room = false}) || storage_.index.is_full() || clock_.is_unjudged());
   if (is_refused) paused_until_ = clock_.instant() + sweep_pause;
   const bool is_done = !is_refused && !transaction.lacks_records() && collection.sweep(progress);
+  const bool keeps_waiting = progress.is_awaited && !is_done && collection.keeps_calls_waiting();
   const auto rows = transaction.rows_used();
   if (!transaction.finish()) {
     Lacks lacks;
@@ -104,12 +111,11 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
     return rows;
   }
   const auto& entry = collection.entry();
-  const bool is_late = entry.dead.highest() <= storage_.stability.horizon() ||
+  const bool is_late = entry.removes_passed || entry.floor.hlc <= storage_.stability.horizon() ||
                        clock_.instant() - job.since > limits::sweep_timeout;
   set_overdue(job, entry.is_removing && is_late);
   if (!entry.is_removing) job.since = clock_.instant();
-  auto waiting =
-      entry.blocks_calls() ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
+  auto waiting = keeps_waiting ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
   transaction.commit();
   if (!waiting.empty()) --awaited_;
   if (is_done) {

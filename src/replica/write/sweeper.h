@@ -34,10 +34,10 @@ class Sweeper {
         transaction_{transaction},
         must_search_{has_work} {}
 
-  // The key with this base record may need a sweep. `has_passed`: the horizon has passed its
-  // expired base record.
+  // The key with this base record may need a sweep. `has_passed`: the horizon has passed a TTL
+  // that may end some of its records.
   void visit(core::BytesView base, bool has_passed = false);
-  // Runs `done` when the key blocks no calls any more (KeyMetadata::blocks_calls).
+  // Runs `done` when the key blocks no calls any more (Collection::keeps_calls_waiting).
   void when_counted(core::BytesView base, Continuation done);
 
   void on_time();
@@ -45,6 +45,8 @@ class Sweeper {
 
   // The tree has dead elements that other nodes have removed: no root may be sent or compared.
   bool is_behind() const { return overdue_ > 0 || must_search_ || search_.has_value(); }
+  // The same for the key with this base record.
+  bool is_behind_with(core::BytesView base) const;
   // Backpressure: too many keys wait, so deletes and purges should pause.
   bool is_busy() const;
   std::size_t pending() const { return jobs_.size(); }

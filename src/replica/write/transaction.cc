@@ -330,13 +330,12 @@ core::Stamp Transaction::stamp_above(core::Hlc floor) {
 
 void Transaction::keep_max_ttl(core::BytesView key, core::RecordHead& head) {
   const auto ttl = storage_.max_ttl.of(key);
-  if (!ttl) return;
-  if (core::is_element(key)) {
-    // A sweep may still end elements from before the limit.
-    if (role_ != Role::upkeep || head.is_live(now_ms_)) refuse(Refusal::strings_only);
-  } else if (!head.tombstone) {
+  if (!ttl || head.tombstone) return;
+  if (!core::is_element(key)) {
     // Stamps may be ahead of the clock that TTLs follow.
     head.expiry_ms = ttl->expiry_for(std::min(head.stamp.hlc.ms(), now_ms_), head.expiry_ms);
+  } else if (!core::is_share(key)) {  // A new element or share has the deadline of its generation.
+    head.expiry_ms = ttl->expiry_for(head.stamp.hlc.ms(), head.expiry_ms);
   }
 }
 
@@ -464,7 +463,7 @@ core::Hlc Transaction::apply() {
   }
   for (const auto& [base, collection] : collections_) {
     if (collection->is_changed_ && !collection->is_dropped_ && collection->entry_.needs_sweep()) {
-      sweeper_.visit(base);
+      sweeper_.visit(base, collection->entry_.removes_passed);
     }
   }
   close();

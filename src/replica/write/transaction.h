@@ -149,7 +149,7 @@ class Transaction {
   Slot* find(core::BytesView key);
   Slot* pin(core::BytesView key, ports::Want want, Known known = Known::nothing);
   const Slots& slots_by_key();
-  // In a database with a max_ttl: shortens the TTL of a string, and refuses an element.
+  // In a database with a max_ttl: shortens the TTL of the record.
   void keep_max_ttl(core::BytesView key, core::RecordHead& head);
   const core::Record* change(Slot& slot, How how, core::Record&& after,
                              ports::Presence presence = ports::Presence::found);

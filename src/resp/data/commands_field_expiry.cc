@@ -204,16 +204,15 @@ void hsetex(DataCall& call) {
 }
 
 Rows field_expiry_rows() {
-  constexpr auto amends = flags_amends | flag_elements;
   constexpr auto looks = flags_looks | flag_fast;
   return {
-      {"hexpire", -6, amends, one_key, "hash", "7.4.0",
+      {"hexpire", -6, flags_amends, one_key, "hash", "7.4.0",
        "Lets fields expire after some seconds. Options: NX XX GT LT.", hexpire},
-      {"hpexpire", -6, amends, one_key, "hash", "7.4.0",
+      {"hpexpire", -6, flags_amends, one_key, "hash", "7.4.0",
        "Lets fields expire after some milliseconds. Options: NX XX GT LT.", hpexpire},
-      {"hexpireat", -6, amends, one_key, "hash", "7.4.0",
+      {"hexpireat", -6, flags_amends, one_key, "hash", "7.4.0",
        "Lets fields expire at a Unix time in seconds. Options: NX XX GT LT.", hexpireat},
-      {"hpexpireat", -6, amends, one_key, "hash", "7.4.0",
+      {"hpexpireat", -6, flags_amends, one_key, "hash", "7.4.0",
        "Lets fields expire at a Unix time in ms. Options: NX XX GT LT.", hpexpireat},
       {"httl", -5, looks, one_key, "hash", "7.4.0", "Returns the seconds until fields expire.",
        httl},
@@ -223,10 +222,11 @@ Rows field_expiry_rows() {
        "Returns when fields expire, as Unix times in seconds.", hexpiretime},
       {"hpexpiretime", -5, looks, one_key, "hash", "7.4.0",
        "Returns when fields expire, as Unix times in ms.", hpexpiretime},
-      {"hpersist", -5, amends, one_key, "hash", "7.4.0", "Removes the expiry of fields.", hpersist},
+      {"hpersist", -5, flags_amends, one_key, "hash", "7.4.0", "Removes the expiry of fields.",
+       hpersist},
       {"hgetdel", -5, flags_takes | flag_fast, one_key, "hash", "8.0.0",
        "Returns the values of fields and deletes the fields.", hgetdel},
-      {"hgetex", -5, amends, one_key, "hash", "8.0.0",
+      {"hgetex", -5, flags_amends, one_key, "hash", "8.0.0",
        "Returns the values of fields and sets their expiry. Options: EX PX EXAT PXAT PERSIST.",
        hgetex},
       {"hsetex", -6, flags_adds | flag_fast | flag_per_node, one_key, "hash", "8.0.0",

@@ -23,7 +23,8 @@ void container_help(Caller caller, const Request& request, Reply& reply);
 inline constexpr unsigned flags_reads = flag_readonly | flag_fast;
 inline constexpr unsigned flags_writes = flag_write | flag_denyoom;
 inline constexpr unsigned flags_decides = flag_write | flag_denyoom | flag_per_node;
-inline constexpr unsigned flags_amends = flag_write | flag_fast | flag_per_node | flag_rewrites;
+inline constexpr unsigned flags_amends =
+    flag_write | flag_fast | flag_per_node | flag_rewrites | flag_elements;
 inline constexpr unsigned flags_anytime = flag_loading | flag_fast;
 inline constexpr unsigned flags_greets = flag_loading | flag_fast | flag_no_auth | flag_no_multi;
 inline constexpr unsigned flags_frames = flag_loading | flag_fast | flag_at_once;

@@ -66,9 +66,6 @@ std::string text_of(const node::Refused& refused) {
     case node::Refusal::too_many_elements:
       return "ERR the command reads or changes too many elements at once, and has changed nothing; "
              "work in parts, for instance with HSCAN, SSCAN or ZSCAN";
-    case node::Refusal::strings_only:
-      return "ERR a database with a maximum TTL takes only strings; use another database for "
-             "hashes, sets, sorted sets and counters (INCR). See: starling max-ttl";
     case node::Refusal::overloaded:
       return "ERR too many calls wait for the disk, try again";
     case node::Refusal::not_running:

@@ -52,7 +52,11 @@ std::optional<core::Record> element_with(const ports::Conflict& lost, core::Byte
     if (!score) return std::nullopt;
     payload = types::encode_score(*score);
   }
-  return core::Record{{.stamp = lost.loser.head.stamp}, types::element_value(name, payload)};
+  const auto& stamp = lost.loser.head.stamp;
+  auto generation = types::split_value(key, lost.loser.value).generation;
+  if (generation == core::Generation{}) generation.id.hlc = stamp.hlc;  // The loser has no value.
+  return core::Record{{.stamp = stamp, .expiry_ms = generation.deadline_ms},
+                      types::element_value(generation, name, payload)};
 }
 
 // Returns why the element was not written; empty: it was.

@@ -80,7 +80,7 @@ TEST_CASE("a user key of 4 KiB is accepted, one more byte is refused") {
   CHECK(is_encoded_key(encode_sibling(longest, {7})));
   const auto field =
       encode_element(longest, Kind::field, Bytes(core::limits::sub_key_bytes_max, '\0'));
-  const auto share = encode_share(field, {7}, 1);
+  const auto share = encode_share(encode_field_ttl(field, {{1}, {7}}), {{{1}, {7}}, 1}, {7}, 1);
   CHECK(share.size() == core::limits::encoded_key_bytes_max);
   CHECK(is_encoded_key(share));
   const auto decoded = decode_key(encode_key(Bytes(core::limits::key_bytes_max + 1, 'x')));

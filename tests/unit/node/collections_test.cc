@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <map>
 #include <string>
 
 #include "core/limits.h"
+#include "core/prng.h"
 #include "fake_pair.h"
 #include "replica/limits.h"
 
@@ -71,6 +73,16 @@ void fill(FakeHost& host, Type type, int count) {
       }
     });
   }
+}
+
+// Runs `how` on `k` and the time. Returns the rows that its last run has used.
+std::uint64_t rows_for(FakeHost& host, const std::function<void(Collection&, std::uint64_t)>& how) {
+  std::uint64_t rows = 0;
+  change(host, [&](RecordAccess& records) {
+    how(records.collection(k), records.now_ms());
+    rows = records.rows_used();
+  });
+  return rows;
 }
 
 // The type, the size and the contents of `k`.
@@ -227,6 +239,145 @@ TEST_CASE("a TTL that another host has prolonged just before its end is not lost
   CHECK(read(hosts.a) == "none");
   hosts.rejoin();
   CHECK(hosts.read_both() == "hash 1 f=1");
+}
+
+TEST_CASE("a read does not walk over dead fields") {
+  Hosts hosts;
+  hosts.partition();
+  fill(hosts.a, Type::hash, 1000);
+  SUBCASE("of an expired key") { expire(hosts.a, 100ms); }
+  SUBCASE("with TTLs of their own") {
+    hset(hosts.a, "live", "0");
+    change(hosts.a, [](auto& records) {
+      for (int i = 0; i < 1000; ++i)
+        records.collection(k).amend_field(std::to_string(i), records.now_ms() + 100);
+    });
+  }
+  hosts.pass(1s);
+  hset(hosts.a, "live", "1");
+  CHECK(read(hosts.a) == "hash 1 live=1");
+  CHECK(rows_for(hosts.a, [](auto& key, auto) {
+          key.each(Type::hash, {}, 0, [](auto&) { return true; });
+        }) < 300);
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "hash 1 live=1");
+  hdel(hosts.b, "live");
+  hosts.expect_empty_stores();
+}
+
+TEST_CASE("while a member is away, a window of a rate limiter costs no more than earlier ones") {
+  Hosts hosts;
+  hosts.partition();
+  const auto one = Decimal::from_integer(1);
+  std::function<void(Collection&, std::uint64_t)> window;
+  SUBCASE("INCR, EXPIRE") {
+    window = [&](auto& key, auto now_ms) {
+      key.add(one);
+      key.amend(now_ms + 1);
+    };
+  }
+  SUBCASE("SET EX, INCR") {
+    window = [&](auto& key, auto now_ms) {
+      key.replace({{.expiry_ms = now_ms + 1}, "0"});
+      key.add(one);
+    };
+  }
+  SUBCASE("ZINCRBY, EXPIRE") {
+    window = [&](auto& key, auto now_ms) {
+      key.add_to_score("m", 1);
+      key.amend(now_ms + 1);
+    };
+  }
+  SUBCASE("HINCRBY, HEXPIRE") {
+    window = [&](auto& key, auto now_ms) {
+      key.add_to_field("f", one);
+      key.amend_field("f", now_ms + 1);
+    };
+  }
+  SUBCASE("HSETEX, HINCRBY") {
+    window = [&](auto& key, auto now_ms) {
+      key.put(Type::hash, {"f", "0", 0, now_ms + 1});
+      key.add_to_field("f", one);
+    };
+  }
+  std::uint64_t rows[4]{};
+  for (int i = 0; i < 320; ++i) rows[i / 80] += rows_for(hosts.a, window);
+  CHECK(rows[3] < rows[1] * 5 / 4);
+  hosts.b.pass(640ms);
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "none");
+  hosts.expect_empty_stores();
+}
+
+TEST_CASE("a hash with many dead fields and shares reads like a map") {
+  Hosts hosts;
+  core::Prng prng{1};
+  struct Field {
+    int value = 0;
+    std::uint64_t expiry_ms = 0;
+  };
+  std::map<std::string, Field> fields;
+  std::uint64_t expiry_ms = 0;
+  for (int round = 0; round < 40; ++round) {
+    auto& host = prng.chance(1, 2) ? hosts.a : hosts.b;
+    for (int i = 0; i < 30; ++i) {
+      const auto dice = prng.below(100);
+      const auto name = std::to_string(prng.below(prng.chance(2, 3) ? 2 : 50));
+      std::uint64_t now_ms = 0;
+      std::string found;
+      rows_for(host, [&](auto& key, auto now) {
+        now_ms = now;
+        found.clear();
+        key.each(Type::hash, {}, 0, [&](auto& one) {
+          return !found.append(one.name).append("=").append(one.value.substr(0, 3)).empty();
+        });
+        if (dice < 40) return key.add_to_field(name, Decimal::from_integer(1));
+        if (dice < 55) return void(key.put(Type::hash, {name, "0"}));
+        if (dice < 65)
+          return void(
+              key.put(Type::hash, {"large" + name, "100" + core::Bytes(30'000, ' '), 0, now + 9}));
+        if (dice < 75) return void(key.erase(Type::hash, name));
+        if (dice < 97 && key.find(Type::hash, name)) key.amend_field(name, now + 5);
+        if (dice >= 97 && !found.empty()) key.amend(now + 30);
+      });
+      std::erase_if(fields, [&](const auto& one) {
+        return types::is_over(types::earlier_end(expiry_ms, one.second.expiry_ms), now_ms);
+      });
+      std::string expected;
+      for (const auto& [one, field] : fields) expected += one + "=" + std::to_string(field.value);
+      REQUIRE(found == expected);
+      if (fields.empty()) expiry_ms = 0;
+      if (dice < 40) {
+        ++fields[name].value;
+      } else if (dice < 55) {
+        fields[name] = {};
+      } else if (dice < 65) {
+        fields["large" + name] = {100, now_ms + 9};
+      } else if (dice < 75) {
+        fields.erase(name);
+      } else if (dice >= 97) {
+        expiry_ms = now_ms + 30;
+      } else if (fields.contains(name)) {
+        fields[name].expiry_ms = now_ms + 5;
+      }
+    }
+    auto& other = &host == &hosts.a ? hosts.b : hosts.a;
+    other.pass(host.now.instant - other.now.instant);
+    hosts.pass(4s);
+  }
+  del(hosts.a);
+  hosts.expect_empty_stores();
+}
+
+TEST_CASE("SCAN lists no hash whose last field has expired") {
+  Hosts hosts;
+  rows_for(hosts.a,
+           [](auto& key, auto now_ms) { key.put(Type::hash, {"f", "v", 0, now_ms + 3'600'000}); });
+  rows_for(hosts.a, [](auto& key, auto now_ms) { key.amend_field("f", now_ms + 50); });
+  hosts.pass(1s);
+  const auto& entry = hosts.a.store.records.at(core::metadata_key(k)).value;
+  CHECK(types::KeyMetadata::decode(entry).type_at(core::hlc_of(hosts.a.now.wall).ms()) ==
+        Type::none);
 }
 
 TEST_CASE("SET replaces the increments that its host had seen, and no others") {

@@ -106,16 +106,32 @@ TEST_CASE_FIXTURE(Fleet, "no value outlives its write by more than max_ttl, on a
   CHECK(ttl_of(a, core::encode_key("k")) == "for ever");
 }
 
-TEST_CASE_FIXTURE(Fleet, "a database with a max_ttl refuses elements and increments") {
+TEST_CASE_FIXTURE(Fleet, "collections and counters end max_ttl after their creation, and age") {
   declare(a, 60s);
-  const auto increment = change(a, key_of("n"), [](auto& records, auto& one) {
-    records.collection(one).add(types::Decimal::from_integer(1));
-  });
-  for (const auto& reply : {increment, put_field(a, key_of("h"))}) {
-    CHECK(std::get<Refused>(reply.value()).why == Refusal::strings_only);
+  pass(5s);
+  send_away(c);
+  const auto write_both = [](FakeHost& host) {
+    put_field(host, key_of("h"));
+    change(host, key_of("n"), [](auto& records, auto& one) {
+      records.collection(one).add(types::Decimal::from_integer(1));
+    });
+  };
+  write_both(a);
+  pass(10s);
+  write_both(b);
+  for (const auto& key : {key_of("h"), key_of("n")}) {
+    CHECK(ttl_of(b, key) == "50");
+    expire(b, key, 5'000);
+    CHECK(ttl_of(b, key) == "5");
+    expire(b, key, 0);
+    CHECK(ttl_of(b, key) == "50");
   }
-  CHECK(stored(a) == 0);
-  CHECK(answer(put_field(a, core::encode_key("h"))) == "");
+  pass(51s, 1s);
+  CHECK(ttl_of(a, key_of("h")) == "absent");
+  CHECK(ttl_of(a, key_of("n")) == "absent");
+  pass(10min, 1s);
+  CHECK(stored(a) + stored(b) == 0);
+  CHECK(status(a).metadata_entries == 0);
 }
 
 TEST_CASE_FIXTURE(Fleet, "while a host is away for three weeks, dead records stay for max_ttl") {

@@ -1,4 +1,4 @@
-// Numbers, shares, keys of elements, floors and key metadata, each by itself. How they
+// Numbers, shares, keys of elements, generations and key metadata, each by itself. How they
 // work together between hosts is in tests/model/one_key_test.cc.
 
 #include <doctest/doctest.h>
@@ -11,7 +11,6 @@
 #include "core/prng.h"
 #include "types/element.h"
 #include "types/key_metadata.h"
-#include "types/other_horizon.h"
 
 namespace starling::types::types_test {
 namespace {
@@ -22,6 +21,7 @@ using core::Kind;
 
 constexpr core::NodeId node_a{0xA0000};
 constexpr core::NodeId node_b{0xB0000};
+constexpr core::Generation first{{{1}, {}}};
 
 core::Stamp at(std::uint64_t ms, core::NodeId origin = node_a) {
   return {Hlc::from_ms(ms), origin};
@@ -40,10 +40,8 @@ Share some_share(core::Prng& prng) {
   const auto reading = [&] { return Hlc{1 + prng.below(3)}; };
   Share share{sum(), reading()};
   if (prng.chance(1, 2)) share = {sum(), reading(), sum(), reading()};
-  if (prng.chance(1, 2)) {
-    share.expiry_ms = prng.below(3);
-    share.expiry_set_at = reading();
-  }
+  if (prng.chance(1, 2)) share.heard = {sum(), reading()};
+  if (prng.chance(1, 2)) share.sent = {sum(), reading()};
   return share;
 }
 
@@ -97,7 +95,7 @@ TEST_CASE("a replacement takes the increments that it has seen, and no later one
   seen.take_all();
   CHECK_FALSE(seen.has_gain());
   CHECK(join(seen, later).gain() == Decimal::from_integer(2));
-  CHECK(join(seen, later).record_expiry_ms() == 0);
+  CHECK(join(seen, later).record_expiry_ms({}) == 0);
 }
 
 TEST_CASE("keys of elements sort by base record, kind and name, and shares follow their element") {
@@ -107,7 +105,7 @@ TEST_CASE("keys of elements sort by base record, kind and name, and shares follo
     for (const auto kind : {Kind::field, Kind::member, Kind::scored}) {
       for (const auto name : {""sv, "\0"sv, "\0\x01"sv, "a"sv, "a\xFF"sv}) {
         const auto element = element_key(base, kind, name);
-        const auto share = core::encode_share(element, node_a, 0x0100);
+        const auto share = core::encode_share(element, first, node_a, 0x0100);
         CHECK(before < element);
         CHECK(range_of_element(element).contains(share));
         CHECK(core::is_encoded_key(element));
@@ -125,11 +123,12 @@ TEST_CASE("a long name stands in the value, and must belong to the key of its re
   const core::Bytes name(core::limits::short_name_bytes_max + 1, '\0');
   const auto key = element_key(core::encode_key("k"), Kind::field, name);
   const auto split = core::split_element(key);
-  const auto value = element_value(name, "payload");
+  const auto value = element_value(first, name, "payload");
   CHECK(name_of(split, value) == name);
   CHECK(split_value(split, value).payload == "payload");
   CHECK(is_well_formed(split, {{.stamp = at(1)}, value}));
-  CHECK_FALSE(is_well_formed(split, {{.stamp = at(1)}, element_value(name + 'x', "payload")}));
+  CHECK_FALSE(
+      is_well_formed(split, {{.stamp = at(1)}, element_value(first, name + 'x', "payload")}));
   CHECK_FALSE(is_well_formed(split, {{.stamp = at(1)}, "x"}));
 }
 
@@ -150,57 +149,38 @@ TEST_CASE("ranks are in the order of their scores") {
   CHECK(rank_of_score(Limits::infinity()) < ~std::uint64_t{0});
 }
 
-TEST_CASE("an expiry ends what is older at once, and for good when the horizon has passed it") {
-  const core::RecordHead base{
-      .stamp = at(20), .tombstone = true, .expiry_ms = 32, .amended = at(22)};
-  CHECK(floors_at(base, 31) == Floors{at(20), {}});
-  CHECK(floors_at(base, 32).ends(false, at(31)));
-  CHECK(floors_at(base, 32).ends(true, at(31)));
-  CHECK_FALSE(floors_at(base, 32).ends(false, at(32)));
-  CHECK(final_floors(base, Hlc::from_ms(31)) == floors_at(base, 31));
-  CHECK(final_floors(base, Hlc::from_ms(32)) == floors_at(base, 32));
+TEST_CASE("a share remembers what the members have heard, also if its increments never pause") {
+  Share share{Decimal::from_integer(1), Hlc{1}};
+  for (std::uint64_t now = 2; now <= 100; ++now) {
+    const auto delivered = std::min<std::uint64_t>(now - std::min<std::uint64_t>(now, 5), 80);
+    share.note_heard([&](Hlc reading) { return reading.value <= delivered; });
+    share.sum = share.sum + Decimal::from_integer(1);
+    share.added_at = {now};
+  }
+  share.take_up_to(share.heard);
+  CHECK(std::stoi(share.gain().text()) >= 20);
+  CHECK(std::stoi(share.gain().text()) <= 25);
 }
 
-TEST_CASE("the rumour of a SET waits if its writer may have removed expired shares") {
-  const core::RecordHead ours{
-      .stamp = at(20), .tombstone = true, .expiry_ms = 32, .amended = at(22)};
-  core::Record set{{.stamp = at(60, node_b)}};
-  const auto before = Hlc::from_ms(30);
-  const auto after = Hlc::from_ms(40);
-  CHECK(may_revive_shares(set, ours, before, after));
-  CHECK_FALSE(may_revive_shares(set, ours, before, before));
-  CHECK_FALSE(may_revive_shares(set, ours, after, after));
-  CHECK(keeps_ended_shares(ours, 60, before));
-  CHECK_FALSE(keeps_ended_shares(ours, 60, after));
-  set.context = {at(50, core::origin_of_expiry)};
-  CHECK(may_revive_shares(set, ours, before, after));
-  set.context = {stamp_of_ended_shares(ours)};
-  CHECK_FALSE(may_revive_shares(set, ours, before, after));
-}
-
-TEST_CASE(
-    "an entry ends the shares of an old expiry, also if the base record was purged before the "
-    "sweep") {
-  const auto expired_at = Hlc{Hlc::from_ms(32).value - 1};
-  KeyMetadata entry;
-  entry.has_shares = true;
-  entry.follow(
-      core::RecordHead{
-          .stamp = {expired_at, core::origin_of_expiry}, .tombstone = true, .amended = at(40)},
-      41, {});
-  CHECK(entry.dead.shares == Hlc{});
-  entry.follow(std::nullopt, 100, Hlc::from_ms(60));
-  CHECK(entry.dead.shares == expired_at);
+TEST_CASE("a record must not name a generation from its future") {
+  const auto base = core::encode_key("k");
+  const auto ttl = core::encode_key_ttl(base, at(5, {}));
+  CHECK(core::is_encoded_key(ttl));
+  CHECK(is_well_formed(core::split_element(ttl), {ttl_record(9, at(6))}));
+  CHECK_FALSE(is_well_formed(core::split_element(ttl), {ttl_record(9, at(4))}));
+  const auto member = element_key(base, Kind::member, "m");
+  const auto value = element_value({at(5, {})}, "m", "");
+  CHECK(is_well_formed(core::split_element(member), {{.stamp = at(6)}, value}));
+  CHECK_FALSE(is_well_formed(core::split_element(member), {{.stamp = at(4)}, value}));
 }
 
 TEST_CASE("key metadata survives encoding, and a truncated entry has its key counted again") {
   KeyMetadata entry;
   entry.of(Type::zset) = {3, at(9)};
-  entry.counted_above = {at(4), Hlc{5}};
-  entry.dead = {at(2), Hlc{3}};
+  entry.floor = at(4);
+  entry.generations = {{first}, {{at(4), 70}, {60, at(61).hlc}, 3}};
   entry.writers = {at(7), at(9, node_b)};
-  entry.base_made = Hlc{6};
-  entry.generation = 2;
+  entry.clears_up_to = Hlc{6};
   entry.has_elements = entry.has_old_indexes = entry.is_counting = true;
   entry.counted_to = "key";
   entry.journaled_for = Type::hash;
@@ -208,8 +188,9 @@ TEST_CASE("key metadata survives encoding, and a truncated entry has its key cou
   const auto read = KeyMetadata::decode(bytes);
   CHECK(read.encode() == bytes);
   CHECK(read.of(Type::zset).count == 3);
-  CHECK(read.counted_above == entry.counted_above);
-  CHECK(read.dead == entry.dead);
+  CHECK(read.floor == entry.floor);
+  CHECK(read.clears_up_to == entry.clears_up_to);
+  CHECK(read.generations.at(1).ttl == entry.generations[1].ttl);
   CHECK(read.writers == entry.writers);
   CHECK(read.counted_to == "key");
   CHECK(KeyMetadata::is_key(bytes));

@@ -85,7 +85,8 @@ TEST_CASE("the end of a range may be one byte longer than the longest key, not m
   const auto root = core::encode_key(core::Bytes(core::limits::key_bytes_max, '\0'));
   const core::Bytes name(core::limits::sub_key_bytes_max, '\0');
   const auto field = core::encode_element(root, core::Kind::field, name);
-  const auto longest = core::encode_share(field, {7}, 1);
+  const auto longest =
+      core::encode_share(core::encode_field_ttl(field, {{1}, {7}}), {{{1}, {7}}, 1}, {7}, 1);
   CHECK_FALSE(refusal_of(core::Range{longest, longest + '\0'}));
   CHECK(refusal_of(core::Range{longest, longest + std::string(2, '\0')}) == Errc::over_limit);
 }

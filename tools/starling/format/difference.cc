@@ -42,9 +42,9 @@ std::string side_text(const Side& side) {
 }
 
 std::string only_on(const Side& side, const std::string& name) {
-  const auto what = side.is_ttl_only    ? "TTL only on "
-                    : side.is_tombstone ? "deletion only on "
-                                        : "only on ";
+  const auto what = !side.is_tombstone ? "only on "
+                    : side.is_ttl_only ? "removal only on "
+                                       : "deletion only on ";
   return what + name + "   written " + ago(side.age_ms) + " by " + escaped(side.origin);
 }
 
@@ -70,8 +70,7 @@ void append_values(std::vector<std::string>& lines, const Difference& difference
 
 std::string Side::tombstone_text() const {
   if (!is_tombstone) return "";
-  if (is_ttl_only) return "TTL";
-  return expiry_ms == 0 ? "deleted" : "deleted, TTL";
+  return is_ttl_only ? "no TTL" : "deleted";
 }
 
 char Difference::sign() const {
@@ -174,7 +173,7 @@ std::string story(const Difference& difference, const Names& names) {
       if (a && b) {
         const auto& grave = a->is_tombstone ? *a : *b;
         const bool is_grave_newer = a->is_tombstone == difference.does_a_win;
-        return (grave.is_ttl_only ? "TTL set on " : "deleted on ") +
+        return (grave.is_ttl_only ? "removed on " : "deleted on ") +
                (a->is_tombstone ? names.a : names.b) + " " + ago(grave.age_ms) +
                (is_grave_newer ? ", still live on " : ", written again on ") +
                (a->is_tombstone ? names.b : names.a);

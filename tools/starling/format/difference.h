@@ -18,7 +18,7 @@ struct Side {
   std::uint64_t bytes = 0;
   bool is_tombstone = false;
   std::uint64_t expiry_ms = 0;  // 0: never.
-  bool is_ttl_only = false;     // A tombstone that only holds the TTL of a key's elements.
+  bool is_ttl_only = false;     // A TTL record. Its tombstone means that there is no TTL.
 
   // What a tombstone stands for, such as "deleted"; empty for a value.
   std::string tombstone_text() const;

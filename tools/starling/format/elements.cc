@@ -59,13 +59,15 @@ std::string elements_json(const KeyPart& whole) {
 }
 
 std::string ElementName::text() const {
-  const auto increments = share_of.empty() ? "" : "increments of " + escaped(share_of);
-  if (!name) return increments;
+  const auto part = !share_of.empty() ? "increments of " + escaped(share_of)
+                    : ttl_of.empty()  ? ""
+                                      : "TTL";
+  if (!name) return part;
   const auto shown = shortened(*name, key_columns_max);
   const auto element = type == hash_type.name  ? "field " + shown
                        : type == set_type.name ? "member " + shown
                                                : "score of " + shown;
-  return increments.empty() ? element : element + ", " + increments;
+  return part.empty() ? element : element + ", " + part;
 }
 
 std::string ElementName::behind(const std::string& key) const {
@@ -74,7 +76,8 @@ std::string ElementName::behind(const std::string& key) const {
 
 std::vector<std::string> ElementName::added_to(std::vector<std::string> row) const {
   if (is_of_key()) return row;
-  row.insert(row.end(), {escaped(type), escaped(name.value_or("")), escaped(share_of)});
+  row.insert(row.end(), {ttl_of.empty() ? escaped(type) : "ttl", escaped(name.value_or("")),
+                         escaped(share_of)});
   return row;
 }
 

@@ -64,8 +64,9 @@ struct ElementName {
   std::string type{};                 // The key's type. Empty: the record is the key itself.
   std::optional<std::string> name{};  // The field or member. None: the key is a counter.
   std::string share_of{};             // The record holds the increments of this member.
+  std::string ttl_of{};  // The record holds the TTL of this generation of the key or field.
 
-  bool is_of_key() const { return type.empty(); }
+  bool is_of_key() const { return type.empty() && ttl_of.empty(); }
   // "field price", "member tea", "score of ada", "increments of edge-a". Escaped.
   std::string text() const;
   // `key`, which is escaped, followed by text() in brackets.

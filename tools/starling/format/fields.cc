@@ -75,12 +75,13 @@ std::string space_field(const Json& object) { return text_field(object, "space")
 
 ElementName element_field(const Json& object) {
   return {text_field(object, "key_type"), bytes_field(object, "element"),
-          text_field(object, "share_of")};
+          text_field(object, "share_of"), text_field(object, "ttl_of")};
 }
 
 void put_element(Json& object, const ElementName& element) {
   if (element.is_of_key()) return;
-  object["key_type"] = element.type;
+  if (!element.ttl_of.empty()) object["ttl_of"] = element.ttl_of;
+  if (!element.type.empty()) object["key_type"] = element.type;
   if (element.name) put_bytes(object, "element", *element.name);
   if (!element.share_of.empty()) object["share_of"] = element.share_of;
 }

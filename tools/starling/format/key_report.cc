@@ -27,7 +27,6 @@ Holder holder_of(const Json& row) {
           .is_rescued = is_true(row, "rescued"),
           .is_frozen = is_true(row, "frozen"),
           .is_behind = is_true(row, "behind"),
-          .is_ttl_only = is_true(row, "life_time_only"),
           .elements = number_field(row, "elements"),
           .elements_hash = text_field(row, "elements_hash")};
 }
@@ -103,9 +102,8 @@ const Holder* winner_of(const KeyReport& key_report) {
 std::string headline(const KeyReport& key_report) {
   const auto* winner = winner_of(key_report);
   if (key_report.has_elements && (winner == nullptr || winner->is_tombstone)) {
-    return winner == nullptr ? "rule: the key consists of its elements and increments."
-           : winner->is_ttl_only
-               ? "rule: the latest change of the TTL wins."
+    return winner == nullptr
+               ? "rule: the key consists of its elements and increments."
                : "rule: the latest delete wins, and ends all elements that are older.";
   }
   if (winner == nullptr) {
@@ -117,9 +115,7 @@ std::string headline(const KeyReport& key_report) {
            "The larger (hash, flags, expiry) wins.";
   }
   if (key_report.is_equal) {
-    const auto what = winner->is_ttl_only    ? "TTL set "
-                      : winner->is_tombstone ? "deleted "
-                                             : "written ";
+    const auto what = winner->is_tombstone ? "deleted " : "written ";
     return "rule: all agree; " + (what + age_text(Milliseconds{winner->age_ms})) + " ago by " +
            escaped(winner->origin) + ".";
   }
@@ -167,9 +163,7 @@ Outcome<KeyReport> parse_key_report(const std::string& json) {
 
 std::vector<std::string> row_of(const Holder& holder) {
   const bool has_record = !holder.hlc.empty();
-  const auto bytes = holder.is_ttl_only    ? "TTL"
-                     : holder.is_tombstone ? "deleted"
-                                           : grouped(holder.bytes);
+  const auto bytes = holder.is_tombstone ? "deleted" : grouped(holder.bytes);
   return {escaped(holder.name),
           has_record ? stamp_text(holder.hlc, Milliseconds{holder.age_ms}) : "–",
           has_record ? shortened(holder.origin, origin_columns_max) : "–",

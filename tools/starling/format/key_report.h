@@ -27,7 +27,6 @@ struct Holder {
   bool is_rescued = false;
   bool is_frozen = false;
   bool is_behind = false;
-  bool is_ttl_only = false;  // See Side.
   // The live elements and shares of the key.
   std::uint64_t elements = 0;
   std::string elements_hash{};

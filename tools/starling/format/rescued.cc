@@ -51,7 +51,8 @@ Outcome<RescueItem> parse_rescue_item(const std::string& json) {
                                        .element = element_field(object),
                                        .outcome = text_field(object, "outcome"),
                                        .rescued = side_field(object, "rescued"),
-                                       .present = side_field(object, "present")},
+                                       .present = side_field(object, "present"),
+                                       .adds = text_field(object, "adds")},
                     .totals = {}};
 }
 
@@ -60,6 +61,7 @@ std::vector<std::string> row_of(const Rescued& one) {
   return {one.element.behind(shortened_key(one.space, one.key)), side ? stamp_of(*side) : "–",
           side ? shortened(side->origin, origin_columns_max) : "–",
           !side                ? "–"
+          : !one.adds.empty()  ? "adds " + escaped(one.adds)
           : side->is_tombstone ? side->tombstone_text()
                                : grouped(side->bytes),
           present_text(one)};

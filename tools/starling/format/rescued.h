@@ -18,6 +18,7 @@ struct Rescued {
   std::string outcome;  // waits newer_here ahead misfit corrupt written discarded not_listed
   std::optional<Side> rescued;
   std::optional<Side> present;
+  std::string adds{};  // Of increments: the amount that applying them adds.
 };
 
 struct RescueTotals {

@@ -1,0 +1,193 @@
+// What records of peers do to one key, and which of its records go into the conflict journal.
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "core/guards.h"
+#include "merkle/hash.h"
+#include "replica/limits.h"
+#include "replica/write/collection.h"
+#include "replica/write/transaction.h"
+
+namespace starling::replica {
+
+using core::Direction;
+using core::Kind;
+using types::Reading;
+using types::Row;
+
+std::optional<core::Bytes> Collection::ended_by(core::BytesView key, const core::Record& record) {
+  if (record.head.tombstone) return std::nullopt;
+  return ended_by({key, record.value, record.head.stamp, record.head.expiry_ms});
+}
+
+// A share without gain is exempt, like a tombstone: it goes when it is purged.
+std::optional<core::Bytes> Collection::ended_by(const Row& row) {
+  const auto key = core::split_element(row.key, key_.size());
+  if (key.is_ttl || row.expiry_ms == types::Share::taken_expiry_ms) return std::nullopt;
+  if (!key.is_share && row.stamp <= entry_.floor) return key_;
+  const auto passed = core::holds(core::Guard::ended_stay) ? horizon() : clock_.hlc();
+  const auto generation = types::split_value(key, row.value).generation;
+  if (!entry_.has(generation) && end_of(generation.id).is_final(passed)) {
+    return is_of_string(generation.id) ? key_ : core::encode_key_ttl(key_, generation.id);
+  }
+  if (!key.is_share || key.kind != Kind::field) return std::nullopt;
+  auto [end, place] = field_end_of(key);
+  return end.is_final(passed) ? std::optional{std::move(place)} : std::nullopt;
+}
+
+bool Collection::is_covered(const core::ElementKey& key, const core::RecordHead& head) const {
+  return !key.is_ttl && entry_.floors().ends(key.is_share, head.stamp);
+}
+
+bool Collection::is_hidden(const core::ElementKey& key, const core::Record& record) {
+  if (is_covered(key, record.head)) return true;
+  if (record.head.tombstone) return false;
+  const auto generation = types::split_value(key, record.value).generation;
+  return !entry_.has(generation) && has_ended(generation);
+}
+
+void Collection::journal(core::BytesView key, core::Record loser, core::Record winner) {
+  const auto bytes = loser.value.size();
+  if (winner.value.size() > limits::conflict_winner_bytes_max) {
+    winner = {winner.head, {}, true};
+  }
+  transaction_.journal(
+      {core::Bytes{key}, std::move(loser), std::move(winner), clock_.expiry_now(), bytes});
+}
+
+// Bare if its value is not in memory.
+core::Record Collection::record_at(core::BytesView key) {
+  const auto* const stored = transaction_.read(key, ports::Want::heads);
+  if (stored == nullptr) return {};
+  auto record = stored->record;
+  record.is_bare = stored->bytes_left_out > 0;
+  return record;
+}
+
+void Collection::journal_dead(core::BytesView key, const core::Record& dead,
+                              core::BytesView ender) {
+  const auto& stability = storage_.stability;
+  const auto& stamp = dead.head.stamp;
+  const auto split = core::split_element(key);
+  if (split.is_share || ender != key_) {
+    const auto share = split.is_share
+                           ? types::Share::decode(types::split_value(split, dead.value).payload)
+                           : std::nullopt;
+    const auto written = share ? share->added_at : stamp.hlc;
+    auto ttl = record_at(ender);
+    // The members may have prolonged a TTL that has ended on a node which was away.
+    const bool is_unheard =
+        !stability.is_current() && !stability.membership_history().covers(stamp.origin, written);
+    const bool is_late = written >= types::End::of(ttl.head).final_at;
+    if ((is_late || is_unheard) && core::holds(core::Guard::late_writes_journaled)) {
+      journal(key, dead, std::move(ttl));
+    }
+    return;
+  }
+  if (!base_ || stamp >= base_->stamp || dead.head.is_expired(now_ms_)) return;
+  // A context leaves out what all members hold. Such a write has met the delete on the node that
+  // made it, or on its own.
+  const auto held =
+      std::max(stability.horizon(), stability.held_by_all(base_->stamp.origin, stamp.origin));
+  if (stamp.hlc <= held && stability.membership_history().covers(stamp.origin, stamp.hlc)) return;
+  auto base = record_at(key_);
+  if (!core::has_seen(base, stamp)) journal(key, dead, std::move(base));
+}
+
+void Collection::journal_if_dead(core::BytesView key) {
+  const auto* const stored = transaction_.hold(key, ports::Want::values);
+  if (stored == nullptr || stored->presence != ports::Presence::found) return;
+  if (const auto ender = ended_by(key, stored->record)) journal_dead(key, stored->record, *ender);
+}
+
+// Increments that a text hides: the text is no number, and its writer had not seen them.
+void Collection::journal_gains(core::BytesView element) {
+  const auto key = core::split_element(element);
+  const bool is_number = key.kind == Kind::number;
+  if (!entry_.has_shares || key.kind == Kind::scored ||
+      !(is_number ? gain() : read(element).gain)) {
+    return;
+  }
+  const auto* const stored = transaction_.hold(is_number ? key_ : element, ports::Want::values);
+  if (stored == nullptr || stored->presence != ports::Presence::found) return;
+  const auto& text = stored->record;
+  if (!text.head.is_live(now_ms_) || (!is_number && is_hidden(key, text))) return;
+  if (types::Decimal::parse(is_number ? text.value : types::split_value(key, text.value).payload)) {
+    return;
+  }
+  transaction_.each(types::range_of_element(element), Direction::forwards, 0, [&](const Row& row) {
+    Reading one;
+    one.add(core::split_element(row.key), row, entry_.floors(), now_ms_, is_listed());
+    if (one.gain) journal(row.key, record_of(row), text);
+    return true;
+  });
+}
+
+core::Record Collection::record_of(const Row& row) {
+  return {
+      {.stamp = row.stamp, .value_hash = merkle::value_hash(row.value), .expiry_ms = row.expiry_ms},
+      core::Bytes{row.value}};
+}
+
+// Stands in the journal for the type that hides the others.
+core::Record Collection::winning_type() const {
+  return {{.stamp = entry_.of(entry_.newest_type()).newest}, {}, true};
+}
+
+void Collection::stage_base(const core::Record& record) {
+  const bool had_two_types = entry_.has_two_types();
+  // The generation of a string has the TTL of that string only while it is there.
+  std::vector<std::pair<core::Stamp, types::End>> ends;
+  for (const auto& head : {base_, std::optional{record.head}}) {
+    if (!entry_.has_shares || !head || head->tombstone) continue;
+    if (ends.empty() || ends[0].first != head->stamp)
+      ends.emplace_back(head->stamp, end_of(head->stamp));
+  }
+  transaction_.stage(key_, record);
+  base_ = record.head;
+  for (const auto& [generation, before] : ends) follow_ttl(generation, before);
+  follow_base();
+  entry_.needs_recount |= !had_two_types && entry_.has_two_types();
+  if (!record.is_bare) journal_gains(core::encode_element(key_, Kind::number, {}));
+}
+
+void Collection::stage(core::BytesView key, const core::Record& record) {
+  is_changed_ = true;
+  if (!core::is_element(key)) return stage_base(record);
+  const auto split = core::split_element(key);
+  if (split.kind == Kind::ttl) {
+    const auto generation = split.first_generation();
+    const auto before = end_of(generation);
+    transaction_.stage(key, record);
+    note_ttl_record(generation);
+    follow_ttl(generation, before);
+    return follow_base();
+  }
+  if (entry_.is_removing) journal_if_dead(key);
+  auto oldest = split.suffix.empty() ? no_generation : split.first_generation().hlc;
+  if (split.suffix.empty() && split.kind == Kind::field && entry_.has_marks) {
+    oldest = head_at(key).value_or(record.head).stamp.hlc;
+  }
+  change_element(split.element, oldest, [&](const Reading&) {
+    transaction_.stage(key, record);
+    if (split.is_share) {
+      note_share(split);
+    } else if (split.is_ttl) {
+      entry_.has_ttl_records = true;
+    } else if (!record.head.tombstone) {
+      entry_.has_elements = true;
+      entry_.note_writer(record.head.stamp);  // Also if it has expired with its key.
+    }
+  });
+  if (split.is_ttl) return;
+  const bool is_of_other_type = entry_.has_two_types() && !entry_.is_counting &&
+                                entry_.newest_type() != types::type_of(split.kind);
+  if (is_of_other_type && record.head.is_live(now_ms_) && !is_hidden(split, record)) {
+    journal(key, record, winning_type());
+  }
+  if (split.kind != Kind::member) journal_gains(split.element);
+}
+
+}

@@ -1,0 +1,319 @@
+// The generations of one key and of its fields: types/generations.h.
+
+#include <algorithm>
+#include <vector>
+
+#include "core/guards.h"
+#include "replica/write/collection.h"
+#include "replica/write/transaction.h"
+
+namespace starling::replica {
+
+using core::Guard;
+using types::End;
+
+// ---- when generations end -----------------------------------------------------------------------
+
+std::optional<core::RecordHead> Collection::head_at(core::BytesView key) {
+  const auto* const stored = transaction_.read(key, ports::Want::heads);
+  if (stored == nullptr || stored->presence != ports::Presence::found) return std::nullopt;
+  return stored->record.head;
+}
+
+End Collection::end_of(const core::Stamp& generation) {
+  if (is_of_string(generation)) return End::of(*base_);
+  if (!entry_.has_ttl_records) return {};
+  return End::of(head_at(core::encode_key_ttl(key_, generation)).value_or(core::RecordHead{}));
+}
+
+// The TTL of the field's generation to which this share belongs, and the record that has it.
+std::pair<End, core::Bytes> Collection::field_end_of(const core::ElementKey& share) {
+  const auto generation = share.first_generation();
+  const auto value = generation.origin ? head_at(share.element) : std::nullopt;
+  if (value && value->stamp == generation && generation > entry_.floor) {
+    return {End::of(*value), core::Bytes{share.element}};
+  }
+  auto place = core::encode_field_ttl(share.element, generation);
+  const auto end = End::of(head_at(place).value_or(core::RecordHead{}));
+  return {end, std::move(place)};
+}
+
+// The entry of the generation, which is made if need be. Null: it has ended.
+types::LiveGeneration* Collection::admit(const core::Generation& generation) {
+  if (auto* const known = entry_.find(generation)) return known;
+  const types::LiveGeneration found{generation, end_of(generation.id)};
+  if (!found.has_ended(now_ms_, horizon())) return &entry_.generations.emplace_back(found);
+  entry_.note_hidden(found.end_ms(), now_ms_);
+  return nullptr;
+}
+
+// The TTL of the generation has been `before`. The caller goes on with follow_base().
+void Collection::follow_ttl(const core::Stamp& generation, const End& before) {
+  const auto after = end_of(generation);
+  if (after == before) return;
+  ++entry_.changes;
+  for (auto& one : entry_.generations) {
+    if (one.generation.id == generation) one.ttl = after;
+  }
+  if (entry_.hidden_since_ms == 0) return;
+  if (after.has_come(now_ms_, horizon())) return entry_.note_hidden(after.ms, now_ms_);
+  if (!before.has_come(now_ms_, horizon())) return;
+  if (entry_.has_elements || entry_.has_element_shares || entry_.is_counting ||
+      entry_.needs_recount) {
+    entry_.needs_recount = true;
+    return;
+  }
+  // The shares of a counter lie together, so the other generations need no count.
+  const auto number = core::encode_element(key_, core::Kind::number, {});
+  const core::Range shares{core::encode_field_ttl(number, {generation.hlc, {}}),
+                           core::encode_field_ttl(number, {{generation.hlc.value + 1}, {}})};
+  each_reading(
+      shares, 0,
+      [&](const types::Part& part) { return part.generation.id == generation && add_part(part); },
+      [this](const core::ElementKey& key, const types::Reading& reading) {
+        count(key, reading);
+        return true;
+      });
+}
+
+void Collection::note_ttl_record(const core::Stamp& generation) {
+  is_changed_ = entry_.has_ttl_records = true;
+  if (generation.origin) return;
+  entry_.newest_generation = std::max(entry_.newest_generation, generation.hlc);
+}
+
+// ---- which generation a write names -------------------------------------------------------------
+
+// In a database with a max_ttl, the deadline of what begins at this reading. Otherwise 0.
+std::uint64_t Collection::deadline_from(core::Hlc begin) const {
+  const auto limit = storage_.max_ttl.of(key_);
+  return limit ? limit->expiry_for(begin.ms(), 0) : 0;
+}
+
+// Of the generations that are read and can take this type, the one that ends last.
+std::optional<types::Candidate> Collection::longest_generation(types::Type type) const {
+  std::optional<types::Candidate> longest;
+  const bool is_number = type == types::Type::string;
+  if (is_number && entry_.has_live_string) {
+    longest = {{base_->stamp, deadline_from(base_->stamp.hlc)}, base_->expiry_ms};
+  }
+  for (const auto& one : entry_.generations) {
+    if (one.is_read(now_ms_) && (is_number || !one.generation.id.origin)) {
+      types::prefer(longest, {one.generation, one.end_ms()});
+    }
+  }
+  return longest;
+}
+
+core::Generation Collection::generation_to_write(types::Type type) {
+  if (resumed_) return *resumed_;
+  if (entry_.expiring > 0 && state().type == types::Type::none) {  // Its fields have all expired.
+    entry_.note_hidden(entry_.last_expiry_ms, now_ms_);
+    entry_.count_nothing();
+  }
+  const auto longest = longest_generation(type);
+  if (!longest) return storage_.max_ttl.of(key_) ? begin_generation(0) : reuse_generation();
+  if (!entry_.generations.empty() && !core::holds(Guard::longest_generation)) {
+    return entry_.generations.front().generation;
+  }
+  const auto& [generation, end_ms] = *longest;
+  if (may_be_set_aside(*longest)) return begin_generation(end_ms);
+  if (is_of_string(generation.id) && base_->expiry_ms != 0) {
+    copy_ttl(core::encode_key_ttl(key_, generation.id), *base_);
+  }
+  return generation;
+}
+
+// A write in this generation would break a max_ttl that its creator did not know. Or it would
+// outlive a TTL that this node has brought into the cluster, and is about to put on the rescue
+// list.
+bool Collection::may_be_set_aside(const types::Candidate& candidate) {
+  const auto& [id, deadline_ms] = candidate.generation;
+  if (storage_.max_ttl.of(key_)) {
+    return types::ends_later(deadline_ms, deadline_from(clock_.hlc())) ||
+           types::is_over(deadline_ms, now_ms_);
+  }
+  if (candidate.end_ms == 0 || storage_.stability.is_current()) return false;
+  const auto head = is_of_string(id) ? base_ : head_at(core::encode_key_ttl(key_, id));
+  return head && head->stamp.hlc <= storage_.stability.since() &&
+         !storage_.stability.membership_history().covers(head->stamp.origin, head->stamp.hlc);
+}
+
+// The key is absent. A TTL record that still runs has outlived its data, and serves again.
+core::Generation Collection::reuse_generation() {
+  const core::Stamp newest{entry_.newest_generation, {}};
+  const auto end = newest.hlc == core::Hlc{} ? End{} : end_of(newest);
+  if (end.ms == 0 || end.has_come(now_ms_, horizon())) {
+    return {types::new_generation(clock_.hlc(), horizon(), newest.hlc)};
+  }
+  if (core::holds(Guard::reuse_removes_ttl)) write_ttl(newest, 0, TtlCause::creation);
+  return {newest};
+}
+
+// A generation with a TTL from its beginning, which this node does not mean to share with others.
+core::Generation Collection::begin_generation(std::uint64_t end_ms) {
+  const auto deadline_ms = deadline_from(core::Hlc::from_ms(now_ms_));
+  end_ms = types::earlier_end(end_ms, deadline_ms);
+  for (const auto& one : entry_.generations) {  // An earlier write may have begun it.
+    const bool fits = !one.generation.id.origin && one.is_read(now_ms_) && one.end_ms() == end_ms;
+    if (fits && !may_be_set_aside({one.generation, end_ms})) return one.generation;
+  }
+  const auto newest = std::max(clock_.hlc(), entry_.newest_generation);
+  const auto id = types::new_generation(newest, horizon(), newest);
+  write_ttl(id, end_ms, TtlCause::creation);
+  return {id, deadline_ms};
+}
+
+bool Collection::has_ended(const core::Generation& generation) {
+  return types::LiveGeneration{generation, end_of(generation.id)}.has_ended(now_ms_, horizon());
+}
+
+void Collection::resume(const core::Generation& generation) {
+  const auto end_ms = types::earlier_end(end_of(generation.id).ms, generation.deadline_ms);
+  if (end_ms != 0 && !has_ended(generation) && !may_be_set_aside({generation, end_ms})) {
+    resumed_ = generation;
+  }
+}
+
+// The beginning of the key of a share that adds to this field.
+core::Bytes Collection::field_generation_to_write(core::BytesView field) {
+  std::optional<types::Candidate> longest;
+  const auto mark = mark_of(field);
+  const auto reading = read(field, mark, [&](const types::Part& part) {
+    if (!entry_.has(part.generation)) return false;
+    if (!types::is_over(part.end_ms, now_ms_)) {
+      types::prefer(longest, {{part.field_generation}, part.end_ms});
+    }
+    return true;
+  });
+  if (!longest) {
+    const auto newest =
+        mark == no_generation ? core::Hlc{} : std::max(reading.newest_generation, mark);
+    return core::encode_field_ttl(field, types::new_generation(clock_.hlc(), horizon(), newest));
+  }
+  auto place = core::encode_field_ttl(field, longest->generation.id);
+  if (longest->generation.id == reading.written && longest->end_ms != 0) {
+    if (const auto value = head_at(field)) copy_ttl(place, *value);
+  }
+  return place;
+}
+
+// ---- changing TTLs ------------------------------------------------------------------------------
+
+// New stamps for the TTL record at `place` must lie above this.
+core::Hlc Collection::last_change_of(core::BytesView place) {
+  return std::max(core::split_element(place).first_generation().hlc,
+                  head_at(place).value_or(core::RecordHead{}).made().hlc);
+}
+
+void Collection::copy_ttl(core::BytesView place, const core::RecordHead& value) {
+  if (!core::holds(Guard::increment_copies_ttl) || head_at(place)) return;
+  const auto now = transaction_.stamp_above(value.made().hlc);
+  transaction_.write_stamped(place, {types::ttl_record_of(value, now)});
+  note_ttl_record(value.stamp);
+}
+
+void Collection::write_ttl_record(core::BytesView place, std::uint64_t end_ms, TtlCause cause) {
+  auto head = types::ttl_record(types::later_end(end_ms, now_ms_),
+                                transaction_.stamp_above(last_change_of(place)));
+  if (cause == TtlCause::creation) head.amended = transaction_.stamp_above(head.stamp.hlc);
+  transaction_.write_stamped(place, {head});
+}
+
+void Collection::write_ttl(const core::Stamp& generation, std::uint64_t end_ms, TtlCause cause) {
+  const auto before = end_of(generation);
+  write_ttl_record(core::encode_key_ttl(key_, generation), end_ms, cause);
+  note_ttl_record(generation);
+  follow_ttl(generation, before);
+}
+
+// Amends the string or field at `key`. Another node may be incrementing it if it `is_number`.
+void Collection::amend_value(core::BytesView key, core::BytesView ttl_place,
+                             std::uint64_t expiry_ms, bool is_number) {
+  const bool has_record = (is_number && core::holds(Guard::expire_of_number)) ||
+                          (entry_.has_ttl_records && head_at(ttl_place));
+  const auto* const amended =
+      transaction_.amend(key, expiry_ms, has_record ? last_change_of(ttl_place) : core::Hlc{});
+  if (amended == nullptr || !has_record) return;
+  const auto head = amended->head;
+  const auto now = transaction_.stamp_above(head.made().hlc);
+  transaction_.write_stamped(ttl_place, {types::ttl_record_of(head, now)});
+  note_ttl_record(head.stamp);
+}
+
+void Collection::amend(std::uint64_t expiry_ms) {
+  is_changed_ = true;
+  const auto known = base_ ? base_->stamp : core::Stamp{};
+  const auto longest = longest_generation(types::Type::string);
+  for (const auto& one : std::vector{entry_.generations}) {
+    const auto& [id, deadline_ms] = one.generation;
+    if (!one.is_read(now_ms_) || is_of_string(id) || types::awaits_value(id, known, horizon()) ||
+        (!core::holds(Guard::expire_all) && id != longest->generation.id)) {
+      continue;
+    }
+    write_ttl(id, types::earlier_end(expiry_ms, deadline_ms));
+  }
+  const auto* const string =
+      entry_.has_live_string ? transaction_.hold(key_, ports::Want::values) : nullptr;
+  if (string != nullptr) {
+    amend_value(key_, core::encode_key_ttl(key_, known), expiry_ms,
+                types::Decimal::parse(string->record.value).has_value());
+    base_ = head_at(key_);
+  }
+  follow_base();
+}
+
+void Collection::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
+  const auto key = types::element_key(key_, core::Kind::field, name);
+  const auto value = head_at(key).value_or(core::RecordHead{});
+  const auto known = std::max(value.stamp, entry_.floor);
+  std::vector<types::Part> parts;  // One of each generation of the field.
+  read(key, mark_of(key), [&](const types::Part& part) {
+    if (entry_.has(part.generation) && !types::is_over(part.end_ms, now_ms_) &&
+        !std::ranges::contains(parts, part.field_generation, &types::Part::field_generation)) {
+      parts.push_back(part);
+    }
+    return false;
+  });
+  change_element(key, no_generation, [&](const types::Reading& before) {
+    const bool is_number = !before.payload || types::Decimal::parse(*before.payload);
+    for (const auto& part : parts) {
+      const auto& id = part.field_generation;
+      const auto place = core::encode_field_ttl(key, id);
+      if (id == value.stamp && id > entry_.floor) {
+        const auto end_ms = types::earlier_end(expiry_ms, part.generation.deadline_ms);
+        amend_value(key, place, end_ms, is_number);
+      } else if (!types::awaits_value(id, known, horizon())) {
+        write_ttl_record(place, expiry_ms, TtlCause::command);
+      }
+    }
+  });
+}
+
+void Collection::restore_ttl(core::BytesView place, std::uint64_t end_ms) {
+  const auto key = core::split_element(place);
+  if (key.kind == core::Kind::ttl) {
+    write_ttl(key.first_generation(), end_ms);
+    return follow_base();
+  }
+  entry_.has_ttl_records = true;
+  change_element(key.element, key.first_generation().hlc,
+                 [&](const auto&) { write_ttl_record(place, end_ms, TtlCause::command); });
+}
+
+bool Collection::has_data_under(core::BytesView ttl_place) {
+  const auto key = core::split_element(ttl_place);
+  const auto id = key.first_generation();
+  if (key.kind == core::Kind::ttl) {
+    return std::ranges::any_of(entry_.generations,
+                               [&](auto& one) { return one.generation.id == id; });
+  }
+  bool has_gain = false;
+  each_reading(
+      core::range_beginning(core::Bytes{ttl_place}), 0,
+      [&](const types::Part&) { return has_gain = true; },
+      [](const auto&, const auto&) { return true; });
+  return has_gain;
+}
+
+}

@@ -1,0 +1,76 @@
+#pragma once
+// The rules for the TTLs of collections and counters (README.md, "Generations"). Each write names
+// a generation (core/generation.h). Each generation may have a TTL record. Expiry writes nothing.
+//
+//   running ──its end comes──▶ ended: hidden ──the horizon passes──▶ removed
+//      ▲──────a later TTL arrives─────┘
+//
+// A TTL record has an empty value, and the end as its expiry. A tombstone there, or no record at
+// all, means no TTL.
+
+#include <cstdint>
+#include <optional>
+
+#include "core/generation.h"
+#include "core/record.h"
+
+namespace starling::types {
+
+// Of two expiries, where 0 means never.
+constexpr bool ends_later(std::uint64_t a_ms, std::uint64_t b_ms) { return a_ms - 1 > b_ms - 1; }
+constexpr std::uint64_t later_end(std::uint64_t a_ms, std::uint64_t b_ms) {
+  return ends_later(a_ms, b_ms) ? a_ms : b_ms;
+}
+constexpr std::uint64_t earlier_end(std::uint64_t a_ms, std::uint64_t b_ms) {
+  return ends_later(a_ms, b_ms) ? b_ms : a_ms;
+}
+constexpr bool is_over(std::uint64_t end_ms, std::uint64_t now_ms) {
+  return end_ms != 0 && end_ms <= now_ms;
+}
+
+// The TTL of a generation.
+struct End {
+  std::uint64_t ms = 0;  // 0: never.
+  core::Hlc final_at{};  // A horizon from here on has passed the record with this TTL.
+
+  // `head`: of a TTL record, a string or a field.
+  static End of(const core::RecordHead& head);
+  // No other TTL can arrive any more, so the generation is removed.
+  bool is_final(core::Hlc horizon) const { return ms != 0 && final_at <= horizon; }
+  // A final end holds even if the wall clock has been set back.
+  bool has_come(std::uint64_t now_ms, core::Hlc horizon) const {
+    return is_over(ms, now_ms) || is_final(horizon);
+  }
+  friend bool operator==(const End&, const End&) = default;
+};
+
+// A generation in which a write could go.
+struct Candidate {
+  core::Generation generation;
+  std::uint64_t end_ms;
+};
+// Keeps the one that ends last; of equal ones, the oldest.
+void prefer(std::optional<Candidate>& chosen, const Candidate& other);
+
+// The id for a key or field that is created at `now`. Hosts that do so within one second mostly
+// get the same. `newest`: the largest id that has a TTL record here.
+core::Stamp new_generation(core::Hlc now, core::Hlc horizon, core::Hlc newest);
+
+// The generation is that of a string or value which this node has yet to get. Its TTL must not be
+// changed here, or it would end apart from its increments. `known`: the stamp at its place.
+constexpr bool awaits_value(const core::Stamp& id, const core::Stamp& known, core::Hlc horizon) {
+  return id.origin && id > known && id.hlc > horizon;
+}
+
+// ---- TTL records. `now` is a new stamp. ---------------------------------------------------------
+core::RecordHead ttl_record(std::uint64_t end_ms, const core::Stamp& now);
+// Repeats the TTL of a string or field for its increments, which may outlast it. It merges as that
+// TTL does: it has the stamp of the last change of `value`, and is amended now.
+core::RecordHead ttl_record_of(const core::RecordHead& value, const core::Stamp& now);
+
+// The record is stamped below our horizon, and we do not hold its version. Its rumour may be taken
+// all the same if it has no data that could come back, and was made after `complete`. Then it is
+// no late copy of something that we have purged, and its writer knew all that we have purged.
+bool is_fresh_amendment(core::BytesView key, const core::RecordHead& head, core::Hlc complete);
+
+}

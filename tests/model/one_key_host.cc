@@ -1,0 +1,112 @@
+#include "model/one_key_host.h"
+
+#include <utility>
+
+#include "merkle/hash.h"
+#include "support/rosters.h"
+
+namespace starling::model::one_key {
+
+Host::Host(std::size_t number, const core::Now& now, std::uint64_t max_ttl_seconds)
+    : id_{number + 1}, now_{now} {
+  restart();
+  if (max_ttl_seconds == 0) return;
+  const core::Record empty{
+      {.stamp = {core::hlc_of(testing::noon_now.wall), {1}}, .value_hash = merkle::value_hash({})}};
+  take({{replica::max_ttl_document(0, max_ttl_seconds), empty}}, true);
+}
+
+void Host::restart() {
+  static const auto roster =
+      testing::make_roster({{{1}, "a", "a:1"}, {{2}, "b", "b:1"}, {{3}, "c", "c:1"}});
+  auto options = testing::replica_options();
+  options.id = id_;
+  options.recent_records_bytes = id_.value == 2 ? 0 : 64 * 1024;
+  options.scrub_period = {};
+  process_ = std::make_unique<testing::BareReplica>(store, store.tree(horizon_), options);
+  replica().storage.stability.set_membership_history(roster.membership_history());
+  replica().begin_serving();
+  on_complete(complete_);
+  move_horizon(horizon_);
+}
+
+replica::Replica& Host::replica() {
+  process_->set_now(now_);
+  return process_->replica;
+}
+
+std::vector<ports::KeyedRecord> Host::call(const Body& body) {
+  auto& transaction = replica().transaction;
+  for (int runs = 0;; ++runs) {
+    STARLING_ASSERT(runs < 3);
+    transaction.begin(replica::Transaction::Role::admitted);
+    body(transaction.collection(key), transaction);
+    if (transaction.finish()) break;
+    transaction.drop();
+    replica().sweeper.when_counted(key, [] {});
+    settle();
+  }
+  transaction.commit();
+  settle();
+  return std::exchange(written_, {});
+}
+
+bool Host::take(std::vector<ports::KeyedRecord> records, bool is_repair) {
+  std::optional<stability::RepairTerms> terms;
+  if (is_repair) terms = {.horizon = horizon_, .are_we_current = true, .is_peer_current = true};
+  std::optional<bool> has_all;
+  replica().merger.merge(std::move(records), terms,
+                         [&](auto merged) { has_all = merged.refused == 0; });
+  settle();
+  return has_all.value();
+}
+
+std::vector<ports::KeyedRecord> Host::tree() const {
+  std::vector<ports::KeyedRecord> records;
+  for (const auto& [place, record] : store.records) {
+    if (core::is_derived(place) || core::key_for_users(place) != key) continue;
+    if (!core::PurgePoint::end_of(horizon_).has_passed(place, record.head))
+      records.push_back({place, record});
+  }
+  return records;
+}
+
+void Host::on_complete(core::Hlc up_to) {
+  replica().storage.stability.declare_complete(complete_ = up_to);
+}
+
+void Host::move_horizon(core::Hlc horizon, std::size_t turns) {
+  horizon_ = horizon;
+  replica().set_horizon(horizon, horizon);
+  settle(turns);
+}
+
+void Host::settle(std::size_t turns) {
+  for (std::size_t turn = 0; turn < turns; ++turn) {
+    STARLING_ASSERT(turn < 10'000);
+    auto requests = process_->end_turn();
+    for (auto& request : requests) perform(request);
+    const auto deadline = replica().next_deadline();
+    const bool is_due = deadline && *deadline <= now_.instant;
+    if (is_due) replica().on_time();
+    if (requests.empty() && !is_due) return;
+  }
+}
+
+void Host::perform(replica::Request& request) {
+  if (auto* write = std::get_if<replica::WriteBatch>(&request)) {
+    store.write(write->changes);
+    for (const auto& change : write->changes.records) {
+      if (change.is_ours) written_.push_back({change.key, change.after});
+    }
+    replica().on(replica::Written{write->batch, std::move(write->changes.records)});
+  } else if (auto* sync = std::get_if<replica::SyncStore>(&request)) {
+    replica().on(replica::Synced{sync->sync});
+  } else if (auto* list = std::get_if<replica::ListRange>(&request)) {
+    list->done(store.list(store.records, list->range, list->options));
+  } else if (auto* purge = std::get_if<replica::ListPurgeable>(&request)) {
+    purge->done(store.list_purgeable(purge->after, purge->up_to, purge->entries_max));
+  }
+}
+
+}

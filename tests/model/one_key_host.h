@@ -1,0 +1,47 @@
+#pragma once
+// A host of the model of one key: a replica whose disk answers at once.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "support/bare_replica.h"
+#include "support/fake_store.h"
+
+namespace starling::model::one_key {
+
+class Host {
+ public:
+  using Body = std::function<void(replica::Collection&, replica::Transaction&)>;
+
+  // `now` outlives this.
+  Host(std::size_t number, const core::Now& now, std::uint64_t max_ttl_seconds);
+
+  // Runs `body` on the key, as often as a call needs. Returns the records that it has written.
+  std::vector<ports::KeyedRecord> call(const Body& body);
+  // False: a record was refused.
+  bool take(std::vector<ports::KeyedRecord> records, bool is_repair);
+  // What a repair would offer.
+  std::vector<ports::KeyedRecord> tree() const;
+  void on_complete(core::Hlc up_to);
+  void move_horizon(core::Hlc horizon, std::size_t turns = SIZE_MAX);
+  void restart();
+
+  static inline const core::Bytes key = core::encode_key("k");
+  testing::FakeStore store;
+
+ private:
+  replica::Replica& replica();
+  void settle(std::size_t turns = SIZE_MAX);
+  void perform(replica::Request& request);
+
+  const core::NodeId id_;
+  const core::Now& now_;
+  core::Hlc horizon_;
+  core::Hlc complete_;
+  std::unique_ptr<testing::BareReplica> process_;
+  std::vector<ports::KeyedRecord> written_;
+};
+
+}
