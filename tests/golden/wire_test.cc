@@ -16,7 +16,7 @@ namespace starling::golden::wire_test {
 namespace {
 
 std::filesystem::path path_of(const std::string& file) {
-  return std::filesystem::path{STARLING_TESTS_DIR} / "golden" / (file + ".v10.hex");
+  return std::filesystem::path{STARLING_TESTS_DIR} / "golden" / (file + ".v11.hex");
 }
 
 // One word per line, so that a diff shows which field moved.

@@ -283,6 +283,7 @@ class World {
       if (const auto entry = hosts_[2].store.records.find(core::metadata_key(Host::key));
           entry != hosts_[2].store.records.end() && now_ms() % 1500 < tick_ms) {
         entry->second.value.clear();
+        pass(1);
         hosts_[2].restart();
       }
       if (!play_.item) continue;

@@ -37,7 +37,8 @@ not_sanitized='costly_inputs memory memory_by_command small_memory
 soak_steps() {
   each() { awk "BEGIN { printf \"%.2f\", $1 / $2 }"; }
   case $1 in
-    model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*'|" ;;
+    model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*'|" |
+      sed '1a tools/dev test suite model --test-suite=long' ;;
     power)
       seq -w 0 5 195 | sed "s|.*|STARLING_POWER_SEED=$seed& STARLING_POWER_WORKLOADS=5 STARLING_POWER_CUTS=all \
 tools/dev test suite property -sf='*/power_test.cc'|"

@@ -157,8 +157,10 @@ void Storage::request_recount(core::BytesView base, bool may_lack_entry) {
   when_readable({key}, ports::Want::values, key.size(), [this, key, may_lack_entry] {
     const auto pin = records.pin_of(key);
     if (!may_lack_entry && pin.stored().presence == ports::Presence::absent) return;
-    // An empty entry knows nothing.
-    records.write_derived(pin, {ports::Presence::found, {}});
+    // It knows nothing, except that the indexes of this epoch must not be used again.
+    auto entry = types::KeyMetadata::decode({});
+    entry.epoch = types::KeyMetadata::decode(pin.stored().record.value).epoch;
+    records.write_derived(pin, {ports::Presence::found, {{}, entry.encode()}});
     on_recount_needed_(core::base_of_derived(key));
   });
 }
