@@ -10,7 +10,7 @@ namespace starling::store {
 struct DiskUse {
   std::uint64_t free_bytes = 0;   // For us, without the superuser's reserve.
   std::uint64_t total_bytes = 0;  // 0: unknown.
-  bool is_out_of_room = false;    // The disk has refused a write that is still waiting.
+  bool is_out_of_room = false;    // The disk has refused a write, a flush or a compaction.
   // There is space again, but RocksDB does not go on. Only a restart of the process helps.
   bool is_stuck = false;
   // The free space that the store needs to flush, compact and delete.

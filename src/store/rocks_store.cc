@@ -554,7 +554,10 @@ core::Result<void> Inside::flush_all() {
 }
 
 core::Result<void> RocksStore::free_space(bool is_urgent) {
-  if (inside_->want->is_there) return {};
+  // If a flush or a compaction has found the disk full, no writer may be waiting.
+  if (auto room = inside_->await_room(); !room) {
+    return inside_->is_ending ? core::Result<void>{} : room;
+  }
   // Values are large, and merging their entries costs little.
   const bool has_values = inside_->stale_values > 0;
   std::uint64_t unmerged = 0;  // Files that only a merge can put in order: see mind_room.

@@ -90,8 +90,8 @@ class RocksStore final : public ports::Store {
   DiskUse measure_disk();
   // Blocks, perhaps for long. Gives the space of deleted and replaced records back to the disk.
   // Call it again and again while DiskUse::is_short: RocksDB does not compact then. Unless
-  // `is_urgent`, small records are only given back when enough of them have collected. An error is
-  // final.
+  // `is_urgent`, small records are only given back when enough of them have collected. Also call it
+  // when DiskUse::is_out_of_room: it waits for space and ends that state. An error is final.
   core::Result<void> free_space(bool is_urgent);
   MemoryUse memory_use() const;
   // Current and future waits for disk space end with an error, and free_space() ends soon. For the

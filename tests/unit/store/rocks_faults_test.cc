@@ -206,6 +206,28 @@ TEST_CASE("a flush on a full disk stops writes, which continue when there is spa
   for (std::uint64_t i = 1; i <= written + 1; ++i) CHECK(faulty.has(i));
 }
 
+TEST_CASE("after background work has found the disk full, the store goes on without a write") {
+  Faulty faulty;
+  auto replacing = Faulty::batch(1);
+  replacing.records.front().before = make_value(0, "old").head;
+  REQUIRE(faulty.store->write(replacing).has_value());
+  faulty.fill(".sst");
+  REQUIRE(faulty.store->free_space(true).has_value());
+  REQUIRE(faulty.store->measure_disk().is_out_of_room);
+
+  SUBCASE("when there is space again") {
+    faulty.heal();
+    REQUIRE(faulty.store->free_space(true).has_value());
+    CHECK_FALSE(faulty.store->measure_disk().is_out_of_room);
+    CHECK(*faulty.store->write(Faulty::batch(2)) == ports::WriteOutcome::written);
+  }
+  SUBCASE("and the end of the process is no error") {
+    faulty.store->stop_waiting();
+    CHECK(faulty.store->free_space(true).has_value());
+  }
+  CHECK(faulty.has(1));
+}
+
 TEST_CASE("if RocksDB does not go on although the disk has space, the store says so") {
   Faulty faulty;
   faulty.store.reset();
