@@ -61,10 +61,6 @@ void put_stability(Json& json, const node::Status& status) {
   }
 }
 
-bool counts_for_equality(const node::MemberStatus& member) {
-  return !member.is_self && member.state != membership::MemberState::left;
-}
-
 // The reason why the member's data is not known to equal ours; empty: it is equal.
 std::string_view why_unequal(const node::MemberStatus& member) {
   if (member.state != membership::MemberState::alive) return membership::name_of(member.state);
@@ -211,7 +207,7 @@ std::string check_json(const node::Status& status) {
   std::size_t others = 0;
   std::optional<core::Cut> oldest;
   for (const auto& member : status.members) {
-    if (!counts_for_equality(member)) continue;
+    if (member.is_self) continue;
     ++others;
     const auto why = why_unequal(member);
     if (!why.empty()) {
@@ -252,7 +248,7 @@ std::string health_json(const node::Status& status, bool is_alive, bool is_drain
                {"current", status.is_current},
                {"rescued_records", status.rescued_records},
                {"caught_up_with", caught_up},
-               {"others", std::ranges::count_if(status.members, counts_for_equality)},
+               {"others", std::ranges::count(status.members, false, &node::MemberStatus::is_self)},
                {"cut", status.cut.second}});
 }
 

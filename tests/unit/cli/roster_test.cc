@@ -63,10 +63,11 @@ TEST_CASE("an unreachable member is reported with --all, and ignored without it"
   CHECK(reachable.ignored.at(0).name == "edge-c");
 }
 
-TEST_CASE("a member that has left is not checked, and a single node is equal") {
+TEST_CASE("a stopped member counts like a dead one, and a single node is equal") {
   auto gone = other("edge-b", std::nullopt);
   gone.state = "left";
-  CHECK(verdict_on({gone}).is_equal());
+  CHECK(verdict_on({gone}, true).doubts.at(0).why.starts_with("it is stopped"));
+  CHECK(verdict_on({gone}, false).ignored.at(0).name == "edge-b");
   CHECK(verdict_on({}).members == 1);
 }
 

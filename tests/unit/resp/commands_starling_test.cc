@@ -139,7 +139,7 @@ TEST_CASE("CHECK is equal when every other member is alive and was equal when la
   peer.state = membership::MemberState::dead;
   CHECK(server.ask("STARLING CHECK").find(R"("why":"dead")") != std::string::npos);
   peer.state = membership::MemberState::left;
-  CHECK(is_equal());
+  CHECK_FALSE(is_equal());
 }
 
 TEST_CASE("STATUS and MEMBERS reply with JSON") {

@@ -59,7 +59,7 @@ std::string why_not_equal(const Member& member, std::uint64_t cut) {
     const auto heard = member.heard_ago_ms
                            ? "last heard " + age_text(Milliseconds{*member.heard_ago_ms}) + " ago"
                            : std::string{"never heard"};
-    return member.state + ": " + heard;
+    return (member.state == "left" ? "it is stopped" : member.state) + ": " + heard;
   }
   if (member.equal_at && *member.equal_at >= cut && !member.differs) return "";
   if (!member.equal_at) {
@@ -68,6 +68,11 @@ std::string why_not_equal(const Member& member, std::uint64_t cut) {
   }
   return (member.differs ? "differs, last equal at cut " : "not compared since cut ") +
          clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false) + frozen;
+}
+
+std::string next_step_for(const Member& member) {
+  if (member.state == "left") return "systemctl start starlingd, on that host";
+  return member.state == "alive" ? diff_command(member) : "starling doctor";
 }
 
 }
@@ -121,7 +126,6 @@ Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster) {
   });
   Verdict verdict;
   for (const Member& member : members) {
-    if (member.state == "left") continue;
     const auto why = member.is_self ? "" : why_not_equal(member, cut);
     if (!is_whole_roster && member.state != "alive" && !member.is_self) {
       verdict.ignored.push_back({member.name, why});
@@ -129,8 +133,7 @@ Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster) {
     }
     ++verdict.members;
     if (!why.empty()) {
-      verdict.doubts.push_back(
-          {member.name, why, member.state == "alive" ? diff_command(member) : "starling doctor"});
+      verdict.doubts.push_back({member.name, why, next_step_for(member)});
       continue;
     }
     ++verdict.equal;

@@ -72,8 +72,7 @@ struct Verdict {
   bool is_equal() const { return doubts.empty(); }
 };
 
-// A member is equal if it is alive and its root matched ours at `cut` or later. Members that have
-// left are not checked.
+// A member is equal if it is alive and its root matched ours at `cut` or later.
 Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster);
 
 // The first cut that contains every record stamped up to `ms`.

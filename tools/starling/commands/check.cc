@@ -138,9 +138,6 @@ std::vector<Verdict::Doubt> obstacles_to(const Upgrade& command, const Checked& 
       continue;
     if (member.is_frozen)
       obstacles.push_back({member.name, "it is frozen", "starling thaw, on that host"});
-    if (member.state == "left")
-      obstacles.push_back(
-          {member.name, "it is stopped", "systemctl start starlingd, on that host"});
   }
   auto others = releases_of(checked);
   others.erase("");

@@ -220,7 +220,7 @@ Outcome<std::vector<Pair>> pairs_of(const Diff& command, const Roster& roster) {
   }
   std::vector<Pair> pairs;
   for (const auto& member : roster.members) {
-    if (member.is_self || member.state == "left") continue;
+    if (member.is_self) continue;
     auto pair = resolve(roster, {member.id});
     if (!pair) return std::unexpected(pair.error());
     pairs.push_back(*std::move(pair));
