@@ -76,7 +76,11 @@ class Replica {
 
   // ---- observers --------------------------------------------------------------------------------
   void set_observed(bool is_observed) { expiry_watch_.set_on(is_observed); }
-  bool take_missed_expiries() { return expiry_watch_.take_missed(); }
+  // Whether keys have changed without a callback since the last call.
+  bool take_missed_changes() {
+    const bool has_dropped = storage.take_dropped() && expiry_watch_.is_on();
+    return expiry_watch_.take_missed() || has_dropped;
+  }
   // The changes that the store has just taken were made at this time or later, in milliseconds of
   // Clock::expiry_now.
   std::uint64_t written_since_ms() const { return in_flight_since_ms_; }

@@ -132,7 +132,7 @@ void KeyChanges::on_expired(const core::Bytes& key) {
 }
 
 KeysChanged KeyChanges::take() {
-  changed_.has_more |= replica_.take_missed_expiries();
+  changed_.has_more |= replica_.take_missed_changes();
   if (!taken_.empty()) {
     for (const auto& change : changed_.changes) taken_.erase(change.key);
     for (const auto& [base, type] : std::exchange(taken_, {})) {

@@ -142,6 +142,7 @@ void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
   }
   if (core::is_element(key)) {
     records.remove_pinned(key);
+    storage_.note_dropped(key);
     return storage_.request_recount(core::key_for_users(key));
   }
   record.head = database->ttl.shortened(record.head);

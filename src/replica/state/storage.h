@@ -59,6 +59,11 @@ class Storage {
     conflict_rules_ = std::move(rules);
   }
 
+  // A record that users may have read leaves the store, and no other record replaces it. No event
+  // can describe that, so observers must read all keys again.
+  void note_dropped(core::BytesView key) { has_dropped_ |= core::space_of(key) != core::documents; }
+  bool take_dropped() { return std::exchange(has_dropped_, false); }
+
   // ---- listing ranges ---------------------------------------------------------------------------
   // Lists a snapshot that holds exactly the records of the index: it is taken when the store has
   // all earlier batches, and before it gets the batch of this turn.
@@ -142,6 +147,7 @@ class Storage {
   bool is_loaded_ = false;
   bool is_listing_purgeable_ = false;
   bool has_lost_ = false;
+  bool has_dropped_ = false;
   core::Cut first_sendable_;
   std::size_t clients_bytes_ = 0;
   std::size_t large_call_bytes_ = 0;

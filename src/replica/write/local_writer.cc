@@ -97,6 +97,7 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
   if (fate == stability::Fate::stays) return;
   auto record = stored.record;
   if (!records_.remove(key, head)) return;
+  storage_.note_dropped(key);
   if (core::space_of(key) == core::documents) {
     storage_.outbox.after_written([this] { storage_.max_ttl.set_stale(true); });
   }

@@ -338,6 +338,16 @@ TEST_CASE(
   }
 }
 
+TEST_CASE("observers learn once that a record was dropped") {
+  for (const bool is_observed : {true, false}) {
+    Bare behind{{0}};
+    behind.replica.set_observed(is_observed);
+    behind.drop_or_rescue({2}, horizon);
+    CHECK(behind.replica.take_missed_changes() == is_observed);
+    CHECK_FALSE(behind.replica.take_missed_changes());
+  }
+}
+
 TEST_CASE("a node that has become current meanwhile drops no records") {
   Bare current{horizon};
   current.drop_or_rescue({2}, horizon);
