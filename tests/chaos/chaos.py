@@ -32,9 +32,9 @@ def parse():
     parser = argparse.ArgumentParser(prog="tools/dev chaos", description=__doc__.splitlines()[0])
     parser.add_argument("plan", nargs="?", default="short", metavar="PLAN", help="name of a plan; default: short")
     parser.add_argument("--list", action="store_true", help="list the plans")
-    parser.add_argument("--minutes", type=float, metavar="N", help="repeat the steps of the plan for this time; default: run them once")
+    parser.add_argument("--minutes", type=float, metavar="N", help="repeat the steps of the plan for this time; default: once, and 10 for apps")
     parser.add_argument("--seed", type=int, metavar="S", help="default: a random one, which is printed")
-    parser.add_argument("--nodes", type=int, metavar="N", help=f"number of nodes, 3 to {NODES_MAX}; default: 5, and 12 for a walk")
+    parser.add_argument("--nodes", type=int, metavar="N", help=f"number of nodes, 3 to {NODES_MAX}; default: 5, 3 for apps, 12 for a walk")
     parser.add_argument("--rate", type=int, metavar="OPS", help="calls per second of all clients together; default: 1000 / nodes")
     parser.add_argument("--field", choices=("namespaces", "compose"), default=os.environ.get("STARLING_FIELD", "namespaces"),
                         help="run the nodes in network namespaces or in containers")

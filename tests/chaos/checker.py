@@ -11,6 +11,8 @@ Each rule reports only what is certain (see order.py). All that the rules excuse
 import collections
 import dataclasses
 
+import ageing
+import applications
 import counters
 import exemptions
 import health
@@ -22,7 +24,9 @@ from order import Order
 
 # workload -> the rules for one of its keys. They get its writes and reads in the order in which these were sent.
 RULES = {"string": registers.check_string, **dict.fromkeys(("hash", "set", "zset"), registers.check_collection),
-         "counter": counters.check, "lease": registers.check_lease, "session": sessions.check, "script": registers.check_string}
+         "counter": counters.check, "lease": registers.check_lease, "session": sessions.check, "script": registers.check_string,
+         "limiter": applications.check_limiter, "window": applications.check_window, "board": applications.check_board,
+         **dict.fromkeys(("presence", "allowed"), registers.check_collection)}
 EXAMPLES_MAX = 20  # Findings kept for each rule, one for each key; all are counted.
 
 
@@ -74,6 +78,7 @@ def check(history):
     scripts.check(report, report.order)
     check_equal_finals(report)
     health.check(report)
+    ageing.check(report)
     count_writes(report)
     check_ceilings(report)
     if not any(row["definite"] for row in report.workloads.values()):

@@ -26,6 +26,7 @@ class Client(threading.Thread):
         self.endpoint, self.node, self.level, self.rate = endpoint, node, level, rate
         self.dice = random.Random(f"{self.recorder.history.seed} {self.name}")
         self.connection, self.used_at = None, 0.0
+        self.calls = 0
         self.trouble = None  # An error of the test program, not of the node.
 
     def run(self):
@@ -79,6 +80,7 @@ class Client(threading.Thread):
             op.idle = idle if isinstance(result, ConnectionError) else 0.0
             self.recorder.operation(op)
         self.used_at = invoked
+        self.calls += 1
         return result if outcome == "ok" else None
 
     # ---- the connection -----------------------------------------------------------------------
@@ -139,6 +141,9 @@ class Clients:
         for client in self.clients:
             if client.trouble:
                 raise client.trouble
+
+    def calls_to(self, node):
+        return sum(client.calls for client in self.clients if client.node == node)
 
     def read_all(self, node):
         """{key: what a read finds} for all keys. OSError or ReplyError if the node does not serve."""

@@ -117,6 +117,8 @@ class Event:
     "paused"        the clients stop writing until the nodes are equal
     "final"         the final states are read
     "quiet"         the clients have stopped and all nodes are equal
+    "meter"         in the calm phase `text`, `records` are the calls of a node's clients so far, and its ageing.COSTS
+    "left over"     a node keeps `text` records although no key is left
     "died"          a process ended although nobody stopped it
     "sanitizer"     the log of a node has a report of a sanitizer
     "trouble"       the test program failed: its data so far is judged, but the run proves nothing

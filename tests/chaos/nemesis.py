@@ -60,15 +60,15 @@ class Nemesis:
     def begin(self, step):
         self._counters = self.field.fault_counters()
         for fault in step.faults:
-            victims = self._choose(fault.who)
+            victims = self._choose(fault.who, fault.spared)
             self.recorder.event("begin", fault=fault.kind, nodes=victims, text=str(fault))
             self.evidence.setdefault(fault.kind, 0)
             generator = getattr(self, "_" + fault.kind)(victims, **dict(fault.arguments))
             self._active.append((fault, victims, generator))
             next(generator)
 
-    def _choose(self, who):
-        nodes = self.field.nodes
+    def _choose(self, who, spared=0):
+        nodes = self.field.nodes[spared:]
         count = math.ceil(who * len(nodes)) if isinstance(who, float) else who
         return sorted(self.dice.sample(nodes, min(count, len(nodes))))
 

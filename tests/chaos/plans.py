@@ -12,13 +12,14 @@ class Fault:
     kind: str  # A method of nemesis.Nemesis.
     who: float = 1
     arguments: tuple = ()  # (name, value) pairs, so that a Fault can be compared.
+    spared: int = 0  # This many of the first nodes are never chosen.
 
     def __str__(self):
         return " ".join([self.kind, *(f"{name}={value}" for name, value in self.arguments)])
 
 
-def fault(kind, who=1, **arguments):
-    return Fault(kind, who, tuple(arguments.items()))
+def fault(kind, who=1, spared=0, **arguments):
+    return Fault(kind, who, tuple(arguments.items()), spared)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -37,7 +38,8 @@ def step(*faults, seconds=8.0):
 @dataclasses.dataclass(frozen=True)
 class Plan:
     """`clock_step`: largest clock offset that the plan sets, in seconds. `disk_mib`: size of each node's disk.
-    `walk`: the steps come in random order. `is_timed`: the nodes must keep the time limits of health.py."""
+    `walk`: the steps come in random order. `is_timed`: the nodes must keep the time limits of health.py.
+    `application_minutes`: the clients are those of applications.py, for this time unless --minutes is given."""
     name: str
     about: str
     steps: tuple
@@ -50,6 +52,7 @@ class Plan:
     is_timed: bool = True
     large: float = 0.02  # Share of values of 4 KiB or more.
     settings: tuple = ()
+    application_minutes: float | None = None
 
     @property
     def kinds(self):
@@ -58,6 +61,8 @@ class Plan:
     @property
     def expected_seconds(self):
         """An estimate for one round in containers, with the start, the heals and the end."""
+        if self.application_minutes:
+            return round(60 * self.application_minutes + 150)
         return round(15 + 3 * self.nodes + self.warm + sum(step.seconds + 3 + self.nodes for step in self.steps))
 
 
@@ -111,6 +116,11 @@ PLANS = (
     Plan("forget", "a member is forgotten while it is away, then returns", (step(fault("forget", expel=True), seconds=55),), (38, 86),
          warm=40),
     # ---- all together
+    # One node is never killed: a restart would hide that its calls get slower.
+    Plan("apps", "six applications on 3 nodes, with kills and partitions that outlast their TTLs; costs must not grow",
+         (step(fault("isolate"), seconds=12), step(fault("kill", spared=1), seconds=6),
+          step(HALVES, fault("kill", spared=1), seconds=10), step(fault("one_way"), seconds=10)),
+         nodes=3, application_minutes=10),
     Plan("walk", "faults of networks, processes and members in random order, on 12 nodes; set the duration with --minutes",
          (step(HALVES, seconds=12), step(fault("isolate"), seconds=12), step(fault("one_way"), seconds=12),
           step(fault("bridge"), seconds=12), step(fault("ring"), seconds=12), step(fault("flap"), seconds=20),

@@ -17,6 +17,7 @@ MEANING = {
     "ttl": "an expiry time that no client gave", "torn": "a script saw a part of another script's writes",
     "interleaved": "two scripts ran on the same state", "sanitizer": "a sanitizer has reported an error",
     "set aside": "a node has put writes on its rescue list without a reason", "ceiling": "an exemption covers more than it may",
+    "slower": "calls cost more in the end than at first", "garbage": "records pile up, or outlive their keys",
 }
 COLUMNS = ("keys", "acknowledged", "definite", "reads", "violations")
 EXIT_CODES = {"passed": 0, "violated": 1, "unknown": 2}
@@ -55,6 +56,8 @@ def as_text(report):
              f"records purged on all nodes: {figures['purged']:,}; most resident memory: "
              f"{max(figures['resident, MiB'].values(), default=0)} MiB",
              "effects of faults: " + ", ".join(f"{fault} {count:,}" for fault, count in report.history.evidence.items())]
+    for name, nodes in figures.get("first and last", {}).items():
+        lines.append(f"{name}, first and last: " + ", ".join(f"{node} {first:,} and {last:,}" for node, (first, last) in nodes.items()))
     for rule, count in report.counts.items():
         lines.append(f"{count} × {rule}: {MEANING[rule]}")
         lines += [f"    {finding.text}" for finding in report.findings if finding.rule == rule][:5]

@@ -8,6 +8,8 @@ import signal
 import sys
 import time
 
+import ageing
+import applications
 import checker
 import health
 import history as histories
@@ -17,11 +19,12 @@ import workloads
 from clients import Clients
 from field import TIMEOUT, FieldError, open_field
 from nemesis import Nemesis
-from resp import ReplyError
+from resp import Connection, ReplyError
 from watch import Watcher
 
 CALM = 1.0  # Seconds of load between convergence and the next fault.
 SANITIZER_REPORT = re.compile(r"^.*(?:(?:ERROR|WARNING|FATAL): \w+Sanitizer|: runtime error: ).*$", re.M)
+METER_EVERY = 2.0
 TICK = 0.2
 TELL_EVERY = 10.0  # Seconds between progress lines when stderr is not a terminal.
 
@@ -100,12 +103,10 @@ class Run:
         self.watcher = Watcher(self.recorder, self.field, nodes)
         try:
             self._require(self._is_equal_from_now(), "the new nodes are equal")
-            self.clients = Clients(self.recorder, self.field, workloads.mix(self.recorder.history, self.plan.large), options.rate)
-            self._for(self.plan.warm)
-            for step in self._steps():
-                self._step(step)
-            self.clients.stop()
-            self._read_finals()
+            if self.plan.application_minutes:
+                self._play_applications(60 * (options.minutes or self.plan.application_minutes))
+            else:
+                self._play_workloads()
             self._watch_quiet()
         finally:
             if self.clients:
@@ -113,10 +114,50 @@ class Run:
             self.watcher.stop()
             self._tell_end()
 
-    def _steps(self):
+    def _play_workloads(self):
+        self.clients = Clients(self.recorder, self.field, workloads.mix(self.recorder.history, self.plan.large), self.options.rate)
+        self._for(self.plan.warm)
+        for step in self._steps(60 * (self.options.minutes or 0)):
+            self._step(step)
+        self.clients.stop()
+        self._read_finals()
+
+    def _play_applications(self, seconds):
+        calm, records = min(60, seconds / 5), max(sample.root_count for sample in self.watcher.last())
+        self.clients = Clients(self.recorder, self.field, applications.mix(self.recorder.history), self.options.rate)
+        self._for(self.plan.warm)
+        self._meter("first", calm)
+        for step in self._steps(seconds - 2 * calm):
+            self._step(step)
+        self._meter("last", calm)
+        self.clients.stop()
+        self._read_finals()
+        self._drain(records)
+
+    def _meter(self, phase, seconds):
+        for _ in range(1 + math.ceil(seconds / METER_EVERY)):
+            for node in self.field.nodes:
+                with contextlib.suppress(OSError, ReplyError), Connection(self.field.endpoint(node), TIMEOUT) as connection:
+                    costs = ageing.read_meter(connection)
+                    self.recorder.event("meter", nodes=[node], text=phase, records=[self.clients.calls_to(node), *costs])
+            self._for(METER_EVERY)
+
+    def _drain(self, records):
+        """Deletes the keys that have no TTL. Then the nodes must return to the number of records with which they began."""
+        with contextlib.suppress(OSError, ReplyError), Connection(self.field.endpoint(self.field.nodes[0]), TIMEOUT) as connection:
+            connection.command("DEL", *applications.lasting_keys(self.clients.mix))
+
+        def not_empty():
+            return [sample for sample in self.watcher.last() if not sample.root or sample.root_count > records]
+
+        if not self._until(lambda: not not_empty(), TIMEOUT):
+            for sample in not_empty():
+                self.recorder.event("left over", nodes=[sample.node], text=str(sample.root_count - records))
+
+    def _steps(self, seconds):
         """The steps of the plan, once or repeated for the requested time. A walk shuffles them for each round."""
-        steps, minutes = self.plan.steps, self.options.minutes
-        until = self.recorder.now() + minutes * 60 if minutes else None
+        steps = self.plan.steps
+        until = self.recorder.now() + seconds if seconds else None
         while True:
             for step in self.dice.sample(steps, len(steps)) if self.plan.walk else steps:
                 yield step

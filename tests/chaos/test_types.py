@@ -1,6 +1,8 @@
 """The rules for collections, counters, TTLs and scripts find each kind of violation in forged histories."""
+import itertools
 import unittest
 
+import applications
 import exemptions
 import workloads
 from forge import Case
@@ -240,6 +242,77 @@ class Leases(Case):
     def test_string_has_lost_its_ttl(self):
         self.h.get("b", "k", self.h.setex("a", "k", 5))
         self.finds("immortal")
+
+
+class Applications(Case):
+    def hit(self, node, count, expiry=3):
+        self.h.write(node, "add", "limiter:0", found=count, expiry=expiry)
+
+    def request(self, name, **others):
+        score = applications.score_at(self.h.now)
+        self.h.write("a", "touch", "window:0", element=name, index=score, found={name: score, **others}, expiry=self.h.now + 4)
+
+    def test_hits_on_two_nodes(self):
+        self.hit("a", 1)
+        self.hit("b", 1)
+        self.hit("a", 3)
+        self.passes()
+
+    def test_hit_is_lost(self):
+        self.hit("a", 1)
+        self.hit("a", 1)
+        self.finds("early")
+
+    def test_hit_of_an_old_window(self):
+        self.hit("a", 1)
+        self.h.sleep(10)
+        self.hit("a", 2, 13)
+        self.finds("expired")
+
+    def test_limiter_stays_without_a_ttl(self):
+        self.hit("a", 1)
+        self.hit("b", 2, NEVER)
+        self.h.settle()
+        self.hit("b", 3, NEVER)
+        self.finds("immortal")
+
+    def test_request_is_lost(self):
+        self.request("x")
+        self.request("y")
+        self.finds("early")
+
+    def test_window_is_not_trimmed(self):
+        self.request("x")
+        self.h.sleep(3.5)
+        self.request("y", x=0)
+        self.finds("undone")
+
+    def test_points(self):
+        for score, rule in ((1, "lost"), (3, "doubled")):
+            self.setUp()
+            for node in "ab":
+                self.h.write(node, "add", "board:0", element="p", found={"p": 1})
+            self.h.ends(**{"board:0": {"p": score}})
+            self.finds(rule)
+
+    def meter(self, last_cost):
+        for phase, cost in (("first", 100), ("last", last_cost)):
+            for node, calls in itertools.product("abc", (1, 2)):
+                self.h.event("meter", nodes=[node], text=phase, records=[calls, 500 * calls, cost * calls])
+            self.h.sleep(500)
+
+    def test_calls_get_slower(self):
+        self.meter(151)
+        self.finds("slower")
+
+    def test_records_pile_up(self):
+        self.meter(150)
+        self.h.edits.append(lambda history: [setattr(sample, "root_count", int(sample.at)) for sample in history.samples])
+        self.finds("garbage")
+
+    def test_records_outlive_their_keys(self):
+        self.h.event("left over", nodes=["a"], text="1")
+        self.finds("garbage")
 
 
 class Sessions(Case):

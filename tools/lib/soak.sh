@@ -15,6 +15,7 @@ sim-asan   computing  10  fresh simulations under ASan and UBSan
 sim        computing  20  fresh simulations of 2 to 8 hosts
 fuzz       computing  70  every fuzzer, under ASan and UBSan
 chaos      chaos      60  every chaos plan, in compose
+apps       chaos      10  six applications with TTLs, through partitions and kills
 tsan       chaos      10  daemons under TSan, with faults and typed load
 walk       chaos      30  random faults on 12 nodes, in compose
 clients    daemons     3  client libraries and the schemas of Kubernetes, from PyPI
@@ -48,9 +49,9 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     sim-asan) echo "tools/dev --preset asan sim --seed ${seed}20000 --minutes $2" ;;
     sim) echo "tools/dev sim --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
-    chaos) tools/dev chaos --list | awk '$1 != "walk" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
+    chaos) tools/dev chaos --list | awk '$1 != "walk" && $1 != "apps" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
     tsan) for plan in kill short; do echo "tools/dev --preset tsan chaos $plan --seed $seed --minutes $(each "$2" 2)"; done ;;
-    walk) echo "tools/dev chaos walk --seed $seed --minutes $2" ;;
+    apps | walk) echo "tools/dev chaos $1 --seed $seed --minutes $2" ;;
     clients) echo "tools/dev test manifests && tools/dev test clients" ;;
     valkey) echo "tools/dev test valkey" ;;
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
