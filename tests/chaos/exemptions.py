@@ -33,7 +33,6 @@ RESCUED = Exemption(
 CLOCK_ORDER = Exemption(
     "clock order", 0.01, "reads", "Of two writes to a key, the one with the later clock reading wins on every node.")
 IN_PARTS = Exemption("in parts", 0.01, "reads", "Other nodes may receive a transaction in parts.")
-EXPIRY_CANCELLED = Exemption("expiry cancelled", 0.02, "reads", "Creating a key anew cancels an `EXPIRE` that its host had not seen.")
 OWN_FAULT = Exemption(  # The plan "storm" keeps all nodes down for most of its time.
     "own fault", 0.9, "operations", "A node also refuses writes while it opens its store or takes a new id.",
     grows_with_load=True)
@@ -42,9 +41,6 @@ LATE_REPAIR = Exemption(
 
 REPLACED = Exemption(
     "gap in a replace", 0.001, "reads", "readers on other hosts can miss elements that are in both versions", is_defect=True)
-TTL_WIPES = Exemption(
-    "TTL wipes a key", 0.02, "reads", "A host that missed the extension of a TTL can wipe the key on all hosts.", is_defect=True)
-TTL_LOST = Exemption("TTL is lost", 0.02, "reads", "A key can lose its TTL, and never expire.", is_defect=True)
 DELAY_AS_CLOCK = Exemption(
     "delay as clock", 0.02, "operations", "a node mistakes a lasting delay above 500 ms for a wrong clock",
     is_defect=True, grows_with_load=True)

@@ -345,7 +345,18 @@ class Sessions(Case):
     def test_wiped_by_a_host_that_missed_the_extension(self):
         self.touch(10.1, "b", "z")
         self.read(15, "z", 20)
-        self.passes(exemptions.TTL_WIPES)
+        self.finds("early")
+
+    def test_two_creations_expire_apart(self):
+        self.touch(10.1, "b", "z")
+        self.read(15, "xyz", 20)
+        self.read(18.5, "z", 20)
+        self.passes()
+
+    def test_renewed_by_a_host_that_lacked_the_element(self):
+        self.touch(9.9, "b", "z", "x", 10)
+        self.read(18.5, "xz", 20)
+        self.finds("early")
 
     def test_immortal(self):
         self.read(15, "xy")
@@ -355,19 +366,13 @@ class Sessions(Case):
         self.touch(10.1, "b", "z")
         self.touch(10.5, "a", "w", "xy", 18)
         self.read(30, "w")
-        self.passes(exemptions.TTL_LOST)
+        self.finds("immortal")
 
     def test_expired_elements_return_by_a_host_that_never_saw_them(self):
         self.h.heal(took=20, backlog=100_000)
         self.touch(20, "b", "z")
-        self.read(25, "yz", 30)
-        self.passes(exemptions.EXPIRY_CANCELLED)
-
-    def test_an_old_race_excuses_nothing(self):
-        self.touch(10.1, "b", "z")
-        self.touch(30, "a", "w")
-        self.read(35, "w")
-        self.finds("immortal")
+        self.read(30, "yz", 30)
+        self.finds("expired")
 
     def test_late(self):
         self.read(20, "xy", 18)
