@@ -85,7 +85,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
             check_answers(one, END)
             check_tree(one)
             equal(one.metrics()['starling_exchange_records_total{direction="in"}'], 0, "records that repair has moved")
-        contains("".join(one.cli("conflicts", "list", "--values", "--json").stdout for one in pair.nodes), '"value":"lost"')
+        contains("".join(one.cli("conflicts", "show", "hash").stdout for one in pair.nodes), "hash (field f)", "\n  lost\n")
         pair.nodes[0].stop()
         check_answers(pair.nodes[0].start().wait_ready(), END)
     with checks.case("stores that differ by one EXPIRE count nothing twice"), unpacked(pathlib.Path(scratch), "one-expire-apart") as pair:
