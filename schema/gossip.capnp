@@ -122,6 +122,11 @@ struct Rumours {
   # together. They have a window of their own, and are not sent again.
   origin @4 :UInt64;
   # For `tree` and `detour`: the node that has made the message.
+  follows @5 :UInt64;
+  # The newest clock reading of the message that the same node made before, or that of its start.
+  # The message has all that the node wrote after that, up to its newest record, or newer versions.
+  # A receiver takes the tombstone of a replaced collection only if it has taken all messages since
+  # the stamp of that tombstone, and never from `repair`.
 }
 
 struct RumourAck {

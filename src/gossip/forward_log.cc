@@ -89,6 +89,11 @@ void ForwardLog::give_up_silent(core::Instant bound) {
   for (const auto peer : silent) on_link_ended(peer);
 }
 
+bool ForwardLog::has_unsent(core::NodeId peer, std::uint64_t number) const {
+  const auto found = windows_.find(peer);
+  return found != windows_.end() && found->second.full_at && *found->second.full_at <= number;
+}
+
 bool ForwardLog::is_behind(core::NodeId peer, core::Hlc bound) const {
   const auto found = windows_.find(peer);
   if (found == windows_.end()) return false;

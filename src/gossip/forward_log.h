@@ -37,6 +37,10 @@ class ForwardLog {
 
   // A record stamped at or below `bound` is on its way to the peer.
   bool is_behind(core::NodeId peer, core::Hlc bound) const;
+  // The number of the newest message.
+  std::uint64_t newest() const { return numbers_; }
+  // A message up to this number waits for the peer's window. Ask after take().
+  bool has_unsent(core::NodeId peer, std::uint64_t number) const;
   std::size_t bytes() const { return bytes_; }
 
  private:

@@ -127,6 +127,9 @@ struct Rumours {
   bool is_awaited = false;
   Route route = Route::own;
   core::NodeId origin{};  // The node that has made the message; zero unless it is in a tree.
+  // The message has all that its maker wrote after this reading, up to its newest record, or newer
+  // versions. Without meaning for Route::repair.
+  core::Hlc follows{};
 
   // Sequence of the last record; for an empty message, of the record before it.
   std::uint64_t through() const { return first_sequence + records->size() - 1; }

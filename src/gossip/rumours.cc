@@ -53,7 +53,7 @@ void RumourLog::on_sync_begun() {
   if (!chunks_.empty() && !linked_.empty()) chunks_.back().close();
 }
 
-void RumourLog::add(ports::KeyedRecord record) {
+void RumourLog::add(ports::KeyedRecord record, std::size_t call_bytes) {
   if (peers_.empty()) {
     gone_ = record.record.head.made().hlc;
     return;
@@ -62,6 +62,10 @@ void RumourLog::add(ports::KeyedRecord record) {
       !core::is_share(record.key)) {
     record.record.value = {};
     record.record.is_bare = true;
+  }
+  if (call_bytes > 0 && call_bytes <= core::limits::rumour_message_bytes && !chunks_.empty() &&
+      chunks_.back().bytes + call_bytes > core::limits::rumour_message_bytes) {
+    chunks_.back().close();
   }
   if (!supersede(record)) append(std::move(record));
   // The newest chunk always stays, whatever its size.
@@ -117,7 +121,8 @@ void RumourLog::append(ports::KeyedRecord record) {
                     chunks_.back().records->size() < core::limits::batch_records_max;
   if (!fits) {
     if (!chunks_.empty()) chunks_.back().close();
-    chunks_.push_back({.first = end_, .oldest = stamp, .newest = stamp});
+    const auto follows = chunks_.empty() ? gone_ : chunks_.back().newest;
+    chunks_.push_back({.first = end_, .oldest = stamp, .newest = stamp, .follows = follows});
   }
   auto& chunk = chunks_.back();
   chunk.places[std::hash<core::BytesView>{}(record.key)] = chunk.records->size();
@@ -140,6 +145,7 @@ void RumourLog::drop_front() {
   for (auto& [id, peer] : peers_) {
     if (peer.next >= gone.end()) continue;
     note_gap(peer, gone.oldest, gone.newest);
+    if (linked_.contains(id)) peer.overflow_end = gone.newest;
     peer.next = gone.end();
     if (peer.on_its_way.empty()) peer.answered = gone.end();
   }
@@ -213,7 +219,8 @@ std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::I
   peer.bytes_on_its_way += chunk->bytes;
   peer.next = chunk->end();
   peer.told = std::max(peer.told, peer.next);
-  return Rumours{.first_sequence = chunk->first, .records = chunk->records};
+  return Rumours{
+      .first_sequence = chunk->first, .records = chunk->records, .follows = chunk->follows};
 }
 
 std::optional<Rumours> RumourLog::hurry(core::NodeId id) const {
@@ -283,6 +290,20 @@ bool RumourLog::is_behind(core::NodeId id, core::Hlc bound) const {
   if (!peer.on_its_way.empty()) return peer.on_its_way.front().oldest <= bound;
   const auto chunk = chunk_at(peer.answered);
   return chunk != chunks_.end() && chunk->oldest <= bound;
+}
+
+bool RumourLog::has_unsent(core::NodeId id, core::Hlc bound) const {
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) return false;
+  const auto chunk = chunk_at(found->second.next);
+  return chunk != chunks_.end() && chunk->oldest <= bound;
+}
+
+bool RumourLog::has_overflowed(core::NodeId id, core::Hlc bound) const {
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) return false;
+  const auto& peer = found->second;
+  return peer.gap_begin <= bound && peer.held < std::min(peer.overflow_end, bound);
 }
 
 std::uint64_t RumourLog::backlog_of(core::NodeId id) const {

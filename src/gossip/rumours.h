@@ -50,8 +50,9 @@ class RumourLog {
   // The members that must hold our writes: all others, or in a large cluster the neighbours.
   // Rumours go only to them.
   void set_peers(std::span<const core::NodeId> peers);
-  // A record written by this node that is in the store. Stamps must increase.
-  void add(ports::KeyedRecord record);
+  // A record written by this node that is in the store. Stamps must increase. `call_bytes`: it is
+  // the first record of a call of this size. A call that fits into one message stays in one.
+  void add(ports::KeyedRecord record, std::size_t call_bytes = 0);
   // A sync has begun that covers all records added so far. Later ones go into another message, so
   // that linked peers get these when the sync is done.
   void on_sync_begun();
@@ -84,6 +85,10 @@ class RumourLog {
   core::Hlc held_by_all() const;
   // The peer has not acknowledged some record stamped at or below `bound`.
   bool is_behind(core::NodeId peer, core::Hlc bound) const;
+  // Such a record still waits to be sent to the peer.
+  bool has_unsent(core::NodeId peer, core::Hlc bound) const;
+  // The log has dropped such a record while the peer was linked, and no equal root has followed.
+  bool has_overflowed(core::NodeId peer, core::Hlc bound) const;
   // The records that the peer has not acknowledged, and will get from the log.
   std::uint64_t backlog_of(core::NodeId peer) const;
   // The peer may lack records that the log will not send again.
@@ -105,6 +110,7 @@ class RumourLog {
     std::uint64_t first;  // Sequence of its first record.
     core::Hlc oldest;     // Covers all records added, superseded ones included.
     core::Hlc newest;
+    core::Hlc follows;  // As in Rumours.
     SharedRecords records{};
     std::size_t bytes = 0;
     // Until it is closed: the place of the newest version of each key, by the key's hash. If two
@@ -134,6 +140,7 @@ class RumourLog {
     core::Hlc newest_answered;  // Stamp of the newest acknowledged record.
     core::Hlc gap_begin;        // Range of dropped or refused records; zero: none.
     core::Hlc gap_end;
+    core::Hlc overflow_end;  // The newest record that was dropped while the peer was linked.
   };
 
   bool supersede(ports::KeyedRecord& record);

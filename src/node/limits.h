@@ -70,9 +70,18 @@ inline constexpr std::size_t runs_remembered_max = 4;
 // At this many conflicts in an hour, hosts probably write the same keys all the time.
 inline constexpr std::uint64_t conflict_alarm_default = 100;
 
+// Rumours with a replacement that wait until earlier rumours are merged. Beyond this, rumours are
+// refused. It is the send window of four peers.
+inline constexpr std::size_t deferred_rumour_bytes_max = 4 * 1024 * 1024;
+
 // ---- messages of applications -------------------------------------------------------------------
 // The size of the unacknowledged publications on one link. Further ones are dropped.
 inline constexpr std::uint64_t publications_waiting_bytes_max = 1024 * 1024;
+// A message waits this long for the repair of earlier writes that the log of rumours has dropped.
+// Only equal roots end that wait, and under steady overload there are none.
+inline constexpr auto publication_repair_timeout = std::chrono::seconds{30};
+// The event of a replacement goes before those of its elements if they are among this many.
+inline constexpr std::ptrdiff_t events_searched_max = 64;
 // Each message counts this many bytes in addition to its contents.
 inline constexpr std::uint64_t publication_overhead_bytes = 64;
 

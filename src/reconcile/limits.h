@@ -21,6 +21,10 @@ inline constexpr std::size_t sketched_pieces_max = 16 * 1024;
 // short contact brings some records.
 inline constexpr std::size_t batch_bytes_least = 4 * 1024;
 
+// The replacements that one session holds in memory: see initiator/held_replacements.h.
+inline constexpr std::size_t held_replacements_max = 10'000;
+inline constexpr std::size_t held_replacement_bytes_max = 2 * 1024 * 1024;
+
 inline constexpr std::size_t sessions_out_max = 3;
 inline constexpr std::size_t sessions_in_max = 3;
 inline constexpr std::size_t session_credit = 4;  // Batches in flight each way.

@@ -106,7 +106,7 @@ Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& eff
   options.offers_sketch =
       options.purpose == Purpose::repair &&
       (in_vain == sessions_in_vain_.end() || in_vain->second < sessions_in_vain_max);
-  const SessionContext context{index_, local_state_, pace_ ? &*pace_ : nullptr};
+  const SessionContext context{index_, local_state_, present_cut_, pace_ ? &*pace_ : nullptr};
   auto& session = sessions_[id];
   session = std::make_unique<Session>(std::move(options), context, prng_.fork("session"));
   session->start(now, effects);

@@ -43,6 +43,9 @@ class Reconcile {
   // open repairs.
   void set_local_state(const LocalState& local_state, core::Instant now, Effects& effects);
   const LocalState& local_state() const { return local_state_; }
+  // The first cut that will contain all that has been written so far. Set it before each message
+  // and each answer.
+  void set_present_cut(core::Cut cut) { present_cut_ = cut; }
 
   // A heartbeat of `peer` carried a different root for a cut that this node keeps, under the same
   // horizon, roster and digest version. Neither side is frozen. Call it for every such heartbeat.
@@ -109,6 +112,7 @@ class Reconcile {
   const merkle::Index& index_;
   core::Prng prng_;
   LocalState local_state_;
+  core::Cut present_cut_;
   std::optional<pacing::TokenBucket> pace_;  // None: no limit.
   RepairScheduler scheduler_;
   BulkThrottle bulk_throttle_;

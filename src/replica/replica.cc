@@ -97,7 +97,9 @@ void Replica::settle_written() {
       expiry_watch_.on_changed(change.key, change.before, change.after.head, in_flight_since_ms_);
       on_changed_(change);
     }
-    if (change.is_ours) on_written_here_({std::move(change.key), std::move(change.after)});
+    if (!change.is_ours) continue;
+    const auto call_bytes = writer.take_call_bytes(change.after.head.made().hlc);
+    on_written_here_({std::move(change.key), std::move(change.after)}, call_bytes);
   }
   storage.outbox.on_written(answer.batch, clock_.instant());
 }

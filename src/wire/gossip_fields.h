@@ -73,6 +73,7 @@ void fields(auto& pass, Is<gossip::Rumours> auto& rumours) {
   pass(FIELD(IsAwaited), rumours.is_awaited);
   pass(FIELD(Route), rumours.route, UpTo{gossip::Route::repair});
   pass(FIELD(Origin), rumours.origin, or_none);
+  pass(FIELD(Follows), rumours.follows);
 }
 
 void fields(auto& pass, Is<gossip::RumourAck> auto& ack) {

@@ -24,8 +24,7 @@ def check_collection(report, order, writes, reads):
     for name in sorted(names):
         own = [write for write in writes if write.element == name]
         batches = {write.batch for write in own} - {None}
-        Register(report, order, name, own + [delete for delete in deletes if delete.batch not in batches],
-                 replaces=[delete for delete in deletes if delete.batch in batches]).check(reads)
+        Register(report, order, name, own + [delete for delete in deletes if delete.batch not in batches]).check(reads)
 
 
 def check_lease(report, order, writes, reads):
@@ -44,9 +43,8 @@ def check_lease(report, order, writes, reads):
 
 
 class Register:
-    def __init__(self, report, order, element, writes, replaces=()):
-        """`replaces`: deletes of the whole key that no reader of this element should notice."""
-        self.report, self.order, self.element, self.replaces = report, order, element, replaces
+    def __init__(self, report, order, element, writes):
+        self.report, self.order, self.element = report, order, element
         # A delete that answers 0 has read that the register is absent.
         self.empty_deletes = [Operation(write.node, "get", write.key, write.invoked, write.completed, "ok")
                               for write in writes if write.is_delete and not write.wrote]
@@ -133,9 +131,6 @@ class Register:
                     if write.is_delete or order.earliest_expiry(write) < read.completed)
         if not values or self._explanation(read, removers, floors):
             return
-        if self._is_being_replaced(read):
-            self.report.excuse(exemptions.REPLACED, read)
-            return
         floor = max(values, key=order.known_at)
         rule = "early" if floor.ttl is not None else self._loss(read, floor)
         if rule == "lost" and any(write.is_delete for write in self.removers):
@@ -144,10 +139,6 @@ class Register:
 
     def _loss(self, read, floor):
         return "lost" if self.order.known_at(floor) <= self.order.settled(read) else "backwards"
-
-    def _is_being_replaced(self, read):
-        return any(delete.is_possible and self.order.place(delete) != self.order.place(read)
-                   and delete.completed >= self.order.settled(read) for delete in sent_before(read, self.replaces))
 
     # ---- without a known order ----------------------------------------------------------------
     def _check_no_return(self, reads):

@@ -72,7 +72,7 @@ class Hashes(Case):
     def test_gap_in_a_replace_on_another_node(self):
         self.replace()
         self.read("b", None)
-        self.passes(exemptions.REPLACED)
+        self.finds("lost")
 
     def test_gap_in_a_replace_on_its_own_node(self):
         self.replace()

@@ -200,7 +200,7 @@ inline std::vector<NamedFrame> frames() {
                                                      .wants_answer = true,
                                                      .needed_until = {80}});
   add("gossip/forwarded_rumours",
-      gossip::Rumours{81, records(), false, gossip::Route::detour, {82}});
+      gossip::Rumours{81, records(), false, gossip::Route::detour, {82}, {87}});
   add("gossip/forwarded_ack", gossip::RumourAck{83, 0, true});
   add("gossip/wishes", gossip::TreeUpdate{{{84}, {85}}, {{86}}});
   add("gossip/new_horizon", gossip::NewHorizon{{87}, 88});

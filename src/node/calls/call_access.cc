@@ -148,6 +148,8 @@ bool CallAccess::erase(core::BytesView key) {
   // Siblings go even if the key reads as absent now: another rule could show them again.
   if (was_there || !transaction_.siblings_of(key, Want::heads).empty()) {
     replace(key, {{.tombstone = true}});
+  } else {
+    transaction_.defer_delete(key);
   }
   return was_there;
 }

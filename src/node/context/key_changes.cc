@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/replacement.h"
+#include "node/limits.h"
+
 namespace starling::node {
 
 void KeyChanges::on_changed(const ports::RecordChange& change) {
@@ -21,6 +24,10 @@ void KeyChanges::on_changed(const ports::RecordChange& change) {
     return;
   }
   if (core::space_of(key) >= core::databases) return;
+  if (core::is_replacement(key, after) && (!before || before->stamp != after.stamp)) {
+    if (change.may_end_elements || (before && !before->tombstone)) on_replacement(key);
+    return;
+  }
   after.tombstone ? on_base_tombstone(change) : on_string(key, before, after);
 }
 
@@ -59,6 +66,24 @@ void KeyChanges::on_ttl_record(const core::ElementKey& key, const core::RecordHe
   const bool is_repeated = !changes.empty() && changes.back().key == key.base &&
                            changes.back().how == how && changes.back().expiry_ms == after.expiry_ms;
   if (!is_repeated) changes.push_back({core::Bytes{key.base}, how, after.expiry_ms});
+}
+
+// The tombstone is stored after the new elements, but the last event must not say that the key is
+// gone. If the events of the elements have left already, one of them is repeated.
+void KeyChanges::on_replacement(const core::Bytes& key) {
+  auto& changes = changed_.changes;
+  auto first = changes.end();
+  const auto searched = std::min(std::ssize(changes), limits::events_searched_max);
+  for (auto at = changes.end(); at != changes.end() - searched;) {
+    if ((--at)->key != key) continue;
+    if (at->how == How::deleted || at->how == How::created || at->how == How::written) break;
+    if (at->how == How::element_written || at->how == How::incremented) first = at;
+  }
+  if (first != changes.end()) {
+    changes.insert(first, {key, How::deleted});
+  } else {
+    replica_.sweeper.when_counted(key, [this, key] { replaced_.insert(key); });
+  }
 }
 
 void KeyChanges::on_element(const core::ElementKey& key,
@@ -139,21 +164,32 @@ KeysChanged KeyChanges::take() {
       changed_.changes.push_back({base, How::incremented, 0, type});
     }
   }
+  while (!replaced_.empty()) {
+    auto base = std::move(replaced_.extract(replaced_.begin()).value());
+    const auto type = type_now(base);
+    changed_.has_more |= !type;
+    if (!type) continue;
+    changed_.changes.push_back({base, How::deleted});
+    if (type == types::Type::none) continue;
+    const auto how = type == types::Type::string ? How::incremented : How::element_written;
+    changed_.changes.push_back({std::move(base), how, 0, *type});
+  }
   while (!shrunk_.empty()) {
     auto base = std::move(shrunk_.extract(shrunk_.begin()).value());
-    if (is_absent(base)) changed_.changes.push_back({std::move(base), How::deleted});
+    if (type_now(base) != types::Type::none) continue;
+    changed_.changes.push_back({std::move(base), How::deleted});
   }
   return std::exchange(changed_, {});
 }
 
-// Returns false if the records in memory do not decide it.
-bool KeyChanges::is_absent(core::BytesView base) {
+// Returns none if the records in memory do not decide it.
+std::optional<types::Type> KeyChanges::type_now(core::BytesView base) {
   auto& transaction = replica_.transaction;
   transaction.begin(replica::Transaction::Role::newcomer);
-  const bool is_none = transaction.collection(base).state().type == types::Type::none &&
-                       !transaction.lacks_records();
+  const auto type = transaction.collection(base).state().type;
+  const bool is_known = !transaction.lacks_records();
   transaction.drop();
-  return is_none;
+  return is_known ? std::optional{type} : std::nullopt;
 }
 
 bool KeyChanges::is_ruled(core::BytesView key) const {

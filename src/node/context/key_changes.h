@@ -34,6 +34,7 @@ class KeyChanges {
   void on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                  const core::RecordHead& after);
   void on_base_tombstone(const ports::RecordChange& change);
+  void on_replacement(const core::Bytes& key);
   void on_element(const core::ElementKey& key, const std::optional<core::RecordHead>& before,
                   const core::RecordHead& after);
   void on_ttl_record(const core::ElementKey& key, const core::RecordHead& after);
@@ -41,7 +42,7 @@ class KeyChanges {
   void add_of_element(const core::ElementKey& key, How how);
   bool is_ruled(core::BytesView key) const;
   bool has_siblings(core::BytesView key) const;
-  bool is_absent(core::BytesView base);
+  std::optional<types::Type> type_now(core::BytesView base);
   void note_end_of_one(const core::Bytes& key, const core::Bytes& record,
                        const std::vector<core::Bytes>& writes);
 
@@ -49,7 +50,8 @@ class KeyChanges {
   replica::Storage& storage_;
   replica::Clock& clock_;
   KeysChanged changed_;
-  std::set<core::Bytes> shrunk_;  // Keys that have lost an element, which may have been the last.
+  std::set<core::Bytes> shrunk_;    // Keys that have lost an element, which may have been the last.
+  std::set<core::Bytes> replaced_;  // Keys whose replacement came later than its elements.
   // Keys with a share that a replacement has taken. The replacing record may arrive separately.
   std::map<core::Bytes, types::Type> taken_;
 };

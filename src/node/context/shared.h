@@ -22,19 +22,21 @@ struct Shared {
   Shared(NodeOptions options_, const Persisted& persisted, const ports::StoreView& store)
       : options{std::move(options_)},
         clock{options.clock_ahead_ms_max, persisted.clock_lease},
-        replica{
-            options,
-            persisted,
-            store,
-            clock,
-            {.emit =
-                 [this](replica::Request one) {
-                   if (std::holds_alternative<replica::SyncStore>(one)) rumours.on_sync_begun();
-                   out.at_once(Outgoing::effect_of(std::move(one)));
-                 },
-             .on_written_here = [this](ports::KeyedRecord&& one) { rumours.add(std::move(one)); },
-             .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
-             .on_expired = [this](const core::Bytes& key) { key_changes.on_expired(key); }}},
+        replica{options,
+                persisted,
+                store,
+                clock,
+                {.emit =
+                     [this](replica::Request one) {
+                       if (std::holds_alternative<replica::SyncStore>(one)) rumours.on_sync_begun();
+                       out.at_once(Outgoing::effect_of(std::move(one)));
+                     },
+                 .on_written_here =
+                     [this](ports::KeyedRecord&& one, std::size_t call_bytes) {
+                       rumours.add(std::move(one), call_bytes);
+                     },
+                 .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
+                 .on_expired = [this](const core::Bytes& key) { key_changes.on_expired(key); }}},
         is_frozen_{persisted.frozen} {}
   // The members refer to each other.
   Shared(const Shared&) = delete;

@@ -48,7 +48,8 @@ std::optional<gossip::SharedRecords> Forwarding::on_rumours(core::NodeId from,
   }
   add({.records = message.records,
        .route = verdict.route,
-       .origin = message.route == Route::own ? from : message.origin},
+       .origin = message.route == Route::own ? from : message.origin,
+       .follows = message.follows},
       std::move(verdict.receivers));
   return std::nullopt;
 }

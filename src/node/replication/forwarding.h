@@ -53,6 +53,7 @@ class Forwarding {
 
   // A forwarded record stamped at or below `bound` is on its way to the peer.
   bool is_bringing(core::NodeId peer, core::Hlc bound) const { return log_.is_behind(peer, bound); }
+  const gossip::ForwardLog& log() const { return log_; }
   std::size_t bytes() const { return log_.bytes(); }
 
   // Call it in every turn, with the newest cut.

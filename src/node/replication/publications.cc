@@ -29,10 +29,11 @@ void Publications::publish(Publish message) {
     return;
   }
   held_bytes_ += bytes;
+  Queued queued{.message = std::move(publication),
+                .written = shared_.replica.writer.last_stamp(),
+                .since = shared_.clock.instant()};
   shared_.replica.storage.outbox.after_next_sync(
-      [this, publication = std::move(publication)]() mutable {
-        due_.push_back(std::move(publication));
-      });
+      [this, queued = std::move(queued)]() mutable { due_.push_back(std::move(queued)); });
 }
 
 void Publications::end_turn() {
@@ -40,29 +41,48 @@ void Publications::end_turn() {
     forwards_ = neighbours_.is_large();
     for (const auto& [id, peer] : peers_) send_interest(id);
   }
-  for (auto& message : std::exchange(due_, {})) {
-    held_bytes_ -= bytes_of(message);
-    if (forwards_) message.number = neighbours_.next_number();
-    for (const auto& [id, peer] : peers_) send(message, id);
+  for (auto& queued : std::exchange(due_, {})) {
+    held_bytes_ -= bytes_of(queued.message);
+    if (forwards_) queued.message.number = neighbours_.next_number();
+    for (const auto& [id, peer] : peers_) enqueue(queued, id);
   }
-  for (const auto& [message, receivers] : std::exchange(forwarded_, {})) {
-    for (const auto id : receivers) send(message, id);
+  for (const auto& [queued, receivers] : std::exchange(forwarded_, {})) {
+    for (const auto id : receivers) enqueue(queued, id);
   }
+  for (auto& [id, peer] : peers_) send_queued(id, peer);
 }
 
-void Publications::send(const Publication& publication, core::NodeId to) {
+void Publications::enqueue(const Queued& queued, core::NodeId to) {
   const auto found = peers_.find(to);
   if (found == peers_.end() || !found->second.is_interested || !shared_.links.is_up(to)) return;
   auto& peer = found->second;
-  const auto bytes = bytes_of(publication);
-  const auto waiting = peer.bytes_sent - peer.bytes_taken;
+  const auto bytes = bytes_of(queued.message);
+  const auto waiting = peer.bytes_queued + peer.bytes_sent - peer.bytes_taken;
   if (waiting >= untold_max && waiting + bytes > limits::publications_waiting_bytes_max) {
     ++shared_.counters.publications_dropped;
     return;
   }
-  peer.bytes_sent += bytes;
-  ++shared_.counters.publications_sent;
-  shared_.out.at_once(SendFrame{to, {shared_.clock.hlc(), publication}});
+  peer.bytes_queued += bytes;
+  peer.queue.push_back(queued);
+}
+
+bool Publications::must_wait(const Queued& queued, core::NodeId to) const {
+  if (!shared_.links.is_up(to)) return true;
+  if (shared_.is_frozen()) return false;  // No write leaves a frozen node.
+  return shared_.rumours.has_unsent(to, queued.written) ||
+         forwarding_.log().has_unsent(to, queued.forwarded) ||
+         (shared_.rumours.has_overflowed(to, queued.written) &&
+          shared_.clock.instant() < queued.since + limits::publication_repair_timeout);
+}
+
+void Publications::send_queued(core::NodeId to, Peer& peer) {
+  for (; !peer.queue.empty() && !must_wait(peer.queue.front(), to); peer.queue.pop_front()) {
+    auto& message = peer.queue.front().message;
+    peer.bytes_queued -= bytes_of(message);
+    peer.bytes_sent += bytes_of(message);
+    ++shared_.counters.publications_sent;
+    shared_.out.at_once(SendFrame{to, {shared_.clock.hlc(), std::move(message)}});
+  }
 }
 
 // Returns whether the message is new.
@@ -70,7 +90,9 @@ bool Publications::forward(core::NodeId from, const Publication& message) {
   auto verdict = forwarding_.judge(
       {message.origin, from, message.route, gossip::Trees::Series::publications, message.number});
   if (!verdict.receivers.empty()) {
-    auto& copy = forwarded_.emplace_back(message, std::move(verdict.receivers)).first;
+    forwarded_.emplace_back(Queued{.message = message, .forwarded = forwarding_.log().newest()},
+                            std::move(verdict.receivers));
+    auto& copy = forwarded_.back().first.message;
     if (message.route == gossip::Route::own) copy.origin = from;
     copy.route = verdict.route;
   }

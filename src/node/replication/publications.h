@@ -1,14 +1,15 @@
 #pragma once
 // Pub/Sub between members. A message is not stored: it reaches the members that are linked now and
 // have subscribers, at most once, and in the order of its publisher. An application often writes a
-// key and then announces the write. So a message follows all earlier writes, unless the link is
-// behind. In a large cluster it travels to all members, along the tree of its publisher's writes.
+// key and then announces the write. So a message waits until its link has taken all earlier
+// writes. In a large cluster it travels to all members, along the tree of its publisher's writes.
 //
 //   application ─Publish─▶ this node ── sync ──▶ rumours, Publication ──▶ linked members with
 //                                                                         subscribers
 //                          ◀─PublicationAck─ now and then ── merged ──▶ Published
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <vector>
 
@@ -44,7 +45,16 @@ class Publications {
   void on_interest(core::NodeId peer, const Interest& interest);
 
  private:
+  // A message, and the rumours that must leave before it.
+  struct Queued {
+    Publication message;
+    core::Hlc written{};          // Writes of this node, up to this reading.
+    std::uint64_t forwarded = 0;  // Forwarded rumours, up to this number.
+    core::Instant since{};
+  };
   struct Peer {
+    std::deque<Queued> queue{};
+    std::uint64_t bytes_queued = 0;
     bool is_interested = false;
     std::uint64_t bytes_sent = 0;
     std::uint64_t bytes_taken = 0;  // The part of bytes_sent that the peer has acknowledged.
@@ -52,7 +62,9 @@ class Publications {
     std::uint64_t bytes_told = 0;  // The part of bytes_heard that this node has acknowledged.
   };
 
-  void send(const Publication& message, core::NodeId to);
+  void enqueue(const Queued& queued, core::NodeId to);
+  bool must_wait(const Queued& queued, core::NodeId to) const;
+  void send_queued(core::NodeId to, Peer& peer);
   bool forward(core::NodeId from, const Publication& message);
   void on_taken(core::NodeId from, std::uint64_t bytes);
   void deliver(core::NodeId from, Publication message);
@@ -62,8 +74,8 @@ class Publications {
   RumourTraffic& rumours_;
   Neighbours& neighbours_;
   Forwarding& forwarding_;
-  std::vector<Publication> due_;
-  std::vector<std::pair<Publication, std::vector<core::NodeId>>> forwarded_;  // Due, and for whom.
+  std::vector<Queued> due_;
+  std::vector<std::pair<Queued, std::vector<core::NodeId>>> forwarded_;  // Due, and for whom.
   bool forwards_ = false;             // This node has announced that it forwards messages.
   std::uint64_t held_bytes_ = 0;      // The size of messages that wait for a sync, or are due.
   std::uint64_t arriving_bytes_ = 0;  // The size of peers' messages that wait for records.

@@ -4,9 +4,26 @@
 #include <chrono>
 #include <utility>
 
+#include "core/guards.h"
+#include "core/replacement.h"
 #include "node/limits.h"
 
 namespace starling::node {
+namespace {
+
+// Whether the record is a replacement whose elements may lie outside of this message.
+bool needs_earlier_rumours(const ports::KeyedRecord& one, const gossip::Rumours& message) {
+  return core::is_replacement(one.key, one.record.head) &&
+         (message.route == gossip::Route::repair || one.record.head.stamp.hlc < message.follows) &&
+         core::holds(core::Guard::replacement_no_gap);
+}
+
+core::NodeId writer_of(const gossip::Rumours& message, core::NodeId sender) {
+  if (message.route == gossip::Route::repair) return {};
+  return message.route == gossip::Route::own ? sender : message.origin;
+}
+
+}
 
 void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   may_push_ = true;
@@ -75,7 +92,8 @@ core::Result<void> RumourTraffic::on_forwarded(core::NodeId peer, gossip::Rumour
 // the send windows of the peers limit how many records wait for it.
 bool RumourTraffic::refuses() const {
   return shared_.is_frozen() || storage_.is_disk_used_up() || storage_.index.is_full() ||
-         storage_.outbox.is_congested(clock_.instant()) || storage_.pending_reads().is_full();
+         storage_.outbox.is_congested(clock_.instant()) || storage_.pending_reads().is_full() ||
+         deferred_bytes_ > limits::deferred_rumour_bytes_max;
 }
 
 void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
@@ -94,18 +112,54 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
   for (const auto& [key, record] : *rumours.records) {
     lag_.add(common_ms - std::min(common_ms, record.head.made().hlc.ms()), now);
   }
+  const auto writer = writer_of(rumours, peer);
+  if (auto* const chain = chain_of(writer)) {
+    chain->on_message(rumours.follows, gossip::newest_of(rumours));
+  }
+  const bool must_wait = !merging_.empty() && std::ranges::any_of(*rumours.records, [&](auto& one) {
+    return needs_earlier_rumours(one, rumours);
+  });
   merging_.insert(++arrivals_);
+  auto finish = [this, peer, count, number = arrivals_, if_missed = std::move(if_missed),
+                 done = std::move(done)](replica::Merger::Merged merged) mutable {
+    on_merged(number);
+    counters_.rumours_taken += merged.taken;
+    counters_.rumours_refused += merged.refused;
+    counters_.rumours_known += count - merged.taken - merged.refused;
+    if (if_missed && merged.taken > 0) forwarding_.on_repaired(peer, *std::move(if_missed));
+    done(merged.refused);
+  };
+  if (!must_wait) return merge(writer, std::move(rumours), std::move(finish));
+  deferred_bytes_ += gossip::size_of(rumours);
+  after_arrived_.emplace_back(arrivals_ - 1, [this, writer, rumours = std::move(rumours),
+                                              finish = std::move(finish)]() mutable {
+    deferred_bytes_ -= gossip::size_of(rumours);
+    merge(writer, std::move(rumours), std::move(finish));
+  });
+}
+
+// Refuses the replacements of which an element may be missing: repair brings them.
+void RumourTraffic::merge(core::NodeId writer, gossip::Rumours rumours,
+                          replica::Merger::OnMerged done) {
+  const auto newest = gossip::newest_of(rumours);
+  auto records = std::move(rumours.records).take();
+  const auto early = std::erase_if(records, [&](const ports::KeyedRecord& one) {
+    if (!needs_earlier_rumours(one, rumours)) return false;
+    const auto* const chain = chain_of(writer);
+    return chain == nullptr || !chain->reaches_back_to(one.record.head.stamp.hlc);
+  });
   replica_.merger.merge_rumours(
-      std::move(rumours.records).take(),
-      [this, peer, count, number = arrivals_, if_missed = std::move(if_missed),
-       done = std::move(done)](replica::Merger::Merged merged) mutable {
-        on_merged(number);
-        counters_.rumours_taken += merged.taken;
-        counters_.rumours_refused += merged.refused;
-        counters_.rumours_known += count - merged.taken - merged.refused;
-        if (if_missed && merged.taken > 0) forwarding_.on_repaired(peer, *std::move(if_missed));
-        done(merged.refused);
+      std::move(records), [this, writer, newest, early,
+                           done = std::move(done)](replica::Merger::Merged merged) mutable {
+        auto* const chain = merged.incomplete.is_empty() ? nullptr : chain_of(writer);
+        if (chain != nullptr) chain->on_refused(newest);
+        merged.refused += early;
+        done(merged);
       });
+}
+
+gossip::RumourChain* RumourTraffic::chain_of(core::NodeId writer) {
+  return storage_.stability.membership_history().contains(writer) ? &chains_[writer] : nullptr;
 }
 
 void RumourTraffic::after_arrived(Outgoing::Continuation step) {
@@ -214,6 +268,8 @@ void RumourTraffic::update_peers() {
   if (peers_version_ == neighbours_.version()) return;
   peers_version_ = neighbours_.version();
   log_.set_peers(neighbours_.receivers());
+  const auto& members = storage_.stability.membership_history();
+  std::erase_if(chains_, [&](const auto& one) { return !members.contains(one.first); });
   has_news_ = may_push_ = true;
 }
 
@@ -226,6 +282,8 @@ void RumourTraffic::push() {
   pushed_end_ = log_.end();
   for (const auto peer : log_.peers()) {
     while (auto rumours = log_.take(peer, bound, clock_.instant())) {
+      // The log does not know what earlier processes have written.
+      if (rumours->follows == core::Hlc{}) rumours->follows = clock_.first_reading();
       rumours->is_awaited = waits_.size() > 0;
       out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
     }

@@ -7,10 +7,12 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <set>
 #include <utility>
 
 #include "gossip/catch_up.h"
+#include "gossip/rumour_chain.h"
 #include "gossip/rumour_intake.h"
 #include "node/context/shared.h"
 #include "node/replication/forwarding.h"
@@ -81,6 +83,9 @@ class RumourTraffic {
   // `done` gets the number of records that were refused.
   void take(core::NodeId peer, gossip::Rumours rumours,
             std::move_only_function<void(std::uint64_t)> done);
+  void merge(core::NodeId writer, gossip::Rumours rumours, replica::Merger::OnMerged done);
+  // Null: the writer is no member.
+  gossip::RumourChain* chain_of(core::NodeId writer);
   bool refuses() const;
   void on_merged(std::uint64_t arrival);
   void update_peers();
@@ -105,6 +110,8 @@ class RumourTraffic {
   std::uint64_t arrivals_ = 0;
   std::set<std::uint64_t> merging_;
   std::deque<std::pair<std::uint64_t, Outgoing::Continuation>> after_arrived_;
+  std::map<core::NodeId, gossip::RumourChain> chains_;  // By writer.
+  std::size_t deferred_bytes_ = 0;   // The size of the messages that wait for earlier ones.
   std::uint64_t peers_version_ = 0;  // Neighbours::version() when the log got its peers.
   bool has_news_ = false;            // Peers may hold more than before: waits must be reviewed.
   bool may_push_ = false;            // A link or a window has opened since rumours were last sent.

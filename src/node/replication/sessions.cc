@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "core/guards.h"
+#include "core/replacement.h"
 #include "node/limits.h"
 
 namespace starling::node {
@@ -98,6 +99,7 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
     return {};
   }
   reconcile::Effects effects;
+  reconcile_.set_present_cut(core::cut_of(clock_.hlc()));
   auto result = reconcile_.on_message(from, std::move(message), clock_.instant(), effects);
   perform(std::move(effects));
   return result;
@@ -115,6 +117,7 @@ void Sessions::on_link_paused(core::NodeId peer) {
 }
 
 void Sessions::on_link_down(core::NodeId peer) {
+  incomplete_.erase(peer);
   reconcile::Effects effects;
   reconcile_.on_link_down(peer, clock_.instant(), effects);
   perform(std::move(effects));
@@ -148,6 +151,7 @@ void Sessions::cancel_compare(std::uint64_t number) {
 template <typename... Result>
 void Sessions::answer(const reconcile::Done<Result...>& done, Result... result) {
   reconcile::Effects effects;
+  reconcile_.set_present_cut(core::cut_of(clock_.hlc()));
   reconcile_.on_done(done, clock_.instant(), effects, std::move(result)...);
   perform(std::move(effects));
 }
@@ -173,25 +177,38 @@ void Sessions::perform(reconcile::Fetch&& fetch) {
   storage_.read(std::move(fetch.keys), [this, done = std::move(fetch.done)](auto results) {
     reconcile::Fetch::Records found;
     found.reserve(results.size());
+    bool needs_sync = false;
     for (auto& [key, stored] : results) {
-      const bool may_send = stored.presence == ports::Presence::found &&
-                            stored.bytes_left_out == 0 && replica_.writer.may_send(stored.record);
-      found.push_back(may_send ? std::optional{std::move(stored.record)} : std::nullopt);
+      const bool is_whole = stored.presence == ports::Presence::found && stored.bytes_left_out == 0;
+      const bool is_durable = replica_.writer.may_send(stored.record);
+      const bool is_sent = is_whole && (is_durable || core::is_element(key));
+      needs_sync |= is_sent && !is_durable;
+      found.push_back(is_sent ? std::optional{std::move(stored.record)} : std::nullopt);
     }
-    answer(done, std::move(found));
+    if (!needs_sync) return answer(done, std::move(found));
+    storage_.outbox.after_next_sync(
+        [this, done, found = std::move(found)]() mutable { answer(done, std::move(found)); });
   });
 }
 
 void Sessions::perform(reconcile::Merge&& merge) {
+  auto& incomplete = incomplete_[merge.peer];
+  if (incomplete.session != merge.session) incomplete = {merge.session};
+  std::erase_if(merge.records, [&](const ports::KeyedRecord& one) {
+    return core::is_replacement(one.key, one.record.head) && incomplete.keys.may_have(one.key);
+  });
   auto recent = forwarding_.recent_of(merge.records);
-  replica_.merger.merge(
-      std::move(merge.records), merge.terms,
-      [this, recent, done = std::move(merge.done)](replica::Merger::Merged merged) {
-        const auto taken = merged.taken;
-        if (taken > 0) forwarding_.on_repaired({}, recent);
-        counters_.exchanged_in += taken;
-        answer(done, taken);
-      });
+  replica_.merger.merge(std::move(merge.records), merge.terms,
+                        [this, recent, peer = merge.peer,
+                         done = std::move(merge.done)](replica::Merger::Merged merged) {
+                          const auto linked = incomplete_.find(peer);
+                          if (linked != incomplete_.end())
+                            linked->second.keys.add(merged.incomplete);
+                          const auto taken = merged.taken;
+                          if (taken > 0) forwarding_.on_repaired({}, recent);
+                          counters_.exchanged_in += taken;
+                          answer(done, taken);
+                        });
 }
 
 void Sessions::perform(reconcile::DropOrRescue&& gone) { give_up(std::move(gone)); }

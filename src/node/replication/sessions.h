@@ -60,6 +60,12 @@ class Sessions {
     OnCompared told;
   };
 
+  // The keys of which this node has refused an element in one session.
+  struct Incomplete {
+    reconcile::SessionId session{};
+    replica::KeyFilter keys{};
+  };
+
   // Repairs are allowed only between members of the roster in force.
   bool may_meet(core::NodeId peer) const;
   void refuse(core::NodeId peer, const reconcile::Probe& probe);
@@ -97,6 +103,7 @@ class Sessions {
   std::uint64_t repairs_unlogged_ = 0;
   std::optional<core::Instant> logged_repair_at_;
   std::map<std::uint64_t, OpenCompare> comparisons_;
+  std::map<core::NodeId, Incomplete> incomplete_;  // For the newest repair with each linked peer.
 };
 
 }

@@ -61,7 +61,8 @@ struct List {
 };
 
 // Asks for the newest stored records. Answered in the order of `keys`, with none for
-// a key that is absent or may not be sent (corrupt, or stamped above the persisted lease).
+// a key that is absent or may not be sent (corrupt, or stamped above the persisted lease). The
+// answer waits for an element that is not durable yet, since a replacement may rely on it.
 struct Fetch {
   using Records = std::vector<std::optional<core::Record>>;
 
@@ -72,8 +73,10 @@ struct Fetch {
 // Asks to merge records from a peer. Their keys are well-formed and `terms` allow the records;
 // nothing else was checked. If the horizon has changed since, records at or below the new one are
 // skipped. Answered with the number of winning records when these are in the store.
+// If the node refuses an element, it refuses the replacement of that key in the same session, too.
 struct Merge {
   core::NodeId peer;
+  SessionId session;
   std::vector<ports::KeyedRecord> records;
   stability::RepairTerms terms;
   Done<std::uint64_t> done;

@@ -113,6 +113,15 @@ void Session::look_again(State next, core::Instant now, Effects& effects) {
   probe(next, now, effects);
 }
 
+void Session::walk_again(core::Cut cut, core::Instant now, Effects& effects) {
+  options_.cut = std::max(options_.cut, cut);
+  options_.offers_sketch = false;  // Cells do not show every difference.
+  method_ = Method::none;
+  wait_ends_at_ = now + 2 * cut_timeout;  // Both nodes must reach the cut.
+  wait(State::probing, now);
+  on_wait_over(now, effects);
+}
+
 void Session::wait(State next, core::Instant now) {
   state_ = State::waiting;
   after_wait_ = next;
@@ -232,6 +241,7 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
     terms_ = context_.local_state.terms_with(options_.peer, reply.is_current);
     fetches_only_ = reply.gives_only;
     gives_deletes_only_ = reply.takes_deletes_only;
+    if (fetches_only_) replacements_.give_up(HeldReplacements::Side::ours);
     leaves_.set_terms(terms_);
     const auto ours = context_.index.root(basis_.cut).count;
     lacking_ = reply.count - std::min(ours, reply.count);

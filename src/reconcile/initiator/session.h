@@ -10,7 +10,7 @@
 // When either side drops a cut during the walk, the session probes again and walks the remaining
 // pieces at the newer cut. A comparison ends after its walk and moves no records. A repair that is
 // answered with cells decodes them instead of walking; it walks if that does not make the roots
-// equal.
+// equal. A repair that has found replacements waits and walks once more: held_replacements.h.
 
 #include <algorithm>
 #include <cstddef>
@@ -33,6 +33,7 @@
 #include "reconcile/initiator/batch_size.h"
 #include "reconcile/initiator/decoding.h"
 #include "reconcile/initiator/descent.h"
+#include "reconcile/initiator/held_replacements.h"
 #include "reconcile/initiator/key_lookup.h"
 #include "reconcile/initiator/leaves.h"
 #include "reconcile/initiator/offers.h"
@@ -53,7 +54,8 @@ struct SessionOptions {
 struct SessionContext {
   const merkle::Index& index;
   const LocalState& local_state;
-  pacing::TokenBucket* pace;  // Null: no limit.
+  const core::Cut& present_cut;  // See Reconcile::set_present_cut.
+  pacing::TokenBucket* pace;     // Null: no limit.
 };
 
 class Session {
@@ -108,6 +110,8 @@ class Session {
   // `next` is probing or verifying, the state in which the answer will be handled.
   void probe(State next, core::Instant now, Effects& effects);
   void look_again(State next, core::Instant now, Effects& effects);
+  // Compares everything once more, at `cut` or later.
+  void walk_again(core::Cut cut, core::Instant now, Effects& effects);
   core::Cut cut_to_probe(State next) const;
   void wait(State next, core::Instant now);
   void on_wait_over(core::Instant now, Effects& effects);
@@ -141,6 +145,10 @@ class Session {
   void merge(std::vector<ports::KeyedRecord> records, core::Instant now, Effects& effects);
   void push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now,
             Effects& effects);
+  void store(std::vector<ports::KeyedRecord> records, Effects& effects);
+  void send(std::vector<ports::KeyedRecord> batch, std::uint64_t round, core::Instant now,
+            Effects& effects);
+  void move_replacements(core::Instant now, Effects& effects);
   core::Result<void> on(PushReply reply, core::Instant now, Effects& effects);
   core::Result<void> on(OfferReply reply, core::Instant now, Effects& effects);
   core::Result<void> on(Abort abort, core::Instant now, Effects& effects);
@@ -205,6 +213,7 @@ class Session {
   Pulls pulls_;
   Pushes pushes_;
   Offers offers_;
+  HeldReplacements replacements_;
   struct Pushing {
     std::uint64_t round;
     std::size_t bytes;

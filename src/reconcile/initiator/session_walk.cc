@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/key.h"
 #include "reconcile/common/division.h"
 #include "reconcile/common/size.h"
 #include "reconcile/initiator/comparison.h"
@@ -15,6 +16,7 @@ namespace {
 
 using core::Errc;
 using core::fail;
+using HeldSide = HeldReplacements::Side;
 
 // Listing pauses while this many leaves or keys wait to be processed.
 constexpr std::size_t leaves_waiting_max = 256;
@@ -84,6 +86,7 @@ void Session::take(Differing differing, std::uint64_t round) {
   ++stats_.keys_differ;
   if (ahead == Ahead::theirs || fetches_only_) return;
   if (gives_deletes_only_ && !ours.head.tombstone) {
+    if (core::is_element(ours.key)) replacements_.give_up(HeldSide::ours);
     ++kept_back_;
     return;
   }
@@ -137,13 +140,19 @@ void Session::merge(std::vector<ports::KeyedRecord> records, core::Instant now, 
   kept_back_ += std::erase_if(records, [&](const ports::KeyedRecord& one) {
     return !terms_.may_take(one.record.head, one.record.head.is_amended());
   });
+  replacements_.hold_back(records, HeldSide::theirs, context_.present_cut);
+  store(std::move(records), effects);
+}
+
+void Session::store(std::vector<ports::KeyedRecord> records, Effects& effects) {
   if (records.empty()) return;
   ++merging_;
   const auto done = [this](core::Instant then, Effects& next, std::uint64_t) {
     --merging_;
     pump(then, next);
   };
-  effects.push_back(Merge{options_.peer, std::move(records), terms_, lifetime_.guard(done)});
+  effects.push_back(
+      Merge{options_.peer, options_.id, std::move(records), terms_, lifetime_.guard(done)});
 }
 
 void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now,
@@ -158,15 +167,28 @@ void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, co
     if (!terms_.may_give(head) && !head.is_amended() && !offers[i].is_unreadable_there) continue;
     batch.push_back({std::move(offers[i].key), std::move(*records[i])});
   }
-  batch = pushes_.fit(std::move(batch), round);
-  if (!batch.empty()) {
-    stats_.records_sent += batch.size();
-    Push push{.session = options_.id, .request = ++requests_, .records = std::move(batch)};
-    pushing_.emplace(push.request, Pushing{round + 1, size_of(Message{push})});
-    push_size_.on_begun(now);
-    say(std::move(push), now, effects);
-  }
+  replacements_.hold_back(batch, HeldSide::ours, context_.present_cut);
+  send(pushes_.fit(std::move(batch), round), round, now, effects);
   pump(now, effects);
+}
+
+void Session::send(std::vector<ports::KeyedRecord> batch, std::uint64_t round, core::Instant now,
+                   Effects& effects) {
+  if (batch.empty()) return;
+  stats_.records_sent += batch.size();
+  Push push{.session = options_.id, .request = ++requests_, .records = std::move(batch)};
+  pushing_.emplace(push.request, Pushing{round + 1, size_of(Message{push})});
+  push_size_.on_begun(now);
+  say(std::move(push), now, effects);
+}
+
+// Requires that all other records have moved.
+void Session::move_replacements(core::Instant now, Effects& effects) {
+  if (replacements_.state() == HeldReplacements::State::collecting) {
+    return walk_again(replacements_.begin_check(), now, effects);
+  }
+  store(replacements_.release(HeldSide::theirs), effects);
+  send(replacements_.release(HeldSide::ours), rounds(), now, effects);
 }
 
 core::Result<void> Session::on(PushReply reply, core::Instant now, Effects& effects) {
@@ -239,7 +261,9 @@ void Session::pump(core::Instant now, Effects& effects) {
     ask_records(now, effects);
     return;
   }
-  if (options_.purpose == Purpose::repair) {
+  if (!replacements_.is_empty()) {
+    move_replacements(now, effects);
+  } else if (options_.purpose == Purpose::repair) {
     look_again(State::verifying, now, effects);
   } else {
     end(stats_.keys_differ == 0 ? Outcome::equal : Outcome::compared, {}, SendAbort::yes, now,
@@ -290,6 +314,7 @@ void Session::ask_records(core::Instant now, Effects& effects) {
                                          is_repair ? ports::Want::values : ports::Want::heads);
     question->session = options_.id;
     question->deletes_only = deletes_only;
+    if (deletes_only) replacements_.give_up(HeldSide::theirs);
     // The node may take none of these records.
     if (is_repair && !context_.local_state.has_room) ++kept_back_;
     pull_size_.on_begun(now);

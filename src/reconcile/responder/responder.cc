@@ -406,7 +406,8 @@ void Responder::PushJob::ask(Effects& effects, const Done<>& go_on) {
     taken = count;
     go_on(now, next);
   };
-  effects.push_back(Merge{peer, std::move(push.records), terms, lifetime.guard(take)});
+  effects.push_back(
+      Merge{peer, push.session, std::move(push.records), terms, lifetime.guard(take)});
 }
 
 }

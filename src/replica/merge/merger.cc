@@ -9,6 +9,7 @@
 #include "core/guards.h"
 #include "core/key.h"
 #include "core/limits.h"
+#include "core/replacement.h"
 #include "core/siblings.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
@@ -44,6 +45,17 @@ std::vector<const core::Record*> siblings_at(const RecordTable& records,
   return siblings;
 }
 
+bool is_ordinary(const ports::KeyedRecord& one) {
+  return !core::is_replacement(one.key, one.record.head);
+}
+
+// Has the key of this record if it is an element.
+KeyFilter collection_of(const ports::KeyedRecord& one) {
+  KeyFilter filter;
+  if (core::is_element(one.key)) filter.add(core::key_for_users(one.key));
+  return filter;
+}
+
 // An amendment writes the stored value again.
 std::size_t bytes_to_store(const core::Record& record, const ports::ReadResult& stored) {
   return record.is_bare ? stored.value_bytes() : record.value.size();
@@ -70,7 +82,10 @@ bool have_equal_payloads(const core::ElementKey& key, const core::Record& a,
 void Merger::merge(std::vector<ports::KeyedRecord> records,
                    const std::optional<stability::RepairTerms>& terms, OnMerged done) {
   const auto sifted = sift(records);
-  Work work{.records = {}, .terms = terms, .done = std::move(done), .merged = {.refused = sifted}};
+  Work work{.records = {}, .terms = terms, .done = std::move(done), .merged = sifted};
+  if (!std::ranges::is_partitioned(records, is_ordinary)) {
+    std::ranges::stable_partition(records, is_ordinary);
+  }
   work.later = std::move(records);
   if (work.later.size() <= limits::merge_slice_records) return merge_slice(std::move(work));
   sliced_.push_back(std::move(work));
@@ -84,22 +99,27 @@ void Merger::merge_slice(Work work) {
   merge_when_readable(std::move(work), ports::Want::heads);
 }
 
-std::uint64_t Merger::sift(std::vector<ports::KeyedRecord>& records) {
+Merger::Merged Merger::sift(std::vector<ports::KeyedRecord>& records) {
   auto& counters = storage_.counters;
-  return std::erase_if(records, [&](ports::KeyedRecord& record) {
+  Merged merged;
+  merged.refused = std::erase_if(records, [&](ports::KeyedRecord& record) {
     const auto& [head, value, is_bare, context] = record.record;
     if (!is_bare && !is_sound(record)) {
       ++counters.corrupt_received;
+      merged.incomplete.add(collection_of(record));
       return true;
     }
     if (clock_.observe_stored(head.made().hlc)) return false;
     ++counters.future_records;
+    merged.incomplete.add(collection_of(record));
+    if (!is_ordinary(record)) return true;  // Later, nothing would show that its elements are here.
     // A node whose clock is further ahead will set its records aside when the clock is right again.
     // If it does not, repair brings them when their time comes.
     const auto ahead_ms = head.made().hlc.ms() - clock_.newest_acceptable().ms();
     if (ahead_ms <= core::limits::clock_wait_ms_max) future_records_.add(std::move(record));
     return true;
   });
+  return merged;
 }
 
 void Merger::merge_when_readable(Work work, ports::Want want) {
@@ -127,7 +147,12 @@ void Merger::merge_when_readable(Work work, ports::Want want) {
 }
 
 void Merger::take_slice(Work work) {
-  for (auto& record : std::exchange(work.records, {})) take(work, std::move(record));
+  for (auto& record : std::exchange(work.records, {})) {
+    const auto collection = collection_of(record);
+    const auto refused_before = work.merged.refused;
+    take(work, std::move(record));
+    if (work.merged.refused > refused_before) work.merged.incomplete.add(collection);
+  }
   if (const auto base = std::exchange(work.lacks.count, std::nullopt)) {
     return sweeper_.when_counted(*base, [this, work = std::move(work)]() mutable {
       merge_when_readable(std::move(work), ports::Want::values);
@@ -432,6 +457,7 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
   const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
   if (record.is_bare && (!amends_ours || is_share)) return false;
   if (!storage_.max_ttl.admits(incoming.key, head)) return false;
+  if (!is_ordinary(incoming) && work.merged.incomplete.may_have(incoming.key)) return false;
   if (stored.presence == ports::Presence::corrupt) {
     // Any member may bring back the very version that is unreadable here. If no member has it any
     // more, a newer one takes its place. That was not deleted: the delete would be here.

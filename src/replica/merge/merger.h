@@ -15,6 +15,7 @@
 #include "core/time.h"
 #include "ports/store.h"
 #include "replica/merge/future_records.h"
+#include "replica/merge/key_filter.h"
 #include "replica/state/clock.h"
 #include "replica/state/range_loader.h"
 #include "replica/state/storage.h"
@@ -42,11 +43,14 @@ class Merger {
     // Corrupt, too far ahead, without room, not allowed by horizon or roster, or an amendment
     // without value of a version that is not here.
     std::uint64_t refused = 0;
+    KeyFilter incomplete{};  // The keys of which an element was refused.
   };
   // Called when the store holds each record that was not refused, or a newer version of its key.
   using OnMerged = std::move_only_function<void(Merged)>;
 
-  // `terms` are those of the repair that brought the records; none for rumours.
+  // `terms` are those of the repair that brought the records; none for rumours. A replacement
+  // (core/replacement.h) is merged last, and is refused if one of its elements was. The caller
+  // makes sure that its other elements are here.
   void merge(std::vector<ports::KeyedRecord> records,
              const std::optional<stability::RepairTerms>& terms, OnMerged done);
   void merge_rumours(std::vector<ports::KeyedRecord> records, OnMerged done) {
@@ -72,8 +76,8 @@ class Merger {
     std::shared_ptr<HeldRuns> held{};
   };
 
-  // Removes records that cannot be merged now. Returns how many.
-  std::uint64_t sift(std::vector<ports::KeyedRecord>& records);
+  // Removes records that cannot be merged now.
+  Merged sift(std::vector<ports::KeyedRecord>& records);
   void merge_slice(Work work);
   // `want` says how much of the stored records is read. Records that need more are merged later.
   void merge_when_readable(Work work, ports::Want want);

@@ -210,6 +210,14 @@ bool LocalWriter::is_delivered(core::Hlc write) const {
          (clock_.first_reading() <= write && write <= delivered_);
 }
 
+std::size_t LocalWriter::take_call_bytes(core::Hlc made) {
+  std::size_t bytes = 0;
+  for (; !calls_.empty() && calls_.front().first <= made; calls_.pop_front()) {
+    bytes = calls_.front().second;
+  }
+  return bytes;
+}
+
 void LocalWriter::end_turn() {
   if (oldest_in_batch_) {
     renew_lease();

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <span>
@@ -66,6 +67,11 @@ class LocalWriter {
   const Deliveries& former_deliveries() const { return former_deliveries_; }
 
   // ---- the way to the disk ----------------------------------------------------------------------
+  // A call has written several records, which take `bytes` as rumours. `first`: its first reading.
+  void note_call(core::Hlc first, std::size_t bytes) { calls_.emplace_back(first, bytes); }
+  // These bytes, if the record that was made at `made` is the first of such a call; otherwise 0.
+  // Ask for each stored record, in order.
+  std::size_t take_call_bytes(core::Hlc made);
   // The open batch is about to close. Adds the clock lease to it, if that must be renewed.
   void end_turn();
   // The store has taken the batch that was in flight.
@@ -114,6 +120,7 @@ class LocalWriter {
   std::map<core::Bytes, core::Context> lost_contexts_;  // See keep_context().
   std::size_t lost_context_bytes_ = 0;
 
+  std::deque<std::pair<core::Hlc, std::size_t>> calls_;  // Until their batch is written.
   core::Hlc last_stamp_;
   core::Hlc durable_below_;
   // The oldest stamp of this node in the open batch, and in the batch that is being written.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "core/guards.h"
 #include "core/limits.h"
 #include "replica/limits.h"
 #include "replica/write/sweeper.h"
@@ -409,6 +410,15 @@ bool Transaction::set_written_expiry(core::BytesView key, std::uint64_t expiry_m
   return true;
 }
 
+void Transaction::defer_delete(core::BytesView base) {
+  if (auto* const slot = pin(base, Want::heads)) slot->has_deferred_delete = true;
+}
+
+bool Transaction::has_deferred_delete(core::BytesView base) {
+  const auto* const slot = find(base);
+  return slot != nullptr && slot->has_deferred_delete && slot->how != How::written;
+}
+
 void Transaction::stage(core::BytesView key, core::Record record) {
   if (auto* const slot = pin(key, Want::heads)) change(*slot, How::staged, std::move(record));
 }
@@ -440,19 +450,58 @@ std::uint64_t Transaction::keys_added(core::Space database) const {
 
 void Transaction::flush_collections() {
   for (const auto& [base, collection] : collections_) collection->flush();
+  if (own_.size() > 1 && !has_lacks_) mark_replacements();
+}
+
+// See core/replacement.h.
+void Transaction::mark_replacements() {
+  const auto is_delete = [](const Slot* slot) {
+    return slot->how == How::written && slot->after.record.head.tombstone &&
+           !core::is_element(slot->pin.key());
+  };
+  for (auto* const base : own_ | std::views::filter(is_delete)) {
+    if (!has_collection(base->pin.key()) || !core::holds(core::Guard::replacement_last)) continue;
+    auto& tombstone = base->after.record.head;
+    const auto prefix = core::begin_of_elements(base->pin.key());
+    std::vector<core::RecordHead*> taken_shares;
+    bool has_elements = false;
+    for (auto at = slots_by_key().lower_bound(prefix);
+         at != by_key_.end() && at->first.starts_with(prefix); ++at) {
+      if (at->second->how != How::written && at->second->how != How::amended) continue;
+      auto& head = at->second->after.record.head;
+      if (head.made() > tombstone.stamp) {
+        has_elements |= !head.tombstone;
+      } else if (head.is_amended() && core::is_share(at->first)) {
+        taken_shares.push_back(&head);
+      }
+    }
+    if (!has_elements) continue;
+    // An old element may consist of shares only, so these end after the new elements, too.
+    for (auto* const share : taken_shares) share->amended = stamp_above(share->made().hlc);
+    tombstone.amended = stamp_above(tombstone.made().hlc);
+  }
+}
+
+void Transaction::note_call() {
+  std::size_t bytes = 0;
+  for (const auto* const slot : own_) bytes += slot->bytes + core::record_header_bytes_max;
+  writer_.note_call(own_.front()->after.record.head.made().hlc, bytes);
 }
 
 core::Hlc Transaction::apply() {
   STARLING_ASSERT(!has_lacks_);
   // Rumours leave in the order of their stamps.
   const auto made = [](const Slot* slot) { return slot->after.record.head.made().hlc; };
-  if (own_.size() > 1) std::ranges::sort(own_, {}, made);
+  if (own_.size() > 1) {
+    std::ranges::sort(own_, {}, made);
+    note_call();
+  }
   const auto written = own_.empty() ? core::Hlc{} : made(own_.back());
   for (auto* const slot : own_) {
     writer_.store_own(slot->pin, std::move(slot->after.record), slot->how == How::written);
   }
   if (element_slots_ > 0) {
-    for (auto& [pin, how, after, bytes] : slots_) {
+    for (auto& [pin, how, after, bytes, is_deferred] : slots_) {
       if (how == How::removed) records_.remove_pinned(pin.key(), after.record.head.stamp.hlc);
       if (how == How::derived) records_.write_derived(pin, std::move(after));
     }

@@ -117,6 +117,11 @@ class Transaction {
   std::optional<core::Bytes> take_written_value(core::BytesView key);
   // Changes the expiry that write() was given in this run. False: there was no write.
   bool set_written_expiry(core::BytesView key, std::uint64_t expiry_ms);
+  // Notes a delete of a key that is absent. It writes a tombstone only if elements follow in this
+  // run. Otherwise the collections that two nodes store at once would be mixed.
+  void defer_delete(core::BytesView base);
+  // Whether that tombstone is still to be written.
+  bool has_deferred_delete(core::BytesView base);
   // The run reads this record as if it were stored. The caller stores it.
   void stage(core::BytesView key, core::Record record);
   // Removes a record from this node, without a tombstone. `ended_at`: the stamp of its delete.
@@ -134,6 +139,7 @@ class Transaction {
     How how = How::unchanged;
     ports::ReadResult after{};
     std::size_t bytes = 0;
+    bool has_deferred_delete = false;
 
     const ports::ReadResult& present() const {
       return how == How::unchanged ? pin.stored() : after;
@@ -158,6 +164,8 @@ class Transaction {
   void answer_after_sweep(core::BytesView base);
   void refuse(Refusal why);
   void flush_collections();
+  void mark_replacements();
+  void note_call();
   core::Hlc apply();
   core::Hlc close();
   void clear();

@@ -82,14 +82,8 @@ void reply_elements(DataCall& call, Type type, Shape shape, std::span<const Elem
 bool replace_key(DataCall& call, core::BytesView key, Type type,
                  std::span<const ElementCopy> elements) {
   if (!may_change(call, elements.size())) return false;
-  const bool was_there = call.records.erase(key);
+  call.records.erase(key);
   if (elements.empty()) return true;
-  if (!was_there) {
-    // A key that is absent here needs a tombstone, too. Otherwise the results that two nodes store
-    // at once would be mixed.
-    call.records.put(key, {}, 0);
-    call.records.erase(key);
-  }
   auto& target = call.records.collection(key);
   for (const auto& element : elements) target.put(type, element.view());
   return true;

@@ -86,6 +86,22 @@ TEST_CASE("a message does not overtake the write that it tells of") {
   CHECK(texts_of(pair.b) == std::vector<std::string>{"changed"});
 }
 
+TEST_CASE("a message waits for writes that the link cannot take at once") {
+  using namespace std::chrono_literals;
+  std::size_t values = 0;
+  SUBCASE("they exceed its window") { values = 3; }
+  SUBCASE("they exceed the log of rumours") { values = 10; }
+  FakePair pair;
+  pair.start();
+  pair.b.deliver(Listen{.to_publications = true});
+  pair.pass(5s);
+  for (std::size_t i = 0; i < values; ++i) pair.a.set(std::to_string(i), std::string(700'000, 'x'));
+  pair.a.deliver(Publish{"news", "reload"});
+  for (int step = 0; step < 2000 && pair.b.published.empty(); ++step) pair.pass(5ms, 5ms);
+  CHECK(pair.b.published.size() == 1);
+  CHECK(pair.b.store.records.size() == values);
+}
+
 TEST_CASE("messages take a bounded amount of memory while the disk hangs") {
   FakePair pair;
   pair.start();

@@ -1,0 +1,17 @@
+#pragma once
+// A replacement is the tombstone of a call that deletes a key and writes elements to it again, such
+// as RENAME. Its stamp lies below the new elements, so it ends only the old ones. It is amended
+// after the last new element. A node takes it only when it holds these elements, so a reader never
+// misses an element of both versions. See "Replacing a collection" in replica/README.md.
+
+#include "core/key.h"
+#include "core/record.h"
+
+namespace starling::core {
+
+inline bool is_replacement(BytesView key, const RecordHead& head) {
+  return head.tombstone && head.is_amended() && head.amended.origin == head.stamp.origin &&
+         head.expiry_ms == 0 && is_in_a_space(key) && space_of(key) < databases;
+}
+
+}

@@ -1,0 +1,27 @@
+#pragma once
+// The messages of one writer that have arrived without a gap, over any links. Each message names
+// the newest reading of the one before it (Rumours::follows).
+
+#include <algorithm>
+
+#include "core/stamp.h"
+
+namespace starling::gossip {
+
+class RumourChain {
+ public:
+  void on_message(core::Hlc follows, core::Hlc newest) {
+    if (follows > end_) begin_ = std::max(begin_, follows);
+    end_ = std::max(end_, newest);
+  }
+  // This node has not taken all of the message that ends at `newest`.
+  void on_refused(core::Hlc newest) { begin_ = std::max(begin_, newest); }
+  // Whether nothing is missing between this reading and the newest message.
+  bool reaches_back_to(core::Hlc reading) const { return begin_ <= reading; }
+
+ private:
+  core::Hlc begin_;
+  core::Hlc end_;
+};
+
+}

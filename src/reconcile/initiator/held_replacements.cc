@@ -1,0 +1,52 @@
+#include "reconcile/initiator/held_replacements.h"
+
+#include <utility>
+
+#include "core/assert.h"
+#include "core/guards.h"
+#include "core/limits.h"
+#include "core/replacement.h"
+#include "reconcile/common/size.h"
+#include "reconcile/limits.h"
+
+namespace starling::reconcile {
+
+void HeldReplacements::hold_back(Records& records, Side from, core::Cut present) {
+  if (!core::holds(core::Guard::replacement_held)) return;
+  auto& held = of(from);
+  std::erase_if(records, [&](const ports::KeyedRecord& one) {
+    if (!core::is_replacement(one.key, one.record.head)) return false;
+    const bool has_room =
+        ours_.records.size() + theirs_.records.size() < limits::held_replacements_max &&
+        bytes_ < limits::held_replacement_bytes_max;
+    if (state_ == State::collecting && has_room && !held.is_given_up) {
+      held.records.push_back(one);
+      bytes_ += size_of(one);
+      fetched_at_ = present;
+    }
+    return true;
+  });
+}
+
+core::Cut HeldReplacements::begin_check() {
+  STARLING_ASSERT(state_ == State::collecting);
+  state_ = State::checking;
+  return fetched_at_;
+}
+
+HeldReplacements::Records HeldReplacements::release(Side from) {
+  STARLING_ASSERT(state_ != State::collecting);
+  state_ = State::releasing;
+  auto& held = of(from).records;
+  Records batch;
+  std::size_t bytes = 0;
+  while (!held.empty() && bytes < core::limits::batch_bytes_max &&
+         batch.size() < core::limits::batch_records_max) {
+    bytes += size_of(held.back());
+    batch.push_back(std::move(held.back()));
+    held.pop_back();
+  }
+  return batch;
+}
+
+}

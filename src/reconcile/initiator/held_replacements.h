@@ -1,0 +1,52 @@
+#pragma once
+// The replacements (core/replacement.h) that a repair has fetched from either side, until the other
+// side holds their elements.
+//
+//   collecting ──all else has moved──▶ checking ──a second walk has ended──▶ releasing
+//
+// A node that holds a replacement holds its elements, or newer versions. But it may have got them
+// after the session compared their range, and they may be newer than the cut. So the session walks
+// again, at a cut that covers the moment of the last fetch.
+
+#include <cstddef>
+#include <vector>
+
+#include "core/stamp.h"
+#include "ports/store.h"
+
+namespace starling::reconcile {
+
+class HeldReplacements {
+ public:
+  enum class State { collecting, checking, releasing };
+  enum class Side { ours, theirs };  // The side that a record comes from.
+  using Records = std::vector<ports::KeyedRecord>;
+
+  // Removes the replacements from `records`. Holds them while it is collecting and has room, and
+  // leaves the others to the next session. `present`: the cut that covers this moment.
+  void hold_back(Records& records, Side from, core::Cut present);
+  // The session leaves out elements of this side, so none of its replacements may move.
+  void give_up(Side from) { of(from) = {.is_given_up = true}; }
+  bool is_empty() const { return ours_.records.empty() && theirs_.records.empty(); }
+
+  State state() const { return state_; }
+  // Returns the first cut at which the second walk may compare.
+  core::Cut begin_check();
+  // Returns the next batch; empty: there is none.
+  Records release(Side from);
+
+ private:
+  struct Held {
+    Records records{};
+    bool is_given_up = false;
+  };
+  Held& of(Side side) { return side == Side::ours ? ours_ : theirs_; }
+
+  State state_ = State::collecting;
+  Held ours_;
+  Held theirs_;
+  std::size_t bytes_ = 0;
+  core::Cut fetched_at_;
+};
+
+}
