@@ -200,7 +200,8 @@ constexpr std::array table{
             }},
     Setting{
         "resp", "allow_flush", Shape::boolean, "false", "true or false",
-        "Allow FLUSHALL and FLUSHDB, which delete all keys on all nodes",
+        "Allow FLUSHALL and FLUSHDB, which delete all keys on all nodes. A database with a maximum "
+        "TTL always allows FLUSHDB",
         [](const Written& value, Settings& to) { return put_boolean(value, to.resp.allow_flush); },
         true},
 

@@ -64,6 +64,10 @@ Status Node::status(core::Now now, Members members) {
   status.expiring_records = storage_.records.expiring_records();
   status.keys = storage_.keys();
   status.max_ttl_seconds = storage_.max_ttl.seconds();
+  for (const auto& [space, database] : storage_.max_ttl.databases()) {
+    const auto members = storage_.stability.membership_history().members();
+    status.max_ttls[space] = {database.schedule, database.schedule.awaited(members)};
+  }
   status.metadata_entries = storage_.records.metadata_filter().entries();
   status.pending_sweeps = replica_.sweeper.pending();
   status.cached_record_bytes = storage_.records.cached_bytes();

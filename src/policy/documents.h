@@ -7,7 +7,10 @@
 //   trial/HASH            a specification that every member tries on itself; expires after a minute
 //   answer/HASH/NODE      the result of such a trial; expires likewise
 //   precedent/ID          a conflict rule
-//   life/DATABASE/SECONDS the max_ttl of a database; replica/jobs/max_ttl_job.h reads it
+//   life/DATABASE/SECONDS the max_ttl of a database; replica/jobs/max_ttl_job.h reads it. If the
+//                         database has had that limit before, /NUMBER follows
+//   life/ok/DATABASE/SECONDS/NUMBER/NODE       a member no longer purges by that limit
+//   life/end/DATABASE/SECONDS/NUMBER/READING   later writes are free of that limit
 //   verdict/ID            how an operator has decided a conflict; expires after half a year
 
 #include <cstdint>

@@ -95,6 +95,10 @@ inline constexpr std::size_t next_batch_bytes_max = 128 * 1024;
 inline constexpr auto write_timeout = 20ms;
 // Changes of a written batch that the index takes over in one turn: two milliseconds.
 inline constexpr std::size_t index_changes_per_turn = 1'000;
+// Documents of maximum TTLs that a node reads: enough for three changes at once in the largest
+// cluster. Further changes end when the confirmations of these are purged.
+inline constexpr std::size_t max_ttl_documents_max = 20'000;
+
 // Records of one batch from a peer that are merged in one turn: one or two milliseconds, for which
 // clients wait.
 inline constexpr std::size_t merge_slice_records = 128;

@@ -25,7 +25,8 @@ Replica::Replica(const Options& options, const Persisted& persisted, const ports
       on_changed_{std::move(callbacks.on_changed)},
       expiry_watch_{storage, clock, std::move(callbacks.on_expired)},
       purger_{storage, clock, sweeper, expiry_watch_},
-      max_ttl_job_{storage, clock, sweeper, purger_, persisted.max_ttl_seconds},
+      max_ttl_job_{
+          storage, clock, writer, transaction, sweeper, purger_, persisted.max_ttl_seconds},
       loader_{storage},
       leaf_saver_{storage, persisted},
       sketch_filler_{storage},
@@ -133,7 +134,7 @@ bool Replica::must_pause() const {
          storage.outbox.is_stalled(clock_.instant()) ||
          storage.outbox.is_congested(clock_.instant()) ||
          storage.records.batch_bytes() >= bytes_max || storage.is_disk_used_up() ||
-         sweeper.is_busy() ||
+         sweeper.is_busy() || storage.max_ttl.lacks_history() ||
          storage.records.changed_elements() >= core::limits::call_records_max / 8;
 }
 

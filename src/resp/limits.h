@@ -116,4 +116,7 @@ inline constexpr std::size_t script_text_bytes_max = 1024 * 1024;
 inline constexpr std::size_t scripts_max = 1024;
 inline constexpr std::size_t scripts_bytes_max = 4 * 1024 * 1024;
 
+// The maximum TTLs that one database may get in its life. All stay, and each write looks at them.
+inline constexpr std::size_t max_ttls_per_database_max = 64;
+
 }

@@ -30,15 +30,15 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
     with Cluster(pathlib.Path(folder, "c"), 2) as cluster:
         a, b = checks.nodes = cluster.nodes
         cluster.wait_equal(timeout=30)
-        with checks.case("only an empty database gets a maximum TTL, and keeps it"):
+        with checks.case("only an empty database gets a maximum TTL, and database 0 only with a flag"):
             client(a, 0).set("kept", "v")
-            contains(a.cli("max-ttl", "1s", "--db", "0", "--yes").stderr, "only an empty database")
+            contains(a.cli("max-ttl", "1s", "--db", "0", "--yes").stderr, "--allow-db-0")
+            contains(a.cli("max-ttl", "1s", "--db", "0", "--allow-db-0", "--yes").stderr, "only an empty database")
             contains(a.cli("max-ttl", "1s", "--yes").stderr, "name the database")
             contains(a.cli("max-ttl", "1s", "--db", "1").stderr, "--yes")
             a.cli("max-ttl", "1s", "--db", "1", "--yes", check=True)
             a.cli("max-ttl", "30d", "--db", "2", "--yes", check=True)
             wait_until(lambda: b.cli("max-ttl", "--plain").stdout == "1\t1\n2\t2592000\n", 10, "the other node has both limits")
-            contains(b.cli("max-ttl", "2s", "--db", "1", "--yes").stderr, "keeps it")
         with checks.case("it takes only strings, and no TTL goes beyond it"):
             month = client(b, 2)
             for write in (lambda: month.incr("n"), lambda: month.hset("h", "f", "v"), lambda: month.sadd("s", "m"),
@@ -60,4 +60,25 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             equal(b.status()["life_max"], a.status()["life_max"])
             wait_until(lambda: client(b).dbsize() == 0, 20, "the node that was down has purged them, too")
             equal((client(a).dbsize(), client(b, 0).get("kept")), (0, "v"))
+        with checks.case("it allows FLUSHDB, but no shorter limit while it has keys"):
+            cluster.wait_equal(timeout=30)
+            contains(b.cli("max-ttl", "1d", "--db", "2", "--yes").stderr, "only an empty database")
+            contains(refusal(client(b, 2).flushall), "FLUSHALL is disabled")
+            contains(refusal(client(b, 0).flushdb), "FLUSHDB is disabled")
+            client(b, 2).flushdb()
+            equal((client(b, 2).keys(), client(b, 0).get("kept")), ([], "v"))
+        with checks.case("raising or lifting it waits for all members, and names those that are missing"):
+            a.cli("max-ttl", "1h", "--db", "1", "--yes", check=True)
+            client(a).set("older", "v")
+            b.kill()
+            waiting = a.cli("max-ttl", "none", "--db", "1", "--yes", "--within", "1s")
+            equal(waiting.returncode, 1)
+            contains(waiting.stderr, b.name)
+            b.start()
+            b.wait_ready()
+            a.cli("max-ttl", "none", "--db", "1", "--yes", "--within", "25s", check=True)
+            client(a).set("newer", "v")
+            client(a).persist("older")
+            wait_until(lambda: client(b).ttl("newer") == -1, 20, "the other node has a value without a TTL")
+            assert 1 < client(a).ttl("older") <= 3600
 checks.end()

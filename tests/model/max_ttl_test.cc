@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "core/prng.h"
 #include "model/walks.h"
 #include "stability/ttl_limit.h"
+#include "stability/ttl_schedule.h"
 
 namespace starling::model::max_ttl_test {
 namespace {
@@ -316,6 +318,270 @@ TEST_CASE("each rule of a max_ttl is needed") {
                                       {get_document, 1, 2},
                                       {walk, 1},
                                       {tick}});
+}
+
+// ---- raising and lifting a limit ----------------------------------------------------------------
+
+using stability::TtlDocument;
+using stability::TtlMark;
+
+enum class Shortcut {
+  none,
+  no_confirmations,  // A host ends a limit without waiting for the others.
+  keeps_ageing,      // A host that has confirmed still purges by the old limit.
+  frees_old_values,  // The new limit also counts for values from before.
+  walks_too_early,   // A host shortens values by a limit that is retiring.
+};
+
+enum class Step {
+  tick,
+  write,
+  erase,
+  persist,
+  lift,
+  set_long,
+  set_short,
+  get_some_documents,
+  get_documents,
+  do_duties,
+  walk,
+  get_record,
+  remove_aged,
+  join,
+  last_of_them,
+};
+struct Move {
+  Step step;
+  std::size_t host = 0;
+  std::size_t from = 0;
+};
+using Moves = std::vector<Move>;
+
+// One history with the real code of stability/ttl_schedule.h. Documents move one by one, in
+// any order. The third host may join at any time, and learns of nothing before that.
+class Raising {
+ public:
+  // `seed` decides which documents a partial transfer brings.
+  static std::string broken_by(const Moves& way, Shortcut shortcut, std::uint64_t seed = 0) {
+    Raising history{seed, shortcut};
+    for (const auto& move : way) history.apply(move);
+    return history.heal();
+  }
+
+ private:
+  struct Member {
+    core::NodeId id;
+    Head record{};
+    std::map<TtlDocument, std::pair<core::Hlc, TtlMark>> documents{};
+    stability::TtlSchedule schedule{};
+  };
+
+  Raising(std::uint64_t seed, Shortcut shortcut) : random_{seed}, shortcut_{shortcut} {
+    put(hosts_[0], hosts_[0].schedule.change_to(2));
+  }
+
+  void apply(const Move& move) {
+    const auto step = move.step;
+    auto& host = hosts_[move.host % members_.size()];
+    const auto& other = hosts_[move.from % members_.size()];
+    switch (step) {
+      case Step::tick:
+        second_ += 1 + move.host;
+        return;
+      case Step::write:
+        return write(host, {.stamp = stamp(host)});
+      case Step::erase:
+        return is_live(host) ? write(host, {.stamp = stamp(host), .tombstone = true}) : void();
+      case Step::persist:
+        if (is_live(host)) write(host, {.stamp = host.record->stamp, .amended = stamp(host)});
+        return;
+      case Step::lift:
+        return change(host, 0);
+      case Step::set_long:
+        return change(host, 9);
+      case Step::set_short:
+        return change(host, 2);
+      case Step::get_some_documents:
+      case Step::get_documents:
+        return get_documents(host, other, step == Step::get_documents);
+      case Step::do_duties:
+        return do_duties(host);
+      case Step::walk:
+        return walk(host);
+      case Step::get_record:
+        return take(host, other.record);
+      case Step::remove_aged:
+        if (host.record && is_aged(host, *host.record)) host.record.reset();
+        return;
+      case Step::join:
+        return join();
+      case Step::last_of_them:
+        return;
+    }
+  }
+
+  void join() { members_ = {{1}, {2}, {3}}; }
+  bool is_live(const Member& host) const {
+    return host.record && host.record->is_live(second_ * 1000);
+  }
+  core::Stamp stamp(const Member& host) {
+    return {{core::Hlc::from_ms(second_ * 1000).value + 4 * ++stamps_}, host.id};
+  }
+  std::optional<TtlLimit> limit_of(const Member& host, const core::RecordHead& head) const {
+    if (shortcut_ == Shortcut::frees_old_values) return host.schedule.present();
+    return host.schedule.limit_at(head.stamp.hlc);
+  }
+
+  void write(Member& host, core::RecordHead head) {
+    const auto ttl = limit_of(host, head);
+    if (ttl && !head.tombstone) head.expiry_ms = ttl->expiry_for(head.stamp.hlc.ms(), 0);
+    host.record = head;
+    newest_ = std::max(newest_, host.record);
+  }
+
+  // A shorter limit needs a host that is equal with the members.
+  void change(Member& host, std::uint64_t seconds) {
+    if (seconds != 0 && (!host.schedule.firm() || seconds < host.schedule.firm()->seconds)) {
+      for (const auto& other : hosts_) get_documents(host, other, true);
+    }
+    put(host, host.schedule.change_to(seconds));
+  }
+
+  static void load(Member& host) {
+    host.schedule = {};
+    for (const auto& [document, version] : host.documents) {
+      host.schedule.add({document, version.second}, version.first);
+    }
+  }
+
+  void put(Member& host, const std::vector<stability::TtlWrite>& writes) {
+    for (const auto& [document, mark] : writes) host.documents[document] = {stamp(host).hlc, mark};
+    if (!writes.empty()) load(host);
+  }
+
+  void get_documents(Member& host, const Member& other, bool gets_all) {
+    if (host.documents == other.documents) return;
+    for (const auto& [document, version] : other.documents) {
+      if (!gets_all && random_.below(2) == 0) continue;
+      host.documents[document] = std::max(host.documents[document], version);
+    }
+    load(host);
+  }
+
+  void do_duties(Member& host) {
+    const auto asked = shortcut_ == Shortcut::no_confirmations ? std::vector{host.id} : members_;
+    put(host, host.schedule.duties_of(host.id, asked, stamp(host).hlc));
+  }
+
+  void walk(Member& host) {
+    if (!host.record) return;
+    auto ttl = host.schedule.certain_at(host.record->stamp.hlc);
+    if (shortcut_ == Shortcut::walks_too_early) ttl = limit_of(host, *host.record);
+    if (shortcut_ == Shortcut::frees_old_values) ttl = host.schedule.firm();
+    if (ttl && !ttl->allows(*host.record)) host.record = ttl->shortened(*host.record);
+  }
+
+  bool is_aged(const Member& host, const core::RecordHead& head) const {
+    const auto ttl =
+        shortcut_ == Shortcut::keeps_ageing ? host.schedule.present() : host.schedule.firm();
+    const auto from = core::purgeable_from(head);
+    return ttl && from && from->ms() <= ttl->aged_at({second_}).ms();
+  }
+
+  void take(Member& host, const Head& record) {
+    if (!record || is_aged(host, *record)) return;
+    const auto ttl = limit_of(host, *record);
+    if (!ttl || ttl->allows(*record)) host.record = std::max(host.record, record);
+  }
+
+  // All hosts meet. Then each reads what the newest command has left, within its limit.
+  std::string heal() {
+    join();
+    for (int round = 0; round < 5; ++round) {
+      for (auto& host : hosts_) {
+        for (const auto& other : hosts_) get_documents(host, other, true);
+        do_duties(host);
+      }
+    }
+    for (auto& host : hosts_) walk(host);
+    auto wanted = newest_;
+    const auto ttl = wanted ? limit_of(hosts_[0], *wanted) : std::nullopt;
+    if (ttl && !ttl->allows(*wanted)) wanted = ttl->shortened(*wanted);
+    const bool must_live = wanted && wanted->is_live(second_ * 1000);
+    for (auto& host : hosts_) {
+      if (!host.schedule.awaited(members_).empty()) return "a retiring limit does not end";
+      for (const auto& other : hosts_) take(host, other.record);
+      if (is_live(host) && (!must_live || host.record->stamp != wanted->stamp)) {
+        return "a deleted, replaced or expired value is back";
+      }
+      if (must_live && (!is_live(host) || host.record->expiry_ms != wanted->expiry_ms)) {
+        return "a live value is gone, or ends early";
+      }
+    }
+    return {};
+  }
+
+  core::Prng random_;
+  Shortcut shortcut_;
+  std::array<Member, 3> hosts_{Member{{1}}, Member{{2}}, Member{{3}}};
+  std::vector<core::NodeId> members_{{1}, {2}};
+  std::uint64_t second_ = 20;
+  std::uint64_t stamps_ = 0;
+  Head newest_;  // Of all versions that commands have made.
+};
+
+// A history that breaks a promise with this shortcut.
+Moves story_of(Shortcut shortcut) {
+  using enum Step;
+  const Moves known{{get_documents, 1, 0}};
+  const Moves lifted{{lift},         {do_duties},           {get_documents, 1, 0},
+                     {do_duties, 1}, {get_documents, 0, 1}, {do_duties}};
+  const Moves deleted{{write}, {write, 1}, {erase, 1}, {tick, 2}, {remove_aged, 1}};
+  const std::map<Shortcut, std::vector<Moves>> stories{
+      {Shortcut::no_confirmations, {known, {{lift}, {do_duties}, {do_duties}}, deleted}},
+      {Shortcut::keeps_ageing, {lifted, deleted}},
+      // Host 1 writes before it knows of any limit.
+      {Shortcut::frees_old_values,
+       {{{write, 1}, {write}, {erase}, {tick, 2}, {remove_aged}}, lifted}},
+      {Shortcut::walks_too_early,
+       {lifted, {{write}, {join}, {get_record, 2, 0}, {get_documents, 2, 1}, {walk, 2}}}}};
+  Moves way;
+  for (const auto& part : stories.at(shortcut)) way.insert(way.end(), part.begin(), part.end());
+  return way;
+}
+
+constexpr std::array shortcuts{Shortcut::no_confirmations, Shortcut::keeps_ageing,
+                               Shortcut::frees_old_values, Shortcut::walks_too_early};
+
+// Purely random moves seldom complete a change in time to do harm. So they are mixed into stories.
+Moves random_moves(std::uint64_t seed) {
+  core::Prng random{seed};
+  auto way = story_of(shortcuts[random.below(shortcuts.size())]);
+  std::erase_if(way, [&](const Move&) { return random.below(10) == 0; });
+  std::vector<Step> steps{Step::get_some_documents, Step::do_duties};
+  for (int step = 0; step < static_cast<int>(Step::last_of_them); ++step) {
+    steps.insert(steps.end(), random.below(3), static_cast<Step>(step));
+  }
+  for (auto left = random.below(60); left > 0; --left) {
+    const Move move{steps[random.below(steps.size())], random.below(3), random.below(3)};
+    way.insert(way.begin() + static_cast<std::ptrdiff_t>(random.below(way.size() + 1)), move);
+  }
+  return way;
+}
+
+TEST_CASE("under a max_ttl that is raised or lifted no value comes back, and none is lost") {
+  for (const auto seed : seeds_of_walks(10'000)) {
+    const auto broken = Raising::broken_by(random_moves(seed), Shortcut::none, seed);
+    if (!broken.empty()) FAIL("seed ", seed, ": ", broken);
+  }
+}
+
+TEST_CASE("each rule for raising a max_ttl is needed") {
+  for (const auto shortcut : shortcuts) {
+    CAPTURE(shortcut);
+    CHECK(Raising::broken_by(story_of(shortcut), shortcut) != "");
+    CHECK(Raising::broken_by(story_of(shortcut), Shortcut::none) == "");
+  }
 }
 
 }

@@ -134,7 +134,7 @@ void Fleet::erase(std::size_t host, std::size_t key) {
 }
 
 void Fleet::set_max_ttl(std::size_t host, std::uint64_t seconds) {
-  const auto key = replica::max_ttl_document(0, seconds);
+  const auto key = replica::max_ttl_document(0, {seconds});
   call(host, key, [key](node::RecordAccess& records) { records.put(key, {}, 0); });
 }
 

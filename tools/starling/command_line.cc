@@ -675,15 +675,22 @@ class CommandLine {
 
   void add_max_ttl() {
     auto* const max_ttl = command(
-        "max-ttl", max_ttl_, "Set the maximum TTL of an empty database; it cannot be undone",
+        "max-ttl", max_ttl_, "Set, raise or lift the maximum TTL of a database",
         "  starling max-ttl                           the databases that have one\n"
         "  starling max-ttl 7d --db 1 --yes           values of database 1 live for at most 7 "
         "days\n"
+        "  starling max-ttl none --db 1 --yes         lifts the limit\n"
         "Deleted and expired keys of such a database leave the disks after this time, even while\n"
         "a member is away. SET without a TTL gets the maximum. EXPIRE and PERSIST cannot go\n"
-        "beyond it: it counts from the last write of the value. The database must be empty, keeps\n"
-        "the limit for ever, and takes only strings: no hashes, sets, sorted sets or INCR.\n");
-    max_ttl->add_option("TIME", max_ttl_.typed, "From 1s to 3650d");
+        "beyond it: it counts from the last write of the value. FLUSHDB is allowed there.\n"
+        "A first or shorter limit needs an empty database. A longer one counts for values that\n"
+        "are written after all members have confirmed it. Exits 1 if some have not yet.\n");
+    max_ttl->add_option("TIME", max_ttl_.typed, "From 1s to 3650d, or none");
+    max_ttl->add_flag("--allow-db-0", max_ttl_.allows_database_0,
+                      "Allow a limit for database 0, which clients use by default");
+    max_ttl->add_option("--within", within_, "How long to wait for the members")
+        ->capture_default_str()
+        ->type_name("TIME");
     max_ttl->add_flag("--yes", max_ttl_.has_yes, "Do not ask for confirmation");
   }
 
@@ -827,14 +834,14 @@ class CommandLine {
   Outcome<void> finish(MaxTtl& max_ttl) {
     if (max_ttl.typed.empty()) return {};
     const auto ttl = parse_duration(max_ttl.typed, std::chrono::days{3650});
-    if (!ttl || ttl->count() % 1000 != 0) {
+    if (max_ttl.typed != "none" && (!ttl || ttl->count() == 0 || ttl->count() % 1000 != 0)) {
       return trouble(
           "max-ttl " + escaped(max_ttl.typed) +
               ": not a time; write a number and one of the units s, m, h and d, up to 3650d",
           "starling max-ttl 7d --db 1");
     }
-    max_ttl.ttl = *ttl;
-    if (invocation_.access.database) return {};
+    if (ttl) max_ttl.ttl = *ttl;
+    if (invocation_.access.database) return read_time("--within", within_, max_ttl.within);
     return trouble("max-ttl: name the database", "starling max-ttl " + max_ttl.typed + " --db 1");
   }
 

@@ -2,6 +2,7 @@
 // The state of a node as a read-only copy, for INFO, HTTP, metrics and `starling status`.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "membership/messages.h"
 #include "merkle/summary.h"
 #include "replica/state/counters.h"
+#include "stability/ttl_schedule.h"
 
 namespace starling::node {
 
@@ -115,6 +117,11 @@ struct MemberStatus {
   }
 };
 
+struct MaxTtlStatus {
+  stability::TtlSchedule schedule{};
+  std::vector<core::NodeId> awaited{};  // The members for which a raise waits.
+};
+
 struct Status {
   core::NodeId id;
   std::string name;
@@ -136,6 +143,7 @@ struct Status {
   core::BySpace expiring_records{};     // Of live_records, those with an expiry.
   core::BySpace keys{};                 // For each database, as DBSIZE counts them.
   core::BySpace max_ttl_seconds{};      // For each database; 0: it has none.
+  std::map<core::Space, MaxTtlStatus> max_ttls{};  // For each database that ever had one.
   std::uint64_t metadata_entries = 0;
   std::uint64_t pending_sweeps = 0;
   std::uint64_t cached_record_bytes = 0;

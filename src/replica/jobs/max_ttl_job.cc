@@ -11,9 +11,16 @@
 
 namespace starling::replica {
 
-MaxTtlJob::MaxTtlJob(Storage& storage, Clock& clock, Sweeper& sweeper, const Purger& purger,
+MaxTtlJob::MaxTtlJob(Storage& storage, Clock& clock, const LocalWriter& writer,
+                     Transaction& transaction, Sweeper& sweeper, const Purger& purger,
                      const core::BySpace& walked)
-    : storage_{storage}, clock_{clock}, sweeper_{sweeper}, purger_{purger}, walked_{walked} {}
+    : storage_{storage},
+      clock_{clock},
+      writer_{writer},
+      transaction_{transaction},
+      sweeper_{sweeper},
+      purger_{purger},
+      walked_{walked} {}
 
 void MaxTtlJob::end_turn() {
   if (max_ttl_.databases().empty() && !max_ttl_.is_stale() && walked_ == core::BySpace{}) return;
@@ -29,6 +36,8 @@ void MaxTtlJob::end_turn() {
   // A listing would miss what the batch of this turn has taken under the former bound.
   const bool may_list = !has_risen && storage_.may_list_purgeable();
   if (must_wait()) return;
+  const auto cut = storage_.index.newest_cut();
+  if (std::exchange(duties_checked_at_, cut) != cut && begin_duty()) return;
   for (const auto& [space, database] : max_ttl_.databases()) {
     if (!has_aged_records(database, database.bound)) continue;
     if (!may_list) return;
@@ -40,14 +49,14 @@ void MaxTtlJob::end_turn() {
                                    });
   }
   if (!to_walk_.empty()) return walk_on();
-  if (walked_ != max_ttl_.seconds() && storage_.is_loaded()) begin_walk();
+  if (walked_ != max_ttl_.versions() && storage_.is_loaded()) begin_walk();
 }
 
 std::optional<core::Instant> MaxTtlJob::next_deadline() const {
   // If nothing may be listed, an answer of the store comes first and ends a turn.
   if (is_busy_ || storage_.is_renewing() || !storage_.may_list_purgeable()) return std::nullopt;
   if (!max_ttl_.is_stale() && !is_stepping() && to_walk_.empty()) {
-    if (max_ttl_.databases().empty() || walked_ == max_ttl_.seconds()) return std::nullopt;
+    if (max_ttl_.databases().empty() || walked_ == max_ttl_.versions()) return std::nullopt;
   }
   return clock_.next_turn() + std::chrono::milliseconds{must_wait() ? 10 : 0};
 }
@@ -62,7 +71,7 @@ bool MaxTtlJob::must_wait() const {
 void MaxTtlJob::read_documents() {
   max_ttl_.set_stale(false);
   is_busy_ = true;
-  storage_.list(max_ttl_documents(), {ports::Want::heads, core::limits::scan_records_max, SIZE_MAX},
+  storage_.list(max_ttl_documents(), {ports::Want::heads, limits::max_ttl_documents_max, SIZE_MAX},
                 [this](const ports::Listing& listing) { on_documents_listed(listing); });
 }
 
@@ -70,6 +79,7 @@ void MaxTtlJob::on_documents_listed(const ports::Listing& listing) {
   is_busy_ = false;
   if (max_ttl_.is_stale()) return;
   max_ttl_.load(listing);
+  duties_checked_at_.reset();
   // While a limit is not in force, records that break it may be stored.
   for (core::Space space = 0; space < core::databases; ++space) {
     if (max_ttl_.databases().contains(space)) continue;
@@ -79,10 +89,51 @@ void MaxTtlJob::on_documents_listed(const ports::Listing& listing) {
   }
 }
 
+bool MaxTtlJob::may_write() const {
+  return !writer_.refusal({.needs_room = false, .is_of_rules = true}) && !clock_.is_unjudged() &&
+         !storage_.index.is_full();
+}
+
+// No listing of aged records runs now, so none is removed by a limit after its confirmation.
+bool MaxTtlJob::begin_duty() {
+  const auto& stability = storage_.stability;
+  if (!may_write() || !stability.membership_history().contains(storage_.options.id)) return false;
+  // A node that looks for its cluster does not know all members, and must end no limit.
+  const auto members = stability.is_waiting_for_others() ? std::vector<core::NodeId>{}
+                                                         : stability.membership_history().members();
+  for (const auto& [space, database] : max_ttl_.databases()) {
+    const auto duties = database.schedule.duties_of(storage_.options.id, members, clock_.hlc());
+    if (duties.empty()) continue;
+    const auto key = max_ttl_document(space, duties.front().document);
+    is_busy_ = true;
+    storage_.when_readable({key}, ports::Want::values, key.size(),
+                           [this, key, mark = duties.front().mark] {
+                             if (may_write()) write_document(key, mark);
+                             storage_.outbox.after_written([this] { is_busy_ = false; });
+                           });
+    return true;
+  }
+  return false;
+}
+
+void MaxTtlJob::write_document(const core::Bytes& key, stability::TtlMark mark) {
+  core::Record record{{.tombstone = mark == stability::TtlMark::deleted},
+                      core::Bytes{value_of(mark)}};
+  // The listing may have ended before this document.
+  const auto& stored = storage_.records.pinned(key);
+  if (stored.presence == ports::Presence::found && stored.record.value == record.value &&
+      stored.record.head.tombstone == record.head.tombstone) {
+    return;
+  }
+  transaction_.begin(Transaction::Role::upkeep);
+  transaction_.write(key, std::move(record));
+  transaction_.finish() ? void(transaction_.commit()) : transaction_.drop();
+}
+
 // ---- records whose writers did not know the limit -----------------------------------------------
 
 void MaxTtlJob::begin_walk() {
-  walking_ = max_ttl_.seconds();
+  walking_ = max_ttl_.versions();
   for (const auto& [space, database] : max_ttl_.databases()) {
     if (walked_[space] == walking_[space]) continue;
     const auto bases = core::range_of_prefix({}, space);
@@ -106,8 +157,7 @@ void MaxTtlJob::on_walked(const ports::Listing& listing) {
   std::vector<core::Bytes> keys;
   std::size_t bytes = 0;
   for (const auto& [key, record, value_bytes] : listing.records) {
-    const auto ttl = max_ttl_.of(key);
-    if (!ttl || ttl->allows(record.head)) continue;
+    if (!max_ttl_.broken_by(key, record.head)) continue;
     if (bytes > core::limits::listing_bytes_max) {
       rest.begin = key;
       break;
@@ -130,11 +180,12 @@ void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
   const auto* const database = max_ttl_.find(key);
   const auto& stored = records.pinned(key);
   if (database == nullptr || stored.presence != ports::Presence::found) return;
-  if (database->ttl.allows(stored.record.head)) return;
+  const auto ttl = max_ttl_.broken_by(key, stored.record.head);
+  if (!ttl) return;
   auto record = stored.record;
   // The node that declared the limit saw an empty database, so nobody meant it for older values.
-  const bool is_older =
-      record.head.stamp.hlc < database->declared && core::space_of(key) != core::siblings;
+  const bool is_older = record.head.stamp.hlc < database->schedule.declared(*ttl) &&
+                        core::space_of(key) != core::siblings;
   if (record.head.is_live(clock_.expiry_now().ms()) && (is_older || core::is_element(key))) {
     ++set_aside_;
     ++storage_.counters.rescued;
@@ -145,7 +196,7 @@ void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
     storage_.note_dropped(key);
     return storage_.request_recount(core::key_for_users(key));
   }
-  record.head = database->ttl.shortened(record.head);
+  record.head = ttl->shortened(record.head);
   records.merge_in(key, std::move(record));
 }
 
@@ -166,9 +217,11 @@ void MaxTtlJob::end_walk() {
 
 // TTLs follow the wall clock, so the lead of the common clock does not count.
 core::Hlc MaxTtlJob::bound_now(const Database& database) const {
-  if (!clock_.is_trusted()) return database.bound;
+  const auto ttl = database.schedule.firm();
+  if (!ttl) return {};
   const auto cut = storage_.index.newest_cut().second;
-  return database.ttl.aged_at(database.ttl.step_below({cut - std::min(cut, lead_seconds_)}));
+  const auto bound = ttl->aged_at(ttl->step_below({cut - std::min(cut, lead_seconds_)}));
+  return clock_.is_trusted() ? bound : std::min(bound, database.bound);
 }
 
 bool MaxTtlJob::has_aged_records(const Database& database, core::Hlc bound) const {

@@ -1,7 +1,7 @@
 #pragma once
 // Applies the maximum TTLs of databases (replica/state/max_ttl.h) in the background: reads their
-// documents, brings stored records within a new limit, and removes records that have aged. See "A
-// maximum TTL" in stability/README.md.
+// documents, confirms that a limit retires, brings stored records within a new limit, and removes
+// records that have aged. See "A maximum TTL" in stability/README.md.
 //
 //   document ─▶ limit in force ─▶ walk of the database ─▶ Meta::max_ttl: no start repeats it
 //
@@ -21,14 +21,15 @@
 #include "replica/state/clock.h"
 #include "replica/state/storage.h"
 #include "replica/write/sweeper.h"
+#include "replica/write/transaction.h"
 
 namespace starling::replica {
 
 class MaxTtlJob {
  public:
   // `walked`: as persisted in Meta::max_ttl.
-  MaxTtlJob(Storage& storage, Clock& clock, Sweeper& sweeper, const Purger& purger,
-            const core::BySpace& walked);
+  MaxTtlJob(Storage& storage, Clock& clock, const LocalWriter& writer, Transaction& transaction,
+            Sweeper& sweeper, const Purger& purger, const core::BySpace& walked);
 
   // Records that have aged at the newest cut may still be in the tree: no root may be sent or
   // compared.
@@ -43,6 +44,10 @@ class MaxTtlJob {
 
   void read_documents();
   void on_documents_listed(const ports::Listing& listing);
+  bool may_write() const;
+  // Begins the next write that a retiring limit needs from this node. False: there is none.
+  bool begin_duty();
+  void write_document(const core::Bytes& key, stability::TtlMark mark);
 
   void begin_walk();
   void walk_on();
@@ -57,6 +62,8 @@ class MaxTtlJob {
 
   Storage& storage_;
   Clock& clock_;
+  const LocalWriter& writer_;
+  Transaction& transaction_;
   Sweeper& sweeper_;
   const Purger& purger_;
   MaxTtl& max_ttl_ = storage_.max_ttl;
@@ -66,6 +73,8 @@ class MaxTtlJob {
   std::vector<core::Range> to_walk_;
   std::uint64_t set_aside_ = 0;  // Records that the present walk has set aside.
   std::uint64_t lead_seconds_ = 0;
+  // Duties also follow from the roster, so they are checked at each cut. None: at once.
+  std::optional<core::Cut> duties_checked_at_;
 };
 
 }

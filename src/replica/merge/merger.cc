@@ -361,7 +361,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_no_con
   if (stored.presence == ports::Presence::corrupt) storage_.note_corrupt(key, stored.record.head);
   // Under a max_ttl, what had replaced an expired value may have aged before that value does.
   const bool may_have_aged =
-      storage_.max_ttl.of(key) && !record.head.is_live(clock_.expiry_now().ms());
+      storage_.max_ttl.find(key) != nullptr && !record.head.is_live(clock_.expiry_now().ms());
   const bool is_gain = !may_have_aged && was_lost(work, record.head, stored);
   const auto taken_before = work.merged.taken;
   merge_in(work, key, std::move(record));

@@ -1,41 +1,72 @@
 #include "replica/state/max_ttl.h"
 
+#include <array>
 #include <charconv>
 #include <string>
 
 #include "core/limits.h"
+#include "merkle/hash.h"
 
 namespace starling::replica {
 namespace {
 
+using stability::TtlDocument;
+using stability::TtlMark;
+
 constexpr core::BytesView max_ttl_prefix = "life/";
+// Confirmations sort last, so a listing that is cut short has all limits and their ends.
+constexpr core::BytesView max_ttl_end_prefix = "life/end/";
+constexpr core::BytesView max_ttl_confirmation_prefix = "life/ok/";
+constexpr int max_ttl_seconds_bits = 32;
+static_assert(core::limits::max_ttl_seconds_max >> max_ttl_seconds_bits == 0);
+
+core::BytesView prefix_of(TtlDocument::Kind kind) {
+  if (kind == TtlDocument::Kind::limit) return max_ttl_prefix;
+  return kind == TtlDocument::Kind::end ? max_ttl_end_prefix : max_ttl_confirmation_prefix;
+}
 
 struct Declared {
   core::Space database = 0;
-  std::uint64_t seconds = 0;
+  TtlDocument document{};
 };
 
 // The inverse of max_ttl_document().
 std::optional<Declared> declared_by(core::BytesView key) {
   const auto name = core::decode_key(key);
   if (!name || !name->starts_with(max_ttl_prefix)) return std::nullopt;
-  Declared declared;
+  auto kind = TtlDocument::Kind::limit;
+  if (name->starts_with(max_ttl_end_prefix)) kind = TtlDocument::Kind::end;
+  if (name->starts_with(max_ttl_confirmation_prefix)) kind = TtlDocument::Kind::confirmation;
+  std::array<std::uint64_t, 4> numbers{};
   const auto* const end = name->data() + name->size();
-  const auto* const slash =
-      std::from_chars(name->data() + max_ttl_prefix.size(), end, declared.database).ptr;
-  if (slash != end) std::from_chars(slash + 1, end, declared.seconds);
-  const bool is_valid = declared.database < core::databases && declared.seconds > 0 &&
-                        declared.seconds <= core::limits::max_ttl_seconds_max &&
-                        key == max_ttl_document(declared.database, declared.seconds);
+  const auto* slash = name->data() + prefix_of(kind).size() - 1;
+  for (auto& one : numbers) {
+    if (slash != end) slash = std::from_chars(slash + 1, end, one).ptr;
+  }
+  const auto [database, seconds, number, detail] = numbers;
+  const Declared declared{static_cast<core::Space>(database), {seconds, number, kind, detail}};
+  const bool is_valid = database < core::databases && seconds > 0 &&
+                        seconds <= core::limits::max_ttl_seconds_max &&
+                        key == max_ttl_document(declared.database, declared.document);
   return is_valid ? std::optional{declared} : std::nullopt;
 }
 
+TtlMark mark_of(const core::RecordHead& head) {
+  if (head.tombstone) return TtlMark::deleted;
+  const bool is_marked = head.value_hash == merkle::value_hash(value_of(TtlMark::retiring));
+  return is_marked ? TtlMark::retiring : TtlMark::plain;
 }
 
-core::Bytes max_ttl_document(core::Space database, std::uint64_t seconds) {
-  return core::encode_key(
-      core::Bytes{max_ttl_prefix} + std::to_string(database) + "/" + std::to_string(seconds),
-      core::documents);
+}
+
+core::Bytes max_ttl_document(core::Space database, const TtlDocument& document) {
+  const auto& [seconds, number, kind, detail] = document;
+  const bool is_limit = kind == TtlDocument::Kind::limit;
+  auto name =
+      core::Bytes{prefix_of(kind)} + std::to_string(database) + "/" + std::to_string(seconds);
+  if (!is_limit || number != 0) name += "/" + std::to_string(number);
+  if (!is_limit) name += "/" + std::to_string(detail);
+  return core::encode_key(name, core::documents);
 }
 
 core::Range max_ttl_documents() { return core::range_of_prefix(max_ttl_prefix, core::documents); }
@@ -43,7 +74,9 @@ core::Range max_ttl_documents() { return core::range_of_prefix(max_ttl_prefix, c
 MaxTtl::MaxTtl(const core::BySpace& walked, bool has_documents)
     : is_stale_{has_documents || walked != core::BySpace{}} {
   for (core::Space space = 0; space < core::databases; ++space) {
-    if (walked[space] > 0) databases_.emplace(space, Database{{walked[space]}});
+    const auto seconds = static_cast<std::uint32_t>(walked[space]);
+    if (seconds > 0) databases_[space].schedule.add({{seconds}}, {});
+    lacks_history_ |= seconds != walked[space];
   }
 }
 
@@ -55,21 +88,39 @@ const MaxTtl::Database* MaxTtl::find(core::BytesView key) const {
 bool MaxTtl::admits(core::BytesView key, const core::RecordHead& head) const {
   const auto* const database = databases_.empty() ? nullptr : find(key);
   if (database == nullptr) return true;
-  return database->ttl.allows(head) && core::purgeable_from(head) > database->bound;
+  const auto ttl = database->schedule.limit_at(head.stamp.hlc);
+  if (!ttl) return true;
+  return ttl->allows(head) && core::purgeable_from(head) > database->bound;
+}
+
+std::optional<stability::TtlLimit> MaxTtl::broken_by(core::BytesView key,
+                                                     const core::RecordHead& head) const {
+  const auto* const database = find(key);
+  if (database == nullptr) return std::nullopt;
+  const auto ttl = database->schedule.certain_at(head.stamp.hlc);
+  return ttl && ttl->allows(head) ? std::nullopt : ttl;
 }
 
 core::BySpace MaxTtl::seconds() const {
   core::BySpace seconds{};
-  for (const auto& [space, database] : databases_) seconds[space] = database.ttl.seconds;
+  for (const auto& [space, database] : databases_) {
+    if (const auto ttl = database.schedule.present()) seconds[space] = ttl->seconds;
+  }
   return seconds;
+}
+
+core::BySpace MaxTtl::versions() const {
+  auto all = seconds();
+  for (const auto& [space, database] : databases_) {
+    all[space] |= std::uint64_t{database.schedule.history_hash()} << max_ttl_seconds_bits;
+  }
+  return all;
 }
 
 bool MaxTtl::add(core::BytesView key, const core::RecordHead& head) {
   const auto declared = declared_by(key);
-  if (!declared || head.tombstone) return false;
-  const Database added{{declared->seconds}, head.stamp.hlc};
-  auto& database = databases_.try_emplace(declared->database, added).first->second;
-  if (declared->seconds < database.ttl.seconds) database = added;
+  if (!declared) return false;
+  databases_[declared->database].schedule.add({declared->document, mark_of(head)}, head.stamp.hlc);
   return true;
 }
 
@@ -80,6 +131,7 @@ void MaxTtl::on_document(core::BytesView key, const core::RecordHead& head) {
 
 void MaxTtl::load(const ports::Listing& documents) {
   databases_.clear();
+  lacks_history_ = false;
   for (const auto& listed : documents.records) add(listed.key, listed.record.head);
   // The key holds the whole limit, so a corrupt document counts.
   for (const auto& key : documents.corrupt) add(key, {});

@@ -1,5 +1,5 @@
 #pragma once
-// The maximum TTL of each database that has one (stability/ttl_limit.h). The limits replicate as
+// The maximum TTL of each database that has one (stability/ttl_schedule.h). The limits replicate as
 // documents. Writes and merges ask this class; replica/jobs/max_ttl_job.h applies a limit to the
 // records that are stored already.
 
@@ -12,40 +12,51 @@
 #include "core/purge_point.h"
 #include "core/range.h"
 #include "ports/store.h"
-#include "stability/ttl_limit.h"
+#include "stability/ttl_schedule.h"
 
 namespace starling::replica {
 
-// The encoded key of the document that gives this database this limit. Its value is empty. Of two
-// documents for one database, the shorter limit counts.
-core::Bytes max_ttl_document(core::Space database, std::uint64_t seconds);
+// The encoded key of a document of this database. policy/documents.h lists their names.
+core::Bytes max_ttl_document(core::Space database, const stability::TtlDocument& document);
+// The value of a document that is not deleted. Its hash tells the mark, so heads are enough.
+constexpr core::BytesView value_of(stability::TtlMark mark) {
+  return mark == stability::TtlMark::retiring ? "retiring" : "";
+}
 // The range that holds all such documents.
 core::Range max_ttl_documents();
 
 class MaxTtl {
  public:
   struct Database {
-    stability::TtlLimit ttl;
-    core::Hlc declared{};        // The stamp of its document.
+    stability::TtlSchedule schedule{};
     core::Hlc bound{};           // Records that are purgeable up to here have aged.
     core::PurgePoint removed{};  // The tree has none of its aged records up to here.
   };
   using Databases = std::map<core::Space, Database>;
 
-  // `walked`: the limits in seconds, as persisted in Meta::max_ttl. `has_documents`: the store
+  // `walked`: versions(), as persisted in Meta::max_ttl. `has_documents`: the store
   // holds documents of any kind.
   MaxTtl(const core::BySpace& walked, bool has_documents);
 
-  // The database to which this record, sibling or element belongs; null if it has no limit.
+  // The database to which this record, sibling or element belongs; null if it never had a limit.
   const Database* find(core::BytesView key) const;
-  std::optional<stability::TtlLimit> of(core::BytesView key) const {
+  // The limit of a value with this stamp; by default that of a new write.
+  std::optional<stability::TtlLimit> of(core::BytesView key,
+                                        core::Hlc stamp = {~std::uint64_t{0}}) const {
     const auto* const database = databases_.empty() ? nullptr : find(key);
-    return database == nullptr ? std::nullopt : std::optional{database->ttl};
+    return database == nullptr ? std::nullopt : database->schedule.limit_at(stamp);
   }
+  // The limit to which this stored record must be shortened; none if it may stay as it is.
+  std::optional<stability::TtlLimit> broken_by(core::BytesView key,
+                                               const core::RecordHead& head) const;
   // Whether this record of a peer may be stored.
   bool admits(core::BytesView key, const core::RecordHead& head) const;
   // The limit of each database; 0: it has none.
   core::BySpace seconds() const;
+  // The same in the lower 32 bits, and above them a hash of the limits that it had before.
+  core::BySpace versions() const;
+  // A limit was raised before the start, and the documents are not read yet. Writes must wait.
+  bool lacks_history() const { return lacks_history_; }
   // The caller may advance `bound` and `removed`.
   Databases& databases() { return databases_; }
 
@@ -58,11 +69,12 @@ class MaxTtl {
   void load(const ports::Listing& documents);
 
  private:
-  // Adds the limit that this document declares. Returns false if it declares none.
+  // Returns false if the document is about something else.
   bool add(core::BytesView key, const core::RecordHead& head);
 
   Databases databases_;
   bool is_stale_;
+  bool lacks_history_ = false;
 };
 
 }

@@ -95,7 +95,10 @@ std::optional<types::Candidate> Collection::longest_generation(types::Type type)
   std::optional<types::Candidate> longest;
   const bool is_number = type == types::Type::string;
   if (is_number && entry_.has_live_string) {
-    longest = {{base_->stamp, deadline_from(base_->stamp.hlc)}, base_->expiry_ms};
+    // A string keeps the limit under which it was written, and so do its increments.
+    const auto limit = storage_.max_ttl.of(key_, base_->stamp.hlc);
+    const auto deadline_ms = limit ? limit->expiry_for(base_->stamp.hlc.ms(), 0) : 0;
+    longest = {{base_->stamp, deadline_ms}, base_->expiry_ms};
   }
   for (const auto& one : entry_.generations) {
     if (one.is_read(now_ms_) && (is_number || !one.generation.id.origin)) {
@@ -106,6 +109,7 @@ std::optional<types::Candidate> Collection::longest_generation(types::Type type)
 }
 
 core::Generation Collection::generation_to_write(types::Type type) {
+  if (transaction_.has_deferred_delete(key_)) replace({{.tombstone = true}});
   if (resumed_) return *resumed_;
   if (entry_.expiring > 0 && state().type == types::Type::none) {  // Its fields have all expired.
     entry_.note_hidden(entry_.last_expiry_ms, now_ms_);

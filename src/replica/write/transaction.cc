@@ -330,7 +330,7 @@ core::Stamp Transaction::stamp_above(core::Hlc floor) {
 }
 
 void Transaction::keep_max_ttl(core::BytesView key, core::RecordHead& head) {
-  const auto ttl = storage_.max_ttl.of(key);
+  const auto ttl = storage_.max_ttl.of(key, head.stamp.hlc);
   if (!ttl || head.tombstone) return;
   if (!core::is_element(key)) {
     // Stamps may be ahead of the clock that TTLs follow.

@@ -302,10 +302,15 @@ std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply) 
       words.size() == 1 || (words.size() == 2 && (core::equals_ignoring_case(words[1], "sync") ||
                                                   core::equals_ignoring_case(words[1], "async")));
   if (!is_known) return refuse(reply, texts::syntax);
-  if (!caller.service.settings.allow_flush) {
-    return refuse(reply, "ERR FLUSHALL is disabled, set resp.allow_flush");
-  }
   const bool is_one = request.command->name == "flushdb";
+  if (!caller.service.settings.allow_flush) {
+    if (!is_one) return refuse(reply, "ERR FLUSHALL is disabled, set resp.allow_flush");
+    if (caller.service.world.status().max_ttl_seconds[request.database] == 0) {
+      return refuse(reply,
+                    "ERR FLUSHDB is disabled in a database without a maximum TTL; see starling "
+                    "max-ttl --help, or set resp.allow_flush");
+    }
+  }
   return std::make_unique<FlushOperation>(
       caller, is_one ? core::range_of_prefix({}, request.database) : core::all_databases());
 }
@@ -322,7 +327,8 @@ Rows scan_rows() {
        "Deletes every key of all databases on all nodes, if the setting allow_flush permits it.",
        flush},
       {"flushdb", -1, flag_write | flags_steps, no_keys, "server", "1.0.0",
-       "Deletes every key of this database on all nodes, if the setting allow_flush permits it.",
+       "Deletes every key of this database on all nodes, if it has a maximum TTL or the setting "
+       "allow_flush permits it.",
        flush},
   };
 }

@@ -1,4 +1,4 @@
-// STARLING MAXTTL: gives the selected database a maximum TTL for its values.
+// STARLING MAXTTL: sets, raises or lifts the maximum TTL of the selected database.
 
 #include <algorithm>
 #include <optional>
@@ -7,7 +7,9 @@
 #include "core/limits.h"
 #include "replica/state/max_ttl.h"
 #include "resp/dispatch/commands.h"
+#include "resp/limits.h"
 #include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -23,50 +25,72 @@ bool knows_the_data(const node::Status& status, core::Space database) {
   return status.is_current && (is_alone || std::ranges::any_of(status.members, is_equal));
 }
 
-std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request, Reply& reply) {
-  const auto seconds = parse_unsigned(request.arguments[2]).value_or(0);
-  const auto database = request.database;
-  const auto name = "database " + std::to_string(database);
-  const auto status = caller.service.world.status();
-  const auto present = status.max_ttl_seconds[database];
-  if (seconds == 0 || seconds > core::limits::max_ttl_seconds_max) {
-    reply.error("ERR a maximum TTL is between 1 second and 3650 days");
-  } else if (present == seconds) {
-    reply.ok();
-  } else if (present != 0) {
-    reply.error("ERR " + name + " has a maximum TTL of " + std::to_string(present) +
-                " s, and keeps it; use another database");
-  } else if (!knows_the_data(status, database)) {
-    reply.error("ERR this node is not equal with any member, so it cannot tell whether " + name +
-                " is empty; wait for that: starling check --within 30s");
-  }
-  if (reply.size() > 0) return std::nullopt;
-
+node::LocalCall make_max_ttl_call(core::Space database, std::vector<stability::TtlWrite> writes,
+                                  bool must_be_empty, const Reply& reply) {
   node::LocalCall call;
   call.is_write = true;
   call.ack = node::Ack::durable;
-  call.keys = {replica::max_ttl_document(database, seconds)};
-  call.body = [=, key = call.keys[0], protocol = reply.protocol()](node::RecordAccess& records) {
+  for (const auto& one : writes)
+    call.keys.push_back(replica::max_ttl_document(database, one.document));
+  call.body = [=, protocol = reply.protocol()](node::RecordAccess& records) {
     Reply answer{protocol};
-    if (const auto keys = records.live_records(database); keys > 0) {
-      answer.error("ERR only an empty database can get a maximum TTL, but DBSIZE of " + name +
-                   " is " + std::to_string(keys) + "; use another database");
-    } else {
-      records.put(key, {}, 0);
-      answer.ok();
+    if (const auto keys = records.live_records(database); must_be_empty && keys > 0) {
+      answer.error(
+          "ERR only an empty database can get a maximum TTL, or a shorter one, but DBSIZE of "
+          "database " +
+          std::to_string(database) + " is " + std::to_string(keys) + "; use another database");
+      return answer.take();
     }
+    for (const auto& [document, mark] : writes) {
+      records.put(replica::max_ttl_document(database, document),
+                  core::Bytes{replica::value_of(mark)}, 0);
+    }
+    answer.ok();
     return answer.take();
   };
   return call;
 }
 
+std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const bool lifts = core::equals_ignoring_case(words[2], "none");
+  const bool allows_zero = words.size() == 4 && core::equals_ignoring_case(words[3], "allowdb0");
+  const auto seconds = parse_unsigned(words[2]).value_or(0);
+  const auto database = request.database;
+  const auto name = "database " + std::to_string(database);
+  auto status = caller.service.world.status();
+  const auto& schedule = status.max_ttls[database].schedule;
+  const bool shortens = !lifts && (!schedule.firm() || seconds < schedule.firm()->seconds);
+  auto writes = schedule.change_to(seconds);
+  if (words.size() > 3 && !allows_zero) {
+    reply.error(texts::syntax);
+  } else if (!lifts && (seconds == 0 || seconds > core::limits::max_ttl_seconds_max)) {
+    reply.error("ERR a maximum TTL is between 1 second and 3650 days, or NONE");
+  } else if (writes.empty()) {
+    reply.ok();
+  } else if (!lifts && schedule.size() >= limits::max_ttls_per_database_max) {
+    reply.error("ERR " + name +
+                " has had too many maximum TTLs; lift its limit, or use another database");
+  } else if (shortens && database == 0 && !allows_zero) {
+    reply.error(
+        "ERR clients use database 0 by default, so all their values would expire; use another "
+        "database, or pass --allow-db-0 (ALLOWDB0 after STARLING MAXTTL)");
+  } else if (shortens && !knows_the_data(status, database)) {
+    reply.error("ERR this node is not equal with any member, so it cannot tell whether " + name +
+                " is empty; wait for that: starling check --within 30s");
+  }
+  if (reply.size() > 0) return std::nullopt;
+  return make_max_ttl_call(database, std::move(writes), shortens, reply);
+}
+
 }
 
 Rows max_ttl_rows() {
-  return {{"starling|maxttl", 3, flag_admin | flag_operator | flag_no_multi, no_keys, "starling",
+  return {{"starling|maxttl", -3, flag_admin | flag_operator | flag_no_multi, no_keys, "starling",
            "0.1.0",
-           "SECONDS: sets the maximum TTL of the selected database, which must be empty. It cannot "
-           "be undone.",
+           "SECONDS or NONE, then ALLOWDB0 in database 0: sets the maximum TTL of the selected "
+           "database. A first or shorter limit needs an empty database. A longer one counts when "
+           "all members have confirmed it.",
            starling_max_ttl}};
 }
 

@@ -46,8 +46,20 @@ std::optional<LocalReply> put_field(FakeHost& host, const core::Bytes& key) {
     records.collection(one).put(types::Type::hash, {"f", "v"});
   });
 }
+void increment(FakeHost& host, const core::Bytes& key) {
+  change(host, key, [](auto& records, auto& one) {
+    records.collection(one).add(types::Decimal::from_integer(1));
+  });
+}
 void declare(FakeHost& host, std::chrono::seconds ttl) {
-  put(host, replica::max_ttl_document(sessions, static_cast<std::uint64_t>(ttl.count())), "");
+  put(host, replica::max_ttl_document(sessions, {static_cast<std::uint64_t>(ttl.count())}), "");
+}
+// 0: lifts the limit.
+void change_limit(FakeHost& host, std::uint64_t seconds) {
+  const auto writes = status(host).max_ttls[sessions].schedule.change_to(seconds);
+  for (const auto& [document, mark] : writes) {
+    put(host, replica::max_ttl_document(sessions, document), core::Bytes{replica::value_of(mark)});
+  }
 }
 
 // "absent", "for ever", or the seconds that are left.
@@ -254,6 +266,51 @@ TEST_CASE_FIXTURE(Fleet, "of two limits that were declared apart, the shorter on
     CHECK(status(*host).max_ttl_seconds[sessions] == 60);
     CHECK(ttl_of(*host, key_of("k")) == "40");
   }
+}
+
+TEST_CASE_FIXTURE(Fleet, "a longer limit counts for writes after the last confirmation") {
+  const auto raise = [&](std::uint64_t seconds, const core::Bytes& wanted) {
+    send_away(c);
+    change_limit(a, seconds);
+    pass(5s);
+    CHECK(status(b).max_ttls[sessions].awaited == std::vector<core::NodeId>{{3}});
+    put(b, key_of("before"), "1");
+    increment(b, key_of("before"));
+    bring_back(c);
+    pass(10s);
+    put(b, key_of("after"));
+    increment(b, key_of("before"));
+    pass(250ms);
+    expire(c, key_of("before"), 0);
+    CHECK(ttl_of(c, key_of("after")) == wanted);
+    return ttl_of(c, key_of("before"));
+  };
+  declare(a, 60s);
+  pass(1s);
+  CHECK(raise(3600, "3600") == "50");
+  CHECK(raise(0, "for ever") == "3590");
+
+  FakeHost joiner{4, {"host-1:1"}};
+  add(joiner);
+  check_agreement();
+  CHECK(ttl_of(joiner, key_of("after")) == "for ever");
+  CHECK(status(joiner).live_records[core::documents] == 4);  // Two limits, and their ends.
+
+  change_limit(b, 60);
+  check_agreement();
+  CHECK(status(joiner).max_ttl_seconds[sessions] == 60);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a member that has confirmed no longer purges by the old limit") {
+  declare(a, 8s);
+  pass(1s);
+  send_away(c);
+  change_limit(a, 0);
+  pass(1s);
+  put(b, key_of("k"));
+  erase(b, key_of("k"));
+  pass(40s, 1s);
+  CHECK(stored(b) == 1);
 }
 
 TEST_CASE("after a restart the limit is in force, whether the walk had ended or not") {

@@ -152,8 +152,10 @@ struct Rescue {
   std::optional<std::size_t> keys_max;  // At most this many are shown.
 };
 struct MaxTtl {
-  std::string typed;  // The TTL as typed; empty: only list the limits.
-  std::chrono::milliseconds ttl{};
+  std::string typed;                // The TTL as typed; empty: only list the limits.
+  std::chrono::milliseconds ttl{};  // Zero: lifts the limit.
+  std::chrono::milliseconds within{};
+  bool allows_database_0 = false;
   bool has_yes = false;
 };
 struct Adopt {

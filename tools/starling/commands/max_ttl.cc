@@ -1,4 +1,7 @@
-// max-ttl: lists the maximum TTLs of the databases, or sets one.
+// max-ttl: lists the maximum TTLs of the databases, or changes one.
+
+#include <chrono>
+#include <thread>
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
@@ -7,6 +10,17 @@
 
 namespace starling::cli {
 namespace {
+
+constexpr Milliseconds confirmation_poll{200};
+
+// The members that have not confirmed the raise of this limit; empty: no raise waits.
+std::string awaited_by(const Json& limit) {
+  std::string names;
+  for (const auto& name : part(limit, "waits_for")) {
+    if (name.is_string()) names += (names.empty() ? "" : ", ") + escaped(name.get<std::string>());
+  }
+  return names;
+}
 
 void show_limits(const Json& limits, Output& output) {
   std::vector<std::vector<std::string>> rows;
@@ -24,23 +38,62 @@ void show_limits(const Json& limits, Output& output) {
   } else {
     output.table({"DATABASE", "MAX TTL"}, rows);
   }
+  for (const auto& limit : limits) {
+    const auto names = awaited_by(limit);
+    if (names.empty()) continue;
+    output.note("database " + std::to_string(number_field(limit, "database")) +
+                " keeps its limit until these members have confirmed the change: " + names);
+    output.note("start them, or remove those that are gone for good with starling forget");
+  }
 }
 
 Outcome<bool> set_limit(const MaxTtl& command, Context context) {
   const auto database = std::to_string(*context.access.database);
-  const auto meant = agreed(command.has_yes,
-                            "Every value in database " + database + " will expire at most " +
-                                age_text(command.ttl) +
-                                " after it was written, on all members. That cannot be undone.",
-                            "starling max-ttl " + command.typed + " --db " + database);
+  const bool lifts = command.ttl.count() == 0;
+  const auto effect =
+      lifts ? "New values in database " + database + " will have no maximum TTL, on all members."
+            : "Every value in database " + database + " will expire at most " +
+                  age_text(command.ttl) + " after it was written, on all members.";
+  const auto meant = agreed(command.has_yes, effect,
+                            "starling max-ttl " + command.typed + " --db " + database +
+                                (command.allows_database_0 ? " --allow-db-0" : ""));
   if (!meant || !*meant) return meant;
   auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
   // Older daemons know MAXTTL only by this alias.
-  const auto done =
-      asked->client.ask({"STARLING", "LIFEMAX", std::to_string(command.ttl.count() / 1000)});
+  std::vector<std::string> words{"STARLING", "LIFEMAX",
+                                 lifts ? "NONE" : std::to_string(command.ttl.count() / 1000)};
+  if (command.allows_database_0) words.emplace_back("ALLOWDB0");
+  const auto done = asked->client.ask(words);
   if (!done) return std::unexpected(done.error());
   return true;
+}
+
+Outcome<Exit> await_limit(const MaxTtl& command, Context context) {
+  const auto deadline = std::chrono::steady_clock::now() + command.within;
+  for (;;) {
+    const auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
+    if (!asked) return std::unexpected(asked.error());
+    const auto& limits = part(asked->object, "life_max");
+    std::string awaited;
+    Milliseconds in_force{};
+    for (const auto& limit : limits) {
+      if (number_field(limit, "database") != *context.access.database) continue;
+      awaited = awaited_by(limit);
+      in_force = Milliseconds{number_field(limit, "seconds") * 1000};
+    }
+    const bool is_done = in_force == command.ttl;
+    if (is_done || awaited.empty() || std::chrono::steady_clock::now() >= deadline) {
+      context.output.end_progress();
+      show_limits(limits, context.output);
+      if (!is_done && awaited.empty()) {
+        context.output.note("another member has set a different limit meanwhile; try again");
+      }
+      return is_done ? Exit::yes : Exit::no;
+    }
+    context.output.progress("waiting for " + awaited.substr(0, awaited.find(',')));
+    std::this_thread::sleep_for(confirmation_poll);
+  }
 }
 
 }
@@ -50,6 +103,7 @@ Outcome<Exit> run(const MaxTtl& command, Context context) {
     const auto is_set = set_limit(command, context);
     if (!is_set) return std::unexpected(is_set.error());
     if (!*is_set) return Exit::no;
+    return await_limit(command, context);
   }
   const auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
