@@ -276,8 +276,9 @@ TEST_CASE_FIXTURE(Fleet, "a longer limit counts for writes after the last confir
     CHECK(status(b).max_ttls[sessions].awaited == std::vector<core::NodeId>{{3}});
     put(b, key_of("before"), "1");
     increment(b, key_of("before"));
+    pass(1s);
     bring_back(c);
-    pass(10s);
+    pass(9s);
     put(b, key_of("after"));
     increment(b, key_of("before"));
     pass(250ms);

@@ -193,15 +193,15 @@ TEST_CASE("random bytes are refused") {
 }
 
 // The layout of a rumours frame, in words: 0 table, 1 root pointer, 2 to 5 head, 6 pointer to the
-// body, 7 first sequence, 8 flag and route, 9 origin, 10 pointer to the records, 11 tag of the
-// list, then two pointers for each.
+// body, 7 first sequence, 8 flag and route, 9 origin, 10 follows, 11 pointer to the records,
+// 12 tag of the list, then two pointers for each.
 TEST_CASE("malicious pointers are refused without large allocations") {
   const auto refused = [](const Bytes& bytes) {
     const auto decoded = measured(decode_frame, bytes);
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
-  constexpr std::size_t records_at = 10;
-  constexpr std::size_t first_record_at = 12;
+  constexpr std::size_t records_at = 11;
+  constexpr std::size_t first_record_at = 13;
   const auto honest = encode_frame(golden::frames().at(2).message, cluster);
   REQUIRE_FALSE(refused(honest));
 
