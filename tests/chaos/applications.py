@@ -19,13 +19,15 @@ def score_at(seconds):
 
 
 class Application(Workload):
+    SKEW = 6
+
     def __init__(self, name, history, count=1):
         super().__init__(name, history)
         self.keys = [f"{name}:{number}" for number in range(count)]
 
     def key_to_read(self, client):
         """The first key is busy. The last ones rest for longer than their TTL."""
-        return self.keys[int(len(self.keys) * client.dice.random() ** 6)]
+        return self.keys[int(len(self.keys) * client.dice.random() ** self.SKEW)]
 
     def write_and_read(self, client, write, *commands):
         query = self.query(write.key)
@@ -41,6 +43,7 @@ class Application(Workload):
 
 
 class RateLimiter(Application):
+    SKEW = 2  # Most users have only a few hits during a partition, so each side has other windows.
     HIT = "if redis.call('INCR', KEYS[1]) == 1 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end"
 
     def write(self, client):
@@ -117,8 +120,9 @@ class AllowList(Application):
 
 def mix(history):
     """{workload: its weight among the calls of a client}."""
-    return {RateLimiter("limiter", history, 20): 4, Sessions(history, depth=12): 3, SlidingWindow("window", history, 20): 6,
-            Leaderboard("board", history): 2, Presence("presence", history): 3, AllowList("allowed", history, 2): 0.5}
+    return {RateLimiter("limiter", history, 200): 8, Sessions(history, depth=8, writes_max=48): 3,
+            SlidingWindow("window", history, 20): 6, Leaderboard("board", history): 2, Presence("presence", history): 3,
+            AllowList("allowed", history, 2): 0.5}
 
 
 def lasting_keys(workloads):

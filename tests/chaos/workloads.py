@@ -299,8 +299,8 @@ class Sessions(FreshKeys):
     """See sessions.py."""
     TTL = 4
 
-    def __init__(self, history, depth=2):
-        super().__init__("session", history, COLLECTIONS, writes_max=16, depth=depth)
+    def __init__(self, history, depth=2, writes_max=16):
+        super().__init__("session", history, COLLECTIONS, writes_max, depth)
 
     def write(self, client):
         key, number = self.next_write(client)
