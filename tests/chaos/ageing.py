@@ -6,7 +6,8 @@ import statistics
 
 GROWTH_MAX = 1.5
 STEADY_AFTER = 150.0  # Seconds. The number of records grows until purges have begun, and faults delay these.
-COSTS = ("process", "commands")  # All processor time of the daemon; the time within the commands of the applications.
+# All processor time of the daemon; the wall time within commands. That grows on a busy machine, and is only reported.
+COSTS = ("process", "commands")
 
 
 def read_meter(connection):
@@ -38,7 +39,7 @@ def check_costs(report, node):
             return
         first, last = map(statistics.median, costs)
         note(report, node, f"µs per call, {name}", first, last)
-        if last > GROWTH_MAX * first and report.history.is_timed:
+        if name == "process" and last > GROWTH_MAX * first and report.history.is_timed:
             report.add("slower", f"{node}, {name}: {first:.0f} µs per call at first, {last:.0f} µs in the end")
 
 

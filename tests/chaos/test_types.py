@@ -298,7 +298,7 @@ class Applications(Case):
     def meter(self, last_cost):
         for phase, cost in (("first", 100), ("last", last_cost)):
             for node, calls in itertools.product("abc", (1, 2)):
-                self.h.event("meter", nodes=[node], text=phase, records=[calls, 500 * calls, cost * calls])
+                self.h.event("meter", nodes=[node], text=phase, records=[calls, cost * calls, calls])
             self.h.sleep(500)
 
     def test_calls_get_slower(self):
