@@ -100,13 +100,13 @@ void HorizonTracker::end_turn() {
       return storage_.stability.step_below(
           stability::passable(reading, wall_of_members(), storage_.records.has_expiring()));
     };
-    // A TTL can be prolonged until its end, so settling begins only then.
-    const auto complete =
-        passable(std::min(storage_.stability.next_horizon(), durable_completeness_));
+    const auto complete = std::min(storage_.stability.next_horizon(),
+                                   storage_.stability.step_below(durable_completeness_));
+    const auto wanted = passable(complete);
     // Settling a reading that purges nothing would delay the next one by a whole round.
     const auto settled =
-        replica_.purger().has_purgeable_at(complete)
-            ? settling_.on_reached(complete, clock_.hlc(), storage_.stability.collection())
+        replica_.purger().has_purgeable_at(wanted)
+            ? settling_.on_reached(complete, clock_.hlc(), storage_.stability.collection(), wanted)
             : core::Hlc{};
     const auto reached = passable(settled);
     const bool may_move = replica_.purger().has_purgeable_at(reached);
