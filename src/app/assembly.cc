@@ -434,6 +434,8 @@ void Assembly::Inside::make_node() {
   options.cluster_secret = secret;
   options.cut_sums_bytes_max = std::min(options.cut_sums_bytes_max, memory.settling);
   options.recent_records_bytes = memory.records;
+  // The commands of a longer script need more work, too.
+  options.call_work_max = std::max(options.call_work_max, settings.resp.script_steps / 2);
   options.is_repair_rate_auto = settings.peers.repair_bytes_per_second == 0;
   if (!options.is_repair_rate_auto) {
     options.repair_bytes_per_second = settings.peers.repair_bytes_per_second;
@@ -556,6 +558,7 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this](const node::OnReply& answer, std::size_t minutes) { report(answer, minutes); },
           [this](auto... record) { node->prefetch(record...); },
           [this](node::LocalCall& call) { return node->run(call, loop.now()); }});
+  node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
   if (auto made = open_client_tls(); !made) return made;
   for (const auto& address : settings.resp.listen) {
     std::optional<resp::Encryption> encryption;

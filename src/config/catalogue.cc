@@ -165,9 +165,9 @@ constexpr std::array table{
             },
             true},
     Setting{
-        "resp", "script_steps", Shape::number, "2000000", "a whole number (10000 to 1000000000)",
+        "resp", "script_steps", Shape::number, "5000000", "a whole number (10000 to 1000000000)",
         "Stop a Lua script after this many steps. A million steps block all other clients for "
-        "about 8 ms",
+        "about 8 ms, or for about 50 ms if they are spent on commands that write",
         [](const Written& value, Settings& to) {
           return put_between(parse_number(value.text), 10'000, 1'000'000'000, to.resp.script_steps);
         }},

@@ -126,6 +126,13 @@ inline constexpr std::size_t surveys_max = 64;
 inline constexpr auto survey_timeout = 3s;
 
 // ---- clients ----------------------------------------------------------------------------------
+// The runs of a call that lacked records may together do this many times the work of one run: some
+// seconds. Other clients are served between the runs.
+inline constexpr std::uint64_t dropped_budgets_max = 32;
+// Each such run counts at least this much, for its wait. So a call runs at most 32,000 times.
+inline constexpr std::uint64_t work_of_rerun = 4'000;
+// While the node refuses writes, a split call tries its next part at this interval.
+inline constexpr auto split_call_pause = 100ms;
 // The bytes of values that a call may use without waiting. A call that needs more is queued.
 inline constexpr std::size_t values_at_once_max = 1024 * 1024;
 // Large values that the commands of all clients read from disk at the same time. The others wait in

@@ -45,7 +45,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       rescue_{shared_},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_},
-      local_calls_{shared_},
+      local_calls_{shared_, persisted},
       clock_guard_{shared_, joining_, tracker_},
       conflict_watch_{options.conflict_alarm} {}
 

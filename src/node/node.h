@@ -81,6 +81,8 @@ class Node {
   // Runs a call; all calls go through here. Returns none if the node has taken the call over, and
   // will answer through its `reply_to`. See LocalCall::before_waiting.
   std::optional<Ran> run(LocalCall& call, core::Now now);
+  // Call it once, at the start: see calls/split_call.h.
+  void resume_split_call(PartBodyMaker make_body) { local_calls_.resume_split_call(make_body); }
   // See LocalCalls::last_turn.
   std::uint64_t last_turn() const { return local_calls_.last_turn(); }
 

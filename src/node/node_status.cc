@@ -32,6 +32,7 @@ const char* reason_of(Refusal refusal) {
     case Refusal::corrupt:
     case Refusal::too_large:
     case Refusal::too_many_elements:
+    case Refusal::too_many_runs:
     case Refusal::overloaded:
       break;  // These refuse single calls, not all writes.
   }

@@ -106,6 +106,8 @@ enum class Meta : std::uint8_t {
   max_ttl,           // core/by_space.h: the limits, in seconds, that all stored records obey.
   conversion,        // How far the records of a former format are converted: store/conversion.h.
   delivered,         // Own writes that all members had got: replica/write/local_writer.cc.
+  split_call,        // The call that runs in parts; empty: none. See node/calls/split_call.h.
+  split_progress,    // How far that call has come.
   host_expected,     // 8 bytes: until then, a host that was let in may be on its way.
 };
 

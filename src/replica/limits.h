@@ -18,8 +18,12 @@ inline constexpr std::size_t dead_shares_max = 16;
 inline constexpr std::size_t shares_before_mark = 32;
 // A call that would write more entries of a name index drops that index.
 inline constexpr std::size_t names_at_once_max = 1024;
-// Elements that one run of a call may look at: some 50 ms.
-inline constexpr std::size_t call_rows_max = 2'000'000;
+// The work of one run of a call: some 100 ms, for which all other clients wait. A unit is about
+// 25 ns.
+inline constexpr std::uint64_t call_work_default = 4'000'000;
+inline constexpr std::uint64_t work_of_row = 2;      // An element that a walk passes.
+inline constexpr std::uint64_t work_of_lookup = 8;   // A record that is found by its key.
+inline constexpr std::uint64_t bytes_per_work = 64;  // Bytes that are copied, hashed or compared.
 // The size of one listing of elements. A call that reads many elements gets longer listings: see
 // replica/state/range_loader.h.
 inline constexpr std::size_t run_bytes = 64 * 1024;

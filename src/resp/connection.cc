@@ -13,6 +13,7 @@
 #include "core/limits.h"
 #include "resp/dispatch/command_table.h"
 #include "resp/dispatch/operations.h"
+#include "resp/dispatch/parts.h"
 #include "resp/dispatch/run.h"
 #include "resp/dispatch/slices.h"
 #include "resp/limits.h"
@@ -445,8 +446,10 @@ void Connection::run_command(Request& request, const Caller& caller) {
   Reply reply{session_.protocol, is_write ? service_.settings.reply_bytes_max() : reply_bytes_now(),
               is_next ? std::move(output_) : core::Bytes{}};
   const auto body = [&](node::RecordAccess& records) {
+    PartRoom room{.bytes_max = service_.settings.unsplit_bytes_max(), .is_alone = true};
+    const bool fits = run(request, records, service_, reply, key, &room);
     // A larger answer waits until there is memory for it.
-    if (!run(request, records, service_, reply, key) && !is_write) records.postpone();
+    if (is_write ? needs_split(room, records) : !fits) records.postpone();
     return core::Bytes{};
   };
   const auto before_waiting = [&, hits = service_.clients.keyspace_hits,

@@ -102,13 +102,25 @@ inline constexpr std::size_t call_lookups_max = 256 * 1024;
 inline constexpr std::size_t pattern_bytes_max = 1024;
 // How many of these steps SCAN and KEYS take in one turn: some milliseconds.
 inline constexpr std::size_t match_steps_max = 2'000'000;
+// This many of these steps are one unit of a call's work.
+inline constexpr std::size_t match_steps_per_work = 8;
+// A subscribed pattern may take this many steps for each message. Further steps come out of its
+// share of a budget for each turn.
+inline constexpr std::size_t match_steps_free = 128;
+inline constexpr std::size_t match_steps_per_turn = 2 * match_steps_max;
+// The memory for the changes of one part of a split call: 700 small records, some milliseconds.
+// With more than replica::limits::names_at_once_max, each part would drop a name index.
+inline constexpr std::size_t part_bytes = 512 * 1024;
+// A removal or copy runs in parts if it needs more than half of what one call may take.
+inline constexpr std::size_t unsplit_bytes_max = 12 * 1024 * 1024;
 // KEYS examines at most this many keys; beyond that it fails and recommends SCAN.
 inline constexpr std::size_t keys_looked_at_max = 1'000'000;
 inline constexpr std::size_t diff_entries_default = 100;  // STARLING DIFF in one reply.
 inline constexpr std::size_t diff_entries_max = 10'000;
 inline constexpr std::size_t client_name_bytes_max = 256;
-// A script holds up all other clients while it runs: 2 million steps take some 15 ms.
-inline constexpr std::uint64_t script_steps_default = 2'000'000;
+// A script holds up all other clients while it runs: 5 million steps of Lua take some 40 ms. They
+// suffice for more than 10,000 commands.
+inline constexpr std::uint64_t script_steps_default = 5'000'000;
 // One script runs at a time. Never more than a sixth of the memory budget.
 inline constexpr std::size_t script_memory_bytes_max = 16 * 1024 * 1024;
 inline constexpr std::size_t script_text_bytes_max = 1024 * 1024;

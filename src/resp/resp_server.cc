@@ -14,6 +14,7 @@
 #include "net/byte_stream.h"
 #include "net/watches.h"
 #include "resp/connection.h"
+#include "resp/dispatch/parts.h"
 #include "resp/limits.h"
 #include "resp/protocol/texts.h"
 
@@ -177,6 +178,7 @@ struct RespServer::Inside {
   void settle_touched() {
     // This may run twice at the end of a turn, see EventLoop::on_turn_end.
     if (!service.turn_shares.is_unused()) service.turn_shares.begin_turn(touched.size());
+    service.subscriptions.begin_turn();
     for (const auto id : std::exchange(touched, {})) {
       if (auto* const client = find(id)) settle(*client);
     }
@@ -454,6 +456,10 @@ void RespServer::reload(const RespSettings& settings) {
   present.clients_max = settings.clients_max;
   present.password = settings.password;
   present.allow_flush = settings.allow_flush;
+}
+
+node::PartBody RespServer::body_of_parts(core::BytesView description) {
+  return resp::body_of_parts(inside_->service, description);
 }
 
 void RespServer::on_due(const node::AnswersDue& due) {

@@ -41,6 +41,9 @@ class RespServer {
   // of clients, the password and whether flushing is allowed. Sessions stay authenticated.
   void reload(const RespSettings& settings);
 
+  // For node::Node::resume_split_call.
+  node::PartBody body_of_parts(core::BytesView description);
+
   // Sends the answers that waited until the writes of their turn were safe.
   void on_due(const node::AnswersDue& due);
 

@@ -63,7 +63,7 @@ core::Hlc Stability::held_with(core::NodeId id) const {
 }
 
 void Stability::on_own_cut(core::Cut cut) {
-  own_cut_ = std::max(own_cut_, cut);
+  own_cut_ = std::max(own_cut_, std::min(cut, own_cut_max_.value_or(cut)));
   if (auto* us = find(self_)) us->frontier = own_cut_;
   review();
 }

@@ -44,6 +44,9 @@ class Stability {
   void set_membership_history(MembershipHistory membership_history);
   // Our root at this cut survives power loss.
   void on_own_cut(core::Cut cut);
+  // Later own cuts count as this one, so the horizon stays below a stamp that this node has issued
+  // and will write later. None: they count again.
+  void limit_own_cut(std::optional<core::Cut> cut) { own_cut_max_ = cut; }
   // Under this roster and horizon, a member's root at `cut` equals ours. `frontier` is what the
   // member had at that moment, in roster order; empty if it sent none.
   void on_equal(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier);
@@ -159,6 +162,7 @@ class Stability {
   core::Hlc completeness_;
   core::Hlc acknowledged_;
   core::Cut own_cut_;
+  std::optional<core::Cut> own_cut_max_;
   bool is_waiting_for_others_ = false;
   MembershipHistory membership_history_;
   MembershipInterval own_interval_{};  // Cached for every turn. Zero if this node has none.

@@ -117,6 +117,10 @@ core::BytesView name_of(ports::Meta meta) {
       return "conversion";
     case ports::Meta::delivered:
       return "delivered";
+    case ports::Meta::split_call:
+      return "split_call";
+    case ports::Meta::split_progress:
+      return "split_progress";
     case ports::Meta::host_expected:
       return "host_expected";
   }

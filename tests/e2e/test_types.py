@@ -146,16 +146,15 @@ def large_keys(checks, node):
     with checks.case("what is too large for one call is refused by name, and changes nothing"):
         contains(refusal("HGETALL", "wide"), "exceeds the output limit", "HSCAN")
         contains(refusal("HGETDEL", "wide", "FIELDS", 40, *range(40)), "exceeds the output limit")
-        contains(refusal("RENAME", "wide", "other"), "for copies of elements")
-        contains(refusal("RENAME", "many", "other"), "would change 60000 elements")
+        contains(refusal("EVAL", "redis.call('RENAME', 'wide', 'other')", 0), "for copies of elements")
         contains(refusal("SPOP", "many", 50_000), "would change 50000 elements")
         contains(refusal("SRANDMEMBER", "many", -2 ** 62), "would look up more than")
         contains(refusal("HRANDFIELD", "wide", -1000, "WITHVALUES"), "for copies of elements")
         contains(refusal("EVAL", "redis.call('DEL', 'wide') redis.pcall('COPY', 'many', 'other')", 0), "would change 60000")
-        contains(refusal("EVAL", "for i = 1, 100 do redis.call('SINTERCARD', 1, 'many', 'LIMIT', 5000) end", 0),
+        contains(refusal("EVAL", "for i = 1, 200 do redis.call('SINTERCARD', 1, 'many', 'LIMIT', 5000) end", 0),
                  "script was stopped")
-        replies = client.pipeline([("MULTI",), ("DEL", "wide"), ("COPY", "many", "other"), ("EXEC",)])
-        contains(str(replies[-1]), "EXECABORT", "would change 60000")
+        replies = client.pipeline([("MULTI",), ("DEL", "wide"), ("SPOP", "many", 50_000), ("EXEC",)])
+        contains(str(replies[-1]), "EXECABORT", "would change 50000")
         equal(client.pipeline([("HLEN", "wide"), ("SCARD", "many"), ("EXISTS", "other")]), [40, 60_000, 0])
 
     with checks.case("such keys can be scanned, also after a restart, and random members come from all their parts"):

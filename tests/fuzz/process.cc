@@ -6,6 +6,7 @@
 
 #include "fuzz/fuzzers.h"
 #include "fuzz/input.h"
+#include "resp/dispatch/parts.h"
 #include "store/fetch_many.h"
 
 namespace starling::fuzz {
@@ -40,6 +41,8 @@ Process::Process(ports::Store& store, const app::Identity& identity, const core:
   service_.on_reply = [this](node::ClientId client, std::uint64_t ticket, node::LocalReply reply) {
     if (auto* connection = connection_of(client)) connection->on_reply(ticket, std::move(reply));
   };
+  node_.resume_split_call(
+      [this](core::BytesView plan) { return resp::body_of_parts(service_, plan); });
   node_.start(now_);
 }
 

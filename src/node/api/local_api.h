@@ -126,6 +126,25 @@ struct ReplyTo {
 using replica::Collection;
 using replica::KeyState;
 
+class RecordAccess;
+
+// The result of one part of a call that is too large for one run: see node/calls/split_call.h.
+struct CallPart {
+  core::Bytes answer{};                   // The call's answer consists of those of its parts.
+  std::optional<core::Bytes> progress{};  // For the next part; none: this was the last one.
+};
+// Runs one part, as a body does. `progress` is empty for the first part. `refused`: why the last
+// attempt at this part has failed; the same attempt would fail again.
+using PartBody = std::move_only_function<CallPart(RecordAccess&, core::BytesView progress,
+                                                  std::optional<Refused> refused)>;
+struct SplitPlan {
+  std::vector<core::Bytes> keys{};      // Other calls on these wait for the last part.
+  std::vector<core::Bytes> isolated{};  // These of them take no records of peers meanwhile.
+  core::Bytes description{};            // After a restart, the body is made from this again.
+  PartBody body{};
+};
+using PartBodyMaker = core::FunctionRef<PartBody(core::BytesView description)>;
+
 // A body's access to records. Keys are encoded. The body sees its own changes. They take effect
 // atomically after the body has ended; each record gets its last change.
 //
@@ -143,6 +162,9 @@ class RecordAccess {
   virtual bool runs_once() const = 0;
   // Discards this run. The call is queued, and its body runs again later.
   virtual void postpone() = 0;
+  // Discards this run: the call must run in parts. If these can begin now, this calls `make_plan`,
+  // and the body never runs again. Otherwise the body runs again later.
+  virtual void split(core::FunctionRef<SplitPlan()> make_plan) = 0;
 
   // ---- keys of any type
   virtual KeyState describe(core::BytesView key) = 0;
@@ -180,8 +202,12 @@ class RecordAccess {
   virtual void drop() = 0;
   // The size of the keys and values that the changes so far will write.
   virtual std::size_t bytes_to_write() const = 0;
-  // The number of elements that the body has read or changed: a measure of its work.
+  // The number of elements that the body has read or changed.
   virtual std::uint64_t rows_used() const = 0;
+  // Counts work that the body does itself: see replica::limits::call_work_default. False: the call
+  // is too large and will be refused, so the body should end.
+  virtual bool spend(std::uint64_t work) = 0;
+  bool is_too_large() { return !spend(0); }
   // How many keys a database has. Expired ones count until they are purged.
   virtual std::uint64_t live_records(core::Space database) const = 0;
   // The time in HLC milliseconds with which an expiry is compared.
@@ -227,6 +253,8 @@ struct LocalCall : CallTerms {
   bool takes_ran = false;
 
   std::shared_ptr<replica::HeldRuns> held{};  // Cached ranges, kept while the call waits.
+  std::uint64_t work_dropped = 0;             // The work of its runs that lacked records.
+  bool is_part = false;                       // It is one part of a split call.
 };
 
 // Releases the answers that came as Ran up to this turn, for calls that asked for this `ack`.
@@ -300,7 +328,7 @@ struct LocalRescue {
   std::size_t records_max = SIZE_MAX;  // Never more than limits::rescue_chunk_records.
 };
 
-// The client has disconnected: drops its pending calls.
+// The client has disconnected: drops its calls that have not changed anything yet.
 struct LocalCancel {
   ClientId client;
 };

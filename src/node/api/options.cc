@@ -10,6 +10,24 @@ std::uint64_t decode_meta_number(core::BytesView bytes) {
   return bytes.size() == 8 ? core::from_little_endian(bytes) : 0;
 }
 
+core::Bytes encode_meta_list(const std::vector<core::Bytes>& items) {
+  core::Bytes bytes;
+  for (const auto& item : items) bytes.append(core::little_endian(item.size())).append(item);
+  return bytes;
+}
+
+std::vector<core::Bytes> decode_meta_list(core::BytesView bytes) {
+  constexpr std::size_t length_bytes = 8;
+  std::vector<core::Bytes> items;
+  while (!bytes.empty()) {
+    const auto length = core::from_little_endian(bytes);
+    if (bytes.size() < length_bytes || length > bytes.size() - length_bytes) return {};
+    items.emplace_back(bytes.substr(length_bytes, length));
+    bytes.remove_prefix(length_bytes + length);
+  }
+  return items;
+}
+
 core::Bytes encode_meta_lines(const std::set<std::string>& lines) {
   core::Bytes bytes;
   for (const auto& line : lines) bytes += line + '\n';

@@ -49,6 +49,8 @@ struct Persisted : replica::Persisted {
   core::Bytes introducers;       // A roster whose members it accepts as peers until then.
   core::Bytes places_met;        // "ID ADDRESS", one line for each member: where it was met last.
   core::Hlc host_expected;       // Until this time, an invited host may still arrive.
+  core::Bytes split_call{};      // See node/calls/split_call.h.
+  core::Bytes split_progress{};
 };
 
 // Numbers are stored as 8 little-endian bytes. Any other length reads as zero.
@@ -56,6 +58,9 @@ std::uint64_t decode_meta_number(core::BytesView bytes);
 // Texts without line breaks, stored one per line.
 core::Bytes encode_meta_lines(const std::set<std::string>& lines);
 std::set<std::string> decode_meta_lines(core::BytesView bytes);
+// Any byte strings, each stored behind its length. Malformed bytes read as an empty list.
+core::Bytes encode_meta_list(const std::vector<core::Bytes>& items);
+std::vector<core::Bytes> decode_meta_list(core::BytesView bytes);
 // Reads Meta::places_met, which has a line "ID ADDRESS" for each member.
 std::vector<std::pair<core::NodeId, membership::Address>> decode_places_met(core::BytesView bytes);
 

@@ -21,12 +21,26 @@ core::Stamp last_change_of(const core::Record* record, std::uint64_t now_ms) {
 
 void CallAccess::begin(const LocalCall& call, std::size_t added_bytes_max) {
   call_ = &call;
-  is_dropped_ = is_postponed_ = false;
+  is_dropped_ = is_postponed_ = is_locked_out_ = false;
   runs_once_.reset();
   added_.clear();
   added_bytes_ = 0;
   added_bytes_max_ = added_bytes_max;
   made_.reset();
+  if (split_call_.is_idle()) return;
+  for (const auto& key : call.keys) check_lock(key);
+}
+
+void CallAccess::split(core::FunctionRef<SplitPlan()> make_plan) {
+  STARLING_ASSERT(call_->is_write && !call_->is_part);
+  if (lacks_records() && transaction_.refusal() != Refusal::too_many_elements) return;
+  if (call_->before_waiting) {
+    postpone();
+  } else if (split_call_.is_idle()) {
+    plan_ = make_plan();
+  } else {
+    is_locked_out_ = true;
+  }
 }
 
 bool CallAccess::runs_once() const {
@@ -38,6 +52,7 @@ bool CallAccess::runs_once() const {
 }
 
 bool CallAccess::add_key(core::BytesView key) {
+  check_lock(key);
   const bool was_in_use = storage_.records.is_pinned(key);
   const auto* const stored = transaction_.hold(key, call_->want);
   if (stored == nullptr || was_in_use || stored->record.value.empty()) return stored != nullptr;
@@ -52,6 +67,7 @@ bool CallAccess::add_key(core::BytesView key) {
 // ---- reading ------------------------------------------------------------------------------------
 
 const core::Record* CallAccess::base_of(core::BytesView key, Want want) {
+  check_lock(key);
   const auto* const stored = transaction_.read(key, want);
   if (stored == nullptr) return nullptr;
   // A read must not answer "absent": the next run is refused.
@@ -74,6 +90,9 @@ const core::Record* CallAccess::string_of(core::BytesView key, Want want) {
   const auto* const rule = storage_.records.siblings().is_empty() ? nullptr : rules.rule_for(key);
   if (rule != nullptr) {
     if (const auto writes = concurrent_writes(key, want); !writes.empty()) {
+      for (const auto* write : writes) {
+        spend(write->value.size() / replica::limits::bytes_per_work);
+      }
       made_ = rules.read(*rule, core::survivors(writes), now_ms(), want == Want::values);
       return made_ ? &*made_ : nullptr;
     }
@@ -125,12 +144,15 @@ core::Bytes CallAccess::take_value(core::BytesView key) {
     return *std::move(written);
   }
   const auto* const string = get(key);
-  return string == nullptr ? core::Bytes{} : string->value;
+  const bool may_copy =
+      string != nullptr && spend(string->value.size() / replica::limits::bytes_per_work);
+  return may_copy ? string->value : core::Bytes{};
 }
 
 // ---- changing -----------------------------------------------------------------------------------
 
 void CallAccess::replace(core::BytesView key, core::Record&& base) {
+  check_lock(key);
   STARLING_ASSERT(call_->is_write);
   if (is_plain(key)) {
     transaction_.write(key, std::move(base));

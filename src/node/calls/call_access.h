@@ -4,9 +4,11 @@
 
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "node/api/local_api.h"
+#include "node/calls/split_call.h"
 #include "replica/replica.h"
 
 namespace starling::node {
@@ -16,19 +18,27 @@ inline constexpr std::size_t unasked_bytes_max = 64 * 1024;
 
 class CallAccess final : public RecordAccess {
  public:
-  explicit CallAccess(replica::Replica& replica)
-      : replica_{replica}, storage_{replica.storage}, transaction_{replica.transaction} {}
+  CallAccess(replica::Replica& replica, const SplitCall& split_call)
+      : replica_{replica},
+        storage_{replica.storage},
+        transaction_{replica.transaction},
+        split_call_{split_call} {}
 
   // Prepares the next run of `call`. Its transaction must have begun. `added_bytes_max` limits the
   // size of the values that add_key() keeps in memory.
   void begin(const LocalCall& call, std::size_t added_bytes_max);
   bool is_dropped() const { return is_dropped_; }
   bool is_postponed() const { return is_postponed_; }
+  // The call must wait for the end of the split call.
+  bool is_locked_out() const { return is_locked_out_; }
+  bool has_plan() const { return plan_.has_value(); }
+  SplitPlan take_plan() { return *std::exchange(plan_, std::nullopt); }
 
   bool add_key(core::BytesView key) override;
   bool lacks_records() const override { return transaction_.lacks_records(); }
   bool runs_once() const override;
   void postpone() override { is_postponed_ = true; }
+  void split(core::FunctionRef<SplitPlan()> make_plan) override;
 
   KeyState describe(core::BytesView key) override;
   bool is_plain(core::BytesView key) const override {
@@ -42,16 +52,25 @@ class CallAccess final : public RecordAccess {
   core::Bytes take_value(core::BytesView key) override;
   void put(core::BytesView key, core::Bytes value, std::uint64_t expiry_ms) override;
 
-  Collection& collection(core::BytesView key) override { return transaction_.collection(key); }
+  Collection& collection(core::BytesView key) override {
+    check_lock(key);
+    return transaction_.collection(key);
+  }
 
   std::optional<Refused> refusal(bool needs_room) const override;
   void drop() override { is_dropped_ = true; }
   std::size_t bytes_to_write() const override { return transaction_.bytes_to_write(); }
   std::uint64_t rows_used() const override { return transaction_.rows_used(); }
+  bool spend(std::uint64_t work) override { return transaction_.spend(work); }
   std::uint64_t live_records(core::Space database) const override;
   std::uint64_t now_ms() const override { return transaction_.now_ms(); }
 
  private:
+  void check_lock(core::BytesView key) {
+    if (!split_call_.locks(key) || call_->is_part) return;
+    is_locked_out_ = true;
+    transaction_.lack(key);
+  }
   const core::Record* base_of(core::BytesView key, ports::Want want);
   // The string without its shares.
   const core::Record* string_of(core::BytesView key, ports::Want want);
@@ -63,9 +82,12 @@ class CallAccess final : public RecordAccess {
   replica::Replica& replica_;
   replica::Storage& storage_;
   replica::Transaction& transaction_;
+  const SplitCall& split_call_;
   const LocalCall* call_ = nullptr;
   bool is_dropped_ = false;
   bool is_postponed_ = false;
+  bool is_locked_out_ = false;
+  std::optional<SplitPlan> plan_;
   mutable std::optional<bool> runs_once_;
   std::vector<core::Bytes> added_;  // Keys with values that the call has not named.
   std::size_t added_bytes_ = 0;

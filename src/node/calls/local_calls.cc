@@ -26,6 +26,9 @@ std::optional<Refusal> objection_to(const replica::Clock& clock, core::BytesView
   return std::nullopt;
 }
 
+// Callers name only base records.
+bool is_added(const core::Bytes& key) { return core::is_element(key) || core::is_derived(key); }
+
 std::size_t bytes_of(const std::vector<core::Bytes>& keys) {
   std::size_t bytes = 0;
   for (const auto& key : keys) bytes += key.size();
@@ -40,6 +43,10 @@ std::optional<Ran> LocalCalls::run(LocalCall& call) {
     const auto outcome = run_at_once(call, *ran);
     if (outcome == Outcome::has_run) return ran;
     std::exchange(call.before_waiting, nullptr)(call, outcome == Outcome::lacks_records);
+    if (outcome == Outcome::too_large) {  // The body may have consumed its input.
+      refuse(call, Refusal::too_many_elements);
+      return std::nullopt;
+    }
   }
   admit(std::move(call));
   return std::nullopt;
@@ -91,11 +98,19 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, std::size_t value_byte
   auto& transaction = replica_.transaction;
   const auto bytes_free = std::max(value_bytes, unasked_bytes_max);
   access_.begin(call, bytes_free);
-  // A body that runs at once mostly writes into the memory of its caller.
-  if (auto bytes = call.body(access_); !bytes.empty()) answer.bytes = std::move(bytes);
+  if (!access_.is_locked_out()) {
+    // A body that runs at once mostly writes into the memory of its caller.
+    if (auto bytes = call.body(access_); !bytes.empty()) answer.bytes = std::move(bytes);
+  }
+  if (access_.is_locked_out() || access_.has_plan()) {
+    transaction.drop();
+    return access_.has_plan() ? Outcome::split : Outcome::locked_out;
+  }
   if (!transaction.finish()) {
+    const bool is_too_large =
+        transaction.refusal() == Refusal::too_many_elements && !access_.is_postponed();
     transaction.drop(lacks);
-    return Outcome::lacks_records;
+    return is_too_large ? Outcome::too_large : Outcome::lacks_records;
   }
   // Only now it is known how much the body answers. Without memory for that it runs again later.
   const bool is_unexpected = answer.bytes.size() > bytes_free &&
@@ -126,18 +141,62 @@ void LocalCalls::admit(LocalCall call) {
   prepare(std::move(call));
 }
 
+void LocalCalls::refuse(const LocalCall& call, Refusal why) {
+  if (!call.is_part) return shared_.refuse(call.reply_to, why);
+  const bool refuses_writes = why == refusal_now(true, call.needs_room, {});
+  split_call_.on_refused(why, refuses_writes || why == Refusal::overloaded);
+  if (!refuses_writes) return;
+  // That may last, so the clients that wait learn the reason.
+  for (const auto& waiting : std::exchange(locked_out_, {})) refuse(waiting, why);
+}
+
+std::uint64_t LocalCalls::suspend(LocalCall call) {
+  suspended_.emplace(++suspensions_, std::move(call));
+  return suspensions_;
+}
+
+std::optional<LocalCall> LocalCalls::wake(std::uint64_t number) {
+  const auto found = suspended_.extract(number);
+  if (found.empty()) return std::nullopt;
+  return std::move(found.mapped());
+}
+
+void LocalCalls::wait_for_split_call(LocalCall call) {
+  if (locked_out_.size() >= core::limits::pending_operations_max) {
+    return refuse(call, Refusal::overloaded);
+  }
+  call.held.reset();  // The parts may need that memory.
+  std::erase_if(call.keys, is_added);
+  call.keys.shrink_to_fit();
+  locked_out_.push_back(std::move(call));
+}
+
+void LocalCalls::on_part_ran(const Answer& answer) {
+  auto finished = split_call_.on_ran(answer, replica_.transaction.being_cleared());
+  if (!finished || !finished->reply_to.answer) return;
+  answer_write(std::move(finished->reply_to), finished->ack, std::move(finished->answer),
+               std::move(finished->being_cleared));
+}
+
 // Lets the call run again when it will find what its last run has lacked.
 void LocalCalls::supply(LocalCall call, replica::Lacks lacks) {
   if (lacks.refusal) return refuse(call, *lacks.refusal);
+  call.work_dropped += std::max(replica_.transaction.work(), limits::work_of_rerun);
+  if (call.work_dropped / limits::dropped_budgets_max > storage_.options.call_work_max) {
+    return refuse(call, Refusal::too_many_runs);
+  }
   // A key that the call has waited for lacks its value.
   const auto is_lacking = [&](const core::Bytes& key) { return lacks.keys.erase(key) > 0; };
   if (std::ranges::count_if(call.keys, is_lacking) > 0) call.want = ports::Want::values;
-  call.keys.insert(call.keys.end(), lacks.keys.begin(), lacks.keys.end());
+  const auto known_keys = call.keys.size();
+  std::size_t found_bytes = 0;  // A script may find thousands of keys in one run.
+  for (const auto& key : lacks.keys) {
+    if (found_bytes > replica_.transaction.memory_max() / 2) break;
+    if (!is_added(key)) found_bytes += core::limits::read_key_bytes + 3 * key.size();
+    call.keys.push_back(key);
+  }
   if (!call.held) call.held = std::make_shared<replica::HeldRuns>();
   auto& loader = replica_.range_loader;
-  const auto is_added = [](const core::Bytes& key) {
-    return core::is_element(key) || core::is_derived(key);
-  };
   std::size_t added_bytes = 0;
   for (const auto& key : call.keys) added_bytes += is_added(key) ? replica::memory_for(key) : 0;
   const bool holds_too_much = !lacks.ranges.empty() && call.held->bytes > loader.held_bytes_max();
@@ -146,13 +205,17 @@ void LocalCalls::supply(LocalCall call, replica::Lacks lacks) {
   }
   auto held = call.held;
   // While it waits for other calls, it keeps no more than its client has been charged with.
-  const bool has_room = added_bytes <= unasked_bytes_max || loader.take_room(held);
+  const bool has_room =
+      added_bytes + found_bytes + lacks.ranges_bytes <= unasked_bytes_max || loader.take_room(held);
   if (!has_room || lacks.count) {
+    call.keys.resize(known_keys);
     std::erase_if(call.keys, is_added);
     call.keys.shrink_to_fit();
   }
   if (lacks.count) call.held.reset();
-  auto again = [this, call = std::move(call)]() mutable { run_when_readable(std::move(call)); };
+  auto again = [this, number = suspend(std::move(call))] {
+    if (auto woken = wake(number)) run_when_readable(*std::move(woken));
+  };
   if (lacks.count) return replica_.sweeper.when_counted(*lacks.count, std::move(again));
   if (!has_room) return loader.wait_for_room(std::move(held), std::move(again));
   loader.load(std::move(lacks.ranges), std::move(held), std::move(again));
@@ -193,9 +256,9 @@ void LocalCalls::run_when_readable(LocalCall call, std::size_t value_bytes) {
   value_bytes_ += value_bytes;
   storage_.when_readable(
       std::move(keys), want, bytes,
-      [=, this, call = std::move(call), siblings = std::move(siblings)]() mutable {
+      [=, this, number = suspend(std::move(call)), siblings = std::move(siblings)] {
         values_used_ += value_bytes;
-        execute(call, siblings, value_bytes);
+        if (auto woken = wake(number)) execute(*woken, siblings, value_bytes);
       });
   if (keys_ahead.empty() || storage_.pending_reads().is_full()) return;
   const auto bytes_ahead = bytes_of(keys_ahead);
@@ -267,11 +330,15 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
   replica::Lacks lacks;
   const auto outcome = run_body(call, value_bytes, answer, &lacks);
   if (outcome == Outcome::lacks_records) return supply(std::move(call), std::move(lacks));
+  if (outcome == Outcome::too_large) return refuse(call, Refusal::too_many_elements);
+  if (outcome == Outcome::locked_out) return wait_for_split_call(std::move(call));
+  if (outcome == Outcome::split) return split_call_.begin(call, access_.take_plan());
   if (outcome == Outcome::must_wait) {
     call.held.reset();
     for_values_.emplace_back(std::move(call), answer.bytes.size());
     return;
   }
+  if (call.is_part) return on_part_ran(answer);
   if (call.is_write) {
     const auto& being_cleared = replica_.transaction.being_cleared();
     if (call.takes_ran && being_cleared.empty()) {
@@ -311,6 +378,14 @@ void LocalCalls::end_turn() {
 }
 
 void LocalCalls::on_time() {
+  if (const auto due = split_call_.next_deadline(); due && *due <= clock_.instant()) {
+    admit(split_call_.take_part());
+  }
+  while (split_call_.is_idle() && !locked_out_.empty()) {
+    auto call = std::move(locked_out_.front());
+    locked_out_.pop_front();
+    admit(std::move(call));
+  }
   prepare_more();
   value_bytes_ -= std::exchange(values_used_, 0);
   while (!for_values_.empty() && may_read(for_values_.front().first, for_values_.front().second)) {
@@ -321,7 +396,8 @@ void LocalCalls::on_time() {
 }
 
 std::optional<core::Instant> LocalCalls::next_deadline() const {
-  if (values_used_ == 0 && preparing_.empty()) return std::nullopt;
+  const bool is_unlocked = split_call_.is_idle() && !locked_out_.empty();
+  if (values_used_ == 0 && preparing_.empty() && !is_unlocked) return split_call_.next_deadline();
   return clock_.next_turn();
 }
 
@@ -357,12 +433,15 @@ void LocalCalls::on_verify(LocalVerify call) {
 }
 
 void LocalCalls::on_cancel(ClientId client) {
+  if (client == ClientId{}) return;
   if (verifying_ == client) {
     verifying_.reset();
     replica_.scrub().cancel();
   }
   const auto is_theirs = [client](const LocalCall& call) { return call.reply_to.client == client; };
   std::erase_if(paused_, is_theirs);
+  std::erase_if(locked_out_, is_theirs);
+  std::erase_if(suspended_, [&](const auto& one) { return is_theirs(one.second); });
   if (!preparing_.empty() && is_theirs(preparing_.front())) keys_prepared_ = 0;
   std::erase_if(preparing_, is_theirs);
   std::erase_if(for_values_,

@@ -1,7 +1,7 @@
 #pragma once
 // Runs the calls and scans of applications. Every body runs in run_body(). If it lacks records, its
 // run is dropped, and it runs again when they are in memory. A write also waits while the disk is
-// behind. A call that cannot run is refused.
+// behind. A call that cannot run is refused. One that is too large may run in parts: split_call.h.
 //
 //   run ──▶ run_body ──▶ answer
 //            ▲   └─lacks records─▶ supply ─▶ paused, or waits for memory, keys, ranges or a count
@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <span>
 #include <utility>
@@ -22,16 +23,18 @@ namespace starling::node {
 
 class LocalCalls {
  public:
-  explicit LocalCalls(Shared& shared)
+  LocalCalls(Shared& shared, const Persisted& persisted)
       : shared_{shared},
         replica_{shared.replica},
         storage_{shared.replica.storage},
         clock_{shared.clock},
         out_{shared.out},
-        access_{replica_} {}
+        split_call_{storage_, clock_, persisted},
+        access_{replica_, split_call_} {}
 
   // See Node::run.
   std::optional<Ran> run(LocalCall& call);
+  void resume_split_call(PartBodyMaker make_body) { split_call_.resume(make_body); }
   void on_scan(LocalScan scan);
   void on_conflicts(LocalConflicts call);
   // One check of the store runs at a time. Others are refused.
@@ -55,7 +58,14 @@ class LocalCalls {
     std::vector<ScannedKey> found{};  // These replace what the base records say.
     std::uint64_t cursor_of_end = 0;  // Of `range`, if it ends where a leaf of elements begins.
   };
-  enum class Outcome : std::uint8_t { has_run, lacks_records, must_wait };
+  enum class Outcome : std::uint8_t {
+    has_run,
+    lacks_records,
+    must_wait,
+    locked_out,
+    split,
+    too_large
+  };
 
   void begin_scan(LocalScan scan);
   Scan next_part(LocalScan call) const;
@@ -75,6 +85,12 @@ class LocalCalls {
   void answer_write(ReplyTo reply_to, Ack ack, Answer answer,
                     std::vector<core::Bytes> being_cleared);
   void admit(LocalCall call);
+  // Keeps a call while it waits for another part of the node. Returns its number for wake().
+  std::uint64_t suspend(LocalCall call);
+  // None: the client has left.
+  std::optional<LocalCall> wake(std::uint64_t number);
+  void wait_for_split_call(LocalCall call);
+  void on_part_ran(const Answer& answer);
   void supply(LocalCall call, replica::Lacks lacks);
   // `value_bytes`: size of the large values that the call may read now. Zero: only heads and small
   // values are read, which shows how much the call needs.
@@ -92,14 +108,18 @@ class LocalCalls {
   // Why a call must be refused now; none: it may run or pause.
   std::optional<Refusal> refusal_now(bool is_write, bool needs_room,
                                      std::span<const core::Bytes> keys) const;
-  void refuse(const LocalCall& call, Refusal why) { shared_.refuse(call.reply_to, why); }
+  void refuse(const LocalCall& call, Refusal why);
 
   Shared& shared_;
   replica::Replica& replica_;
   replica::Storage& storage_;
   replica::Clock& clock_;
   Outgoing& out_;
+  SplitCall split_call_;
   CallAccess access_;
+  std::deque<LocalCall> locked_out_;  // They wait for the end of the split call, in order.
+  std::map<std::uint64_t, LocalCall> suspended_;
+  std::uint64_t suspensions_ = 0;
   std::size_t scans_ = 0;               // Scans of records or conflicts that wait for the store.
   std::size_t scans_running_ = 0;       // Scans of records only.
   std::deque<LocalScan> scans_paused_;  // Their results would take too much memory together.

@@ -456,6 +456,7 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
                           stored.record.head.stamp == head.stamp;
   const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
   if (record.is_bare && (!amends_ours || is_share)) return false;
+  if (storage_.isolated_keys.contains(core::key_for_users(incoming.key))) return false;
   if (!storage_.max_ttl.admits(incoming.key, head)) return false;
   if (!is_ordinary(incoming) && work.merged.incomplete.may_have(incoming.key)) return false;
   if (stored.presence == ports::Presence::corrupt) {

@@ -34,6 +34,7 @@ struct Options {
   std::uint64_t horizon_step_seconds = core::limits::horizon_step_seconds;
   // How long a write waits for its sync if nothing else waits for it. At most sync_delay_max.
   core::Duration sync_delay = core::limits::sync_delay_default;
+  std::uint64_t call_work_max = limits::call_work_default;
   DiskWatch::Bounds disk;
   // The scrub reads and checks the whole store once per period; zero: never.
   core::Duration scrub_period = std::chrono::days{7};

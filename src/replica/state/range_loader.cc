@@ -1,6 +1,7 @@
 #include "replica/state/range_loader.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "core/limits.h"
@@ -10,7 +11,8 @@ namespace starling::replica {
 namespace {
 
 constexpr std::size_t loads_at_once_max = 4;
-constexpr std::size_t doublings_max = 5;  // Of a listing: 4,096 records, 2 MiB.
+constexpr std::size_t ranges_at_once_max = 32;  // Of one load.
+constexpr std::size_t doublings_max = 5;        // Of a listing: 4,096 records, 2 MiB.
 
 }
 
@@ -76,12 +78,15 @@ void RangeLoader::end_turn() {
 void RangeLoader::start(Load started) {
   ++running_;
   const auto load = std::make_shared<Load>(std::move(started));  // Shared by its listings.
-  load->listings_out = load->ranges.size();
+  const auto rest = std::span{load->ranges}.subspan(load->next);
+  const auto group = rest.first(std::min(rest.size(), ranges_at_once_max));
+  load->next += group.size();
+  load->listings_out = group.size();
   const auto doublings = std::min(load->held->listings++, doublings_max);
   const bool is_large = large_.lock() == load->held;
-  for (const auto& [range, direction, needs_rows] : load->ranges) {
+  for (const auto& [range, direction, needs_rows] : group) {
     const auto bytes_max =
-        (limits::run_bytes << (is_large || !needs_rows ? doublings : 0)) / load->ranges.size();
+        (limits::run_bytes << (is_large || !needs_rows ? doublings : 0)) / group.size();
     const ports::ListOptions options{ports::Want::values, core::limits::run_rows << doublings,
                                      bytes_max, direction, true};
     const auto watch = storage_.records.watch_range(range);
@@ -96,9 +101,22 @@ void RangeLoader::start(Load started) {
       }
       if (--load->listings_out > 0) return;
       --running_;
-      load->done();
+      on_group_listed(std::move(*load));
     });
   }
+}
+
+void RangeLoader::on_group_listed(Load load) {
+  const auto is_listed = [this](const RangeWanted& wanted) {
+    const auto& [range, direction, needs_rows] = wanted;
+    const auto& place = direction == core::Direction::forwards ? range.begin : range.end;
+    return storage_.records.ranges().find(place, direction) != nullptr;
+  };
+  while (load.next < load.ranges.size() && is_listed(load.ranges[load.next])) ++load.next;
+  const auto bytes_max =
+      large_.lock() == load.held ? held_bytes_max() / 2 : limits::held_rows_bytes_free;
+  if (load.next == load.ranges.size() || load.held->bytes > bytes_max) return load.done();
+  waiting_.push_back(std::move(load));
 }
 
 }

@@ -24,6 +24,8 @@ struct RangeWanted {
   core::Range range;
   core::Direction direction = core::Direction::forwards;
   bool needs_rows = true;  // False: their number is enough.
+
+  friend bool operator==(const RangeWanted&, const RangeWanted&) = default;
 };
 
 // The runs that one operation keeps in the cache.
@@ -41,7 +43,7 @@ class RangeLoader {
   RangeLoader(Storage& storage, Clock& clock) : storage_{storage}, clock_{clock} {}
 
   // Lists the beginning of each range, then runs `done`; at once if there is no range. `held` is
-  // shared by the operation and its listings.
+  // shared by the operation and its listings. Ends early if `held` takes too much memory.
   void load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held, Continuation done);
   // Runs `done` when a run of a transaction will find what an earlier run has lacked. `keys` are
   // those of all runs so far. Notes the corrupt ones among them.
@@ -64,9 +66,11 @@ class RangeLoader {
     std::shared_ptr<HeldRuns> held;
     Continuation done;
     std::size_t listings_out = 0;
+    std::size_t next = 0;  // The first range that is still to be listed.
   };
 
   void start(Load load);
+  void on_group_listed(Load load);
 
   Storage& storage_;
   Clock& clock_;

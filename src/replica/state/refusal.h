@@ -20,6 +20,7 @@ enum class Refusal : std::uint8_t {
   rules,              // The node violates a specification that says so: see policy/.
   too_large,          // The values that the call reads are larger than one call may hold.
   too_many_elements,  // The call reads or changes more elements than one call may.
+  too_many_runs,      // The call has run again and again, and still lacks records.
   overloaded,         // Too many calls are waiting.
   not_running,        // The node is stopping.
 };

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -132,6 +133,8 @@ class Storage {
   MaxTtl max_ttl;
   DiskWatch disk;
   Counters counters;
+  // Keys that are being copied in parts. They take no records of peers; repair brings those later.
+  std::set<core::Bytes, std::less<>> isolated_keys;
 
  private:
   void fetch(std::vector<core::Bytes> keys, ports::Want want);

@@ -196,6 +196,7 @@ Element Collection::element_of(const core::ElementKey& key, const Reading& readi
 }
 
 std::optional<Element> Collection::find(Type type, core::BytesView name) {
+  if (!transaction_.spend(name.size() / limits::bytes_per_work)) return std::nullopt;
   if (entry_.of(type).count == 0) return std::nullopt;
   const auto key = types::element_key(key_, types::kind_of(type), name);
   const auto reading = read(key);
@@ -595,6 +596,25 @@ void Collection::replace(core::Record base) {
   if (needs_sweep) entry_.clears_up_to = base_->stamp.hlc;
   entry_.untaken_from = no_generation;
   entry_.count_nothing();
+  is_changed_ = true;
+  follow_base();
+}
+
+core::Hlc Collection::begin_replacement() {
+  const auto floor = transaction_.stamp_above(stamps_above()).hlc;
+  // The deadline of the old elements may come before the last part.
+  if (storage_.max_ttl.of(key_)) resumed_ = begin_generation(0);
+  return floor;
+}
+
+void Collection::end_replacement(core::Hlc floor) {
+  const core::Stamp stamp{floor, storage_.options.id};
+  if (floor <= horizon() || (base_ && stamp <= base_->stamp)) return;
+  const auto now = transaction_.stamp_above(std::max(stamps_above(), floor));
+  core::Record base{{.stamp = stamp, .tombstone = true, .amended = now}};
+  if (base_) base.context = record_at(key_).context;
+  base_ = base.head;
+  transaction_.write_stamped(key_, std::move(base));
   is_changed_ = true;
   follow_base();
 }

@@ -108,6 +108,11 @@ class Collection {
   void replace(core::Record base);
   // Changes the TTL of the key, which exists.
   void amend(std::uint64_t expiry_ms);
+  // A replacement that takes several transactions. The first function returns its floor. The caller
+  // then writes all new elements and erases all others, while the horizon stays below the floor.
+  // The second function writes the base record, which ends older elements that only peers have.
+  core::Hlc begin_replacement();
+  void end_replacement(core::Hlc floor);
   // Differs after each change of an element, and after the key has expired.
   std::uint64_t version();
 

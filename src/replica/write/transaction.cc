@@ -20,7 +20,7 @@ using ports::Presence;
 using ports::Want;
 
 constexpr std::size_t few_slots = 8;  // Searched one by one.
-constexpr std::size_t ranges_wanted_max = 32;
+constexpr std::size_t ranges_wanted_bytes_max = 2 * 1024 * 1024;
 constexpr std::size_t read_bytes_kept_max = 64 * 1024;
 
 bool is_there(const ports::ReadResult& stored) {
@@ -39,10 +39,24 @@ core::Range range_to_list(core::BytesView begin, core::BytesView end, Direction 
   return range;
 }
 
+// A record that is only read is in neither the batch, nor the cuts, nor the rumours.
+std::size_t memory_to_hold(core::BytesView key) { return memory_for(key) / 2; }
+
+std::uint64_t work_to_find(core::BytesView key) {
+  return limits::work_of_lookup + key.size() / limits::bytes_per_work;
+}
+
 core::Hlc made_of(const ports::ReadResult& stored) {
   return stored.presence == Presence::found ? stored.record.head.made().hlc : core::Hlc{};
 }
 
+}
+
+void Lacks::add(RangeWanted wanted) {
+  if (ranges_bytes > ranges_wanted_bytes_max || (!ranges.empty() && ranges.back() == wanted))
+    return;
+  ranges_bytes += sizeof wanted + wanted.range.begin.size() + wanted.range.end.size();
+  ranges.push_back(std::move(wanted));
 }
 
 Transaction::Transaction(Storage& storage, Clock& clock, LocalWriter& writer, Sweeper& sweeper)
@@ -58,8 +72,8 @@ void Transaction::begin(Role role) {
   is_open_ = true;
   role_ = role;
   now_ms_ = clock_.expiry_now().ms();
-  has_read_unwritten_ = false;
-  rows_used_ = listed_ = 0;
+  has_read_unwritten_ = is_too_large_ = false;
+  work_ = rows_used_ = listed_ = 0;
   rows_to_clear_ = limits::cleared_at_once_max;
   being_cleared_.clear();
 }
@@ -99,6 +113,11 @@ void Transaction::refuse(Refusal why) {
   if (!std::exchange(has_lacks_, true)) lacks_.refusal = why;
 }
 
+void Transaction::refuse_as_too_large() {
+  is_too_large_ = true;
+  refuse(Refusal::too_many_elements);
+}
+
 void Transaction::wait_for_count(core::BytesView base) {
   if (role_ == Role::upkeep) return;
   has_lacks_ = true;
@@ -111,12 +130,13 @@ void Transaction::answer_after_sweep(core::BytesView base) {
 }
 
 Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known) {
+  if (!spend(work_to_find(key))) return nullptr;
   auto* const slot = find(key);
   if (slot != nullptr && slot->present().is_enough_for(want)) return slot;
   const bool is_of_elements = core::is_element(key) || core::is_derived(key);
   if (is_of_elements &&
-      (element_slots_ >= core::limits::call_records_max || element_memory_ > memory_max())) {
-    refuse(Refusal::too_many_elements);
+      (elements_changed_ >= core::limits::call_records_max || element_memory_ > memory_max())) {
+    refuse_as_too_large();
     return nullptr;
   }
   // A key that is being fetched must not change.
@@ -134,15 +154,17 @@ Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known)
     return nullptr;
   }
   if (slot != nullptr) return slot;
+  spend(pinned->stored().record.value.size() / limits::bytes_per_work);
   if (is_of_elements) {
     ++element_slots_;
-    element_memory_ += memory_for(key);
+    element_memory_ += memory_to_hold(key);
   }
   return last_ = &slots_.emplace_back(*pinned);
 }
 
 const ports::ReadResult* Transaction::read(core::BytesView key, Want want) {
   if (last_ != nullptr && find(key) != nullptr) return hold(key, want);
+  if (!spend(work_to_find(key))) return nullptr;
   if (role_ != Role::newcomer && records_.is_pinned(key)) {
     if (!records_.is_at_hand(key, want)) return hold(key, want);
     has_read_unwritten_ |= records_.is_unwritten(key);
@@ -151,6 +173,7 @@ const ports::ReadResult* Transaction::read(core::BytesView key, Want want) {
   // Earlier operations that wait for this key go first.
   if (!storage_.pending_reads().is_waited_for(key) &&
       records_.read(key, want, read_, has_read_unwritten_)) {
+    spend(read_.record.value.size() / limits::bytes_per_work);
     return &read_;
   }
   // The record may be in use without its value.
@@ -182,7 +205,7 @@ std::vector<std::pair<core::Bytes, const ports::ReadResult*>> Transaction::sibli
 
 Collection& Transaction::collection(core::BytesView base) {
   if (const auto at = collections_.find(base); at != collections_.end()) return *at->second;
-  if (collections_.size() >= core::limits::call_records_max) refuse(Refusal::too_many_elements);
+  if (collections_.size() >= core::limits::call_records_max) refuse_as_too_large();
   auto opened = std::make_unique<Collection>(storage_, clock_, writer_, *this, base);
   const core::BytesView key = opened->key_;
   return *collections_.emplace(key, std::move(opened)).first->second;
@@ -192,6 +215,7 @@ Collection& Transaction::collection(core::BytesView base) {
 
 // The run with the first rows of `rest`. Null: it is lacking.
 RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool needs_rows) {
+  if (!spend(work_to_find(rest.begin))) return nullptr;
   auto& ranges = records_.ranges();
   const auto place = direction == Direction::forwards ? rest.begin : rest.end;
   auto* run = ranges.find(place, direction);
@@ -205,9 +229,7 @@ RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool
     if (!runs.empty()) return ranges.find(place, direction);
   }
   has_lacks_ = true;
-  if (lacks_.ranges.size() < ranges_wanted_max) {
-    lacks_.ranges.push_back({std::move(gap), direction, needs_rows});
-  }
+  lacks_.add({std::move(gap), direction, needs_rows});
   return nullptr;
 }
 
@@ -243,11 +265,9 @@ class Transaction::Walk {
   }
 
  private:
-  bool charge(std::uint64_t rows) {
+  bool charge(std::uint64_t rows, std::size_t bytes = 0) {
     transaction_.rows_used_ += rows;
-    if (transaction_.rows_used_ <= limits::call_rows_max) return true;
-    transaction_.refuse(Refusal::too_many_elements);
-    return false;
+    return transaction_.spend(rows * limits::work_of_row + bytes / limits::bytes_per_work);
   }
 
   std::ranges::subrange<Slots::const_iterator> slots_in(const Span& range) const {
@@ -299,8 +319,8 @@ class Transaction::Walk {
     const auto skipped = std::min<std::uint64_t>(skip_, count);
     skip_ -= skipped;
     for (auto at = skipped; at < count; ++at) {
-      if (!charge(1)) return false;
-      if (!visit_(row_at(direction_ == Direction::forwards ? at : count - 1 - at))) return false;
+      const auto row = row_at(direction_ == Direction::forwards ? at : count - 1 - at);
+      if (!charge(1, row.key.size() + row.value.size()) || !visit_(row)) return false;
     }
     return true;
   }
@@ -346,6 +366,12 @@ const core::Record* Transaction::change(Slot& slot, How how, core::Record&& afte
   const bool was_there = is_there(slot.present());
   const auto is_own = [](How one) { return one == How::written || one == How::amended; };
   if (is_own(how) && !is_own(slot.how)) own_.push_back(&slot);
+  if (slot.how == How::unchanged && (core::is_element(key) || how == How::derived)) {
+    ++elements_changed_;
+    element_memory_ += memory_for(key) - memory_to_hold(key);
+  }
+  // APPEND and the like reuse the bytes that the run has written before.
+  spend((after.value.size() - std::min(after.value.size(), slot.bytes)) / limits::bytes_per_work);
   slot.how = how;
   slot.after.presence = presence;
   slot.after.record = std::move(after);
@@ -437,7 +463,8 @@ void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> va
   change(*slot, How::derived, {{}, std::move(value).value_or(core::Bytes{})}, presence);
 }
 
-std::uint64_t Transaction::keys_added(core::Space database) const {
+std::uint64_t Transaction::keys_added(core::Space database) {
+  if (!spend(collections_.size())) return 0;
   auto added = bases_added_[database];
   for (const auto& [base, collection] : collections_) {
     if (core::space_of(base) != database) continue;
@@ -522,9 +549,7 @@ core::Hlc Transaction::apply() {
 void Transaction::drop(Lacks* lacks) {
   if (has_lacks_ && lacks != nullptr) {
     lacks->keys.merge(lacks_.keys);
-    for (auto& range : lacks_.ranges) {
-      if (lacks->ranges.size() < ranges_wanted_max) lacks->ranges.push_back(std::move(range));
-    }
+    for (auto& range : lacks_.ranges) lacks->add(std::move(range));
     if (lacks_.count) lacks->count = std::move(lacks_.count);
     if (lacks_.refusal) lacks->refusal = lacks_.refusal;
   }
@@ -555,7 +580,7 @@ void Transaction::clear() {
     collections_.clear();
   }
   if (element_memory_ > limits::large_call_bytes) storage_.on_large_call(element_memory_);
-  element_slots_ = element_memory_ = bytes_ = 0;
+  element_slots_ = elements_changed_ = element_memory_ = bytes_ = 0;
   bases_added_ = {};
 }
 

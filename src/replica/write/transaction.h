@@ -39,6 +39,10 @@ struct Lacks {
   std::vector<RangeWanted> ranges;          // To be listed.
   std::optional<core::Bytes> count;         // The base record of a key that must be counted first.
   std::optional<Refusal> refusal;           // No later run would count either.
+  std::size_t ranges_bytes = 0;             // The memory of `ranges`.
+
+  // Leaves the range to a later run if there are too many.
+  void add(RangeWanted wanted);
 };
 
 class Transaction {
@@ -78,8 +82,18 @@ class Transaction {
   // The keys whose delete a sweep completes. The call is answered after that.
   const std::vector<core::Bytes>& being_cleared() const { return being_cleared_; }
   std::uint64_t rows_used() const { return rows_used_; }
+  // Counts work: see limits::call_work_default. False: the run has exceeded its budget, or another
+  // limit of its size. It is refused then, and finds no further record.
+  bool spend(std::uint64_t work) {
+    work_ += work;
+    if (work_ > storage_.options.call_work_max) refuse_as_too_large();
+    return !is_too_large_;
+  }
+  std::uint64_t work() const { return work_; }
+  // Why no run of this operation can succeed.
+  std::optional<Refusal> refusal() const { return lacks_.refusal; }
   // By how much the changes raise the number of keys; counts modulo 2^64.
-  std::uint64_t keys_added(core::Space database) const;
+  std::uint64_t keys_added(core::Space database);
 
   // ---- reading ----------------------------------------------------------------------------------
   // The record with the changes so far. Null: it is not in memory. Valid until the next call.
@@ -163,6 +177,7 @@ class Transaction {
   void wait_for_count(core::BytesView base);
   void answer_after_sweep(core::BytesView base);
   void refuse(Refusal why);
+  void refuse_as_too_large();
   void flush_collections();
   void mark_replacements();
   void note_call();
@@ -178,6 +193,7 @@ class Transaction {
   Role role_ = Role::newcomer;
   bool is_open_ = false;
   bool has_lacks_ = false;
+  bool is_too_large_ = false;
   bool has_read_unwritten_ = false;
   std::uint64_t now_ms_ = 0;
   Lacks lacks_;
@@ -187,9 +203,11 @@ class Transaction {
   Slots by_key_;          // An index of the first slots, built when there are many.
   std::vector<Slot*> own_;
   std::size_t element_slots_ = 0;  // The slots of elements and derived entries.
+  std::size_t elements_changed_ = 0;
   std::size_t element_memory_ = 0;
   std::size_t bytes_ = 0;
   std::uint64_t rows_used_ = 0;
+  std::uint64_t work_ = 0;
   std::size_t listed_ = 0;           // See limits::listed_at_once_max.
   std::uint64_t rows_to_clear_ = 0;  // The remainder of limits::cleared_at_once_max.
   std::vector<core::Bytes> being_cleared_;

@@ -74,9 +74,10 @@ std::optional<core::Bytes> scan_step(DataCall& call, node::Collection& collectio
       return false;
     }
     ++looked_at;
-    const auto matches = options.pattern == "*" ? true
-                                                : matches_glob_within(options.pattern, element.name,
-                                                                      4 * limits::match_steps_max);
+    constexpr auto steps_max = 4 * limits::match_steps_max;
+    auto left = steps_max;
+    const auto matches = matches_glob_within(options.pattern, element.name, left);
+    call.records.spend((steps_max - left) / limits::match_steps_per_work);
     if (matches) return !*matches || writer.add(element);
     call.reply.cut_back(begin);
     stop_call(call, "ERR the pattern takes too long on a name of this key; use a simpler one");

@@ -5,6 +5,7 @@
 #include <numeric>
 #include <optional>
 
+#include "core/little_endian.h"
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/dispatch/commands.h"
@@ -207,14 +208,69 @@ void count_range(DataCall& call, By by) {
   call.reply.count(selection->count == 0 ? 0 : selection->zset->count(selection->range));
 }
 
+// The rest of a removal in parts. It names members, not ranks, because peers may write meanwhile.
+struct RestOfRemoval {
+  std::uint64_t removed = 0;
+  ElementCopy first{};
+  ElementCopy last{};
+
+  ScoreRange range() const { return {{first.score, first.name}, {last.score, last.name, true}}; }
+  std::vector<core::Bytes> encode() const {
+    return {core::little_endian(removed), first.name, types::encode_score(first.score), last.name,
+            types::encode_score(last.score)};
+  }
+  static RestOfRemoval decode(std::vector<core::Bytes> items) {
+    items.resize(5);
+    return {core::from_little_endian(items[0]),
+            {.name = items[1], .score = types::decode_score(items[2])},
+            {.name = items[3], .score = types::decode_score(items[4])}};
+  }
+};
+
+ElementCopy copy_of_member(const Element& member) {
+  return {.name = core::Bytes{member.name}, .score = member.score};
+}
+
+// Requires a selection that goes forwards, and has no limit.
+ElementCopy last_member_of(Selection selection) {
+  if (selection.following) {
+    selection.skip += selection.count - 1;
+    *selection.following -= selection.count - 1;
+  } else {
+    selection.direction = Direction::backwards;
+  }
+  ElementCopy last;
+  visit_selection(selection, [&](const Element& member) {
+    last = copy_of_member(member);
+    return false;
+  });
+  return last;
+}
+
 void remove_range(DataCall& call, By by) {
-  const auto selection = select_members(call, {.by = by});
-  if (!selection) return;
+  const bool has_begun = call.room != nullptr && !call.room->progress.empty();
+  auto rest = has_begun ? RestOfRemoval::decode(call.room->progress) : RestOfRemoval{};
+  const auto selection = has_begun ? Selection{call.open(1, Type::zset), rest.range()}
+                                   : select_members(call, {.by = by});
+  if (!selection || selection->zset == nullptr) return;
   Gathered members{call};
-  visit_selection(*selection, [&](const Element& member) { return members.add(member); });
-  if (members.is_complete() &&
-      erase_elements(call, *selection->zset, Type::zset, members.elements)) {
-    call.reply.count(members.elements.size());
+  std::optional<ElementCopy> next;
+  visit_selection(*selection, [&](const Element& member) {
+    if (take_room(call, Type::zset, member)) return members.add(member);
+    next = copy_of_member(member);
+    return false;
+  });
+  if (!members.is_complete()) return;
+  rest.removed += members.elements.size();
+  if (next) {
+    call.room->has_more = true;
+    if (!call.room->is_split) return;
+    if (!has_begun) rest.last = last_member_of(*selection);
+    rest.first = *std::move(next);
+    call.room->progress = rest.encode();
+  }
+  if (erase_elements(call, *selection->zset, Type::zset, members.elements) && !next) {
+    call.reply.count(rest.removed);
   }
 }
 

@@ -1,11 +1,16 @@
 #include "resp/data/elements.h"
 
+#include <algorithm>
+
 #include "core/limits.h"
+#include "core/little_endian.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp {
 namespace {
+
+constexpr std::size_t record_bytes = 700;  // Of a changed record: see replica::memory_for.
 
 Shape shape_in(Protocol protocol, Shape shape) {
   if (shape != Shape::pairs) return shape;
@@ -58,6 +63,22 @@ bool Gathered::add(const Element& element) {
 
 void Gathered::add_all(node::Collection& collection, Type type) {
   collection.each(type, {}, 0, [&](const Element& element) { return add(element); });
+}
+
+bool take_room(DataCall& call, Type type, const Element& element) {
+  auto* const room = call.room;
+  if (room == nullptr) return true;
+  const auto key_bytes =
+      std::max(call.argument(1).size(),
+               call.request.command->has(flag_copies) ? call.argument(2).size() : 0);
+  const auto name = element.name.substr(0, core::limits::short_name_bytes_max);
+  const std::size_t records = type == Type::zset || element.expiry_ms != 0 ? 2 : 1;
+  // The bytes of an element are also in the cache, in the copy, in the batch and in a rumour.
+  const auto bytes = records * (record_bytes + 6 * (key_bytes + name.size()) +
+                                4 * (element.name.size() + element.value.size()));
+  if (room->bytes > 0 && room->bytes + bytes > room->bytes_max) return false;
+  room->bytes += bytes;
+  return true;
 }
 
 void stop_call(DataCall& call, core::BytesView error) {
@@ -129,20 +150,50 @@ bool ScoreRules::allow(std::optional<double> present, double wanted) const {
   return !(only_less && wanted >= *present);
 }
 
+namespace {
+
+// Returns the number for the reply.
+std::uint64_t put_members(node::Collection& zset, const ScoreRules& rules,
+                          std::span<const Element> members) {
+  const bool must_look = rules.only_new || rules.only_present || rules.only_greater ||
+                         rules.only_less || rules.counts_changed;
+  std::uint64_t counted = 0;
+  for (const auto& member : members) {
+    const auto found = must_look ? zset.find(Type::zset, member.name) : std::nullopt;
+    const auto present = found ? std::optional{found->score} : std::nullopt;
+    if (!rules.allow(present, member.score)) continue;
+    const bool is_new = zset.put(Type::zset, member);
+    counted += is_new || (rules.counts_changed && present != member.score) ? 1 : 0;
+  }
+  return counted;
+}
+
+// The progress is the number of members done, and the number for the reply.
+void put_next_members(DataCall& call, node::Collection& zset, const ScoreRules& rules,
+                      std::span<const Element> members) {
+  auto& progress = call.room->progress;
+  progress.resize(2);
+  const auto begin = std::min<std::size_t>(core::from_little_endian(progress[0]), members.size());
+  auto end = begin;
+  while (end < members.size() && take_room(call, Type::zset, members[end])) ++end;
+  call.room->has_more = end < members.size();
+  if (call.room->has_more && !call.room->is_split) return;
+  const auto counted = core::from_little_endian(progress[1]) +
+                       put_members(zset, rules, members.subspan(begin, end - begin));
+  if (!call.room->has_more) return call.reply.count(counted);
+  progress = {core::little_endian(end), core::little_endian(counted)};
+}
+
+}
+
 void put_scored(DataCall& call, const ScoreRules& rules, std::span<const Element> members) {
   auto* zset = call.open(1, Type::zset);
   if (zset == nullptr) return;
-  const bool must_look = rules.only_new || rules.only_present || rules.only_greater ||
-                         rules.only_less || rules.counts_changed;
-  std::int64_t counted = 0;
-  for (const auto& member : members) {
-    const auto found = must_look ? zset->find(Type::zset, member.name) : std::nullopt;
-    const auto present = found ? std::optional{found->score} : std::nullopt;
-    if (!rules.allow(present, member.score)) continue;
-    const bool is_new = zset->put(Type::zset, member);
-    counted += is_new || (rules.counts_changed && present != member.score) ? 1 : 0;
+  // In a transaction the members may replace the key, which peers must get in one piece.
+  if (members.size() > core::limits::slice_keys && call.room != nullptr && call.room->is_alone) {
+    return put_next_members(call, *zset, rules, members);
   }
-  call.reply.integer(counted);
+  call.reply.count(put_members(*zset, rules, members));
 }
 
 }

@@ -7,6 +7,7 @@
 #include <span>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "node/api/local_api.h"
 #include "resp/dispatch/service.h"
@@ -18,6 +19,18 @@ namespace starling::resp {
 
 // ---- what a handler is given --------------------------------------------------------------------
 
+// The room of the commands that can run in parts, in one run of a call: see parts.h.
+struct PartRoom {
+  std::size_t bytes_max = 0;  // The memory that their changes may take.
+  bool is_alone = false;      // The call consists of one command.
+  bool is_split = false;      // The call runs in parts already.
+  std::size_t bytes = 0;
+  // The handler has not finished, and has written no reply. In a split call it runs again in the
+  // next part, with the `progress` that it leaves here. Any other call is dropped, and then split.
+  bool has_more = false;
+  std::vector<core::Bytes> progress{};  // Empty at first. It may come from the disk.
+};
+
 // For a command that reads or writes the records that it names. The handler runs atomically inside
 // the node. It has no access to the session, because the client may have disconnected by then.
 struct DataCall {
@@ -26,6 +39,7 @@ struct DataCall {
   Reply& reply;
   Service& service;
   const core::Bytes* key = nullptr;  // Encoded, if the command names one key; else null.
+  PartRoom* room = nullptr;          // Null: the command must run as a whole, as in a script.
   // The handler has reached a limit. Its reply is an error, and none of its changes may count.
   bool is_stopped = false;
   // The handler has met a key of another type. The reply becomes WRONGTYPE, whatever the handler
@@ -128,6 +142,7 @@ enum Flag : std::uint32_t {
   flag_script = 1 << 16,     // Learns only while it runs which records it needs.
   flag_listens = 1 << 17,    // Also works on a connection of RESP2 that has subscribed.
   flag_elements = 1 << 18,   // Uses elements or shares, so it may run again.
+  flag_copies = 1 << 19,     // Replaces a key by a copy of another one.
 };
 
 // Which arguments are keys, in the form that COMMAND reports: a negative `last` counts from the

@@ -66,6 +66,9 @@ std::string text_of(const node::Refused& refused) {
     case node::Refusal::too_many_elements:
       return "ERR the command reads or changes too many elements at once, and has changed nothing; "
              "work in parts, for instance with HSCAN, SSCAN or ZSCAN";
+    case node::Refusal::too_many_runs:
+      return "ERR the command had to wait for the disk too often, and has changed nothing; try "
+             "again, or work in parts";
     case node::Refusal::overloaded:
       return "ERR too many calls wait for the disk, try again";
     case node::Refusal::not_running:

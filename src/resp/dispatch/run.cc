@@ -5,6 +5,7 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "resp/dispatch/parts.h"
 #include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
@@ -150,10 +151,10 @@ ports::Want want_of(const Request& request) {
 }
 
 bool run(Request& request, node::RecordAccess& records, Service& service, Reply& reply,
-         const core::Bytes* key) {
+         const core::Bytes* key, PartRoom* room) {
   const auto before = reply.size();
   const auto messages = service.subscriptions.held();
-  DataCall call{records, request, reply, service, key};
+  DataCall call{records, request, reply, service, key, room};
   const bool has_rows = request.command->has(flag_elements);
   const auto rows = has_rows ? records.rows_used() : 0;
   std::get<DataHandler>(request.command->handler)(call);
@@ -207,7 +208,12 @@ node::LocalCall make_call(Service& service, const Session& session, Request requ
                request = std::move(request)](node::RecordAccess& records) mutable {
     Reply reply{request.protocol, service.settings.reply_bytes_max()};
     const auto messages = service.subscriptions.held();
-    run(request, records, service, reply);
+    PartRoom room{.bytes_max = service.settings.unsplit_bytes_max(), .is_alone = true};
+    run(request, records, service, reply, nullptr, &room);
+    if (needs_split(room, records)) {
+      records.split([&] { return plan_parts(service, std::move(request)); });
+      return core::Bytes{};
+    }
     // A script without memory for its answer would run again, and publish twice.
     if (service.subscriptions.held() > messages && !service.holds_answer(client, reply.size())) {
       records.drop();

@@ -36,7 +36,7 @@ ports::Want want_of(const Request& request);
 // an error then, and nothing that the call has changed takes effect: a GETDEL must not delete what
 // it cannot return. `key`: the encoded key of a command that names one; else null.
 bool run(Request& request, node::RecordAccess& records, Service& service, Reply& reply,
-         const core::Bytes* key = nullptr);
+         const core::Bytes* key = nullptr, PartRoom* room = nullptr);
 
 // Counts an encoded answer in the statistics if it is an error.
 void count_answer(Service& service, const Command& command, core::BytesView encoded);

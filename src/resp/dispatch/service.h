@@ -60,6 +60,9 @@ struct RespSettings {
   // The most bytes that one call may write, if it is more than one command: each value is in memory
   // several times until the store has it.
   std::size_t call_bytes_max() const { return std::max(command_bytes_max(), buffer_bytes_max / 3); }
+  std::size_t unsplit_bytes_max() const {
+    return std::min(limits::unsplit_bytes_max, memory_bytes / 8);
+  }
   std::size_t script_bytes_max() const {
     return std::min(limits::script_memory_bytes_max, memory_bytes / 6);
   }

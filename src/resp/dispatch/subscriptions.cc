@@ -101,6 +101,20 @@ core::Bytes Subscriptions::Message::encode(const Audience& audience, Protocol pr
   return reply.take();
 }
 
+std::optional<bool> Subscriptions::matches(Audience& pattern, core::BytesView channel) {
+  if (std::exchange(pattern.turn, turn_) != turn_) {
+    // However many patterns there are, a simple one can pass the longest channel.
+    pattern.steps_left = limits::match_steps_per_turn / listeners(Kind::pattern).size() +
+                         pattern.name.size() + 2 * core::limits::key_bytes_max;
+  }
+  const auto allowed = limits::match_steps_free + pattern.steps_left;
+  auto left = allowed;
+  const auto is_match = matches_glob_within(pattern.name, channel, left);
+  match_steps_ += allowed - left;
+  pattern.steps_left = std::min(pattern.steps_left, left);
+  return is_match;
+}
+
 Subscriptions::Audiences Subscriptions::audiences_of(Kind kind, core::BytesView channel,
                                                      bool only_by_name) {
   Audiences found;
@@ -110,13 +124,10 @@ Subscriptions::Audiences Subscriptions::audiences_of(Kind kind, core::BytesView 
   const bool has_patterns =
       kind == Kind::channel &&
       channel.size() <= limits::client_name_bytes_max + core::limits::key_bytes_max;
-  const auto steps =
-      2 * channel.size() +
-      limits::match_steps_max / std::max<std::size_t>(listeners(Kind::pattern).size(), 1);
   for (const auto& [pattern, audience] : listeners(Kind::pattern)) {
     if (!has_patterns) break;
     if (only_by_name && !pattern.starts_with(event_prefix)) continue;
-    const auto is_match = matches_glob_within(pattern, channel, pattern.size() + steps);
+    const auto is_match = matches(*audience, channel);
     // Clients whose pattern takes too long to compare cannot know whether they miss something.
     if (!is_match.has_value()) miss(audience);
     if (is_match == true) found.push_back(audience);

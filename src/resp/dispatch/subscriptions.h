@@ -47,7 +47,9 @@ class Subscriptions {
     bool is_of_pattern;
     // Each with the number of messages that had been published when it subscribed.
     std::map<node::ClientId, std::uint64_t> clients;
-    std::uint64_t missed = 0;  // The number of the last message that had no room.
+    std::uint64_t missed = 0;    // The number of the last message that had no room.
+    std::uint64_t turn = 0;      // The last turn in which the pattern was compared.
+    std::size_t steps_left = 0;  // Of its share of limits::match_steps_per_turn.
   };
   // The audiences by name, over all clients. Each is shared with the messages that wait for it.
   using Listeners = std::map<core::Bytes, std::shared_ptr<Audience>, std::less<>>;
@@ -72,6 +74,11 @@ class Subscriptions {
   void publish_event(core::BytesView channel, core::BytesView text, bool only_by_name);
   // Disconnects all clients that subscribe to events by name, because some events cannot be sent.
   void miss_events();
+
+  // Renews the budget for comparing patterns.
+  void begin_turn() { ++turn_; }
+  // The steps of all comparisons so far.
+  std::uint64_t match_steps() const { return match_steps_; }
 
   std::size_t waiting_bytes() const { return waiting_bytes_; }
   bool has_messages() const { return !waiting_.empty() || !held_.empty() || !missing_.empty(); }
@@ -105,6 +112,8 @@ class Subscriptions {
     core::Bytes encode(const Audience& audience, Protocol protocol) const;
   };
 
+  // None: the comparison takes too long.
+  std::optional<bool> matches(Audience& pattern, core::BytesView channel);
   Audiences audiences_of(Kind kind, core::BytesView channel, bool only_by_name);
   bool has_room_for_message() const;
   void enqueue(Message message);
@@ -119,6 +128,8 @@ class Subscriptions {
   std::map<node::ClientId, Client> clients_;
   std::size_t event_names_ = 0;
   std::uint64_t published_ = 0;
+  std::uint64_t turn_ = 1;
+  std::uint64_t match_steps_ = 0;
   std::vector<Message> held_;
   std::deque<Message> waiting_;
   std::size_t waiting_bytes_ = 0;  // The size of `held_` and `waiting_` together.

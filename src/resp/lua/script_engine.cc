@@ -26,7 +26,10 @@ constexpr std::size_t instructions_counted_max = 100;
 // One instruction may compare or convert a whole text, which takes up to 12 ms for a megabyte. So
 // there are fewer between two looks if they could use more than this.
 constexpr std::size_t bytes_between_looks = 2 * 1024 * 1024;
-// Steps are an estimate of some 8 nanoseconds each. This is the last resort if it is wrong.
+// Steps are an estimate of some 8 nanoseconds each. Collisions in the hash tables of Lua cannot be
+// counted, so processor time is the last resort. It leaves out commands and the reads that they
+// cause, and grants each command some time for its arguments and its reply.
+constexpr auto time_around_command = std::chrono::microseconds{20};
 constexpr auto time_least = std::chrono::milliseconds{50};
 // Reading the processor time is a system call, so scripts share one reading for this long.
 constexpr auto reading_shared_for = std::chrono::milliseconds{1};
@@ -119,6 +122,7 @@ struct ScriptEngine::Inside final : ScriptWork {
   std::uint64_t allocations = 0;
   std::chrono::steady_clock::time_point began_at;
   std::clock_t cpu_time_at_start = 0;
+  std::chrono::steady_clock::duration in_commands{};
   std::size_t largest_block = 0;  // No text that Lua holds is longer.
   int instructions_counted = 0;
   lua_State* lua = nullptr;
@@ -171,14 +175,22 @@ struct ScriptEngine::Inside final : ScriptWork {
   }
   void look_at_clock() override {
     // This clock is the cheaper one, but it also runs while other processes do.
-    if (std::chrono::steady_clock::now() < began_at + time_least) return;
-    const auto taken = std::chrono::microseconds{cpu_time() - cpu_time_at_start};
+    if (std::chrono::steady_clock::now() < began_at + time_least + in_commands) return;
+    const auto taken = std::chrono::microseconds{cpu_time() - cpu_time_at_start} - in_commands;
     const std::chrono::microseconds allowed{steps_max / steps_per_microsecond};
     if (taken > time_least && taken > allowed) stop(texts::script_steps(steps_max));
   }
 
+  std::optional<std::string> run_command(Arguments arguments, Reply& reply) override {
+    const auto before = std::chrono::steady_clock::now();
+    auto ended_by = commands->run(std::move(arguments), reply, steps);
+    in_commands += std::chrono::steady_clock::now() - before + time_around_command;
+    return ended_by;
+  }
+
   void begin() {
     steps = 0;
+    in_commands = {};
     stopped_by.reset();
     if (const auto now = std::chrono::steady_clock::now(); now > began_at + reading_shared_for) {
       began_at = now;
@@ -281,6 +293,10 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
 
 bool ScriptEngine::has(core::BytesView name) const {
   return inside_->find(name) != inside_->scripts.end();
+}
+
+core::BytesView ScriptEngine::text_of(core::BytesView name) const {
+  return has(name) ? core::BytesView{inside_->find(name)->second.text} : core::BytesView{};
 }
 
 bool ScriptEngine::only_reads(core::BytesView name) const {

@@ -39,6 +39,8 @@ class ScriptEngine {
   std::expected<std::string, std::string> load(core::BytesView text);
   // Ignores the case of `name`.
   bool has(core::BytesView name) const;
+  // Empty if there is no such script.
+  core::BytesView text_of(core::BytesView name) const;
   // The first line of the script declares that it writes nothing ("#!lua flags=no-writes").
   bool only_reads(core::BytesView name) const;
   void forget_all();

@@ -834,6 +834,7 @@ Arguments take_arguments(lua_State* lua) {
       luaL_error(lua, "Lua redis lib command arguments must be strings or integers");
     }
   }
+  work.spend(lua, bytes / bytes_per_step);
   return arguments;
 }
 
@@ -842,7 +843,7 @@ int call_command(lua_State* lua, bool raises) {
   work.spend(lua, 1);  // A script that was stopped runs no further command.
   if (work.commands == nullptr) return luaL_error(lua, "commands can only run in a script");
   Reply reply{work.protocol, work.memory_max};
-  if (auto ended_by = work.commands->run(take_arguments(lua), reply, work.steps)) {
+  if (auto ended_by = work.run_command(take_arguments(lua), reply)) {
     work.stop(*std::move(ended_by));
     return luaL_error(lua, "stopped");
   }

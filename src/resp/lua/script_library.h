@@ -37,6 +37,8 @@ struct ScriptWork {
   virtual std::size_t memory_left() const = 0;
   // Steps are an estimate. This stops the script if they were wrong.
   virtual void look_at_clock() = 0;
+  // As ScriptCommands::run.
+  virtual std::optional<std::string> run_command(Arguments arguments, Reply& reply) = 0;
   void stop(std::string why);
   // Counts `count` steps. False if that exceeds the limit; the script is then stopped.
   bool has_spent(std::uint64_t count);

@@ -55,11 +55,12 @@ TokenMatch match_one(core::BytesView pattern, char byte) {
 }
 
 bool matches_glob(core::BytesView pattern, core::BytesView text) {
-  return *matches_glob_within(pattern, text, SIZE_MAX);
+  std::size_t steps = SIZE_MAX;
+  return *matches_glob_within(pattern, text, steps);
 }
 
 std::optional<bool> matches_glob_within(core::BytesView pattern, core::BytesView text,
-                                        std::size_t steps) {
+                                        std::size_t& steps) {
   // Only the last star ever needs backtracking, so one saved position is enough.
   struct Star {
     core::BytesView pattern;
@@ -68,6 +69,9 @@ std::optional<bool> matches_glob_within(core::BytesView pattern, core::BytesView
   std::optional<Star> star;
   while (!text.empty() || !pattern.empty()) {
     if (!pattern.empty() && pattern[0] == '*') {
+      if (pattern.size() == 1) return true;
+      if (steps == 0) return std::nullopt;
+      --steps;
       star = Star{pattern.substr(1), text};
       pattern.remove_prefix(1);
       continue;

@@ -101,8 +101,11 @@ void publish(DataCall& call) {
                             std::to_string(core::limits::publication_bytes_max) + " bytes");
   }
   const bool is_shard = call.request.command->name == "spublish";
-  const auto heard = call.service.subscriptions.hold(is_shard ? Kind::shard_channel : Kind::channel,
-                                                     channel, text);
+  auto& subscriptions = call.service.subscriptions;
+  const auto steps = subscriptions.match_steps();
+  const auto heard =
+      subscriptions.hold(is_shard ? Kind::shard_channel : Kind::channel, channel, text);
+  call.records.spend((subscriptions.match_steps() - steps) / limits::match_steps_per_work);
   if (!heard) return call.reply.error(texts::too_many_messages);
   call.reply.integer(static_cast<std::int64_t>(*heard));
 }
@@ -120,7 +123,8 @@ void pubsub_channels(Caller caller, const Request& request, Reply& reply) {
   const auto steps = pattern.size() + limits::match_steps_max / (listeners.size() + 1);
   std::vector<core::BytesView> names;
   for (const auto& [name, audience] : listeners) {
-    const auto is_match = matches_glob_within(pattern, name, steps + 2 * name.size());
+    auto left = steps + 2 * name.size();
+    const auto is_match = matches_glob_within(pattern, name, left);
     if (!is_match) return reply.error("ERR the pattern takes too long to compare");
     if (*is_match) names.push_back(name);
   }

@@ -24,6 +24,10 @@ namespace {
 // Of a script, for a command and for each of its keys: a microsecond.
 constexpr std::uint64_t steps_of_command = 100;
 constexpr std::uint64_t steps_of_row = 8;  // For each element that a command uses.
+constexpr std::uint64_t steps_per_work = 3;
+// A run that lacks records goes on to find more of them, up to this many times its steps so far.
+// So a script over n keys on disk runs about log n times, and one that has gone astray ends soon.
+constexpr std::uint64_t looking_ahead_factor = 16;
 
 constexpr std::string_view no_script = "NOSCRIPT No matching script. Please use EVAL.";
 
@@ -63,11 +67,11 @@ class CommandsOfScript final : public ScriptCommands {
     std::vector<core::Bytes> keys;
     add_keys(request, keys);
     steps += steps_of_command * keys.size();
-    if (!add_all(keys)) return "";
+    add_all(keys);
     const auto rows = call_.records.rows_used();
     const bool fits = resp::run(request, call_.records, call_.service, reply);
     steps += steps_of_row * (call_.records.rows_used() - rows);
-    if (call_.records.lacks_records()) return "";
+    if (call_.records.lacks_records()) return look_ahead(reply, steps);
     if (!fits) return why_stopped(reply.view());
     const auto bytes_max = call_.service.settings.call_bytes_max();
     if (call_.records.bytes_to_write() <= bytes_max) return std::nullopt;
@@ -81,6 +85,21 @@ class CommandsOfScript final : public ScriptCommands {
   }
 
  private:
+  // Lets the script go on with a reply that may be wrong, or ends it. Its run is dropped anyway.
+  std::optional<std::string> look_ahead(Reply& reply, std::uint64_t steps) {
+    if (last_step_ == 0) last_step_ = looking_ahead_factor * steps;
+    if (steps > last_step_ || call_.records.is_too_large() ||
+        call_.records.bytes_to_write() > call_.service.settings.call_bytes_max()) {
+      return "";
+    }
+    // A handler that lacks records may leave its reply unfinished.
+    if (reply.view().find_first_of("+-:$_,") != 0) {
+      reply.cut_back(0);
+      reply.array(0);
+    }
+    return std::nullopt;
+  }
+
   std::string complaint_about_call(const Request& request) const {
     const auto* const command = request.command;
     if (command == nullptr) {
@@ -122,6 +141,7 @@ class CommandsOfScript final : public ScriptCommands {
   bool may_write_;
   core::Prng seeds_;  // For the commands.
   Session session_;
+  std::uint64_t last_step_ = 0;  // Of a run that lacks records.
 };
 
 // The number of keys in a call; none: an error has been written.
@@ -149,7 +169,7 @@ void run_script(DataCall& call, core::BytesView name, std::size_t key_count) {
                             call.request.command->has(flag_write) && !engine.only_reads(name)};
   // Records on disk are read at the same time, not one after the other.
   std::vector<core::Bytes> encoded;
-  for (const auto& key : keys.first(std::min(keys.size(), core::limits::slice_keys))) {
+  for (const auto& key : keys.first(std::min(keys.size(), core::limits::call_records_max))) {
     if (key.size() > core::limits::key_bytes_max) continue;
     encoded.push_back(core::encode_key(key, call.request.database));
   }
@@ -157,6 +177,7 @@ void run_script(DataCall& call, core::BytesView name, std::size_t key_count) {
   const auto end =
       engine.run(name, keys, behind.subspan(keys.size()), call.seed(), commands, call.reply);
   call.service.script_steps += engine.steps();
+  if (call.records.lacks_records()) call.records.spend(engine.steps() / steps_per_work);
   call.is_stopped = end == ScriptEngine::End::stopped && !call.records.lacks_records();
 }
 

@@ -1,5 +1,6 @@
 // MULTI … EXEC: commands are queued and then run as one call. So they are atomic on this node, and
 // all their changes are in one batch. Other nodes may receive the changed keys one by one.
+// A transaction with a large removal or copy takes several batches: see dispatch/parts.h.
 
 #include <algorithm>
 #include <expected>
@@ -8,18 +9,13 @@
 #include <variant>
 
 #include "resp/dispatch/commands.h"
+#include "resp/dispatch/parts.h"
 #include "resp/dispatch/run.h"
 #include "resp/limits.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
 namespace {
-
-// A queued command. `made` is its reply if it does not access records: then EXEC runs it at once.
-struct QueuedCommand {
-  Request request;
-  core::Bytes made;
-};
 
 // Texts such as that of INFO take much longer to compose than to send, and nobody else is served
 // while a transaction runs. This many bytes of them take some 30 ms.
@@ -32,15 +28,17 @@ std::size_t composed_bytes(const Request& request, core::BytesView reply) {
   return reply.size() - std::min(reply.size(), repeated);
 }
 
-bool touches_records(const Request& request) {
-  return std::holds_alternative<DataHandler>(request.command->handler);
+// The choices of queued commands such as SELECT hold from now on, if the client is still there.
+void keep_choices(Service& service, node::ClientId client, Choices chosen) {
+  const auto at = service.sessions.find(client);
+  if (at != service.sessions.end()) static_cast<Choices&>(*at->second) = std::move(chosen);
 }
 
 // The reply. A command that fails does not keep the others from taking effect. But if all together
 // exceed a limit, nothing must: the error says which. Empty if records are lacking.
 std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& steps,
                                                 Protocol protocol, node::RecordAccess& records,
-                                                Service& service) {
+                                                Service& service, PartRoom& room) {
   const auto reply_bytes_max = service.settings.reply_bytes_max();
   const auto call_bytes_max = service.settings.call_bytes_max();
   Reply reply{protocol, reply_bytes_max};
@@ -49,9 +47,11 @@ std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& step
   const bool runs_once = records.runs_once();
   for (auto& [request, made] : steps) {
     const auto before = reply.size();
-    const bool fits = !touches_records(request) || run(request, records, service, reply);
+    const bool fits =
+        !touches_records(request) || run(request, records, service, reply, nullptr, &room);
+    if (room.has_more || records.is_too_large()) break;
     // The other commands go on, so that one run finds most of what they lack.
-    if (records.lacks_records() && request.command->has(flag_script)) break;
+    if (records.lacks_records() && service.script_steps > script_steps_max) break;
     if (records.lacks_records()) {
       reply.cut_back(before);
       continue;
@@ -173,7 +173,16 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
     }
     // If one command lacks records, all of them run again.
     const auto messages = service.subscriptions.held();
-    auto answers = run_all(steps, chosen.protocol, records, service);
+    PartRoom room{.bytes_max = service.settings.unsplit_bytes_max()};
+    auto answers = run_all(steps, chosen.protocol, records, service, room);
+    if (needs_split(room, records)) {
+      service.subscriptions.drop(messages);
+      records.split([&] {
+        keep_choices(service, client, std::move(chosen));
+        return plan_parts(service, std::move(steps));
+      });
+      return core::Bytes{};
+    }
     if (!answers || records.lacks_records()) service.subscriptions.drop(messages);
     if (records.lacks_records()) return core::Bytes{};
     if (!answers) {
@@ -188,9 +197,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
       aborted.error(texts::out_of_memory);
       return aborted.take();
     }
-    // What queued commands such as SELECT chose holds from now on, if the client is still there.
-    const auto at = service.sessions.find(client);
-    if (at != service.sessions.end()) static_cast<Choices&>(*at->second) = std::move(chosen);
+    keep_choices(service, client, chosen);
     return *std::move(answers);
   };
   return call;

@@ -212,6 +212,19 @@ TEST_CASE("subscribers to events of keys are disconnected if some events are unk
   CHECK(server.lost == 1);
 }
 
+TEST_CASE("a slow pattern has one budget for all messages of a turn, and harms no other pattern") {
+  using Kind = Subscriptions::Kind;
+  Subscriptions subscriptions;
+  subscriptions.add({1}, Kind::pattern, "*" + std::string(100, 'a') + "b");
+  subscriptions.add({2}, Kind::pattern, "a*");
+  const auto channel = std::string(4000, 'a') + "b";
+  for (int i = 0; i < 50; ++i) subscriptions.publish(Kind::channel, channel, "");
+  CHECK(subscriptions.match_steps() < limits::match_steps_per_turn);
+  CHECK(subscriptions.publish(Kind::channel, channel, "") == 1);
+  subscriptions.begin_turn();
+  CHECK(subscriptions.publish(Kind::channel, channel, "") == 2);
+}
+
 TEST_CASE("one client cannot take the room for the patterns of all others") {
   Subscriptions subscriptions;
   const auto pattern = Subscriptions::Kind::pattern;

@@ -88,6 +88,8 @@ class FakeNode final : public node::RecordAccess {
   bool is_plain(core::BytesView) const override { return true; }
   node::Collection& collection(core::BytesView key) override;
   std::uint64_t rows_used() const override { return 0; }
+  bool spend(std::uint64_t) override { return true; }
+  void split(core::FunctionRef<node::SplitPlan()>) override {}
   void drop() override { is_dropped_ = true; }
   std::size_t bytes_to_write() const override { return bytes_; }
   std::uint64_t live_records(core::Space database) const override;

@@ -1,0 +1,67 @@
+#pragma once
+// The call that runs in parts because it is too large for one run; a node has at most one. Its keys
+// are locked from its first part to its last, so other calls see none of its changes or all.
+//
+// The store has the plan, and gets the progress in the batch of each part: a redo log. After a
+// restart the keys are locked at once, and the remaining parts run. Under a new node id they do
+// not: the store may be a backup or a copy, whose original has finished the call long ago.
+//
+//   idle ──begin──▶ due ──take_part──▶ running ──on_ran, last part──▶ idle
+//                    ▲──on_ran, on_refused──┘
+
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "node/api/local_api.h"
+#include "node/api/options.h"
+#include "replica/state/clock.h"
+#include "replica/state/storage.h"
+
+namespace starling::node {
+
+class SplitCall {
+ public:
+  struct Finished {
+    ReplyTo reply_to{};  // Empty after a restart.
+    Ack ack = Ack::fast;
+    Answer answer{};
+    std::vector<core::Bytes> being_cleared{};  // See replica::Transaction.
+  };
+
+  // `storage` and `clock` outlive this.
+  SplitCall(replica::Storage& storage, const replica::Clock& clock, const Persisted& persisted);
+
+  bool is_idle() const { return !plan_; }
+  bool locks(core::BytesView key) const { return plan_ && locked_.contains(key); }
+  // Requires is_idle().
+  void begin(const LocalCall& call, SplitPlan plan);
+  // Gives the call of the previous process its body, if there is such a call.
+  void resume(PartBodyMaker make_body);
+
+  // When take_part() is due.
+  std::optional<core::Instant> next_deadline() const { return due_at_; }
+  // The call that runs the next part. It ends in one of the two functions below.
+  LocalCall take_part();
+  // The open batch has the changes of the part. Returns the result after the last part.
+  std::optional<Finished> on_ran(const Answer& answer,
+                                 const std::vector<core::Bytes>& being_cleared);
+  // `is_passing`: the state of the node is the reason, and not the part.
+  void on_refused(Refusal why, bool is_passing);
+
+ private:
+  void lock(core::Cut own_cut_max);
+
+  replica::Storage& storage_;
+  const replica::Clock& clock_;
+  std::optional<SplitPlan> plan_;
+  std::set<core::Bytes, std::less<>> locked_;
+  bool needs_room_ = true;
+  core::Bytes progress_;
+  std::optional<core::Bytes> next_progress_;  // The result of the last run of the present part.
+  std::optional<Refused> refused_;
+  std::optional<core::Instant> due_at_;
+  Finished result_;
+};
+
+}

@@ -1,0 +1,203 @@
+#include "resp/dispatch/parts.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/little_endian.h"
+#include "node/api/options.h"
+#include "resp/dispatch/command_table.h"
+#include "resp/dispatch/operations.h"
+#include "resp/dispatch/run.h"
+#include "resp/lua/script_engine.h"
+
+namespace starling::resp {
+namespace {
+
+using node::decode_meta_list;
+using node::decode_meta_number;
+using node::encode_meta_list;
+
+// Each failure divides the room by 16. After the last one there is room for one element.
+constexpr std::uint64_t part_failures_max = 3;
+
+struct PartsProgress {
+  std::uint64_t command = 0;
+  std::uint64_t failures = 0;
+  std::uint64_t reply_bytes = 0;
+  std::vector<core::Bytes> of_handler{};
+
+  core::Bytes encode() const {
+    return encode_meta_list({core::little_endian(command), core::little_endian(failures),
+                             core::little_endian(reply_bytes), encode_meta_list(of_handler)});
+  }
+  static PartsProgress decode(core::BytesView bytes) {
+    auto items = decode_meta_list(bytes);
+    items.resize(4);
+    return {decode_meta_number(items[0]), std::min(decode_meta_number(items[1]), part_failures_max),
+            decode_meta_number(items[2]), decode_meta_list(items[3])};
+  }
+  // After a failure each part has one command, so that no part fails for a later command.
+  void go_to_next() { *this = {command + 1, std::min<std::uint64_t>(failures, 1), reply_bytes}; }
+};
+
+class CommandsInParts {
+ public:
+  CommandsInParts(Service& service, std::vector<QueuedCommand> commands)
+      : service_{service}, commands_{std::move(commands)} {}
+
+  node::CallPart operator()(node::RecordAccess& records, core::BytesView progress,
+                            std::optional<node::Refused> refused) {
+    auto at = PartsProgress::decode(progress);
+    if (refused) {
+      Reply error{Protocol::resp2};
+      error.error(text_of(*refused));
+      return after_failure(std::move(at), error.take());
+    }
+    const auto messages = service_.subscriptions.held();
+    auto part = run_part(records, at);
+    if (!part || records.lacks_records()) service_.subscriptions.drop(messages);
+    return part ? *std::move(part) : after_failure(std::move(at), std::move(part.error()));
+  }
+
+ private:
+  // The error is the reply of a command that has reached a limit.
+  std::expected<node::CallPart, core::Bytes> run_part(node::RecordAccess& records,
+                                                      PartsProgress at) {
+    const auto& settings = service_.settings;
+    const auto script_steps_max = service_.script_steps + settings.script_steps;
+    PartRoom room{.bytes_max = limits::part_bytes >> (4 * at.failures),
+                  .is_alone = commands_.size() == 1,
+                  .is_split = true};
+    core::Bytes answer;
+    while (at.command < commands_.size()) {
+      auto& [request, made] = commands_[at.command];
+      const auto used = std::min<std::size_t>(at.reply_bytes, settings.reply_bytes_max());
+      Reply reply{request.protocol, settings.reply_bytes_max() - used};
+      const bool has_begun = !at.of_handler.empty();
+      room.progress = std::move(at.of_handler);
+      if (touches_records(request) && !run(request, records, service_, reply, nullptr, &room)) {
+        return std::unexpected(reply.take());
+      }
+      if (room.has_more) {
+        at.of_handler = std::move(room.progress);
+        break;
+      }
+      answer.append(reply.view()).append(made);
+      at.reply_bytes += reply.size() + made.size();
+      at.go_to_next();
+      const bool is_full = records.is_too_large() || service_.script_steps > script_steps_max ||
+                           records.bytes_to_write() > settings.call_bytes_max();
+      if (at.failures > 0 || has_begun || is_full) break;
+    }
+    return result(std::move(answer), at);
+  }
+
+  node::CallPart after_failure(PartsProgress at, core::Bytes error) const {
+    if (at.failures++ < part_failures_max) return result({}, at);
+    at.go_to_next();
+    return result(std::move(error), at);
+  }
+
+  node::CallPart result(core::Bytes answer, const PartsProgress& at) const {
+    if (at.command >= commands_.size()) return {std::move(answer)};
+    return {std::move(answer), at.encode()};
+  }
+
+  Service& service_;
+  std::vector<QueuedCommand> commands_;
+};
+
+// Also those that only the handler finds among the arguments.
+std::vector<core::Bytes> keys_to_lock(const Request& request) {
+  std::vector<core::Bytes> keys;
+  add_keys(request, keys);
+  const auto& words = request.arguments;
+  const auto of_script =
+      request.command->has(flag_script) ? parse_unsigned(words[2]).value_or(0) : 0;
+  for (std::size_t at = 3; at < words.size(); ++at) {
+    if (at - 3 < of_script) keys.push_back(request.key(at));
+    if (!request.command->has(flag_copies)) continue;
+    const auto database = parse_database(words[at]);
+    if (database) keys.push_back(core::encode_key(words[2], *database));
+  }
+  return keys;
+}
+
+// A description lists the commands, each with its database and its arguments, and the texts of the
+// scripts that they name: a restart forgets scripts.
+node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
+  node::SplitPlan plan;
+  std::vector<core::Bytes> described;
+  std::vector<core::Bytes> scripts;
+  for (const auto& [request, made] : commands) {
+    auto& description = described.emplace_back();
+    if (!touches_records(request)) continue;
+    description = encode_meta_list(
+        {core::little_endian(request.database), encode_meta_list(request.arguments)});
+    if (request.command->name.starts_with("evalsha")) {
+      const auto text = service.scripts().text_of(request.arguments[1]);
+      if (!std::ranges::contains(scripts, text)) scripts.emplace_back(text);
+    }
+    for (auto& key : keys_to_lock(request)) {
+      if (request.command->has(flag_copies)) plan.isolated.push_back(key);
+      plan.keys.push_back(std::move(key));
+    }
+  }
+  make_unique(plan.keys);
+  plan.description = encode_meta_list({encode_meta_list(described), encode_meta_list(scripts)});
+  plan.body = CommandsInParts{service, std::move(commands)};
+  return plan;
+}
+
+// Without a command if the description has none, or is malformed.
+Request described_request(core::BytesView description, std::size_t value_bytes_max) {
+  auto items = decode_meta_list(description);
+  items.resize(2);
+  const auto database = decode_meta_number(items[0]);
+  auto arguments = decode_meta_list(items[1]);
+  const auto* const command = arguments.empty() ? nullptr : find_command(arguments[0]);
+  if (command == nullptr || !command->takes(arguments.size()) || database >= core::databases) {
+    return {};
+  }
+  // The setting may have been larger when the command was accepted.
+  Request request{command, std::move(arguments), Protocol::resp2, core::limits::value_bytes_max,
+                  static_cast<core::Space>(database)};
+  if (!size_complaint(request).empty()) return {};
+  request.value_bytes_max = value_bytes_max;
+  return request;
+}
+
+}
+
+bool touches_records(const Request& request) {
+  return request.command != nullptr &&
+         std::holds_alternative<DataHandler>(request.command->handler);
+}
+
+node::SplitPlan plan_parts(Service& service, Request request) {
+  std::vector<QueuedCommand> commands;
+  commands.push_back({std::move(request)});
+  return plan_of(service, std::move(commands));
+}
+
+node::SplitPlan plan_parts(Service& service, std::vector<QueuedCommand> transaction) {
+  Reply head{Protocol::resp2};
+  head.array(transaction.size());
+  transaction.insert(transaction.begin(), QueuedCommand{.made = head.take()});
+  return plan_of(service, std::move(transaction));
+}
+
+node::PartBody body_of_parts(Service& service, core::BytesView description) {
+  auto items = decode_meta_list(description);
+  items.resize(2);
+  std::vector<QueuedCommand> commands;
+  for (const auto& one : decode_meta_list(items[0])) {
+    commands.push_back({described_request(one, service.settings.value_bytes_max)});
+  }
+  for (const auto& text : decode_meta_list(items[1])) {
+    static_cast<void>(service.scripts().load(text));
+  }
+  return CommandsInParts{service, std::move(commands)};
+}
+
+}
