@@ -66,8 +66,8 @@ Status Node::status(core::Now now, Members members) {
   status.keys = storage_.keys();
   status.max_ttl_seconds = storage_.max_ttl.seconds();
   for (const auto& [space, database] : storage_.max_ttl.databases()) {
-    const auto members = storage_.stability.membership_history().members();
-    status.max_ttls[space] = {database.schedule, database.schedule.awaited(members)};
+    const auto ids = storage_.stability.membership_history().members();
+    status.max_ttls[space] = {database.schedule, database.schedule.awaited(ids)};
   }
   status.metadata_entries = storage_.records.metadata_filter().entries();
   status.pending_sweeps = replica_.sweeper.pending();

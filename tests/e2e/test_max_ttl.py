@@ -39,11 +39,13 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             a.cli("max-ttl", "1s", "--db", "1", "--yes", check=True)
             a.cli("max-ttl", "30d", "--db", "2", "--yes", check=True)
             wait_until(lambda: b.cli("max-ttl", "--plain").stdout == "1\t1\n2\t2592000\n", 10, "the other node has both limits")
-        with checks.case("it takes only strings, and no TTL goes beyond it"):
+        with checks.case("it takes all types, and no TTL goes beyond it"):
             month = client(b, 2)
-            for write in (lambda: month.incr("n"), lambda: month.hset("h", "f", "v"), lambda: month.sadd("s", "m"),
-                          lambda: month.eval("return redis.call('zadd', 'z', 1, 'm')", 0)):
-                contains(refusal(write), "takes only strings")
+            month.pipeline().incr("n").hset("h", "f", "v").sadd("s", "m").eval("return redis.call('zadd', 'z', 1, 'm')", 0).execute()
+            for key in "nhsz":
+                month.persist(key)
+                assert 2_592_000 - stretched(10) < month.ttl(key) <= 2_592_000
+            month.delete(*"nhsz")
             month.set("k", "v")
             client(b, 0).set("moved", "v")
             client(b, 0).move("moved", 2)

@@ -23,7 +23,8 @@ sys.path.append(str(TOP / "tools/bench"))
 from cluster import Cluster, Node  # noqa: E402
 from redis_compare import row_of_benchmark  # noqa: E402
 
-LOADS = (("SET", "SET", ()), ("GET", "GET", ()), ("SET, pipelined", "SET", ("-P", "16")), ("GET, pipelined", "GET", ("-P", "16")))
+COMMANDS = {**{name: ("-t", name) for name in ("SET", "GET", "INCR", "HSET")}, "HGET": ("HGET", "myhash", "element:__rand_int__")}
+LOADS = [(name + how, command, options) for how, options in (("", ()), (", pipelined", ("-P", "16"))) for name, command in COMMANDS.items()]
 THROUGHPUT_LEAST, INSTRUCTIONS_MOST = 0.97, 1.02
 
 
@@ -42,7 +43,7 @@ def throughput(builds, pairs, requests):
         ratios = {}
         for name, command, options in LOADS:
             def rate(node):
-                return float(row_of_benchmark(node.redis_port, requests * (4 if options else 1), "-t", command, *options)["rps"])
+                return float(row_of_benchmark(node.redis_port, requests * (4 if options else 1), *options, *command)["rps"])
 
             rate(ours), rate(theirs)  # Fills caches.
             ratios[name] = []

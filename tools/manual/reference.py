@@ -47,7 +47,7 @@ its row says, or is **refused** with an error. Try one with `starling redis COMM
   takes two records. With `memory = "96MiB"`, a call reads about 100,000 small elements; the values of a hash count even for
   `HKEYS`. A larger command is refused as a whole: use `HSCAN`, `SSCAN` or `ZSCAN`. Range removals and copies
   [have no such limit](limits.md#commands-that-run-in-parts).
-- A database with a [maximum TTL](../applications/expiry.md) takes only strings, refuses `INCR`, and limits every TTL.
+- A database with a [maximum TTL](../applications/expiry.md) limits every TTL.
 - A node refuses writes while its clock is wrong, its disk is almost full, or a rule of the fleet forbids them.
 - Fields and members come in the byte order of their names, not in the order of insertion or of numbers.
 - An expiry must lie before the year 10889.
