@@ -76,6 +76,7 @@ def on_two_nodes(cluster):
         cluster.nodes[1].cli("thaw", check=True)
         cluster.wait_equal()
         equal([client.command("ZCARD", "copy") for client in (here, there)], [SIZE, SIZE])
+        cluster.nodes[0].cli("verify", check=True)
 
 
 def with_long_script(node):

@@ -615,6 +615,12 @@ void Collection::end_replacement(core::Hlc floor) {
   if (base_) base.context = record_at(key_).context;
   base_ = base.head;
   transaction_.write_stamped(key_, std::move(base));
+  // The floor ends nothing that is counted, so no recount is needed. Expired fields and elements of
+  // another type would be counted, although the caller has not seen them.
+  if (entry_.expiring == 0 && !entry_.has_two_types()) {
+    entry_.floor = stamp;
+    entry_.is_removing = entry_.restarts_removal = true;
+  }
   is_changed_ = true;
   follow_base();
 }

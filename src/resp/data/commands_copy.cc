@@ -89,7 +89,7 @@ bool copy_next_part(DataCall& call, const node::KeyState& state, core::BytesView
   }
   const bool is_last = !next && (progress.is_erasing || !progress.has_old);
   if (is_first) give_expiry(call, key, state.expiry_ms);
-  // The target is counted again after its base record, so a further command needs another part.
+  // The target may be counted again now, so a further command needs another part.
   if (is_last) target.end_replacement(progress.floor);
   progress.is_erasing |= !next;
   progress.from = next.value_or(core::Bytes{});
