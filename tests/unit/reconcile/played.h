@@ -23,7 +23,7 @@ struct Played {
                  .range = core::all_keys(),
                  .cut = ours.basis().cut,
                  .compare = 11},
-                {ours.index(), local_state, nullptr},
+                {ours.index(), local_state, present_cut, nullptr},
                 core::Prng{3}} {}
 
   void start() { session.start(noon, effects); }
@@ -59,6 +59,7 @@ struct Played {
   Filled ours;
   reconcile::LocalState local_state{.is_ready = true};
   reconcile::Effects effects;
+  core::Cut present_cut;
   reconcile::Session session;
 };
 
