@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/replacement.h"
 #include "node/limits.h"
+#include "stability/replacement.h"
 
 namespace starling::node {
 
@@ -24,7 +24,7 @@ void KeyChanges::on_changed(const ports::RecordChange& change) {
     return;
   }
   if (core::space_of(key) >= core::databases) return;
-  if (core::is_replacement(key, after) && (!before || before->stamp != after.stamp)) {
+  if (stability::is_replacement(key, after) && (!before || before->stamp != after.stamp)) {
     if (change.may_end_elements || (before && !before->tombstone)) on_replacement(key);
     return;
   }

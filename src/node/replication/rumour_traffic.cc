@@ -5,15 +5,15 @@
 #include <utility>
 
 #include "core/guards.h"
-#include "core/replacement.h"
 #include "node/limits.h"
+#include "stability/replacement.h"
 
 namespace starling::node {
 namespace {
 
 // Whether the record is a replacement whose elements may lie outside of this message.
 bool needs_earlier_rumours(const ports::KeyedRecord& one, const gossip::Rumours& message) {
-  return core::is_replacement(one.key, one.record.head) &&
+  return stability::is_replacement(one.key, one.record.head) &&
          (message.route == gossip::Route::repair || one.record.head.stamp.hlc < message.follows) &&
          core::holds(core::Guard::replacement_no_gap);
 }

@@ -6,8 +6,8 @@
 #include <variant>
 
 #include "core/guards.h"
-#include "core/replacement.h"
 #include "node/limits.h"
+#include "stability/replacement.h"
 
 namespace starling::node {
 
@@ -195,7 +195,7 @@ void Sessions::perform(reconcile::Merge&& merge) {
   auto& incomplete = incomplete_[merge.peer];
   if (incomplete.session != merge.session) incomplete = {merge.session};
   std::erase_if(merge.records, [&](const ports::KeyedRecord& one) {
-    return core::is_replacement(one.key, one.record.head) && incomplete.keys.may_have(one.key);
+    return stability::is_replacement(one.key, one.record.head) && incomplete.keys.may_have(one.key);
   });
   auto recent = forwarding_.recent_of(merge.records);
   replica_.merger.merge(std::move(merge.records), merge.terms,

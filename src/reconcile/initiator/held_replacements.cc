@@ -5,9 +5,9 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "core/limits.h"
-#include "core/replacement.h"
 #include "reconcile/common/size.h"
 #include "reconcile/limits.h"
+#include "stability/replacement.h"
 
 namespace starling::reconcile {
 
@@ -15,7 +15,7 @@ void HeldReplacements::hold_back(Records& records, Side from, core::Cut present)
   if (!core::holds(core::Guard::replacement_held)) return;
   auto& held = of(from);
   std::erase_if(records, [&](const ports::KeyedRecord& one) {
-    if (!core::is_replacement(one.key, one.record.head)) return false;
+    if (!stability::is_replacement(one.key, one.record.head)) return false;
     const bool has_room =
         ours_.records.size() + theirs_.records.size() < limits::held_replacements_max &&
         bytes_ < limits::held_replacement_bytes_max;

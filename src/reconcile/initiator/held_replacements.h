@@ -1,6 +1,6 @@
 #pragma once
-// The replacements (core/replacement.h) that a repair has fetched from either side, until the other
-// side holds their elements.
+// The replacements (stability/replacement.h) that a repair has fetched from either side, until the
+// other side holds their elements.
 //
 //   collecting ──all else has moved──▶ checking ──a second walk has ended──▶ releasing
 //

@@ -9,11 +9,11 @@
 #include "core/guards.h"
 #include "core/key.h"
 #include "core/limits.h"
-#include "core/replacement.h"
 #include "core/siblings.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "replica/merge/merge_decision.h"
+#include "stability/replacement.h"
 #include "stability/rules.h"
 #include "types/generations.h"
 
@@ -46,7 +46,7 @@ std::vector<const core::Record*> siblings_at(const RecordTable& records,
 }
 
 bool is_ordinary(const ports::KeyedRecord& one) {
-  return !core::is_replacement(one.key, one.record.head);
+  return !stability::is_replacement(one.key, one.record.head);
 }
 
 // Has the key of this record if it is an element.

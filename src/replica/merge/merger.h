@@ -49,7 +49,7 @@ class Merger {
   using OnMerged = std::move_only_function<void(Merged)>;
 
   // `terms` are those of the repair that brought the records; none for rumours. A replacement
-  // (core/replacement.h) is merged last, and is refused if one of its elements was. The caller
+  // (stability/replacement.h) is merged last, and is refused if one of its elements was. The caller
   // makes sure that its other elements are here.
   void merge(std::vector<ports::KeyedRecord> records,
              const std::optional<stability::RepairTerms>& terms, OnMerged done);

@@ -480,7 +480,7 @@ void Transaction::flush_collections() {
   if (own_.size() > 1 && !has_lacks_) mark_replacements();
 }
 
-// See core/replacement.h.
+// See stability/replacement.h.
 void Transaction::mark_replacements() {
   const auto is_delete = [](const Slot* slot) {
     return slot->how == How::written && slot->after.record.head.tombstone &&

@@ -7,8 +7,8 @@
 #include <functional>
 #include <string>
 
-#include "core/replacement.h"
 #include "fake_pair.h"
+#include "stability/replacement.h"
 #include "support/guards.h"
 
 namespace starling::node::replacements_test {
@@ -218,7 +218,7 @@ TEST_CASE("two replacements of a key that neither host had do not mix") {
   replace(pair.a, "earlier", 1);
   pair.pass(1s);
   replace(pair.b, "later", 1);
-  CHECK(core::is_replacement(list, pair.b.store.records.at(list).head));
+  CHECK(stability::is_replacement(list, pair.b.store.records.at(list).head));
   pair.link();
   pair.pass(1s);
   CHECK(read(pair.a) == "1 later");

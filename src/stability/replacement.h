@@ -7,11 +7,11 @@
 #include "core/key.h"
 #include "core/record.h"
 
-namespace starling::core {
+namespace starling::stability {
 
-inline bool is_replacement(BytesView key, const RecordHead& head) {
+inline bool is_replacement(core::BytesView key, const core::RecordHead& head) {
   return head.tombstone && head.is_amended() && head.amended.origin == head.stamp.origin &&
-         head.expiry_ms == 0 && is_in_a_space(key) && space_of(key) < databases;
+         head.expiry_ms == 0 && core::is_in_a_space(key) && core::space_of(key) < core::databases;
 }
 
 }
