@@ -6,7 +6,7 @@
 #include "core/key.h"
 #include "sim/sibling_book.h"
 #include "sim/type_book.h"
-#include "types/floors.h"
+#include "types/element.h"
 
 namespace starling::sim {
 
@@ -14,10 +14,10 @@ void ConflictBook::on_new_disk(std::size_t host, const Contents& contents) {
   const auto is_of_host = [host](const auto& entry) { return entry.first.second == host; };
   std::erase_if(newest_, is_of_host);
   std::erase_if(held_, is_of_host);
-  std::erase_if(bases_, is_of_host);
+  std::erase_if(elements_, is_of_host);
   std::erase_if(floors_, is_of_host);
   ports::Batch all;
-  for (const auto& [key, record] : contents) all.records.push_back({key, {}, {record.head}});
+  for (const auto& [key, record] : contents) all.records.push_back({key, {}, record});
   on_batch(host, without_ruled_keys(std::move(all)), {});
 }
 
@@ -35,12 +35,13 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
                  may_end_elements] = change;
     const auto& head = after.head;
     if (core::is_share(key)) continue;  // Its versions join.
-    if (!core::is_element(key)) {
-      auto& floor = floors_[{key, host}];
-      if (before) floor = std::max(floor, types::floors_at(*before, soon_ms).elements);
-      floor = std::max(floor, types::floors_at(head, soon_ms).elements);
-      bases_[{key, host}] = head;
+    const bool is_harmless = is_no_loss(host, change, soon_ms);
+    if (core::is_element(key)) {
+      elements_[{key, host}] = after;
+    } else {
+      floors_[{key, host}] = std::max(floors_[{key, host}], head.stamp);
     }
+    if (core::is_ttl_record(key)) continue;
     // One transaction may write a record and amend it.
     const bool is_new =
         head.stamp.origin == head.amended.origin && !seen_.contains({key, head.stamp});
@@ -61,11 +62,10 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       newest = head.stamp;
     }
     if (head.is_amended() && head.expiry_ms != 0) ended_.insert({key, head.stamp});
-    // A base record that has only a TTL is no write: the host has still seen the one before it.
-    if (!core::is_reserved(head.stamp.origin)) held_[{key, host}] = head.stamp;
+    held_[{key, host}] = head.stamp;
     // A corrupt record may be replaced by an older one.
     if (is_ours || !before || before->stamp >= head.stamp || before->is_expired(soon_ms)) continue;
-    if (core::is_reserved(before->stamp.origin) || has_ended(host, key, *before, soon_ms)) continue;
+    if (is_harmless) continue;
     const bool is_equal =
         before->value_hash == head.value_hash && before->tombstone == head.tombstone;
     if (!is_equal && !has_seen({key, head.stamp}, before->stamp)) {
@@ -84,13 +84,24 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
   }
 }
 
-// Then the element has lost to the base record of its key before. TypeBook checks that.
-bool ConflictBook::has_ended(std::size_t host, const core::Bytes& key, const core::RecordHead& head,
-                             std::uint64_t now_ms) const {
-  if (!core::is_element(key)) return false;
-  const auto base = bases_.find({core::Bytes{core::key_for_users(key)}, host});
-  return base != bases_.end() && (head.stamp <= floors_.at(base->first) ||
-                                  types::floors_at(base->second, now_ms).ends(false, head.stamp));
+// TypeBook checks what deletes and TTLs end.
+bool ConflictBook::is_no_loss(std::size_t host, const ports::RecordChange& change,
+                              std::uint64_t now_ms) {
+  if (!core::is_element(change.key) || !change.before) return false;
+  const auto key = core::split_element(change.key);
+  if (change.before->stamp <= floors_[{core::Bytes{key.base}, host}]) return true;
+  if (change.before->tombstone) return false;
+  const auto before = types::split_value(key, elements_[{change.key, host}].value);
+  return elements_[{core::encode_key_ttl(key.base, before.generation.id), host}].head.is_expired(
+             now_ms) ||
+         (!change.after.head.tombstone &&
+          before.payload == types::split_value(key, change.after.value).payload);
+}
+
+void ConflictBook::on_start(std::size_t host, const Contents& contents) {
+  for (const auto& [key, record] : contents) {
+    if (core::is_element(key)) elements_[{key, host}] = record;
+  }
 }
 
 bool ConflictBook::has_seen(const Write& later, const core::Stamp& earlier) const {

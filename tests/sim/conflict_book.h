@@ -17,6 +17,8 @@ class ConflictBook {
   // `now`: by the clock of the host.
   void on_batch(std::size_t host, const ports::Batch& batch, core::Hlc now, core::Hlc horizon = {});
 
+  // A power loss may have brought older records back.
+  void on_start(std::size_t host, const Contents& contents);
   // The host has another disk, and has seen only what is on it.
   void on_new_disk(std::size_t host, const Contents& contents);
 
@@ -29,16 +31,16 @@ class ConflictBook {
   using Write = std::pair<core::Bytes, core::Stamp>;
 
   bool has_seen(const Write& later, const core::Stamp& earlier) const;
-  bool has_ended(std::size_t host, const core::Bytes& key, const core::RecordHead& head,
-                 std::uint64_t now_ms) const;
+  // The element that the change replaces had ended, or differs in nothing but its generation.
+  bool is_no_loss(std::size_t host, const ports::RecordChange& change, std::uint64_t now_ms);
 
   std::map<Write, std::set<core::Stamp>> seen_;  // Of each write: all that its writer had seen.
   std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> newest_;  // By key and writing host.
   std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> held_;    // By key and host: the last.
-  std::map<std::pair<core::Bytes, std::size_t>, core::RecordHead> bases_;  // Likewise.
-  std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> floors_;      // The highest so far.
-  std::map<Write, core::Stamp> expected_;                                  // Loser to winner.
-  std::map<std::size_t, core::Hlc> clocks_;                                // By host.
+  std::map<std::pair<core::Bytes, std::size_t>, core::Record> elements_;  // Likewise.
+  std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> floors_;     // The highest so far.
+  std::map<Write, core::Stamp> expected_;                                 // Loser to winner.
+  std::map<std::size_t, core::Hlc> clocks_;                               // By host.
   std::set<Write> journaled_;
   std::set<Write> ended_;  // Some host has replaced them knowingly, or given them a TTL.
   std::set<Write> stale_;  // Of these, losers that a host still held below its horizon.

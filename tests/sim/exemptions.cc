@@ -69,17 +69,10 @@ constexpr Terms all_terms[] = {
     {Exemption::hidden_type, "hidden_type", 1.5, Basis::typed_commands,
      "writes of another type than their key has in the end, or had when it was replaced",
      "If two hosts give one key different types concurrently, one type hides the other."},
-    {Exemption::expired_share, "expired_share", 0.2, Basis::typed_commands,
-     "increments after an expiry, in a share that began before it",
-     "Its increments are lost when the key expires, even those made afterwards."},
-    {Exemption::field_ttl, "field_ttl", 0.1, Basis::typed_commands,
-     "writes of a field that had a TTL, although their last record has not expired",
-     "A host that holds an expired TTL acts on it, even if another host has changed that TTL in "
-     "time."},
-    {Exemption::expired_on_one_host, "expired_on_one_host", 0.4, Basis::typed_commands,
-     "writes before an expiry that some host has held, and another one has changed in time",
-     "A host that holds an expired TTL acts on it, even if another host has changed that TTL in "
-     "time."},
+    {Exemption::ttl_before_value, "ttl_before_value", 0.05, Basis::typed_commands,
+     "changes of a TTL without their full effect, on a host that lacks a SET of that key or field",
+     "A host that has an increment, but not yet the value to which it was added, cannot change its "
+     "TTL."},
     {Exemption::extended_ttl, "extended_ttl", 0.05, Basis::removals,
      "elements that return to a node which removed them as expired while it was behind",
      "**The key had expired**, and another host had extended its TTL in time."},
@@ -112,14 +105,6 @@ constexpr Terms all_terms[] = {
      "A `diff` can end with an error if a link changes or deletes are purged meanwhile."},
 
     // Expected failures, with their causes.
-    {Exemption::missed_extension, "missed_extension", 0.2, Basis::typed_commands,
-     "writes before an expiry that was changed in time, and that a later EXPIRE made final",
-     "**A host that missed the extension of a TTL can wipe the key on all hosts.**",
-     "types::stamp_to_amend makes the old expiry the stamp of the base record"},
-    {Exemption::lost_ttl, "lost_ttl", 0.4, Basis::typed_commands,
-     "elements that outlive the last TTL of their key, which lost to an earlier base record",
-     "**A key can lose its TTL, and never expire.**",
-     "EXPIRE amends the base record that its host holds, and loses with it"},
     {Exemption::false_loser_of_delete, "false_loser_of_delete", 85, Basis::delete_entries,
      "journaled elements that the host of the SET or DEL had stored",
      "`DEL` or `SET` of a collection can journal elements although there was no conflict.",
@@ -128,12 +113,6 @@ constexpr Terms all_terms[] = {
      "as purged_before_join, if the inviter runs on a restored backup",
      "**Members join a host that was restored from a backup.**",
      "a restored store begins a cluster of its own, and may invite its former members"},
-    {Exemption::ttl_dropped_on_return, "ttl_dropped_on_return", 0.1, Basis::typed_commands,
-     "a TTL after an expiry, which a node drops while it is behind; the elements that it would end",
-     "A host that is still catching up after a join can lose an `EXPIRE` on a key that had expired "
-     "there before.",
-     "the base record has the old expiry as its stamp, below the horizon, so "
-     "LocalWriter::drop_or_rescue takes it for deleted"},
     {Exemption::unjournaled_on_return, "unjournaled_on_return", 0.5, Basis::entries,
      "losers whose winner is stamped outside the membership of its host",
      "**A forgotten host that returns with `--keep-data` can overwrite values without a journal "

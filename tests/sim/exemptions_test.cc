@@ -62,12 +62,15 @@ Plan with_long_delays() {
 TEST_CASE("each expected failure still occurs in its plan") {
   using enum Exemption;
   const std::map<Exemption, Plan> plans{
-      {missed_extension, drawn(9000154)},      {lost_ttl, drawn(9000136)},
-      {ttl_dropped_on_return, drawn(7021194)}, {false_loser_of_delete, drawn(9000049)},
-      {unjournaled_on_return, drawn(9000016)}, {joined_backup, with_restored_inviter()},
-      {joined_copy, drawn(7020827)},           {all_behind, drawn(7021241)},
-      {conflict_of_copies, drawn(9000011)},    {share_of_copies, drawn(9000034)},
-      {endless_search, drawn(7021309)},        {behind_corrupt_record, drawn(88400915)},
+      {false_loser_of_delete, drawn(9000049)},
+      {unjournaled_on_return, drawn(9000016)},
+      {joined_backup, with_restored_inviter()},
+      {joined_copy, drawn(7020827)},
+      {all_behind, drawn(7021241)},
+      {conflict_of_copies, drawn(9000011)},
+      {share_of_copies, drawn(9000034)},
+      {endless_search, drawn(7021309)},
+      {behind_corrupt_record, drawn(88400915)},
       {delay_as_clock, with_long_delays()},
   };
   for (const auto& terms : exemptions()) {

@@ -34,8 +34,11 @@ std::string stamp_text(const core::Stamp& stamp) {
 std::string text_of_key(core::BytesView key) {
   if (!core::is_element(key)) return core::decode_key(key).value_or(core::Bytes{key});
   const auto split = core::split_element(key);
-  return std::format("{} {}:{:.1}{}", text_of_key(split.base), static_cast<char>(split.kind),
-                     split.escaped, split.is_share ? " share" : "");
+  return std::format(
+      "{} {}:{:.1}{}", text_of_key(split.base), static_cast<char>(split.kind), split.escaped,
+      split.suffix.empty()
+          ? ""
+          : (split.is_share ? " share in " : " TTL of ") + stamp_text(split.first_generation()));
 }
 
 std::string rank_text(const Rank& rank) {

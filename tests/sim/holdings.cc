@@ -9,13 +9,23 @@
 #include "membership/roster.h"
 #include "node/api/options.h"
 #include "sim/checkers.h"
-#include "types/share.h"
+#include "types/element.h"
 
 namespace starling::sim {
 namespace {
 
 std::string text_of(const core::Bytes& key, const Rank& rank) {
   return text_of_key(key) + " of " + rank_text(rank);
+}
+
+Holdings::Version version_of(const ports::RecordChange& change) {
+  const auto& head = change.after.head;
+  Holdings::Version version{Rank{head}, core::purgeable_from(head), head};
+  if (core::is_element(change.key)) {
+    version.generation =
+        types::split_value(core::split_element(change.key), change.after.value).generation.id;
+  }
+  return version;
 }
 
 }
@@ -59,23 +69,36 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
 
 void Holdings::check_not_dead(core::NodeId id, const ports::RecordChange& change) {
   const auto& node = nodes_[id];
-  const auto& head = change.after.head;
-  // A share counts again under a SET that had not seen it.
-  if (core::is_share(change.key) || !is_dead(node.newest, node.horizon, change.key, head)) return;
-  const auto& base = node.newest.at(core::Bytes{core::key_for_users(change.key)});
+  const auto version = version_of(change);
+  if (version.head.tombstone || version.head.expiry_ms == types::Share::taken_expiry_ms ||
+      !is_dead(node.newest, node.horizon, change.key, version)) {
+    return;
+  }
   const auto held = std::min(node.horizon, node.completeness);
-  const auto for_good = higher(base.ended_for_good, types::final_floors(base.head, held));
-  add("nothing dead comes back", id, change.key, Rank{head}, {},
-      excuse_if(!for_good.ends(false, head.stamp), Exemption::extended_ttl));
+  add("nothing dead comes back", id, change.key, version.rank, {},
+      excuse_if(!is_dead(node.newest, held, change.key, version), Exemption::extended_ttl));
 }
 
 bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
-                       const core::RecordHead& head) {
-  if (!core::is_element(key) || head.tombstone) return false;
-  const auto base = versions.find(core::Bytes{core::key_for_users(key)});
-  if (base == versions.end()) return false;
-  return higher(base->second.ended, types::final_floors(base->second.head, horizon))
-      .ends(core::is_share(key), head.stamp);
+                       const Version& version) {
+  if (!core::is_element(key) || core::is_ttl_record(key)) return false;
+  const auto split = core::split_element(key);
+  const auto head_at = [&](core::BytesView place) {
+    const auto found = versions.find(core::Bytes{place});
+    return found == versions.end() ? core::RecordHead{} : found->second.head;
+  };
+  const auto has_ended = [&](const core::Stamp& id, core::BytesView value, core::BytesView ttl) {
+    const bool has_value = head_at(value).stamp == id && id >= head_at(split.base).stamp;
+    const auto head = head_at(has_value ? value : ttl);
+    return head.expiry_ms != 0 && has_passed(horizon, head);
+  };
+  if (has_ended(version.generation, split.base,
+                core::encode_key_ttl(split.base, version.generation)))
+    return true;
+  if (!split.is_share) return version.head.stamp <= head_at(split.base).stamp;
+  const auto of_field = split.first_generation();
+  return split.kind == core::Kind::field &&
+         has_ended(of_field, split.element, core::encode_field_ttl(split.element, of_field));
 }
 
 void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal& removal,
@@ -84,7 +107,8 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
   const auto& [key, head] = removal;
   const Rank rank{head};
   // The element that has replaced a tombstone may have been dead before the store got it.
-  const core::RecordHead element{.stamp = head.stamp};
+  const Version element{
+      rank, {}, head, node.newest.contains(key) ? node.newest.at(key).generation : core::Stamp{}};
   const auto ends_it = [&](const ports::RecordChange& base) {
     return is_dead({{base.key, {{}, {}, base.after.head}}}, node.horizon, key, element);
   };
@@ -102,10 +126,7 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
   }
   const bool is_put_aside = std::ranges::contains(changes.rescues, key, &ports::KeyedRecord::key);
   if (!is_swept && !is_put_aside && !was_known_elsewhere(id, removal)) {
-    const bool is_new_ttl = head.stamp.origin == core::origin_of_expiry &&
-                            head.made().hlc > node.horizon && node.completeness < node.horizon;
-    add("only known records are removed", id, key, rank, {},
-        excuse_if(is_new_ttl, Exemption::ttl_dropped_on_return));
+    add("only known records are removed", id, key, rank);
   }
   node.newest.erase(key);
   node.unsynced.push_back({batch, key, std::nullopt});
@@ -132,29 +153,26 @@ bool Holdings::was_dropped(core::NodeId id, const ports::Removal& removal) const
 
 bool Holdings::was_known_elsewhere(core::NodeId id, const ports::Removal& removal) const {
   const auto& [key, head] = removal;
+  const auto& ours = nodes_.at(id).newest;
   return std::ranges::any_of(nodes_, [&](const auto& entry) {
     if (entry.first == id) return false;
     const auto found = entry.second.newest.find(key);
     return (found != entry.second.newest.end() && found->second.rank >= Rank{head}) ||
-           is_dead(entry.second.newest, entry.second.horizon, key, head);
+           (ours.contains(key) &&
+            is_dead(entry.second.newest, entry.second.horizon, key, ours.at(key)));
   });
 }
 
 void Holdings::change(core::NodeId id, std::uint64_t batch, const ports::RecordChange& change) {
   auto& node = nodes_[id];
   const auto& head = change.after.head;
-  Version version{Rank{head}, core::purgeable_from(head), head};
+  const auto version = version_of(change);
   const auto [newest, is_new] = node.newest.try_emplace(change.key, version);
-  version.ended =
-      higher(newest->second.ended, types::final_floors(newest->second.head, node.horizon));
-  const auto held = std::min(node.horizon, node.completeness);
-  version.ended_for_good =
-      higher(newest->second.ended_for_good, types::final_floors(newest->second.head, held));
   // A node that is behind gives a TTL an old stamp, or takes the whole sum of an old share.
   // Neither record has a value that could come back.
   const bool has_no_value = core::is_share(change.key)
                                 ? head.expiry_ms == types::Share::taken_expiry_ms
-                                : head.tombstone && core::is_reserved(head.stamp.origin);
+                                : core::is_ttl_record(change.key);
   const bool follows_purged = has_passed(node.horizon, newest->second.head) && has_no_value &&
                               head.made() > newest->second.head.made();
   if (!is_new && version.rank < newest->second.rank && !follows_purged) {
@@ -201,7 +219,7 @@ std::vector<const Holdings::Node*> Holdings::holders_of(core::NodeId id) const {
 void Holdings::check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc former) {
   const auto roster = nodes_[id].roster;
   // By key, and by whether a copy of the holder's disk may have acknowledged without the record.
-  std::map<std::pair<core::Bytes, bool>, core::RecordHead> demands;
+  std::map<std::pair<core::Bytes, bool>, Version> demands;
   for (const auto member : roster) {
     const auto holders = holders_of(member);
     for (const auto* holder : holders) {
@@ -210,21 +228,21 @@ void Holdings::check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc forme
         const bool is_past =
             (version.may_go && *version.may_go <= former) || holder->purged.contains(key);
         const auto made = version.rank.made().hlc;
-        if (is_past || made > horizon || is_dead(holder->newest, former, key, version.head))
-          continue;
+        if (is_past || made > horizon || is_dead(holder->newest, former, key, version)) continue;
         auto& demand = demands[{key, holders.size() > 1 || made <= holder->acknowledged_by_copy}];
-        demand = std::max(demand, version.head);
+        if (demand.head < version.head) demand = version;
       }
     }
   }
   for (const auto member : roster) {
     const auto holders = holders_of(member);
-    for (const auto& [place, head] : demands) {
+    for (const auto& [place, version] : demands) {
+      const auto& head = version.head;
       const auto& [key, is_of_copy] = place;
       const auto is_held_by = [&](const Node* node) {
         const auto held = node->durable.find(key);
         return (held != node->durable.end() && held->second.rank >= Rank{head}) ||
-               is_dead(node->durable, former, key, {.stamp = head.stamp});
+               is_dead(node->durable, former, key, version);
       };
       if (!holders.empty() && std::ranges::all_of(holders, is_held_by)) continue;
       auto excuse = excuse_if(is_of_copy, Exemption::confirmed_by_copy);

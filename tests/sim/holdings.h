@@ -3,8 +3,8 @@
 // batches. A purge does not remove a version here. It is removed when a node that is behind drops
 // the record, or when a disk is lost. From this the class checks three things: may a node's horizon
 // stand where it is, may a record be removed, and is a new record older than one that was there?
-// An element that its base record has ended is removed without a purge: the base record stands for
-// it.
+// An element that a base record or TTL record has ended is removed without a purge: that record
+// stands for it.
 
 #include <cstdint>
 #include <deque>
@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "sim/history.h"
-#include "types/floors.h"
 
 namespace starling::sim {
 
@@ -35,11 +34,7 @@ class Holdings {
     Rank rank;
     std::optional<core::Hlc> may_go;
     core::RecordHead head{};
-    types::Floors
-        ended{};  // Of a base record: what earlier base records of its key have ended on this node.
-    // The same, without expiries that had passed the horizon while the node was behind. It may not
-    // have heard that they were prolonged, and then gets these elements again.
-    types::Floors ended_for_good{};
+    core::Stamp generation{};  // Of the key, which an element or share names.
   };
   using Versions = std::map<core::Bytes, Version>;
   struct Image {
@@ -129,9 +124,9 @@ class Holdings {
   bool was_dropped(core::NodeId id, const ports::Removal& removal) const;
   bool was_known_elsewhere(core::NodeId id, const ports::Removal& removal) const;
   void check_not_dead(core::NodeId id, const ports::RecordChange& change);
-  // The base record among `versions` has ended this element or share for good.
+  // A delete or TTL among `versions` has ended this element or share for good.
   static bool is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
-                      const core::RecordHead& head);
+                      const Version& version);
   void add(const char* invariant, core::NodeId id, const std::string& detail);
   void add(const char* invariant, core::NodeId id, const core::Bytes& key, const Rank& rank,
            const std::string& more = {}, Excuse excuse = {});

@@ -293,7 +293,7 @@ TEST_CASE("an older record must not replace a newer one, not even after a purge"
 
 TEST_CASE("an older share may follow a purged one only if its whole sum is taken") {
   const auto share =
-      core::encode_share(core::encode_element(key, core::Kind::number, {}), node_b, 0);
+      core::encode_share(core::encode_element(key, core::Kind::number, {}), {at(1)}, node_b, 0);
   constexpr auto taken = types::Share::taken_expiry_ms;
   Pair pair;
   const auto hold = [&](core::NodeId node, const core::RecordHead& head) {

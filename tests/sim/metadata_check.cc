@@ -26,27 +26,45 @@ std::set<core::Bytes> keys_beginning(const Contents& contents, const core::Bytes
 
 // By the key of the element.
 std::map<core::Bytes, types::Reading> readings_of(const Stored& stored, const core::Bytes& base,
-                                                  const types::Floors& floors) {
+                                                  const types::Floors& floors,
+                                                  types::Reading::Admit admit) {
   std::map<core::Bytes, types::Reading> readings;
   for (const auto& [key, record] : beginning_with(stored.records, core::begin_of_elements(base))) {
     if (record.head.tombstone) continue;
     const auto split = core::split_element(key);
     readings[core::Bytes{split.element}].add(
-        split, {key, record.value, record.head.stamp, record.head.expiry_ms}, floors, 0);
+        split, {key, record.value, record.head.stamp, record.head.expiry_ms}, floors, 0, admit);
   }
   return readings;
+}
+
+std::uint64_t stored_end_of(const Stored& stored, const core::Bytes& base,
+                            const core::Stamp& generation) {
+  auto found = stored.records.find(base);
+  if (found == stored.records.end() || found->second.head.stamp != generation) {
+    found = stored.records.find(core::encode_key_ttl(base, generation));
+  }
+  return found == stored.records.end() ? 0 : found->second.head.expiry_ms;
 }
 
 // Empty: nothing is wrong. A field that has expired is counted for as long as it has its place in
 // the order, with or without its record.
 std::string fault_of(const Stored& stored, const core::Bytes& base, const KeyMetadata& entry) {
-  const auto by_score = types::begin_of_index(base, entry.generation, Kind::scored);
-  const auto by_expiry = types::begin_of_index(base, entry.generation, Kind::field);
+  const auto by_score = types::begin_of_index(base, entry.epoch, Kind::scored);
+  const auto by_expiry = types::begin_of_index(base, entry.epoch, Kind::field);
   const auto expiring = keys_beginning(stored.derived, by_expiry);
   std::map<Type, std::uint64_t> counts{{Type::hash, expiring.size()}};
   std::set<core::Bytes> scored;
   types::Decimal gain;
-  for (const auto& [element, reading] : readings_of(stored, base, entry.counted_above)) {
+  bool hides_live_part = false;
+  const auto is_counted = [&](const types::Part& part) {
+    if (entry.has(part.generation)) return true;
+    const auto end_ms =
+        types::earlier_end(stored_end_of(stored, base, part.generation.id), part.end_ms);
+    hides_live_part |= !types::is_over(end_ms, stored.now_ms);
+    return false;
+  };
+  for (const auto& [element, reading] : readings_of(stored, base, entry.floors(), is_counted)) {
     if (!reading.is_counted) continue;
     const auto key = core::split_element(element);
     const auto sub_key = core::unescape(key.escaped);
@@ -66,7 +84,9 @@ std::string fault_of(const Stored& stored, const core::Bytes& base, const KeyMet
     return std::format("it counts {} of the type {}, and has {}", entry.of(type).count,
                        types::name_of(type), counts[type]);
   }
-  if (entry.gain != gain) return "its total is not that of the shares";
+  if (hides_live_part) return "it leaves out a generation that has not ended";
+  for (const auto& one : entry.generations) gain = gain - one.gain;
+  if (gain != types::Decimal{}) return "its total is not that of the shares";
   if (entry.expiring != expiring.size()) return "it counts other expiring fields than it sorts";
   return scored == keys_beginning(stored.derived, by_score) ? "" : "its order of scores is wrong";
 }
@@ -105,15 +125,32 @@ Violations check_metadata(std::size_t host, const Stored& stored) {
 Violations check_swept(std::size_t host, const Stored& stored) {
   return for_each_entry(host, stored, [&](const core::Bytes& base, const KeyMetadata& entry) {
     if (entry.needs_sweep()) return "its sweep has not ended";
-    const auto orders = keys_beginning(stored.derived, core::Bytes{core::index_prefix} + base);
+    auto orders = keys_beginning(stored.derived, core::Bytes{core::index_prefix} + base);
+    const auto elements = core::begin_of_elements(base);
+    std::erase_if(orders, [&](const core::Bytes& key) {
+      return (entry.has_marks && key.starts_with(types::mark_key(base, elements))) ||
+             (entry.has_name_index &&
+              key.starts_with(types::name_index_key(base, entry.epoch, elements)));
+    });
     if (orders.size() != entry.of(Type::zset).count + entry.expiring) return "an old order is left";
     const auto found = stored.records.find(base);
     if (found == stored.records.end()) return "";
-    const auto readings = readings_of(stored, base, types::final_floors(found->second.head, {}));
-    const bool has_dead =
-        std::ranges::any_of(readings | std::views::values, &types::Reading::has_dead);
-    return has_dead ? "a deleted element is left" : "";
+    for (const auto& [key, record] : beginning_with(stored.records, elements)) {
+      const bool is_element = !record.head.tombstone && core::split_element(key).suffix.empty();
+      if (is_element && record.head.stamp <= found->second.head.stamp)
+        return "a deleted element is left";
+    }
+    return "";
   });
+}
+
+Violations check_gone(std::size_t host, const Stored& stored, const core::Bytes& base) {
+  if (!stored.records.contains(base) && !stored.derived.contains(core::metadata_key(base)) &&
+      beginning_with(stored.records, core::begin_of_elements(base)).empty()) {
+    return {};
+  }
+  return {{"an ended key leaves nothing",
+           std::format("host {} has records or metadata of {}", host, text_of_key(base))}};
 }
 
 }

@@ -18,5 +18,7 @@ struct Stored {
 Violations check_metadata(std::size_t host, const Stored& stored);
 // After a long quiet time: no sweep is left, and no element that a delete has ended.
 Violations check_swept(std::size_t host, const Stored& stored);
+// The key is absent, and the horizon has passed all its commands and TTLs a while ago.
+Violations check_gone(std::size_t host, const Stored& stored, const core::Bytes& base);
 
 }

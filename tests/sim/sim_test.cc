@@ -46,6 +46,7 @@ void add(Sum& sum, const Outcome& outcome) {
   all.conflicts += one.conflicts;
   all.siblings += one.siblings;
   all.typed_commands += one.typed_commands;
+  all.typed_reads_judged += one.typed_reads_judged;
   all.elements += one.elements;
   sum.calm += outcome.plan.is_calm ? 1 : 0;
   sum.tally += outcome.tally;
@@ -96,6 +97,7 @@ TEST_CASE("140 clusters of four hosts keep all promises and reach every rare pat
   CHECK(sum.stats.conflicts > 1'000);
   CHECK(sum.stats.siblings > 1'000);
   CHECK(sum.stats.typed_commands > 10'000);
+  CHECK(sum.stats.typed_reads_judged > 10'000);
   CHECK(sum.stats.elements > 500);
   CHECK(sum.tally.of(Basis::delete_entries) > sum.tally.of(Exemption::false_loser_of_delete) + 50);
   CHECK(sum.stats.keys_changed > 100);

@@ -4,6 +4,7 @@
 //
 // In the end a host must read what one Redis server would hold that had run the commands in the
 // order of their stamps, with each increment behind the replacements that had not seen it.
+// TTLs are judged from the commands and from what their hosts read, never from generations.
 // A key is judged strictly first, and then with one more exemption each time. A violation belongs
 // to the exemption with which it disappears.
 
@@ -11,6 +12,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -48,28 +50,48 @@ struct Command {
   core::Bytes key;  // Encoded.
   Act act;
   Item item{};
-  Writes amount = 0;  // Of `put` and `add`.
+  Writes amount = 0;   // Of `put` and `add`.
+  bool stays = false;  // Each replacement of the key writes this member, and nothing removes it.
 };
+
+inline constexpr std::uint64_t no_end = ~std::uint64_t{0};
 
 // What a host reads of a key.
 struct KeyView {
   types::Type type = types::Type::none;
   std::map<core::Bytes, Writes> values{};  // By name; zero for a member of a set.
+  std::uint64_t end_ms = no_end;
+  std::map<core::Bytes, std::uint64_t> field_ends{};  // Of the fields that have a TTL.
 
+  std::uint64_t end_of(const core::Bytes& field) const;
+  std::string text() const;
   Writes all() const;
   friend bool operator==(const KeyView&, const KeyView&) = default;
 };
 
+// What a command has found and done.
+struct CommandResult {
+  bool has_run = false;
+  std::uint64_t now_ms = 0;
+  std::uint64_t end_ms = no_end;  // The TTL that `expire` or `put` gave.
+  KeyView before{};
+  KeyView after{};
+};
+// What one Redis server reads after the command.
+KeyView view_after(const Command& command, const CommandResult& result);
+
 class TypeBook {
  public:
+  // No member, disk or clock will change. Then each read is judged whose host has all commands.
+  void expect_no_accidents() { has_accidents_ = false; }
+
   // ---- clients: each host has one call at a time ------------------------------------------------
   void begin(std::size_t host, const std::vector<Command>& commands);
-  // The body has run; it may run again. For each command what its item or key had read as; none:
-  // the command did nothing.
-  void ran(std::size_t host, std::span<const std::optional<Writes>> read);
+  // The body has run; it may run again.
+  void ran(std::size_t host, std::span<const CommandResult> results);
   void acknowledged(std::size_t host, node::Ack level);
   void refused(std::size_t host);
-  void on_read(std::size_t host, const core::Bytes& key, const KeyView& view);
+  void on_read(std::size_t host, const core::Bytes& key, const KeyView& view, std::uint64_t now_ms);
 
   // ---- hosts ------------------------------------------------------------------------------------
   void on_start(std::size_t host, const Contents& contents);
@@ -88,14 +110,22 @@ class TypeBook {
 
   // ---- the end ----------------------------------------------------------------------------------
   std::vector<core::Bytes> keys() const;
-  // Laws 1 to 4. `view`: of one host at `now_ms`, after all hosts have become equal.
+  // All hosts hold the same, and no command follows.
+  void on_all_equal() { are_all_equal_ = true; }
+  // The last time at which the key was changed, or one of its TTLs ends.
+  std::uint64_t last_event_ms(const core::Bytes& key) const;
+  // Values and TTLs. `view`: of one host at `now_ms`, after all hosts have become equal.
   Violations check(const core::Bytes& key, const KeyView& view, std::uint64_t now_ms) const;
-  // Law 5: deletes of keys and second types. ConflictBook checks writes of one element.
+  // Deletes of keys, second types and late writes. ConflictBook checks writes of one element.
   Violations check_journals(const core::Bytes& key, const KeyView& view,
                             std::uint64_t now_ms) const;
   const Violations& violations() const { return violations_; }
 
+  // The commands of the key, one in each line.
+  std::string story_of(const core::Bytes& key) const;
+
   std::uint64_t commands_run() const;
+  std::uint64_t reads_judged() const { return reads_judged_; }
   // Elements that lost to a SET or DEL of their key.
   std::uint64_t journaled_by_deletes() const { return by_deletes_.size(); }
 
@@ -103,57 +133,84 @@ class TypeBook {
   using Hosts = std::bitset<plan_hosts_max + 8>;  // With spares.
   static Hosts host_bit(std::size_t host) { return Hosts{}.set(host); }
 
-  struct Entry : Command {
+  // A record that a call has written.
+  struct Piece {
+    core::Bytes place;
+    core::Record record;
+    std::map<std::size_t, std::uint64_t> batches{};  // In which hosts got it or a successor.
+  };
+  struct Entry : Command, CommandResult {
+    std::size_t number = 0;  // Among the entries of its key.
+    std::uint64_t call = 0;
     std::size_t host = 0;
-    core::Bytes place{};  // The key of its record; of its element, for an increment.
-    bool has_run = false;
+    core::Bytes place{};                 // The key of its record; of its element, for an increment.
     bool is_durable = false;             // Its client was told so.
     bool has_met_batch = false;          // Its host has stored its record, or one that beats it.
     bool is_set_aside = false;           // On a rescue list.
     std::optional<core::Stamp> stamp{};  // Of an increment: that of its share.
     Writes read = 0;                     // What it has replaced.
+    Writes visible = 0;                  // The writes that its host certainly read in the key.
+    Writes maybe_visible = 0;            // A member of a set does not tell which write it is.
+    core::Stamp known{};                 // What its host had stored at its place.
     Writes held = 0;                     // Writes that its host had stored by then.
     Writes heard_of = 0;                 // Or received.
     Hosts stored_by{};
     Hosts kept_by{};  // Durably.
     Hosts lost_by{};  // With a disk.
     bool is_outside = false;
-    core::Stamp made{};         // Of an increment: its own stamp.
-    core::RecordHead newest{};  // Of the records that contain it.
+    core::Stamp made{};       // Of an increment or a TTL: its own stamp.
+    bool is_removed = false;  // From some store.
+    bool is_journaled = false;
+    std::vector<const Piece*> ttl_pieces{};  // Of `expire`.
+    Hosts received_by{};
+    // The numbers of the `expire` commands that its host had wholly stored; or partly received.
+    std::set<std::size_t> ttls_held{};
+    std::set<std::size_t> ttls_heard_of{};
+
+    bool is_replacement() const { return act == Act::put || act == Act::erase; }
+    bool replaces_key() const { return is_replacement() && item == Item{}; }
   };
   struct Key {
     std::deque<Entry> entries;
+    std::list<Piece> pieces;
     std::map<std::size_t, Writes> stored;  // By host.
     std::map<std::size_t, Writes> received;
-    std::map<std::size_t, core::RecordHead> bases;
-    std::optional<core::RecordHead> newest_base;
-    Hosts newest_base_on{};
-    bool is_newest_base_outside = false;
-    std::set<core::RecordHead> bases_set_aside;
-    std::set<core::RecordHead> all_bases;
-    core::Hlc seen_expired;  // Some host has held a TTL that ends everything up to here.
-    std::set<core::Bytes> expiring_fields;
+    std::map<std::size_t, std::map<core::Bytes, core::Stamp>> stamps;  // By host and place.
+    std::map<std::size_t, std::set<core::Bytes>> staying;  // Such members that a host has had.
+    // The last read on a host that had all commands, and its time.
+    std::optional<std::pair<KeyView, std::uint64_t>> whole_view;
+
+    bool has_two_types() const;
   };
+  class Ttls;
   class Judge;
 
-  static Violations apply(const Key& key, std::uint64_t now_ms,
-                          const std::function<Violations(const Judge&)>& laws);
+  // ---- type_laws.cc
+  Violations apply(const Key& key, std::uint64_t now_ms,
+                   const std::function<Violations(const Judge&)>& laws) const;
+  void check_effect(const Key& key, const Entry& command);
+  void check_unchanged(const Key& key, const KeyView& view, std::uint64_t now_ms);
   Violations check_values(const core::Bytes& key, const KeyView& view, const Judge& judge) const;
   Violations check_losers(const core::Bytes& key, const KeyView& view, const Judge& judge) const;
 
   void on_record(std::size_t host, std::uint64_t batch, const ports::RecordChange& change);
-  void on_base(std::size_t host, Key& key, const core::RecordHead& base);
+  void on_own_record(Entry& entry, const Piece& piece);
   void on_conflict(const ports::Conflict& conflict);
-  void note_ttl(std::size_t host, Key& key, const core::RecordHead& base);
+  void check_staying(std::size_t host, Key& key);
+  void note_knowledge(Key& key, Entry& command);
+  bool has_all_commands(std::size_t host, const Key& key) const;
   static std::string text_of(const Entry& write);
   static bool is_in(const Entry& entry, core::BytesView place, const core::Record& record);
 
   std::map<core::Bytes, Key, std::less<>> keys_;
   std::map<std::size_t, std::vector<Entry*>> calls_;  // By host.
   std::map<std::size_t, std::deque<std::pair<std::uint64_t, Entry*>>> unsynced_;
-  std::map<std::size_t, core::Hlc> clocks_;
+  std::uint64_t calls_begun_ = 0;
+  std::uint64_t reads_judged_ = 0;
+  std::uint64_t latest_ms_ = 0;  // That any clock has shown.
+  bool has_accidents_ = true;
+  bool are_all_equal_ = false;
   using Loser = std::pair<core::Bytes, core::Stamp>;
-  std::set<Loser> journaled_;
   std::set<Loser> by_deletes_;
   std::set<Loser> false_ones_;
   Violations violations_;

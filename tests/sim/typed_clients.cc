@@ -30,6 +30,37 @@ Writes writes_in(Type type, const replica::Element& element) {
   return type == Type::zset ? static_cast<Writes>(element.score) : writes_in(element.value);
 }
 
+// False: the command did nothing.
+bool perform(node::RecordAccess& records, const Command& command, const KeyView& view,
+             std::uint64_t expiry_ms) {
+  const auto& [key, act, item, amount, stays] = command;
+  const auto& [type, name] = item;
+  const auto text = std::to_string(amount);
+  if (type == Type::string && act != Act::add) {
+    if (act == Act::expire) return records.amend(key, expiry_ms);
+    if (act == Act::erase) return records.erase(key);
+    records.put(key, text, expiry_ms);
+    return true;
+  }
+  if (view.type != Type::none && view.type != type) return false;
+  if (amount == 0 && !view.values.contains(name)) return false;
+  auto& collection = records.collection(key);
+  const auto gain = types::Decimal::from_integer(static_cast<std::int64_t>(amount));
+  const auto score = static_cast<double>(amount);
+  if (act == Act::expire) {
+    collection.amend_field(name, expiry_ms);
+  } else if (act == Act::erase) {
+    collection.erase(type, name);
+  } else if (act == Act::put) {
+    collection.put(type, {name, type == Type::hash ? text : core::BytesView{}, score, expiry_ms});
+  } else if (type == Type::zset) {
+    collection.add_to_score(name, score);
+  } else {
+    type == Type::hash ? collection.add_to_field(name, gain) : collection.add(gain);
+  }
+  return true;
+}
+
 }
 
 TypedClients::TypedClients(Timeline& timeline, const Plan& plan, core::Prng prng,
@@ -69,9 +100,7 @@ void TypedClients::act(std::size_t host) {
   // A script need not name its keys.
   if (prng_.chance(3, 4)) call.keys = {commands.front().key};
   call.body = [this, host, orders](node::RecordAccess& records) -> core::Bytes {
-    std::vector<std::optional<Writes>> read;
-    for (const auto& order : orders) read.push_back(run(host, records, order));
-    if (!records.lacks_records()) book_.ran(host, read);
+    run(host, records, orders);
     return {};
   };
   book_.begin(host, commands);
@@ -81,8 +110,12 @@ void TypedClients::act(std::size_t host) {
 
 // One command, or a transaction that goes on after a DEL or ends with a TTL.
 void TypedClients::add_orders(std::vector<Order>& orders, std::size_t slot) {
-  auto& [generation, writes] = slots_[slot];
-  if (writes + 2 > writes_of_key_max) slots_[slot] = {generation + 1, 0};
+  auto& [keys_used, writes] = slots_[slot];
+  if (writes + 3 > writes_of_key_max) slots_[slot] = {keys_used + 1, 0};
+  if (slot >= random_slots) {
+    for (auto& order : orders_of_application(slot)) orders.push_back(std::move(order));
+    return;
+  }
   const auto first = some_order(slot);
   orders.push_back(first);
   if (!prng_.chance(1, 2)) return;
@@ -94,12 +127,43 @@ void TypedClients::add_orders(std::vector<Order>& orders, std::size_t slot) {
   if (creates || limits) orders.push_back(second);
 }
 
+core::Bytes TypedClients::key_of(std::size_t slot) const {
+  return core::encode_key(std::format("{}{}-{}", typed_prefix, slot, slots_[slot].keys_used));
+}
+
+// Their TTLs are shorter than most partitions.
+std::vector<TypedClients::Order> TypedClients::orders_of_application(std::size_t slot) {
+  const auto key = key_of(slot);
+  const std::uint64_t ttl_ms = slots_[slot].keys_used % 2 == 0 ? 3'000 : 700;
+  const auto write = [&](Act act, Item item = {}, bool stays = false) {
+    return Command{key, act, std::move(item), Writes{1} << slots_[slot].writes++, stays};
+  };
+  const core::Bytes some_name(1, static_cast<char>('b' + prng_.below(3)));
+  const Item field{Type::hash, "a"};
+  switch (static_cast<Application>(slot - random_slots)) {
+    case Application::rate_limiter:
+      return {{write(Act::add)}, {{key, Act::expire}, ttl_ms, true}};
+    case Application::field_limiter:
+      return {{write(Act::add, field)}, {{key, Act::expire, field}, ttl_ms, true}};
+    case Application::quota:
+      return {{write(Act::put), ttl_ms, true}, {write(Act::add)}};
+    case Application::session:
+      if (prng_.chance(1, 8)) return {Order{{key, Act::erase}}};
+      return {{write(Act::put, {Type::hash, some_name})},
+              {{key, Act::expire}, ttl_ms, prng_.chance(1, 4)}};
+    default:
+      return {{{key, Act::erase}},
+              {write(Act::put, {Type::set, "a"}, true)},
+              {write(Act::put, {Type::set, some_name})},
+              {write(Act::put, {Type::set, "z"}, true)}};
+  }
+}
+
 TypedClients::Order TypedClients::some_order(std::size_t slot) {
   const bool has_ttls = slot % 2 == 1;
   const bool has_all_types = slot / 2 == typed_kinds.size();
   const auto type = typed_kinds[has_all_types ? prng_.below(typed_kinds.size()) : slot / 2];
-  const auto key =
-      core::encode_key(std::format("{}{}-{}", typed_prefix, slot, slots_[slot].generation));
+  const auto key = key_of(slot);
   Item item{type};
   if (type != Type::string) {
     // One name needs escaping, and one is too long for a key.
@@ -118,49 +182,35 @@ TypedClients::Order TypedClients::some_order(std::size_t slot) {
   if (dice < 8) return {{key, Act::erase}};
   if (dice < 24 && type != Type::string) return {{key, Act::erase, item}};
   const bool adds = type != Type::set && dice >= (type == Type::string ? 24 : 60);
-  return {{key, adds ? Act::add : Act::put, item, Writes{1} << slots_[slot].writes++}};
+  Order write{{key, adds ? Act::add : Act::put, item, Writes{1} << slots_[slot].writes++}};
+  if (has_ttls && !adds && type <= Type::hash && prng_.chance(1, 4))
+    write.ttl_ms = 1 + prng_.below(8'000);
+  return write;
 }
 
-std::optional<Writes> TypedClients::run(std::size_t host, node::RecordAccess& records,
-                                        const Order& order) {
-  const auto& [key, act, item, amount] = order.command;
-  const auto& [type, name] = item;
-  const auto view = view_of(host, records, key);
-  const auto done = [](bool is_done, Writes read) {
-    return is_done ? std::optional{read} : std::nullopt;
-  };
-  const auto expiry_ms = order.ttl_ms ? records.now_ms() + *order.ttl_ms : 0;
-  const auto text = std::to_string(amount);
-  if (type == Type::string && act != Act::add) {
-    if (act == Act::expire) return done(records.amend(key, expiry_ms), 0);
-    if (act == Act::erase) return done(records.erase(key), view.all());
-    records.put(key, text, 0);
-    return view.all();
+void TypedClients::run(std::size_t host, node::RecordAccess& records,
+                       const std::vector<Order>& orders) {
+  std::vector<CommandResult> results;
+  std::map<core::Bytes, KeyView> found;
+  for (const auto& [command, ttl_ms, is_for_new] : orders) {
+    auto& result = results.emplace_back();
+    result.now_ms = records.now_ms();
+    result.before = view_of(host, records, command.key);
+    const auto& first = found.try_emplace(command.key, result.before).first->second.values;
+    if (is_for_new && (command.item == Item{} ? !first.empty() : first.contains(command.item.name)))
+      continue;
+    if (ttl_ms) result.end_ms = result.now_ms + *ttl_ms;
+    result.has_run = perform(records, command, result.before, ttl_ms ? result.end_ms : 0);
+    result.after = view_of(host, records, command.key);
   }
-  const bool is_there = view.values.contains(name);
-  if ((view.type != Type::none && view.type != type) || (amount == 0 && !is_there)) return {};
-  auto& collection = records.collection(key);
-  const auto gain = types::Decimal::from_integer(static_cast<std::int64_t>(amount));
-  const auto score = static_cast<double>(amount);
-  if (act == Act::expire) {
-    collection.amend_field(name, expiry_ms);
-  } else if (act == Act::erase) {
-    collection.erase(type, name);
-  } else if (act == Act::put) {
-    collection.put(type, {name, type == Type::hash ? text : core::BytesView{}, score});
-  } else if (type == Type::zset) {
-    collection.add_to_score(name, score);
-  } else {
-    type == Type::hash ? collection.add_to_field(name, gain) : collection.add(gain);
-  }
-  return is_there ? view.values.at(name) : 0;
+  if (!records.lacks_records()) book_.ran(host, results);
 }
 
 // Reads the key in all ways that there are.
 KeyView TypedClients::view_of(std::size_t host, node::RecordAccess& records,
                               const core::Bytes& key) {
   const auto [type, expiry_ms, size] = records.describe(key);
-  KeyView view{type};
+  KeyView view{.type = type, .end_ms = expiry_ms == 0 ? no_end : expiry_ms};
   bool is_sound = true;
   if (type == Type::string) {
     const auto* const record = records.get(key);
@@ -169,6 +219,7 @@ KeyView TypedClients::view_of(std::size_t host, node::RecordAccess& records,
     auto& collection = records.collection(key);
     collection.each(type, {}, 0, [&](const replica::Element& element) {
       view.values[core::Bytes{element.name}] = writes_in(type, element);
+      if (element.expiry_ms != 0) view.field_ends[core::Bytes{element.name}] = element.expiry_ms;
       return true;
     });
     is_sound = view.values.size() == size;
@@ -189,9 +240,7 @@ KeyView TypedClients::view_of(std::size_t host, node::RecordAccess& records,
     }
     is_sound &= listed == by_score;
   }
-  if (records.lacks_records()) return view;
-  book_.on_read(host, key, view);
-  if (!is_sound) {
+  if (!is_sound && !records.lacks_records()) {
     violations_.push_back(
         {"the directory follows the records",
          std::format(
@@ -208,7 +257,9 @@ void TypedClients::read_all(std::size_t host) {
   call.body = [this, host](node::RecordAccess& records) -> core::Bytes {
     Snapshot snapshot{.views = {}, .now_ms = records.now_ms()};
     for (const auto& key : book_.keys()) snapshot.views[key] = view_of(host, records, key);
-    if (!records.lacks_records()) snapshots_[host] = std::move(snapshot);
+    if (records.lacks_records()) return {};
+    for (const auto& [key, view] : snapshot.views) book_.on_read(host, key, view, snapshot.now_ms);
+    snapshots_[host] = std::move(snapshot);
     return {};
   };
   callbacks_.deliver(host, std::move(call));

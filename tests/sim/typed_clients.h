@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "core/prng.h"
@@ -38,27 +39,33 @@ class TypedClients {
 
   TypeBook& book() { return book_; }
   const std::map<std::size_t, Snapshot>& snapshots() const { return snapshots_; }  // By host.
+  std::map<std::size_t, Snapshot> take_snapshots() { return std::exchange(snapshots_, {}); }
   std::uint64_t refused() const { return refused_; }
   // Calls without a reply, and ways to read one key that contradict each other.
   Violations violations() const;
 
  private:
-  // One key is in use for each type and one for all types, each with and without TTLs.
+  // One key is in use for each type and one for all types, each with and without TTLs. Then follows
+  // one for each application.
+  static constexpr std::size_t random_slots = 10;
+  enum class Application { rate_limiter, field_limiter, quota, session, allow_list, count };
   struct Slot {
-    std::uint64_t generation = 0;
+    std::uint64_t keys_used = 0;
     std::size_t writes = 0;
   };
   struct Order {
     Command command;
     std::optional<std::uint64_t> ttl_ms{};  // None: no end.
+    bool is_for_new = false;  // Runs only if the call has found its key or field absent.
   };
 
   void act_later(std::size_t host);
   void act(std::size_t host);
   void add_orders(std::vector<Order>& orders, std::size_t slot);
   Order some_order(std::size_t slot);
-  // What the command has replaced; none: it did nothing.
-  std::optional<Writes> run(std::size_t host, node::RecordAccess& records, const Order& order);
+  std::vector<Order> orders_of_application(std::size_t slot);
+  core::Bytes key_of(std::size_t slot) const;
+  void run(std::size_t host, node::RecordAccess& records, const std::vector<Order>& orders);
   KeyView view_of(std::size_t host, node::RecordAccess& records, const core::Bytes& key);
 
   Timeline& timeline_;
@@ -67,7 +74,7 @@ class TypedClients {
   core::Prng prng_;
   Clients::Callbacks callbacks_;
   TypeBook book_;
-  std::array<Slot, 10> slots_;
+  std::array<Slot, random_slots + static_cast<std::size_t>(Application::count)> slots_;
   std::set<std::size_t> up_;
   std::map<std::size_t, node::Ack> waiting_;  // By host.
   std::map<std::size_t, Snapshot> snapshots_;

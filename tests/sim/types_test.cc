@@ -32,7 +32,8 @@ struct Story {
   TypeBook book;
   std::uint64_t ms = 0;
 
-  ports::KeyedRecord run(std::size_t host, const Command& command, Writes read = 0) {
+  ports::KeyedRecord run(std::size_t host, const Command& command, KeyView before = {},
+                         std::uint64_t end_ms = no_end) {
     ports::KeyedRecord made{
         base, {{.stamp = stamp_of(++ms, host), .tombstone = command.act == Act::erase}}};
     const auto kind = types::kind_of(command.item.type);
@@ -40,12 +41,18 @@ struct Story {
       made.key = types::element_key(base, kind, command.item.name);
     }
     if (command.act == Act::add) {
-      made.key = core::encode_share(made.key, made.record.head.stamp.origin, ms);
+      made.key = core::encode_share(made.key, {stamp_of(1)}, made.record.head.stamp.origin, ms);
       const auto sum = types::Decimal::from_integer(static_cast<std::int64_t>(command.amount));
       made.record.value = types::Share{sum, {ms}}.encode();
     }
+    if (command.act == Act::expire) {
+      made.key = command.item == field ? core::encode_field_ttl(field_key, stamp_of(ms))
+                                       : core::encode_key_ttl(base, stamp_of(ms));
+    }
+    CommandResult result{true, ms, end_ms, std::move(before)};
+    result.after = view_after(command, result);
     book.begin(host, {command});
-    book.ran(host, std::array{std::optional{read}});
+    book.ran(host, std::array{result});
     store(host, made, true);
     book.acknowledged(host, node::Ack::durable);
     return made;
@@ -59,8 +66,14 @@ struct Story {
   std::string judge(const KeyView& view) const { return first_of(book.check(base, view, 100'000)); }
 };
 
-KeyView hash(Writes value) { return {Type::hash, {{"f", value}}}; }
-KeyView counter(Writes value) { return {Type::string, {{"", value}}}; }
+KeyView hash(Writes value, std::uint64_t end_ms = no_end) {
+  return {Type::hash, {{"f", value}}, end_ms};
+}
+KeyView counter(Writes value, std::uint64_t end_ms = no_end) {
+  return {Type::string, {{"", value}}, end_ms};
+}
+constexpr auto miscounted = "every increment counts once";
+constexpr std::uint64_t far_ms = 200'000;
 
 }
 
@@ -88,36 +101,109 @@ TEST_CASE("a removed member must not come back") {
   CHECK(story.judge({Type::set, {{"m", 0}}}) == "order of stamps");
 }
 
-TEST_CASE("a TTL must end the older fields, and no others") {
+TEST_CASE("a TTL of a key or field must end what its host has read, and no later creation") {
+  for (const auto& scope : {Item{}, field}) {
+    Story story;
+    story.run(0, {base, Act::put, field, 1});
+    story.run(0, {base, Act::expire, scope}, hash(1), 5);
+    CHECK(story.judge({}) == "");
+    CHECK(story.judge(hash(1)) == "order of stamps");
+    story.ms = 5;
+    story.run(0, {base, Act::put, field, 2});
+    CHECK(story.judge({}) == "order of stamps");
+  }
+}
+
+TEST_CASE("a write beside an unseen delete must keep the TTL of its key") {
   Story story;
   story.run(0, {base, Act::put, field, 1});
-  const auto without_floor = types::stamp_without_floor({});
-  story.store(0, {base, {{without_floor, 0, true, 5, stamp_of(2)}}});
-  CHECK(story.judge({}) == "");
-  CHECK(story.judge(hash(1)) == "order of stamps");
-  story.ms = 5;
-  story.run(0, {base, Act::put, field, 2});
-  CHECK(story.judge({}) == "order of stamps");
+  story.run(0, {base, Act::expire}, hash(1), far_ms);
+  story.run(0, {base, Act::erase}, hash(1, far_ms));
+  story.run(1, {base, Act::put, field, 2}, hash(1));
+  CHECK(story.judge(hash(2, far_ms)) == "");
+  CHECK(story.judge(hash(2)) == "no key becomes immortal");
+  story.run(1, {base, Act::expire}, hash(2), far_ms - 1);
+  CHECK(story.judge(hash(2, far_ms)) == "the later TTL holds");
+}
+
+TEST_CASE("a host that has missed an extension ends only its own data") {
+  Story story;
+  story.run(0, {base, Act::add, {}, 1});
+  story.run(0, {base, Act::expire}, counter(1), 2'000);
+  story.run(0, {base, Act::expire}, counter(1, 2'000), far_ms);
+  story.ms = 3'000;
+  story.run(1, {base, Act::add, {}, 2});
+  story.run(1, {base, Act::expire}, counter(2), 5'000);
+  CHECK(story.judge(counter(1, far_ms)) == "");
+  CHECK(story.judge({}) == miscounted);
+  CHECK(story.judge(counter(1 + 2, far_ms)) == miscounted);
+  // This write must last as long as its host reports.
+  story.run(1, {base, Act::add, {}, 4}, counter(1 + 2, far_ms));
+  CHECK(story.judge(counter(1 + 4, far_ms)) == "");
+  CHECK(story.judge(counter(1, far_ms)) == miscounted);
+}
+
+TEST_CASE("a write after an end that its host had not heard of must be in a journal") {
+  Story story;
+  story.run(0, {base, Act::add, {}, 1});
+  const auto ttl = story.run(0, {base, Act::expire}, counter(1), 5);
+  story.ms = 10;
+  const auto late = story.run(1, {base, Act::add, {}, 2}, counter(1));
+  ports::Batch batch;
+  batch.removals = {{late.key, late.record.head}};
+  story.book.on_batch(1, 20, batch, {});
+  CHECK(first_of(story.book.check_journals(base, {}, 100)) == "no loser in silence");
+  batch.conflicts = {{late.key, late.record, ttl.record}};
+  story.book.on_batch(0, 20, batch, {});
+  CHECK(story.book.check_journals(base, {}, 100).empty());
+}
+
+TEST_CASE("reads are judged during a run") {
+  Story story;
+  story.book.expect_no_accidents();
+  story.run(0, {base, Act::put, field, 1, true});
+  story.book.on_read(1, base, {}, 5);
+  REQUIRE(story.book.violations().empty());
+  std::string expected;
+  SUBCASE("a host has all commands") {
+    story.book.on_read(0, base, {}, 5);
+    expected = "order of stamps";
+  }
+  SUBCASE("two such reads differ") {
+    story.book.on_read(0, base, hash(1), 5);
+    story.book.on_read(0, base, {}, 6);
+    expected = "a key changes only by commands and TTLs";
+  }
+  SUBCASE("a new key has an old TTL") {
+    story.book.begin(1, {{base, Act::put, field, 2}});
+    story.book.ran(1, std::array{CommandResult{.has_run = true, .after = hash(2, far_ms)}});
+    expected = "a command acts as in Redis";
+  }
+  SUBCASE("a replacement comes before its elements") {
+    story.store(0, story.run(1, {base, Act::erase}));
+    expected = "a replacement leaves no gap";
+  }
+  CHECK(first_of(story.book.violations()) == expected);
 }
 
 TEST_CASE("an increment counts until a GETSET has seen it, and is collected once") {
   Story story;
   story.run(0, {base, Act::add, {}, 1});
   story.run(1, {base, Act::add, {}, 2});
-  story.run(0, {base, Act::put, {}, 4}, 1);
+  story.run(0, {base, Act::put, {}, 4}, counter(1));
   CHECK(story.judge(counter(2 + 4)) == "");
-  CHECK(story.judge(counter(4)) == "every increment counts once");
-  CHECK(story.judge(counter(1 + 2 + 4)) == "every increment counts once");
-  story.run(0, {base, Act::put, {}, 8}, 1 + 4);
-  CHECK(story.judge(counter(2 + 8)) == "every increment counts once");
-  story.book.on_read(0, base, counter(16));
+  CHECK(story.judge(counter(4)) == miscounted);
+  CHECK(story.judge(counter(1 + 2 + 4)) == miscounted);
+  story.run(0, {base, Act::put, {}, 8}, counter(1 + 4));
+  CHECK(story.judge(counter(2 + 8)) == miscounted);
+  story.book.on_read(0, base, counter(16), 0);
   CHECK(first_of(story.book.violations()) == "reads genuine");
 }
 
 TEST_CASE("an acknowledged command must have been stored") {
   TypeBook book;
   book.begin(0, {{base, Act::put, field, 1}});
-  book.ran(0, std::array{std::optional<Writes>{0}});
+  book.ran(0, std::array{CommandResult{.has_run = true, .after = hash(1)}});
   book.acknowledged(0, node::Ack::fast);
   CHECK(first_of(book.violations()) == "no write lost");
 }
@@ -171,21 +257,27 @@ TEST_CASE(
 
 TEST_CASE("the key metadata and the order of scores must be what the records say") {
   const auto member = types::element_key(base, Kind::scored, "m");
-  const auto place = [](double score, std::uint64_t generation = 0) {
-    return types::index_key(types::begin_of_index(base, generation, Kind::scored),
+  const auto place = [](double score, std::uint64_t epoch = 0) {
+    return types::index_key(types::begin_of_index(base, epoch, Kind::scored),
                             types::rank_of_score(score), "m");
   };
+  const core::Generation generation{{{1}, {}}};
+  const auto scored = [&](double score) {
+    return types::element_value(generation, "m", types::encode_score(score));
+  };
   types::KeyMetadata entry;
+  entry.generations = {{.generation = generation, .lasting = 1}};
   entry.of(Type::zset).count = 1;
-  Stored stored{{{member, {{.stamp = stamp_of(5)}, types::encode_score(2)}}},
+  Stored stored{{{member, {{.stamp = stamp_of(5)}, scored(2)}}},
                 {{place(2), {}}, {core::metadata_key(base), {{}, entry.encode()}}}};
   REQUIRE(check_metadata(0, stored).empty());
   REQUIRE(check_swept(0, stored).empty());
+  CHECK(first_of(check_gone(0, stored, base)) == "an ended key leaves nothing");
   SUBCASE("no entry") { stored.derived.erase(core::metadata_key(base)); }
   SUBCASE("a wrong count") {
     stored.records[types::element_key(base, Kind::member, "m")].head.stamp = stamp_of(6);
   }
-  SUBCASE("a wrong score") { stored.records[member].value = types::encode_score(3); }
+  SUBCASE("a wrong score") { stored.records[member].value = scored(3); }
   SUBCASE("an old order") { stored.derived[place(2, 7)]; }
   SUBCASE("a deleted member") {
     stored.records[base].head = {.stamp = stamp_of(6), .tombstone = true};

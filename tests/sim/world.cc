@@ -99,6 +99,7 @@ Outcome World::run() {
                     [this, i] { start(i); });
   }
   clients_.start();
+  if (!may_change_ids()) typed_.book().expect_no_accidents();
   typed_.start();
   look_at_directories();
   keep_rules();
@@ -113,16 +114,19 @@ Outcome World::run() {
   heal();
   make_room();
   const bool are_equal = wait_until_equal();
+  TypedSnapshots early;  // More TTLs run now than in the end.
   if (are_equal) {
+    early = read_typed_keys();
     check_quiet();
     check_comparison();
   }
   last_history_ = hosts_[0]->roster().membership_history();
   if (are_equal) {
-    check_types();
+    check_types(early);
     check_writes();
   }
   audit();
+  tell_typed_stories();
   count();
   return std::move(outcome_);
 }
@@ -166,6 +170,7 @@ void World::start(std::size_t host) {
   hosts_[host]->deliver(node::Combine{conflict_rules()});
   const auto contents = contents_of(host);
   siblings_.on_start(host, contents);
+  conflicts_.on_start(host, contents);
   typed_.book().on_start(host, contents);
   next_batch_[host] = hosts_[host]->batches_written() + 1;
   tell(std::format("host {} starts as {}", host, core::to_text(hosts_[host]->id())));
@@ -915,6 +920,20 @@ void World::log_standing(std::size_t host, const ports::Batch& changes) const {
   }
 }
 
+void World::log_typed_records(std::size_t host, const ports::Batch& changes) {
+  const auto log = [&](std::string_view verb, const core::Bytes& key,
+                       const core::RecordHead& head) {
+    if (!is_typed(key)) return;
+    tell(std::format("host {} {} {} of {}, {}", host, verb, text_of_key(key), rank_text(Rank{head}),
+                     head.tombstone ? "a tombstone" : std::format("expiry {}", head.expiry_ms)));
+  };
+  for (const auto& [key, head] : changes.removals) log("removes", key, head);
+  for (const auto& one : changes.records)
+    log(one.is_ours ? "writes" : "takes", one.key, one.after.head);
+  for (const auto& [key, record] : changes.rescues) log("sets aside", key, record.head);
+  for (const auto& one : changes.conflicts) log("journals", one.key, one.loser.head);
+}
+
 void World::on_batch(std::size_t host, const ports::Batch& everything) {
   const bool is_forgotten = retired_.contains(at(host).id());
   leaks_.on_batch(host, everything, timeline_.time(), is_forgotten);
@@ -926,6 +945,7 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   }
   auto changes = without_siblings(everything);
   if (has_story_) log_standing(host, changes);
+  if (has_story_) log_typed_records(host, changes);
   const auto horizon = holdings_.horizon_of(book_of(host));
   for (const auto& [key, head] : changes.removals) {
     has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);

@@ -47,6 +47,7 @@ struct RunStats {
   std::uint64_t context_bytes = 0;  // Of the records on one host, at the end.
   std::uint64_t siblings = 0;       // Stored by all hosts, under a conflict rule.
   std::uint64_t typed_commands = 0;
+  std::uint64_t typed_reads_judged = 0;
   std::uint64_t elements = 0;  // And shares: on each host, at the end.
   std::uint64_t corrupt_found = 0;
   std::uint64_t datagrams = 0;
@@ -214,7 +215,11 @@ class World final : private Receiver, private Surroundings {
   void check_final_roots();
   void check_comparison();
   void look_at_directories();
-  void check_types();
+  using TypedSnapshots = std::map<std::size_t, TypedClients::Snapshot>;
+  TypedSnapshots read_typed_keys();
+  void check_types(const TypedSnapshots& early);
+  void tell_typed_stories();
+  void log_typed_records(std::size_t host, const ports::Batch& changes);
   void run_calm();
   void check_counters(std::size_t host);
   void check_writes();

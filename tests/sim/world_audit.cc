@@ -210,30 +210,56 @@ void World::look_at_directories() {
 }
 
 // Each host is asked for all typed keys, as a client would ask.
-void World::check_types() {
-  auto& book = typed_.book();
-  book.excuse_removals([this](const core::Stamp& stamp) { return is_outside(stamp); });
-  for (std::size_t host = 0; host < hosts_.size(); ++host) {
-    typed_.read_all(host);
-    book.on_synced(host, hosts_[host]->batches_written());
-  }
+World::TypedSnapshots World::read_typed_keys() {
+  typed_.book().on_all_equal();
+  for (std::size_t host = 0; host < hosts_.size(); ++host) typed_.read_all(host);
   for (int i = 0; i < 100 && typed_.snapshots().size() < members_; ++i) {
     timeline_.run_until(timeline_.time() + 100ms);
   }
   if (typed_.snapshots().size() < members_)
     add({{"answers", "a read of all typed keys got no reply"}});
-  std::map<core::Bytes, KeyView> judged;  // Equal answers count once.
-  for (const auto& [host, snapshot] : typed_.snapshots()) {
-    for (const auto& [key, view] : snapshot.views) {
-      if (const auto [first, is_new] = judged.try_emplace(key, view);
-          !is_new && first->second == view)
-        continue;
-      add_in_hindsight(book.check(key, view, snapshot.now_ms));
-      add_in_hindsight(book.check_journals(key, view, snapshot.now_ms));
+  return typed_.take_snapshots();
+}
+
+void World::check_types(const TypedSnapshots& early) {
+  auto& book = typed_.book();
+  book.excuse_removals([this](const core::Stamp& stamp) { return is_outside(stamp); });
+  for (const auto& host : hosts_) book.on_synced(host->index(), host->batches_written());
+  const auto last = read_typed_keys();
+  std::set<std::string> reported;  // What several answers show counts once.
+  const auto report = [&](Violations found) {
+    std::erase_if(found, [&](const auto& one) { return !reported.insert(one.detail).second; });
+    add_in_hindsight(std::move(found));
+  };
+  for (const auto* snapshots : {&last, &early}) {
+    std::map<core::Bytes, std::optional<KeyView>> judged;
+    for (const auto& [host, snapshot] : *snapshots) {
+      for (const auto& [key, view] : snapshot.views) {
+        if (std::exchange(judged[key], view) == view) continue;
+        report(book.check(key, view, snapshot.now_ms));
+        if (snapshots == &last) report(book.check_journals(key, view, snapshot.now_ms));
+      }
     }
+  }
+  for (const auto& [host, snapshot] : last) {
     const auto stored = stored_on(host);
     add(check_metadata(host, stored));
     add(check_swept(host, stored));
+    const auto passed = std::min(purgeable_until(), holdings_.horizon_of(book_of(host)));
+    for (const auto& [key, view] : snapshot.views) {
+      if (view == KeyView{} && book.last_event_ms(key) < passed.ms())
+        add(check_gone(host, stored, key));
+    }
+  }
+}
+
+void World::tell_typed_stories() {
+  for (const auto& key : typed_.book().keys()) {
+    const auto names_it = [&](const Violation& one) {
+      return one.detail.contains(text_of_key(key));
+    };
+    if (std::ranges::any_of(outcome_.violations, names_it))
+      tell("commands:" + typed_.book().story_of(key));
   }
 }
 
@@ -306,6 +332,7 @@ void World::count() {
   const auto contents = contents_of(0);
   stats.siblings = siblings_.siblings();
   stats.conflicts = conflicts_.journaled();
+  stats.typed_reads_judged = typed_.book().reads_judged();
   stats.typed_commands = typed_.book().commands_run();
   for (const auto& status : statuses()) {
     const auto& counters = status.counters;

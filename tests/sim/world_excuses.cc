@@ -200,11 +200,6 @@ Excuse World::excuse_in_hindsight(const Violation& violation) {
       std::ranges::any_of(counters_of_share_, is_shared)) {
     return Exemption::share_of_copies;
   }
-  const auto is_dropped_ttl = [&](const Violation& one) {
-    return one.excuse == Exemption::ttl_dropped_on_return && one.other == other;
-  };
-  if (std::ranges::any_of(holdings_.violations(), is_dropped_ttl))
-    return Exemption::ttl_dropped_on_return;
   const auto is_of_joined_copy = [this](const core::Stamp& one) {
     return is_forked(one) && joined_copies_.contains(one.origin) &&
            one.hlc <= joined_copies_.at(one.origin);

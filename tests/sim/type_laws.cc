@@ -1,0 +1,557 @@
+// The laws that TypeBook applies to the commands of one key.
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <format>
+
+#include "sim/type_book.h"
+
+namespace starling::sim {
+namespace {
+
+using Act = Command::Act;
+using types::Type;
+
+// In the order in which they are tried.
+constexpr std::array typed_exemptions{Exemption::hidden_type, Exemption::rescue_list,
+                                      Exemption::lost_disk, Exemption::removed_outside,
+                                      Exemption::expired_by_wrong_clock};
+
+}
+
+KeyView view_after(const Command& command, const CommandResult& result) {
+  const auto& [type, name] = command.item;
+  auto view = result.before;
+  if (command.act == Act::put && type == Type::string) view = {};
+  if (command.amount != 0) {
+    view.type = type;
+    auto& value = view.values[name];
+    if (type != Type::set) value = command.amount + (command.act == Act::add ? value : 0);
+  }
+  if (command.act == Act::add) return view;
+  const bool is_gone = command.act == Act::erase || result.end_ms <= result.now_ms;
+  if (type == Type::string) {
+    view.end_ms = result.end_ms;
+    return is_gone ? KeyView{} : view;
+  }
+  view.field_ends.erase(name);
+  if (is_gone) {
+    view.values.erase(name);
+  } else if (result.end_ms != no_end) {
+    view.field_ends[name] = result.end_ms;
+  }
+  return view.values.empty() ? KeyView{} : view;
+}
+
+bool TypeBook::Key::has_two_types() const {
+  std::set<Type> written;
+  for (const auto& entry : entries) {
+    if (entry.has_run && entry.amount != 0) written.insert(entry.item.type);
+  }
+  return written.size() > 1;
+}
+
+// Which TTLs can hold for each write, among those of the key or those of one field.
+//
+// A write *creates* if its host read nothing, or if it is a SET. Any other write shares the TTL of
+// something that its host read, and so goes back to one of some creations: its *origins*. A TTL
+// command certainly reaches what its host read, and perhaps all that has a common origin with that.
+// Creations are *kin* if they may count as one: they fall into one second, or one takes over a TTL
+// that still runs. Of the commands that reach a write, the last one holds.
+class TypeBook::Ttls {
+ public:
+  struct End {
+    const Entry* command;  // Null: no command may have given a TTL.
+    std::uint64_t ms;
+  };
+  using IsCertain = std::function<bool(const Entry&)>;
+
+  // `scope`: a field, or the key itself. `may_hide`: hosts may have held more than they read.
+  Ttls(const Key& key, Item scope, bool may_hide, const IsCertain& is_certain)
+      : key_{key}, scope_{std::move(scope)}, may_hide_{may_hide} {
+    for (const auto& entry : key.entries) {
+      if (!entry.has_run || entry.amount == 0 || (!is_of_key() && entry.item != scope_)) continue;
+      writes_.push_back(&entry);
+      all_ |= entry.amount;
+      if (sets_value(entry)) values_ |= entry.amount;
+    }
+    for (const auto* write : writes_) origins_of(write->amount);
+    for (const auto& entry : key.entries) {
+      if (!entry.has_run) continue;
+      if (sets_value(entry)) {
+        changes_.push_back({{&entry, entry.end_ms}, entry.amount, entry.amount, entry.amount});
+      } else if (entry.act == Act::expire && entry.item == scope_) {
+        add_command(entry, is_certain(entry));
+      } else if ((entry.amount & all_) != 0 && creates(entry)) {
+        add_creation(entry);
+      }
+    }
+  }
+
+  std::vector<End> ends_of(const Entry& write) const {
+    std::vector<End> ends;
+    for (const auto* origin : writes_) {
+      if ((origins_[index_of(write)] & origin->amount) == 0) continue;
+      const Entry* last = nullptr;
+      for (const auto& change : changes_) {
+        if (reaches(change, write, *origin) &&
+            (last == nullptr || is_before(*last, *change.command)))
+          last = change.command;
+      }
+      if (last == nullptr) ends.push_back({nullptr, no_end});
+      for (const auto& change : changes_) {
+        if ((change.origins & kin_of(*origin)) == 0 || is_outlasted(change, write)) continue;
+        if (last == nullptr || !is_before(*change.command, *last)) ends.push_back(change);
+      }
+    }
+    return ends;
+  }
+
+  // Some host may have taken the write for expired at that time.
+  bool may_seem_ended(const Entry& write, std::uint64_t now_ms) const {
+    Writes kin = 0;
+    for (const auto* origin : writes_) {
+      if ((origins_[index_of(write)] & origin->amount) != 0) kin |= kin_of(*origin);
+    }
+    return std::ranges::any_of(changes_, [&](const Change& change) {
+      return change.ms <= now_ms && (change.origins & kin) != 0;
+    });
+  }
+
+ private:
+  struct Change : End {
+    Writes origins = 0;          // That it may reach.
+    Writes certain_origins = 0;  // That it does reach.
+    Writes certain_writes = 0;
+  };
+
+  static std::size_t index_of(const Entry& write) {
+    return static_cast<std::size_t>(std::countr_zero(write.amount));
+  }
+  // A command has several stamps, so those of two hosts in one millisecond have no order.
+  static bool is_before(const Entry& a, const Entry& b) {
+    if (a.call == b.call) return a.number < b.number;
+    if (!a.stamp || !b.stamp) return false;
+    return a.host == b.host ? a.made < b.made : a.made.hlc.ms() < b.made.hlc.ms();
+  }
+
+  bool is_of_key() const { return scope_ == Item{}; }
+  bool sets_value(const Entry& entry) const {
+    return entry.act == Act::put && entry.item == scope_;
+  }
+  bool creates(const Entry& write) const {
+    return sets_value(write) || (write.maybe_visible & all_) == 0;
+  }
+  Writes kin_of(const Entry& origin) const { return kin_[index_of(origin)] | origin.amount; }
+  Writes read_by(const Entry& command) const {
+    return command.maybe_visible | (may_hide_ ? command.heard_of : 0);
+  }
+
+  Writes origins_of(Writes writes) {
+    Writes all = 0;
+    for (const auto* write : writes_) {
+      if ((writes & write->amount) == 0) continue;
+      auto& origins = origins_[index_of(*write)];
+      if (origins == 0) origins = creates(*write) ? write->amount : origins_of(read_by(*write));
+      all |= origins;
+    }
+    return all;
+  }
+
+  void add_command(const Entry& command, bool is_certain) {
+    Change change{{&command, command.end_ms}, origins_of(read_by(command))};
+    change.certain_writes = is_certain ? command.visible : 0;
+    for (const auto* write : writes_) {
+      const auto origins = origins_[index_of(*write)];
+      if ((change.certain_writes & write->amount) != 0 && std::has_single_bit(origins))
+        change.certain_origins |= origins;
+    }
+    changes_.push_back(change);
+  }
+
+  void add_creation(const Entry& write) {
+    Writes taken_over = 0;
+    bool gets_ttl = false;
+    for (const auto& other : key_.entries) {
+      if (!is_of_key() || !other.has_run || other.act != Act::expire || other.item != scope_)
+        continue;
+      gets_ttl |= other.call == write.call;
+      if (write.ttls_heard_of.contains(other.number) && other.end_ms != no_end &&
+          other.end_ms > write.now_ms) {
+        taken_over |= origins_of(read_by(other)) & ~values_;
+      }
+    }
+    if (taken_over != 0 && !gets_ttl) changes_.push_back({{&write, no_end}, taken_over});
+    const auto second_of = [](const Entry& one) {
+      return (one.stamp ? one.made.hlc.ms() : one.now_ms) / 1000;
+    };
+    Writes kin = 0;
+    for (const auto* other : writes_) {
+      const bool is_simultaneous =
+          creates(*other) && !sets_value(*other) && second_of(*other) == second_of(write);
+      if (is_simultaneous || (taken_over & other->amount) != 0) kin |= kin_of(*other);
+    }
+    for (const auto* other : writes_) {
+      if ((kin & other->amount) != 0) kin_[index_of(*other)] = kin;
+    }
+  }
+
+  // If the write goes back to this origin. A host leaves the TTL of a value alone until it has it.
+  bool reaches(const Change& change, const Entry& write, const Entry& origin) const {
+    if ((origin.amount & values_ & ~change.certain_writes & ~change.command->held) != 0)
+      return false;
+    return (change.certain_writes & write.amount) != 0 ||
+           (change.certain_origins & origin.amount) != 0;
+  }
+
+  // The host of the write knew this TTL, and reported a longer one.
+  bool is_outlasted(const Change& change, const Entry& write) const {
+    const auto reported_ms = is_of_key() ? write.after.end_ms : write.after.end_of(scope_.name);
+    return write.ttls_held.contains(change.command->number) && change.ms < reported_ms;
+  }
+
+  const Key& key_;
+  const Item scope_;
+  const bool may_hide_;
+  std::vector<const Entry*> writes_;
+  Writes all_ = 0;
+  Writes values_ = 0;  // SETs of the key, or of the field.
+  std::array<Writes, writes_of_key_max> origins_{};
+  std::array<Writes, writes_of_key_max> kin_{};
+  std::vector<Change> changes_;
+};
+
+class TypeBook::Judge {
+ public:
+  // `latest_ms`: the latest time that any clock has shown.
+  Judge(const Key& key, std::uint64_t now_ms, std::uint64_t latest_ms,
+        std::span<const Exemption> granted)
+      : granted_{granted},
+        key_{key},
+        now_ms_{now_ms},
+        maybe_now_ms_{grants(Exemption::expired_by_wrong_clock) ? std::max(now_ms, latest_ms)
+                                                                : now_ms} {
+    for (const auto& entry : key.entries) {
+      for (const auto& scope : scopes_of(entry)) {
+        ttls_.try_emplace(scope, key, scope, may_hide(),
+                          [this](const Entry& one) { return is_whole(one); });
+      }
+    }
+  }
+
+  bool grants(Exemption exemption) const { return std::ranges::contains(granted_, exemption); }
+  bool may_hide() const { return has_two_types_ && grants(Exemption::hidden_type); }
+
+  bool must_count(const Entry& write) const {
+    return is_certain(write) && !may_have_expired(write) &&
+           !any([&](const Entry& other) { return may_replace(other, write); });
+  }
+
+  // Why it must not; empty: it may.
+  std::string_view must_not_count(const Entry& write) const {
+    if (!write.has_run) return "was refused or lost";
+    if (any([&](const Entry& other) { return replaces(other, write); })) return "was replaced";
+    return has_expired(write) ? "has expired" : "";
+  }
+
+  // A key or field ends with the last of the writes that are read in it.
+  bool may_end_at(const KeyView& view, const Item& scope, std::uint64_t end_ms) const {
+    bool is_given = false;
+    for (const auto& write : key_.entries) {
+      const bool is_in_scope = scope == Item{} || write.item == scope;
+      if (!write.has_run || write.amount == 0 || !is_in_scope) continue;
+      const bool is_read = counts_in(view, write);
+      if (!is_read && !may_hide()) continue;
+      const auto ends = ttls_.at(scope).ends_of(write);
+      is_given |= std::ranges::contains(ends, end_ms, &Ttls::End::ms);
+      const auto is_later = [&](const auto& end) { return end.ms > end_ms; };
+      if (is_read && (view.type != Type::set || must_count(write)) &&
+          std::ranges::all_of(ends, is_later))
+        return false;
+    }
+    return is_given;
+  }
+
+  static bool counts_in(const KeyView& view, const Entry& write) {
+    const auto found = view.values.find(write.item.name);
+    return view.type == write.item.type && found != view.values.end() &&
+           (view.type == Type::set || (found->second & write.amount) != 0);
+  }
+
+  // Only a TTL can have removed the write, and each such TTL had ended before the write was made.
+  bool was_late(const Entry& write) const {
+    const auto was_running = [&](const Ttls::End& end) {
+      return end.ms <= maybe_now_ms_ &&
+             (end.ms >= write.now_ms || end.command->made.hlc.ms() >= write.made.hlc.ms());
+    };
+    return write.is_removed && is_certain(write) && may_have_expired(write) &&
+           !any_end(write, was_running) &&
+           !any([&](const Entry& other) { return may_replace(other, write); });
+  }
+
+  // A SET or DEL of the key has replaced the write, and no replacement had heard of it.
+  bool has_lost_unseen(const Entry& write) const {
+    const auto has_deleted = [&](const Entry& other) {
+      return other.replaces_key() && replaces(other, write);
+    };
+    const auto excuses = [&](const Entry& other) {
+      // Two members of a set are equal, which is no conflict.
+      const bool is_equal = other.act == Act::put && other.item.type == Type::set;
+      return may_replace(other, write) && (is_equal || (other.heard_of & write.amount) != 0);
+    };
+    return is_certain(write) && !may_seem_ended(write, maybe_now_ms_) && any(has_deleted) &&
+           !any(excuses);
+  }
+
+  // The first command that has replaced the write, or else the last TTL that may end it.
+  core::Stamp end_of(const Entry& write) const {
+    std::optional<core::Stamp> first;
+    for (const auto& other : key_.entries) {
+      if (replaces(other, write) && (!first || other.stamp < first)) first = other.stamp;
+    }
+    core::Stamp last;
+    any_end(write, [&](const Ttls::End& end) {
+      if (end.command != nullptr) last = std::max(last, end.command->made);
+      return false;
+    });
+    return first.value_or(last);
+  }
+
+  // Two replacements on one host, such as GETSET, have both collected the increment.
+  bool is_collected_twice(const Entry& write) const {
+    Hosts collected_on = 0;
+    return any([&](const Entry& other) {
+      return replaces(other, write) &&
+             std::exchange(collected_on, collected_on | host_bit(other.host)) == collected_on;
+    });
+  }
+
+ private:
+  template <typename Test>
+  bool any(const Test& test) const {
+    return std::ranges::any_of(key_.entries, test);
+  }
+
+  Hosts keepers_of(const Entry& entry) const {
+    return grants(Exemption::lost_disk) ? entry.kept_by & ~entry.lost_by : entry.kept_by;
+  }
+
+  bool is_certain(const Entry& entry) const {
+    return entry.has_run && keepers_of(entry).any() &&
+           !(entry.is_set_aside && grants(Exemption::rescue_list));
+  }
+
+  // Only its own host has stored all records of a command together.
+  bool is_whole(const Entry& entry) const {
+    return is_certain(entry) && keepers_of(entry)[entry.host] &&
+           !(entry.is_outside && grants(Exemption::removed_outside));
+  }
+
+  static bool concerns(const Entry& replacement, const Entry& write) {
+    return replacement.has_run && replacement.is_replacement() &&
+           (replacement.replaces_key() || replacement.item == write.item);
+  }
+
+  bool replaces(const Entry& other, const Entry& write) const {
+    if (!concerns(other, write) || !is_certain(other)) return false;
+    if (other.is_outside && grants(Exemption::removed_outside)) return false;
+    if (write.act == Act::put) return write.stamp && other.stamp > write.stamp;
+    return is_whole(other) && (other.read & write.amount) != 0;
+  }
+
+  bool may_replace(const Entry& other, const Entry& write) const {
+    if (!concerns(other, write)) return false;
+    if (write.act == Act::put) return other.stamp > write.stamp;
+    if ((other.read & write.amount) != 0) return true;
+    // A host also replaces increments that another type or a TTL hides.
+    return (other.heard_of & write.amount) != 0 &&
+           (may_hide() || may_seem_ended(write, other.now_ms));
+  }
+
+  static std::vector<Item> scopes_of(const Entry& write) {
+    if (write.item.type == Type::hash) return {Item{}, write.item};
+    return {Item{}};
+  }
+
+  bool any_end(const Entry& write, const std::function<bool(const Ttls::End&)>& test) const {
+    return std::ranges::any_of(scopes_of(write), [&](const Item& scope) {
+      return std::ranges::any_of(ttls_.at(scope).ends_of(write), test);
+    });
+  }
+
+  bool may_seem_ended(const Entry& write, std::uint64_t at_ms) const {
+    return std::ranges::any_of(scopes_of(write), [&](const Item& scope) {
+      return ttls_.at(scope).may_seem_ended(write, at_ms);
+    });
+  }
+
+  bool may_have_expired(const Entry& write) const {
+    return any_end(write, [this](const Ttls::End& end) { return end.ms <= maybe_now_ms_; });
+  }
+
+  bool has_expired(const Entry& write) const {
+    return std::ranges::any_of(scopes_of(write), [&](const Item& scope) {
+      return std::ranges::all_of(ttls_.at(scope).ends_of(write),
+                                 [this](const auto& end) { return end.ms <= now_ms_; });
+    });
+  }
+
+  const std::span<const Exemption> granted_;
+  const Key& key_;
+  const std::uint64_t now_ms_;
+  const std::uint64_t maybe_now_ms_;
+  const bool has_two_types_ = key_.has_two_types();
+  std::map<Item, Ttls> ttls_;
+};
+
+// On its own host a command does what it does in Redis, whatever other hosts have done before.
+void TypeBook::check_effect(const Key& key, const Entry& command) {
+  auto expected = view_after(command, command);
+  // The key may have consisted of parts with different TTLs, and have lost the longest.
+  if (command.amount == 0 && expected.values.size() < command.before.values.size()) {
+    expected.end_ms = std::min(expected.end_ms, command.after.end_ms);
+  }
+  if (command.after == expected) return;
+  // The host may read increments of a value that it has yet to get.
+  const auto is_awaited = [&](const Entry& other) {
+    return other.act == Act::put && other.item == command.item && other.stamp > command.known;
+  };
+  auto excuse = excuse_if(key.has_two_types(), Exemption::hidden_type);
+  if (command.act == Act::expire && std::ranges::any_of(key.entries, is_awaited))
+    excuse = Exemption::ttl_before_value;
+  violations_.push_back({"a command acts as in Redis",
+                         std::format("{} turns {} into {}", text_of(command), command.before.text(),
+                                     command.after.text()),
+                         excuse, command.place});
+}
+
+// Only commands and the ends of TTLs change a key: no step of the horizon, and no restart.
+void TypeBook::check_unchanged(const Key& key, const KeyView& view, std::uint64_t now_ms) {
+  if (!key.whole_view || key.whole_view->first == view) return;
+  const auto [from_ms, to_ms] = std::minmax(key.whole_view->second, now_ms);
+  const auto ends_between = [&](const Entry& entry) {
+    return from_ms <= entry.end_ms && entry.end_ms <= to_ms;
+  };
+  if (std::ranges::any_of(key.entries, ends_between)) return;
+  const auto& name = key.entries.front().key;
+  violations_.push_back({"a key changes only by commands and TTLs",
+                         std::format("{} was {}, and is {} at {}", text_of_key(name),
+                                     key.whole_view->first.text(), view.text(), now_ms),
+                         {},
+                         name});
+}
+
+Violations TypeBook::apply(const Key& key, std::uint64_t now_ms,
+                           const std::function<Violations(const Judge&)>& laws) const {
+  Violations all;
+  auto open = laws(Judge{key, now_ms, latest_ms_, {}});
+  for (std::size_t i = 0; i < typed_exemptions.size() && !open.empty(); ++i) {
+    auto left = laws(Judge{key, now_ms, latest_ms_, std::span{typed_exemptions}.first(i + 1)});
+    for (const auto& violation : open) {
+      if (std::ranges::contains(left, violation.detail, &Violation::detail)) continue;
+      all.emplace_back(violation).excuse = typed_exemptions[i];
+    }
+    open = std::move(left);
+  }
+  all.insert(all.begin(), open.begin(), open.end());
+  return all;
+}
+
+Violations TypeBook::check(const core::Bytes& name, const KeyView& view,
+                           std::uint64_t now_ms) const {
+  return apply(keys_.at(name), now_ms,
+               [&](const Judge& judge) { return check_values(name, view, judge); });
+}
+
+Violations TypeBook::check_values(const core::Bytes& name, const KeyView& view,
+                                  const Judge& judge) const {
+  const auto& key = keys_.at(name);
+  Violations violations;
+  auto unexplained = view.values;
+  core::Stamp removal;  // Of a member that is still there.
+  for (const auto& write : key.entries) {
+    if (write.amount == 0) continue;
+    const auto add = [&](std::string_view what) {
+      violations.push_back(
+          {write.act == Act::add ? "every increment counts once" : "order of stamps",
+           std::format("{} {}", text_of(write), what),
+           {},
+           write.place,
+           write.made,
+           judge.end_of(write)});
+    };
+    if (write.act == Act::add && judge.is_collected_twice(write)) add("was collected twice");
+    const bool has_type = view.type == write.item.type;
+    if (!has_type && view.type != Type::none && judge.may_hide()) continue;
+    const bool counts = Judge::counts_in(view, write);
+    const auto why_not = judge.must_not_count(write);
+    if (!counts && judge.must_count(write)) add("is lost");
+    if (counts && write.has_run && !why_not.empty()) removal = judge.end_of(write);
+    if (counts && why_not.empty()) unexplained.erase(write.item.name);
+    if (counts && !why_not.empty() && view.type != Type::set)
+      add(std::format("{}, and counts", why_not));
+  }
+  if (violations.empty() && !unexplained.empty()) {
+    violations.push_back({"order of stamps",
+                          std::format("{} has {:.1}, but none of its writes may count",
+                                      text_of_key(name), unexplained.begin()->first),
+                          {},
+                          name,
+                          {},
+                          removal});
+  }
+  const auto check_end = [&](const Item& scope, std::uint64_t end_ms) {
+    if (!violations.empty() || judge.may_end_at(view, scope, end_ms)) return;
+    violations.push_back({end_ms == no_end ? "no key becomes immortal" : "the later TTL holds",
+                          std::format("{} {:.1} is {}", text_of_key(name), scope.name, view.text()),
+                          {},
+                          name});
+  };
+  if (view.type != Type::none) check_end({}, view.end_ms);
+  for (const auto& [field, value] : view.values) {
+    if (view.type == Type::hash) check_end({Type::hash, field}, view.end_of(field));
+  }
+  return violations;
+}
+
+Violations TypeBook::check_journals(const core::Bytes& name, const KeyView& view,
+                                    std::uint64_t now_ms) const {
+  return apply(keys_.at(name), now_ms,
+               [&](const Judge& judge) { return check_losers(name, view, judge); });
+}
+
+Violations TypeBook::check_losers(const core::Bytes& name, const KeyView& view,
+                                  const Judge& judge) const {
+  const auto& key = keys_.at(name);
+  Violations violations;
+  for (const auto& write : key.entries) {
+    if (write.amount == 0 || !write.stamp || write.is_journaled) continue;
+    if (!Judge::counts_in(view, write) && judge.was_late(write)) {
+      violations.push_back({"no loser in silence",
+                            text_of(write) + " was made after the end of its TTL",
+                            {},
+                            write.place,
+                            write.made,
+                            judge.end_of(write)});
+    }
+    if (write.act != Act::put) continue;
+    if (!write.replaces_key() && judge.has_lost_unseen(write)) {
+      violations.push_back({"no loser in silence",
+                            text_of(write) + " lost to a delete of its key",
+                            {},
+                            write.place,
+                            *write.stamp,
+                            judge.end_of(write)});
+    } else if (view.type != write.item.type && view.type != Type::none && judge.must_count(write)) {
+      violations.push_back({"no loser in silence",
+                            text_of(write) + " is hidden by another type",
+                            {},
+                            write.place,
+                            *write.stamp});
+    }
+  }
+  return violations;
+}
+
+}
