@@ -162,6 +162,12 @@ Type KeyMetadata::type_at(std::uint64_t now_ms) const {
 
 void KeyMetadata::follow(const std::optional<core::RecordHead>& base, std::uint64_t now_ms,
                          core::Hlc horizon) {
+  follow_within_call(base, now_ms, horizon);
+  if (needs_recount || now_ms < hidden_since_ms || is_in_doubt(now_ms)) begin_count();
+}
+
+void KeyMetadata::follow_within_call(const std::optional<core::RecordHead>& base,
+                                     std::uint64_t now_ms, core::Hlc horizon) {
   has_string = base && !base->tombstone;
   has_live_string = base && base->is_live(now_ms);
   bool has_ended = false;
@@ -171,7 +177,6 @@ void KeyMetadata::follow(const std::optional<core::RecordHead>& base, std::uint6
   }
   if (has_ended) end_generations(now_ms, horizon);
   follow_floor(base ? base->stamp : core::Stamp{});
-  if (needs_recount || now_ms < hidden_since_ms || is_in_doubt(now_ms)) begin_count();
   if (removable_from == core::Hlc{} || removable_from > horizon) return;
   removable_from = {};
   is_removing = restarts_removal = removes_passed = true;
@@ -199,6 +204,10 @@ void KeyMetadata::end_generations(std::uint64_t now_ms, core::Hlc horizon) {
     }
     return true;
   });
+  // The others may have nothing but fields that have expired.
+  if (std::ranges::none_of(generations, [&](const auto& one) { return one.is_read(now_ms); })) {
+    for (const auto& one : std::exchange(generations, {})) note_hidden(one.last_field_ms, now_ms);
+  }
   has_expired = generations.empty() && !has_live_string;
   if (generations.empty()) return count_nothing();
   ++changes;

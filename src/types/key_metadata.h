@@ -115,6 +115,9 @@ struct KeyMetadata {
   // Updates the entry for the key's base record, the time and the horizon. May begin a new count or
   // a removal.
   void follow(const std::optional<core::RecordHead>& base, std::uint64_t now_ms, core::Hlc horizon);
+  // As follow(), but begins no count. A call must be able to read the key after it has changed it.
+  void follow_within_call(const std::optional<core::RecordHead>& base, std::uint64_t now_ms,
+                          core::Hlc horizon);
   // Notes that a record is stored which has ended at `end_ms`.
   void note_hidden(std::uint64_t end_ms, std::uint64_t now_ms);
   void note_writer(const core::Stamp& written);

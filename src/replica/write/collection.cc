@@ -597,7 +597,7 @@ void Collection::replace(core::Record base) {
   entry_.untaken_from = no_generation;
   entry_.count_nothing();
   is_changed_ = true;
-  follow_base();
+  entry_.follow_within_call(base_, now_ms_, horizon());
 }
 
 core::Hlc Collection::begin_replacement() {

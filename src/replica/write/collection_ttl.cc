@@ -264,7 +264,7 @@ void Collection::amend(std::uint64_t expiry_ms) {
                 types::Decimal::parse(string->record.value).has_value());
     base_ = head_at(key_);
   }
-  follow_base();
+  entry_.follow_within_call(base_, now_ms_, horizon());
 }
 
 void Collection::amend_field(core::BytesView name, std::uint64_t expiry_ms) {

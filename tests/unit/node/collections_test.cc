@@ -228,6 +228,27 @@ TEST_CASE("a key that has expired or was emptied begins anew, without its TTL") 
   CHECK(hosts.read_both() == "hash 1 new=2, expires");
 }
 
+TEST_CASE("a call reads a key that two hosts have created after it has changed its TTL") {
+  Hosts hosts;
+  const auto hsetex = [](FakeHost& host, core::BytesView name, std::uint64_t ttl_ms) {
+    change(host, [&](auto& records) {
+      records.collection(k).put(Type::hash, {name, "1", 0, records.now_ms() + ttl_ms});
+    });
+  };
+  hosts.partition();
+  hsetex(hosts.b, "short", 30'000);
+  hosts.pass(2s);
+  hsetex(hosts.a, "long", 100'000);
+  hsetex(hosts.a, "longest", 200'000);
+  hosts.rejoin();
+  hosts.pass(10s);
+  hdel(hosts.a, "longest");
+  change(hosts.a, [](RecordAccess& records) {
+    records.amend(k, records.now_ms() + 5'000);
+    CHECK((records.describe(k).size == 1 || records.lacks_records()));
+  });
+}
+
 TEST_CASE("a TTL that another host has prolonged just before its end is not lost") {
   Hosts hosts;
   hset(hosts.a, "f", "1");
