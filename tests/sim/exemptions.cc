@@ -73,6 +73,16 @@ constexpr Terms all_terms[] = {
      "changes of a TTL without their full effect, on a host that lacks a SET of that key or field",
      "A host that has an increment, but not yet the value to which it was added, cannot change its "
      "TTL."},
+    {Exemption::ttl_from_outside, "ttl_from_outside", 0.15, Basis::typed_commands,
+     "writes whose TTL is on a rescue list, or is stamped outside the membership of its host",
+     "**A key can lose its TTL when a host joins with data.**"},
+    {Exemption::write_before_catching_up, "write_before_catching_up", 0.15, Basis::typed_commands,
+     "the TTL of what a host added to a key while it was outside or behind, and of later additions",
+     "What it adds to that key before it has caught up has no TTL."},
+    {Exemption::gap_after_join, "gap_after_join", 0.15, Basis::typed_commands,
+     "members of a replaced set that a host drops or sets aside while it is behind",
+     "A host that joins with data drops its own version of a replaced collection before it has "
+     "that of the members."},
     {Exemption::extended_ttl, "extended_ttl", 0.05, Basis::removals,
      "elements that return to a node which removed them as expired while it was behind",
      "**The key had expired**, and another host had extended its TTL in time."},

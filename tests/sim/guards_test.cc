@@ -127,6 +127,23 @@ Plan quiet_but(std::uint64_t seed, std::vector<Fault> faults) {
   return plan;
 }
 
+// Partitions outlast the TTLs of the applications.
+Plan with_applications(std::uint64_t seed) {
+  auto plan =
+      quiet_but(seed, {{FaultKind::isolation, 6s, 8s, {0}}, {FaultKind::isolation, 19s, 8s, {1}}});
+  plan.knobs.typed_think_time = 80ms;
+  return plan;
+}
+TEST_CASE("without a rule for generations or replacements, a promise is broken") {
+  using enum core::Guard;
+  for (const auto guard :
+       {longest_generation, new_generation, reuse_removes_ttl, share_per_generation, expire_all,
+        delete_leaves_ttl, late_writes_journaled, increment_copies_ttl, replacement_held}) {
+    CAPTURE(guard);
+    CHECK(found_without(guard, with_applications, 1) != "");
+  }
+}
+
 // While a host is forgotten, keys that it holds are deleted, and the deletes are purged.
 Plan with_returning_host(std::uint64_t seed) {
   auto plan = quiet_but(seed, {{FaultKind::forget, 6s, 21s, {2}}});

@@ -75,7 +75,9 @@ void Holdings::check_not_dead(core::NodeId id, const ports::RecordChange& change
     return;
   }
   const auto held = std::min(node.horizon, node.completeness);
-  add("nothing dead comes back", id, change.key, version.rank, {},
+  const bool is_deleted = is_dead(node.newest, {}, change.key, version);
+  add(is_deleted ? "nothing dead comes back" : "nothing expired comes back", id, change.key,
+      version.rank, {},
       excuse_if(!is_dead(node.newest, held, change.key, version), Exemption::extended_ttl));
 }
 
@@ -137,13 +139,14 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
 bool Holdings::was_dropped(core::NodeId id, const ports::Removal& removal) const {
   if (with_siblings_.contains(removal.key)) return true;
   const auto& ours = nodes_.at(id);
+  const bool has_ttl = types::has_ttl(core::space_of(removal.key), removal.before);
+  const auto base = has_ttl ? core::key_for_users(removal.key) : core::BytesView{removal.key};
   return std::ranges::any_of(nodes_, [&](const auto& entry) {
     const auto& [other, theirs] = entry;
     const bool is_current = theirs.horizon == ours.horizon && theirs.completeness >= ours.horizon;
     if (other == id || !is_current || !std::ranges::contains(ours.roster, other)) return false;
-    const auto element = theirs.newest.lower_bound(core::begin_of_elements(removal.key));
-    if (element != theirs.newest.end() && core::key_for_users(element->first) == removal.key)
-      return true;
+    const auto element = theirs.newest.lower_bound(core::begin_of_elements(base));
+    if (element != theirs.newest.end() && core::key_for_users(element->first) == base) return true;
     const auto found = theirs.newest.find(removal.key);
     if (found == theirs.newest.end() || found->second.rank == Rank{removal.before}) return false;
     const auto& may_go = found->second.may_go;
@@ -442,6 +445,12 @@ std::map<core::Bytes, Rank> Holdings::rescued() const {
 bool Holdings::has_in_roster(core::NodeId id, core::NodeId member) const {
   const auto found = nodes_.find(id);
   return found != nodes_.end() && std::ranges::contains(found->second.roster, member);
+}
+
+bool Holdings::is_behind(core::NodeId id) const {
+  const auto found = nodes_.find(id);
+  return found == nodes_.end() ||
+         found->second.completeness < std::max(found->second.horizon, core::Hlc{1});
 }
 
 core::Hlc Holdings::horizon_of(core::NodeId id) const {

@@ -78,6 +78,8 @@ class Holdings {
   // The largest version of each key on any rescue list.
   std::map<core::Bytes, Rank> rescued() const;
   bool has_in_roster(core::NodeId node, core::NodeId member) const;
+  // It has yet to show that it holds all up to its horizon, and up to its join.
+  bool is_behind(core::NodeId node) const;
   core::Hlc horizon_of(core::NodeId node) const;
   const Violations& violations() const { return violations_; }
 

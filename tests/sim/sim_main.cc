@@ -61,7 +61,7 @@ int usage() {
 struct Series {
   std::optional<std::uint64_t> runs;
   std::optional<double> minutes;
-  std::string_view only;
+  std::vector<std::string_view> only;
   std::string_view shown;  // The name of an exemption.
   bool has_story = false;
 };
@@ -81,7 +81,7 @@ bool run(starling::sim::PlanOptions options, const Series& series) {
   std::uint64_t failed = 0;
   for (; runs == 0 || (runs < runs_max && has_time()); ++options.seed) {
     const auto plan = starling::sim::make_plan(options);
-    if (!plan.text().contains(series.only)) {
+    if (!std::ranges::all_of(series.only, [&](auto text) { return plan.text().contains(text); })) {
       constexpr std::uint64_t searched_max = 100'000;
       if (runs > 0 || options.seed - first < searched_max) continue;
       std::puts("FAILED: no plan contains the text of --only; a single run prints its plan");
@@ -148,7 +148,7 @@ int main(int count, char** arguments) {
       continue;
     }
     if (name == "--only" && i + 1 < count) {
-      series.only = arguments[++i];
+      series.only.emplace_back(arguments[++i]);
       continue;
     }
     if (name == "--show" && i + 1 < count) {

@@ -118,6 +118,7 @@ void TypeBook::note_knowledge(Key& key, Entry& command) {
     command.read = values.contains(command.item.name) ? values.at(command.item.name) : 0;
   }
   command.known = key.stamps[host][command.place];
+  command.is_behind = has_accidents_ && behind_[host];
   command.held = key.stored[host];
   command.heard_of = command.held | key.received[host];
   const auto is_stored = [host](const Piece* piece) { return piece->batches.contains(host); };
@@ -151,10 +152,10 @@ bool TypeBook::has_all_commands(std::size_t host, const Key& key) const {
       if (entry->has_run && &keys_.at(entry->key) == &key) return false;
     }
   }
-  return are_all_equal_ ||
-         (!has_accidents_ && std::ranges::all_of(key.pieces, [host](const Piece& piece) {
-           return piece.batches.empty() || piece.batches.contains(host);
-         }));
+  return are_all_equal_ || (!has_accidents_ && !key.is_corrupt &&
+                            std::ranges::all_of(key.pieces, [host](const Piece& piece) {
+                              return piece.batches.empty() || piece.batches.contains(host);
+                            }));
 }
 
 void TypeBook::acknowledged(std::size_t host, node::Ack level) {
@@ -245,6 +246,14 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
     if (found == keys_.end()) continue;
     changed.insert(found->first);
     found->second.stamps[host].erase(place);
+    for (auto& piece : found->second.pieces) {
+      if (has_accidents_ && behind_[host] && piece.place == place) piece.batches.erase(host);
+    }
+    const bool is_dropped = behind_[host] && head.stamp > found->second.stamps[host][found->first];
+    if (is_dropped && found->second.staying[host].erase(place) > 0) {
+      violations_.push_back(
+          {"a replacement leaves no gap", text_of_key(place), Exemption::gap_after_join});
+    }
     for (auto& entry : found->second.entries) entry.is_removed |= entry.stamp == head.stamp;
   }
   for (const auto& change : changes.records) {
@@ -367,6 +376,16 @@ void TypeBook::on_conflict(const ports::Conflict& conflict) {
                          Exemption::false_loser_of_delete});
 }
 
+void TypeBook::on_rot(core::BytesView place) {
+  const auto found = keys_.find(core::key_for_users(place));
+  if (found != keys_.end()) found->second.is_corrupt = true;
+}
+
+bool TypeBook::has_stray_write(core::BytesView place) const {
+  const auto found = keys_.find(core::key_for_users(place));
+  return found != keys_.end() && std::ranges::any_of(found->second.entries, &Entry::is_stray);
+}
+
 void TypeBook::on_disk_lost(std::size_t host) {
   on_synced(host, ~std::uint64_t{0});
   for (auto& [name, key] : keys_) {
@@ -446,10 +465,13 @@ std::string TypeBook::story_of(const core::Bytes& key) const {
   std::string story;
   for (const auto& entry : keys_.at(key).entries) {
     if (!entry.has_run) continue;
-    story += std::format(
-        "\n  {}{}{}{}{}: {} -> {}", text_of(entry), end_text(entry.end_ms),
-        entry.is_outside ? ", outside" : "", entry.is_set_aside ? ", set aside" : "",
-        entry.lost_by[entry.host] ? ", disk lost" : "", entry.before.text(), entry.after.text());
+    story += std::format("\n  {}{}{}{}{}: {} -> {}", text_of(entry), end_text(entry.end_ms),
+                         entry.is_outside  ? ", outside"
+                         : entry.is_behind ? ", behind"
+                                           : "",
+                         entry.is_set_aside ? ", set aside" : "",
+                         entry.lost_by[entry.host] ? ", disk lost" : "", entry.before.text(),
+                         entry.after.text());
   }
   return story;
 }

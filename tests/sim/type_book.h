@@ -103,6 +103,8 @@ class TypeBook {
   void on_set_aside(std::size_t host, const core::Bytes& place, const core::Record& record);
   void on_synced(std::size_t host, std::uint64_t batches);
   void on_down(std::size_t host, std::uint64_t batches_left);
+  void on_rot(core::BytesView place);
+  void set_behind(std::size_t host, bool is_behind) { behind_[host] = is_behind; }
   // The host loses all that it has stored so far.
   void on_disk_lost(std::size_t host);
   // Commands with these stamps were made outside the cluster: what they removed may be there.
@@ -121,6 +123,8 @@ class TypeBook {
                             std::uint64_t now_ms) const;
   const Violations& violations() const { return violations_; }
 
+  // A host has added to the key of this record while it was outside or behind.
+  bool has_stray_write(core::BytesView place) const;
   // The commands of the key, one in each line.
   std::string story_of(const core::Bytes& key) const;
 
@@ -158,6 +162,7 @@ class TypeBook {
     Hosts kept_by{};  // Durably.
     Hosts lost_by{};  // With a disk.
     bool is_outside = false;
+    bool is_behind = false;   // Its host was.
     core::Stamp made{};       // Of an increment or a TTL: its own stamp.
     bool is_removed = false;  // From some store.
     bool is_journaled = false;
@@ -167,6 +172,8 @@ class TypeBook {
     std::set<std::size_t> ttls_held{};
     std::set<std::size_t> ttls_heard_of{};
 
+    // It adds to a key that the members may have purged.
+    bool is_stray() const { return amount != 0 && maybe_visible != 0 && (is_outside || is_behind); }
     bool is_replacement() const { return act == Act::put || act == Act::erase; }
     bool replaces_key() const { return is_replacement() && item == Item{}; }
   };
@@ -179,6 +186,8 @@ class TypeBook {
     std::map<std::size_t, std::set<core::Bytes>> staying;  // Such members that a host has had.
     // The last read on a host that had all commands, and its time.
     std::optional<std::pair<KeyView, std::uint64_t>> whole_view;
+
+    bool is_corrupt = false;  // Some record of it was, on some host.
 
     bool has_two_types() const;
   };
@@ -208,6 +217,7 @@ class TypeBook {
   std::uint64_t calls_begun_ = 0;
   std::uint64_t reads_judged_ = 0;
   std::uint64_t latest_ms_ = 0;  // That any clock has shown.
+  Hosts behind_;
   bool has_accidents_ = true;
   bool are_all_equal_ = false;
   using Loser = std::pair<core::Bytes, core::Stamp>;

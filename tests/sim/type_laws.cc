@@ -14,8 +14,13 @@ using Act = Command::Act;
 using types::Type;
 
 // In the order in which they are tried.
-constexpr std::array typed_exemptions{Exemption::hidden_type, Exemption::rescue_list,
-                                      Exemption::lost_disk, Exemption::removed_outside,
+constexpr std::array typed_exemptions{Exemption::hidden_type,
+                                      Exemption::corrupt_record,
+                                      Exemption::ttl_from_outside,
+                                      Exemption::rescue_list,
+                                      Exemption::lost_disk,
+                                      Exemption::removed_outside,
+                                      Exemption::write_before_catching_up,
                                       Exemption::expired_by_wrong_clock};
 
 }
@@ -65,24 +70,36 @@ class TypeBook::Ttls {
     const Entry* command;  // Null: no command may have given a TTL.
     std::uint64_t ms;
   };
-  using IsCertain = std::function<bool(const Entry&)>;
+  struct Options {
+    bool may_hide;   // Hosts may have held more than they read.
+    bool may_stray;  // See Entry::is_stray.
+    std::function<bool(const Entry&)> is_certain;
+  };
 
-  // `scope`: a field, or the key itself. `may_hide`: hosts may have held more than they read.
-  Ttls(const Key& key, Item scope, bool may_hide, const IsCertain& is_certain)
-      : key_{key}, scope_{std::move(scope)}, may_hide_{may_hide} {
+  // `scope`: a field, or the key itself.
+  Ttls(const Key& key, Item scope, const Options& options)
+      : key_{key}, scope_{std::move(scope)}, may_hide_{options.may_hide} {
     for (const auto& entry : key.entries) {
       if (!entry.has_run || entry.amount == 0 || (!is_of_key() && entry.item != scope_)) continue;
       writes_.push_back(&entry);
       all_ |= entry.amount;
-      if (sets_value(entry)) values_ |= entry.amount;
+      if (sets_value(entry)) {
+        values_ |= entry.amount;
+      } else if (options.may_stray && entry.is_stray()) {
+        strays_ |= entry.amount;
+        changes_.push_back({{&entry, reported_after(entry)}, entry.amount});
+      }
     }
     for (const auto* write : writes_) origins_of(write->amount);
     for (const auto& entry : key.entries) {
       if (!entry.has_run) continue;
       if (sets_value(entry)) {
-        changes_.push_back({{&entry, entry.end_ms}, entry.amount, entry.amount, entry.amount});
+        changes_.push_back({{&entry, entry.end_ms},
+                            entry.amount,
+                            options.is_certain(entry) ? entry.amount : 0,
+                            entry.amount});
       } else if (entry.act == Act::expire && entry.item == scope_) {
-        add_command(entry, is_certain(entry));
+        add_command(entry, options.is_certain(entry));
       } else if ((entry.amount & all_) != 0 && creates(entry)) {
         add_creation(entry);
       }
@@ -153,7 +170,10 @@ class TypeBook::Ttls {
     for (const auto* write : writes_) {
       if ((writes & write->amount) == 0) continue;
       auto& origins = origins_[index_of(*write)];
-      if (origins == 0) origins = creates(*write) ? write->amount : origins_of(read_by(*write));
+      if (origins == 0) {
+        origins = creates(*write) ? write->amount : write->amount & strays_;
+        if (!sets_value(*write)) origins |= origins_of(read_by(*write));
+      }
       all |= origins;
     }
     return all;
@@ -207,8 +227,10 @@ class TypeBook::Ttls {
 
   // The host of the write knew this TTL, and reported a longer one.
   bool is_outlasted(const Change& change, const Entry& write) const {
-    const auto reported_ms = is_of_key() ? write.after.end_ms : write.after.end_of(scope_.name);
-    return write.ttls_held.contains(change.command->number) && change.ms < reported_ms;
+    return write.ttls_held.contains(change.command->number) && change.ms < reported_after(write);
+  }
+  std::uint64_t reported_after(const Entry& write) const {
+    return is_of_key() ? write.after.end_ms : write.after.end_of(scope_.name);
   }
 
   const Key& key_;
@@ -216,6 +238,7 @@ class TypeBook::Ttls {
   const bool may_hide_;
   std::vector<const Entry*> writes_;
   Writes all_ = 0;
+  Writes strays_ = 0;
   Writes values_ = 0;  // SETs of the key, or of the field.
   std::array<Writes, writes_of_key_max> origins_{};
   std::array<Writes, writes_of_key_max> kin_{};
@@ -232,16 +255,25 @@ class TypeBook::Judge {
         now_ms_{now_ms},
         maybe_now_ms_{grants(Exemption::expired_by_wrong_clock) ? std::max(now_ms, latest_ms)
                                                                 : now_ms} {
+    const auto is_certain_ttl = [this](const Entry& one) {
+      return is_whole(one) &&
+             !((one.is_outside || one.is_set_aside) && grants(Exemption::ttl_from_outside));
+    };
+    const Ttls::Options options{may_hold_more(), grants(Exemption::write_before_catching_up),
+                                is_certain_ttl};
     for (const auto& entry : key.entries) {
       for (const auto& scope : scopes_of(entry)) {
-        ttls_.try_emplace(scope, key, scope, may_hide(),
-                          [this](const Entry& one) { return is_whole(one); });
+        ttls_.try_emplace(scope, key, scope, options);
       }
     }
   }
 
   bool grants(Exemption exemption) const { return std::ranges::contains(granted_, exemption); }
   bool may_hide() const { return has_two_types_ && grants(Exemption::hidden_type); }
+
+  bool may_hold_more() const {
+    return may_hide() || (key_.is_corrupt && grants(Exemption::corrupt_record));
+  }
 
   bool must_count(const Entry& write) const {
     return is_certain(write) && !may_have_expired(write) &&
@@ -366,7 +398,7 @@ class TypeBook::Judge {
     if ((other.read & write.amount) != 0) return true;
     // A host also replaces increments that another type or a TTL hides.
     return (other.heard_of & write.amount) != 0 &&
-           (may_hide() || may_seem_ended(write, other.now_ms));
+           (may_hold_more() || may_seem_ended(write, other.now_ms));
   }
 
   static std::vector<Item> scopes_of(const Entry& write) {
@@ -418,6 +450,7 @@ void TypeBook::check_effect(const Key& key, const Entry& command) {
     return other.act == Act::put && other.item == command.item && other.stamp > command.known;
   };
   auto excuse = excuse_if(key.has_two_types(), Exemption::hidden_type);
+  if (key.is_corrupt) excuse = Exemption::corrupt_record;
   if (command.act == Act::expire && std::ranges::any_of(key.entries, is_awaited))
     excuse = Exemption::ttl_before_value;
   violations_.push_back({"a command acts as in Redis",

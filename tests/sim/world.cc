@@ -179,6 +179,7 @@ void World::start(std::size_t host) {
     on_renewed(host, former, former_book);
   }
   note_set_aside(host);
+  typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
   clients_.on_host_up(host);
   typed_.on_host_up(host);
   note_who_knows();
@@ -407,6 +408,7 @@ void World::rot(std::size_t host) {
     rotten_.emplace_back(host, key);
     holdings_.on_rot(book_of(host), key);
     siblings_.on_rot(host, key);
+    typed_.book().on_rot(key);
     clients_.read(host, key);
     return;
   }
@@ -952,6 +954,7 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   }
   holdings_.on_batch(book_of(host), next_batch_[host], changes);
   typed_.book().on_batch(host, next_batch_[host], changes, core::hlc_of(hosts_[host]->wall()));
+  typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
   stamps_.on_batch(host, hosts_[host]->id(), next_batch_[host]++, changes);
   clients_.history().on_batch(host, changes);
   note_shares(host, changes);

@@ -189,6 +189,9 @@ Excuse World::excuse_in_hindsight(const Violation& violation) {
                        Exemption::outside_under_rule);
     return excuse_if(other.origin && is_outside(other), Exemption::unjournaled_on_return);
   }
+  if (invariant == "nothing expired comes back" && typed_.book().has_stray_write(key)) {
+    return Exemption::write_before_catching_up;
+  }
   // A write to a typed key counts again, because the command that ended it was not passed on.
   if (detail.ends_with(", and counts")) {
     if (const auto why = holdings_.why_forgotten(key, stamp)) return why;
