@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <optional>
 
 #include "core/assert.h"
@@ -14,6 +15,8 @@ namespace {
 constexpr char zero_escaped = '\xFF';
 constexpr char terminator = '\x01';
 constexpr std::size_t origin_bytes = 8;
+constexpr char with_origin = 1;  // The flags of a generation.
+constexpr char with_deadline = 2;
 constexpr BytesView end_mark{"\0\1", 2};
 
 void append_escaped(Bytes& encoded, BytesView text) {
@@ -144,6 +147,34 @@ Bytes encode_element(BytesView base, Kind kind, BytesView sub_key) {
   append_escaped(key, sub_key);
   key.append(end_mark);
   return key;
+}
+
+void append_generation(Bytes& to, const Generation& generation) {
+  const auto& [id, deadline_ms] = generation;
+  std::array<char, generation_bytes_max> bytes;
+  char* end = put_little_endian(bytes.data(), std::byteswap(id.hlc.value));
+  *end++ = static_cast<char>((id.origin ? with_origin : 0) | (deadline_ms ? with_deadline : 0));
+  if (id.origin) end = put_little_endian(end, id.origin.value);
+  if (deadline_ms != 0) end = put_little_endian(end, deadline_ms);
+  to.append(bytes.data(), static_cast<std::size_t>(end - bytes.data()));
+}
+
+std::optional<Generation> take_generation(BytesView& bytes) {
+  if (bytes.size() < generation_bytes_min) return std::nullopt;
+  Generation generation{{{std::byteswap(little_endian_at(bytes))}, {}}};
+  const auto flags = bytes[8];
+  bytes.remove_prefix(generation_bytes_min);
+  const auto take = [&](char flag, std::uint64_t& number) {
+    if ((flags & flag) == 0) return true;
+    if (bytes.size() < 8) return false;
+    number = little_endian_at(bytes);
+    bytes.remove_prefix(8);
+    return number != 0;
+  };
+  const bool is_whole = (flags & ~(with_origin | with_deadline)) == 0 &&
+                        take(with_origin, generation.id.origin.value) &&
+                        take(with_deadline, generation.deadline_ms);
+  return is_whole ? std::optional{generation} : std::nullopt;
 }
 
 Bytes encode_field_ttl(BytesView field, const Stamp& generation) {

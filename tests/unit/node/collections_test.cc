@@ -152,7 +152,8 @@ TEST_CASE("DEL ends the earlier fields, and the journal has those that it had no
   CHECK(hosts.read_both() == "hash 1 later=3");
   REQUIRE(!hosts.a.store.conflicts.empty());
   for (auto* host : {&hosts.a, &hosts.b}) {
-    for (const auto& conflict : host->store.conflicts) CHECK(conflict.loser.value == "2");
+    for (const auto& conflict : host->store.conflicts)
+      CHECK(conflict.loser.value.substr(core::generation_bytes_min) == "2");
   }
   hdel(hosts.a, "later");
   hosts.expect_empty_stores();

@@ -54,8 +54,8 @@ TEST_CASE("deleting an absent or expired record writes nothing and answers false
 TEST_CASE("a body sees its own changes, and each key is written once, with the last one") {
   FakeHost host{1};
   host.start();
-  host.set("a", "1");
-  host.set("b", "1");
+  host.set("a", "x");
+  host.set("b", "x");
   host.takes_batches = false;
   const auto a = core::encode_key("a");
   const auto b = core::encode_key("b");
@@ -63,7 +63,7 @@ TEST_CASE("a body sees its own changes, and each key is written once, with the l
   const auto later = static_cast<std::uint64_t>(host.now.wall.ms) + 1000;
   host.call({a, b, c}, true, [&](RecordAccess& records) {
     for (std::uint64_t i = 0; i < 100; ++i) CHECK(records.amend(a, later + i));
-    CHECK(records.get(a)->value == "1");
+    CHECK(records.get(a)->value == "x");
     CHECK(records.get(a)->head.expiry_ms == later + 99);
     CHECK(records.erase(b));
     CHECK_FALSE(records.erase(b));
@@ -74,7 +74,7 @@ TEST_CASE("a body sees its own changes, and each key is written once, with the l
     records.put(c, "3", 0);
     CHECK(records.amend(c, later));
     CHECK(records.get(b)->value == "2");
-    CHECK(records.take_value(a) == "1");
+    CHECK(records.take_value(a) == "x");
     CHECK(records.take_value(b) == "2");
     CHECK(records.get(b)->value == "");
     records.put(b, "2", 0);
@@ -95,7 +95,7 @@ TEST_CASE("a body sees its own changes, and each key is written once, with the l
 TEST_CASE("a body that drops its changes writes nothing") {
   FakeHost host{1};
   host.start();
-  host.set("a", "1");
+  host.set("a", "x");
   const auto a = core::encode_key("a");
   const auto b = core::encode_key("b");
   const auto reply = host.call({a, b}, true, [&](RecordAccess& records) {
