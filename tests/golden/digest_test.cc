@@ -1,4 +1,4 @@
-// Frozen values of digest version 2. If one changes, the digest version must change too: nodes with
+// Frozen values of digest version 3. If one changes, the digest version must change too: nodes with
 // different values would find that every record differs.
 
 #include <doctest/doctest.h>
@@ -21,8 +21,8 @@ const core::Stamp stamp{{0x0102030405060708}, {0x1112131415161718}};
 
 }
 
-TEST_CASE("item digests, version 2") {
-  REQUIRE(digest_version == 2);
+TEST_CASE("item digests, version 3") {
+  REQUIRE(digest_version == 3);
   const auto name = core::encode_key("pkg/0ad");
   CHECK(key.item(name, {stamp, value_hash("value"), false, 0}) ==
         Digest{0x8AF6B8DBB617AB67, 0x4B2B5DD7A6BF8703});
@@ -38,7 +38,7 @@ TEST_CASE("item digests, version 2") {
         Digest{0xEDF76EC5AD8A3EE9, 0xF53C03F29C00799A});
 }
 
-TEST_CASE("value, key, rest and cluster hashes, version 2") {
+TEST_CASE("value, key, rest and cluster hashes, version 3") {
   CHECK(value_hash("value") == 0x87D57E269B9DF0F0);
   CHECK(key.key_hash(core::encode_key("pkg/0ad")) == 0x847B766C842CE40D);
   CHECK(key.key_hash(core::encode_key(core::Bytes(1000, 'k'))) == 0xAC6094964855D943);
@@ -46,11 +46,11 @@ TEST_CASE("value, key, rest and cluster hashes, version 2") {
   CHECK(key.cluster_id().value == 0xD9E06924395C90B9);
 }
 
-TEST_CASE("fingerprints, version 2") {
+TEST_CASE("fingerprints, version 3") {
   CHECK(fingerprint({3, {0x0102030405060708, 0x1112131415161718}}, 42) == 0x46B7D5353631E3CF);
 }
 
-TEST_CASE("the thresholds of boundaries, version 2") {
+TEST_CASE("the thresholds of boundaries, version 3") {
   REQUIRE(core::limits::tree_levels == 6);
   constexpr std::array<std::uint64_t, 6> thresholds{0x0555555555555555, 0x002AAAAAAAAAAAAA,
                                                     0x0001555555555555, 0x00000AAAAAAAAAAA,
@@ -62,7 +62,7 @@ TEST_CASE("the thresholds of boundaries, version 2") {
   }
 }
 
-TEST_CASE("the boundaries among numbered keys, version 2") {
+TEST_CASE("the boundaries among numbered keys, version 3") {
   std::vector<std::pair<int, int>> found;
   for (int number = 0; number < 300; ++number) {
     const auto hash = key.key_hash(core::encode_key("pkg/" + std::to_string(number)));
