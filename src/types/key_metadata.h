@@ -65,7 +65,7 @@ struct KeyMetadata {
   // ---- what may be stored
   bool has_elements = false;
   bool has_shares = false;
-  bool has_element_shares = false;  // Shares of fields or scores.
+  bool has_element_shares = false;  // Shares of fields or scores, or TTL records of fields.
   bool has_ttl_records = false;
   bool has_index = false;       // Index entries of this epoch.
   bool has_name_index = false;  // Every live element has an entry in the name index.

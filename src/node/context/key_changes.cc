@@ -137,6 +137,14 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
   } else if (generation == entry.last_ended && !(entry.has_string && generation == entry.floor)) {
     changed_.changes.push_back(
         {core::Bytes{key.base}, entry.has_expired ? How::expired : How::written});
+    // The key has been created anew since, and its last event must not say that it is gone.
+    if (entry.has_expired && (!entry.is_empty() || entry.has_live_string)) {
+      const auto type = std::max(entry.newest_type(), types::Type::string);
+      const auto how = type != types::Type::string ? How::element_written
+                       : entry.is_empty()          ? How::written
+                                                   : How::incremented;
+      changed_.changes.push_back({core::Bytes{key.base}, how, 0, type});
+    }
   }
   transaction.drop();
 }

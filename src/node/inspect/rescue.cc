@@ -11,6 +11,8 @@
 namespace starling::node {
 namespace {
 
+constexpr std::size_t applied_deletes_max = 64 * 1024;  // 5 MiB.
+
 core::Range range_of_key(const core::Bytes& key) { return {key, key + '\0'}; }
 
 }
@@ -186,12 +188,6 @@ core::Record Rescue::uncounted_part_of(const ports::Listed& listed) {
   return record;
 }
 
-bool Rescue::is_delete(const core::RecordHead& base) const {
-  // Repeating such an old delete would end the elements on the list that were written after it.
-  const bool is_old = base.is_amended() && base.stamp.hlc <= storage_.stability.horizon();
-  return base.tombstone && !is_old;
-}
-
 // Whether this node holds something newer, which writing the record would replace or bring back.
 RescueOutcome Rescue::judge(const RescueEntry& entry) {
   const auto& rescued = *entry.rescued;
@@ -204,8 +200,12 @@ RescueOutcome Rescue::judge(const RescueEntry& entry) {
     // The members may have removed that TTL, and have purged the removal.
     is_newer_here |= !rescued.tombstone && !entry.present && collection.has_data_under(entry.key);
   } else if (core::is_element(entry.key)) {
-    is_newer_here |= collection.is_covered(core::split_element(entry.key), rescued);
-  } else if (!rescued.tombstone || is_delete(rescued)) {
+    const auto applied = applied_deletes_.find(collection.entry().floor);
+    const bool follows_delete =
+        applied != applied_deletes_.end() && applied->second < rescued.stamp;
+    is_newer_here |=
+        !follows_delete && collection.is_covered(core::split_element(entry.key), rescued);
+  } else {
     for (const auto& [count, newest] : collection.entry().types) {
       is_newer_here |= count > 0 && newest > rescued.stamp;
     }
@@ -223,7 +223,11 @@ RescueOutcome Rescue::write(const ports::Listed& listed) {
     collection.replace({{.expiry_ms = head.expiry_ms}, listed.record.value});
     return RescueOutcome::written;
   }
-  if (is_delete(head)) collection.replace({{.tombstone = true}});
+  const bool has_room = applied_deletes_.size() < applied_deletes_max;
+  if (head.is_amended() && !has_room) return RescueOutcome::waits;  // Elements follow for certain.
+  collection.replace({{.tombstone = true}});
+  if (has_room && !transaction.lacks_records())
+    applied_deletes_[collection.entry().floor] = head.stamp;
   return RescueOutcome::written;
 }
 
@@ -260,6 +264,7 @@ RescueOutcome Rescue::write_element(const ports::Listed& listed) {
 void Rescue::drop(const core::Bytes& key) {
   storage_.records.drop_rescued(key);
   ++dropped_;
+  if (storage_.records.rescued() == 0) applied_deletes_.clear();
 }
 
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {

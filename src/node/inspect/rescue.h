@@ -63,9 +63,7 @@ class Rescue {
   RescueOutcome judge(const RescueEntry& entry);
   RescueOutcome write(const ports::Listed& listed);
   RescueOutcome write_element(const ports::Listed& listed);
-  // Whether the base record deletes its key. Other tombstones only hold a TTL.
   core::Record uncounted_part_of(const ports::Listed& listed);
-  bool is_delete(const core::RecordHead& base) const;
   void drop(const core::Bytes& key);
   void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.reply_to, why); }
 
@@ -78,6 +76,9 @@ class Rescue {
   std::map<std::uint64_t, Job> jobs_;  // Calls whose listing is running.
   std::size_t looks_ = 0;              // Number of look_for() calls whose listing is running.
   std::deque<LocalRescue> paused_;
+  // The former stamps of applied deletes, by their new ones. The elements that were written after
+  // such a delete come later on the list.
+  std::map<core::Stamp, core::Stamp> applied_deletes_;
 };
 
 }

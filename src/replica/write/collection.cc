@@ -415,7 +415,7 @@ core::Hlc Collection::stamps_above() const {
 bool Collection::write_element(core::BytesView element, core::Record record, core::Hlc generation) {
   if (entry_.is_removing) journal_if_dead(element);
   return change_element(element, no_generation, [&](const Reading&) {
-    if (entry_.has_element_shares) take_shares_of(element);
+    if (entry_.has_shares && entry_.has_element_shares) take_shares_of(element);
     entry_.has_elements |= !record.head.tombstone;
     transaction_.write(element, std::move(record), std::max(stamps_above(), generation));
   });
@@ -486,7 +486,7 @@ core::Range Collection::range_of_shares() const {
 // The call cannot amend them all, beside those of its other keys.
 bool Collection::has_many_shares() {
   const bool has_many_dead = entry_.dead_weight > limits::dead_shares_max * types::row_weight;
-  if (!entry_.has_element_shares && !(entry_.has_shares && has_many_dead)) return false;
+  if (!entry_.has_shares || (!entry_.has_element_shares && !has_many_dead)) return false;
   auto& left = transaction_.rows_to_clear_;
   bool has_many = left == 0;
   if (has_many) return true;

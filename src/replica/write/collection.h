@@ -119,11 +119,9 @@ class Collection {
   // ---- records that an operator restores --------------------------------------------------------
   bool has_ended(const core::Generation& generation);
   // Further writes of this transaction end with this generation, if its TTL still runs.
-  void resume(const core::Generation& generation);
+  void resume(const core::Generation& former);
   // The end of the field's generation that this share names; 0: none.
-  std::uint64_t field_expiry_of(const core::ElementKey& share) {
-    return field_end_of(share).first.ms;
-  }
+  std::uint64_t field_expiry_of(const core::ElementKey& share);
   // Writes the TTL record at `place`.
   void restore_ttl(core::BytesView place, std::uint64_t end_ms);
   // Whether the TTL record at this place concerns an element or a gain.

@@ -175,7 +175,7 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
     if (split.is_share) {
       note_share(split);
     } else if (split.is_ttl) {
-      entry_.has_ttl_records = true;
+      entry_.has_ttl_records = entry_.has_element_shares = true;
     } else if (!record.head.tombstone) {
       entry_.has_elements = true;
       entry_.note_writer(record.head.stamp);  // Also if it has expired with its key.

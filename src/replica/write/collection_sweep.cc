@@ -27,9 +27,10 @@ class Part {
   std::size_t bytes_ = 0;
 };
 
+// An empty `from` leaves out the TTL records of the key, of which there may be many.
 core::Range elements_from(core::BytesView base, const core::Bytes& from) {
   auto range = core::range_beginning(core::begin_of_elements(base));
-  if (!from.empty()) range.begin = from;
+  range.begin = from.empty() ? core::begin_of_elements(base, core::Kind::field) : from;
   return range;
 }
 
@@ -97,6 +98,9 @@ void Collection::clear_some(SweepProgress& progress) {
 }
 
 void Collection::count_some() {
+  if (entry_.counted_to.empty() && entry_.newest_generation == core::Hlc{}) {
+    entry_.counted_to = core::begin_of_elements(key_);
+  }
   // Counting changes records, so it comes after the visit. The rows stay where they are.
   std::vector<std::pair<core::ElementKey, types::Reading>> found;
   Part part;
@@ -126,7 +130,6 @@ void Collection::remove_deleted(core::BytesView key) { transaction_.remove(key, 
 // A row that a removal leaves. Notes when to look at it again, and returns its dead weight.
 std::uint64_t Collection::look_at_kept(const types::Row& row) {
   const auto key = core::split_element(row.key, key_.size());
-  if (key.kind == core::Kind::ttl) return 0;
   bool is_dead = key.is_ttl || types::is_over(row.expiry_ms, now_ms_);
   if (!key.is_ttl && row.expiry_ms != types::Share::taken_expiry_ms) {
     const auto generation = types::split_value(key, row.value).generation;
@@ -177,20 +180,25 @@ void Collection::remove_some(SweepProgress& progress) {
   entry_.tidy();
 }
 
-// Removes the marks in the next part that the horizon has passed: the shares before them go now.
+// Removes the marks in the next part that have no records before them any more.
 // Returns where to go on; empty: nowhere.
 core::Bytes Collection::remove_marks(const core::Bytes& from) {
   auto range = marks_of(key_);
+  const auto prefix_bytes = range.begin.size();
   if (!from.empty()) range.begin = from;
-  std::vector<core::Bytes> passed;
+  std::vector<core::Bytes> unused;
   bool has_others = !from.empty();
   auto next = visit_part(transaction_, range, [&](const types::Row& row) {
     const core::Hlc mark{row.value.size() == 16 ? core::little_endian_at(row.value, 8) : 0};
-    if (mark <= horizon()) return void(passed.emplace_back(row.key));
-    has_others = true;
-    entry_.note_removable(mark);
+    const auto element = core::begin_of_elements(key_).append(row.key.substr(prefix_bytes));
+    bool is_needed = false;
+    transaction_.each({element + '\0', core::encode_field_ttl(element, {mark, {}})},
+                      core::Direction::forwards, 0,
+                      [&](const types::Row&) { return !(is_needed = true); });
+    has_others |= is_needed;
+    if (!is_needed) unused.emplace_back(row.key);
   });
-  for (const auto& key : passed) {
+  for (const auto& key : unused) {
     transaction_.set_derived(key, std::nullopt, Transaction::Known::present);
   }
   entry_.has_marks = has_others || !next.empty();
@@ -266,8 +274,8 @@ void Collection::drop_if_unused() {
   if (!entry_.has_two_types()) entry_.journaled_for = types::Type::none;
   if (!entry_.is_empty()) return;
   is_dropped_ = true;
-  transaction_.each(elements_from(key_, {}), core::Direction::forwards, 0,
-                    [this](const types::Row&) { return is_dropped_ = false; });
+  transaction_.each(core::range_beginning(core::begin_of_elements(key_)), core::Direction::forwards,
+                    0, [this](const types::Row&) { return is_dropped_ = false; });
   if (!is_dropped_ || !entry_.has_marks) return;
   entry_.has_old_indexes = remove_index_entries(marks_of(key_)) > 0;
   is_dropped_ = !entry_.has_old_indexes;

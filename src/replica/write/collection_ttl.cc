@@ -12,6 +12,17 @@ namespace starling::replica {
 using core::Guard;
 using types::End;
 
+namespace {
+
+// No write may name a generation that a clock has begun while it was far ahead. Its records are
+// restored under an id from the past.
+core::Stamp restorable(core::Stamp generation, const Clock& clock) {
+  while (generation.hlc > clock.newest_acceptable()) generation.hlc.value /= 2;
+  return generation;
+}
+
+}
+
 // ---- when generations end -----------------------------------------------------------------------
 
 std::optional<core::RecordHead> Collection::head_at(core::BytesView key) {
@@ -172,11 +183,11 @@ bool Collection::has_ended(const core::Generation& generation) {
   return types::LiveGeneration{generation, end_of(generation.id)}.has_ended(now_ms_, horizon());
 }
 
-void Collection::resume(const core::Generation& generation) {
+void Collection::resume(const core::Generation& former) {
+  const core::Generation generation{restorable(former.id, clock_), former.deadline_ms};
   const auto end_ms = types::earlier_end(end_of(generation.id).ms, generation.deadline_ms);
-  if (end_ms != 0 && !has_ended(generation) && !may_be_set_aside({generation, end_ms})) {
-    resumed_ = generation;
-  }
+  if (end_ms == 0 || has_ended(generation)) return;
+  resumed_ = may_be_set_aside({generation, end_ms}) ? begin_generation(end_ms) : generation;
 }
 
 // The beginning of the key of a share that adds to this field.
@@ -234,6 +245,8 @@ void Collection::write_ttl(const core::Stamp& generation, std::uint64_t end_ms, 
 // Amends the string or field at `key`. Another node may be incrementing it if it `is_number`.
 void Collection::amend_value(core::BytesView key, core::BytesView ttl_place,
                              std::uint64_t expiry_ms, bool is_number) {
+  // Nobody has seen a value of this call without its TTL.
+  if (!entry_.has_shares && transaction_.set_written_expiry(key, expiry_ms)) return;
   const bool has_record = (is_number && core::holds(Guard::expire_of_number)) ||
                           (entry_.has_ttl_records && head_at(ttl_place));
   const auto* const amended =
@@ -243,6 +256,7 @@ void Collection::amend_value(core::BytesView key, core::BytesView ttl_place,
   const auto now = transaction_.stamp_above(head.made().hlc);
   transaction_.write_stamped(ttl_place, {types::ttl_record_of(head, now)});
   note_ttl_record(head.stamp);
+  entry_.has_element_shares |= core::is_element(key);
 }
 
 void Collection::amend(std::uint64_t expiry_ms) {
@@ -296,13 +310,21 @@ void Collection::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
 
 void Collection::restore_ttl(core::BytesView place, std::uint64_t end_ms) {
   const auto key = core::split_element(place);
+  const auto generation = restorable(key.first_generation(), clock_);
   if (key.kind == core::Kind::ttl) {
-    write_ttl(key.first_generation(), end_ms);
+    write_ttl(generation, end_ms);
     return follow_base();
   }
-  entry_.has_ttl_records = true;
-  change_element(key.element, key.first_generation().hlc,
-                 [&](const auto&) { write_ttl_record(place, end_ms, TtlCause::command); });
+  entry_.has_ttl_records = entry_.has_element_shares = true;
+  change_element(key.element, generation.hlc, [&](const auto&) {
+    write_ttl_record(core::encode_field_ttl(key.element, generation), end_ms, TtlCause::command);
+  });
+}
+
+std::uint64_t Collection::field_expiry_of(const core::ElementKey& share) {
+  const auto place =
+      core::encode_field_ttl(share.element, restorable(share.first_generation(), clock_));
+  return head_at(place).value_or(core::RecordHead{}).expiry_ms;
 }
 
 bool Collection::has_data_under(core::BytesView ttl_place) {

@@ -65,7 +65,7 @@ Rewritten rewrite(Collection& collection, core::BytesView encoded, const core::R
   if (present != type && present != types::Type::none) return Rewritten::other_type;
   const auto name = types::name_of(key, record.value);
   const auto [long_name, payload, generation] = types::split_value(key, record.value);
-  if (present == types::Type::none && !record.head.tombstone) collection.resume(generation);
+  if (!record.head.tombstone) collection.resume(generation);
   if (key.is_share) {
     return add_gain(collection, key, name, *types::Share::decode(payload), string);
   }

@@ -51,9 +51,11 @@ struct RespSettings {
   std::uint16_t tcp_port = 0;   // 0: that of the first address to listen on.
   std::string version;
 
-  // A whole command may be twice as large as the largest value. Each argument is checked later
-  // (size_complaint).
-  std::size_t command_bytes_max() const { return 2 * value_bytes_max; }
+  // The arguments of a command together: at least two of the largest values. Each argument is
+  // checked later (size_complaint).
+  std::size_t command_bytes_max() const {
+    return std::max(2 * value_bytes_max, buffer_bytes_max / 6);
+  }
   // The most memory that a transaction's commands may take until EXEC has run them. The rest is
   // left for other clients.
   std::size_t transaction_bytes_max() const { return buffer_bytes_max / 4 * 3; }

@@ -331,6 +331,21 @@ TEST_CASE("while a member is away, a window of a rate limiter costs no more than
   hosts.expect_empty_stores();
 }
 
+TEST_CASE("a read does not walk over the TTL records of a field's former values") {
+  Hosts hosts;
+  for (int i = 0; i < 400; ++i) {
+    hset(hosts.a, "seen", "1");
+    rows_for(hosts.a, [](auto& key, auto now_ms) { key.amend_field("seen", now_ms + 3'600'000); });
+  }
+  hosts.b.pass(1600ms);
+  hosts.pass(5s);
+  for (auto* host : {&hosts.a, &hosts.b}) {
+    CHECK(rows_for(*host, [](auto& key, auto) {
+            key.each(Type::hash, {}, 0, [](auto&) { return true; });
+          }) < 50);
+  }
+}
+
 TEST_CASE("a hash with many dead fields and shares reads like a map") {
   Hosts hosts;
   core::Prng prng{1};

@@ -152,6 +152,21 @@ TEST_CASE("a rescued string does not replace newer elements, nor an element a ne
   CHECK(place.waiting() == 2);
 }
 
+TEST_CASE("a rescued replacement deletes its key, and its elements follow") {
+  const auto base = core::encode_key("a");
+  auto member = record(early + 1, "");
+  member.value = types::element_value({{{1}, {}}}, "m", "");
+  const core::Record replacement{{.stamp = record(early, "").head.stamp,
+                                  .tombstone = true,
+                                  .amended = record(early + 2, "").head.stamp}};
+  Place place{{{"a", replacement}, {"z", record(early, "v")}}};
+  // It takes the place of the second record, so that the length of the list stays right.
+  place.host.store.rescued.erase(core::encode_key("z"));
+  place.host.store.rescued.emplace(core::encode_element(base, core::Kind::member, "m"), member);
+  CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::written, Outcome::written});
+  CHECK(place.host.store.records.at(base).head.tombstone);
+}
+
 TEST_CASE("power loss leaves a record either on the list or in the store") {
   Place place{{{"b", record(early, "new")}}};
   place.host.takes_batches = false;
