@@ -1,7 +1,7 @@
 #include "types/generations.h"
 
 #include <algorithm>
-#include <utility>
+#include <tuple>
 
 #include "core/guards.h"
 #include "core/key.h"
@@ -15,13 +15,11 @@ End End::of(const core::RecordHead& head) {
 }
 
 void prefer(std::optional<Candidate>& chosen, const Candidate& other) {
-  const auto age = [](const Candidate& one) {
-    return std::pair{bool{one.generation.id.origin}, one.generation.id};
+  const auto rank = [](const Candidate& one) {
+    const auto& [id, deadline_ms] = one.generation;
+    return std::tuple{-one.end_ms, -deadline_ms, bool{id.origin}, id};  // So "never" comes first.
   };
-  const bool is_better =
-      !chosen || (other.end_ms != chosen->end_ms ? ends_later(other.end_ms, chosen->end_ms)
-                                                 : age(other) < age(*chosen));
-  if (is_better) chosen = other;
+  if (!chosen || rank(other) < rank(*chosen)) chosen = other;
 }
 
 core::Stamp new_generation(core::Hlc now, core::Hlc horizon, core::Hlc newest) {

@@ -49,7 +49,7 @@ struct Candidate {
   core::Generation generation;
   std::uint64_t end_ms;
 };
-// Keeps the one that ends last; of equal ones, the oldest.
+// Keeps the one that ends last; of equal ones, that with the later deadline, then the oldest.
 void prefer(std::optional<Candidate>& chosen, const Candidate& other);
 
 // The id for a key or field that is created at `now`. Hosts that do so within one second mostly

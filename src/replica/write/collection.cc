@@ -603,7 +603,7 @@ void Collection::replace(core::Record base) {
 core::Hlc Collection::begin_replacement() {
   const auto floor = transaction_.stamp_above(stamps_above()).hlc;
   // The deadline of the old elements may come before the last part.
-  if (storage_.max_ttl.of(key_)) resumed_ = begin_generation(0);
+  if (storage_.max_ttl.find(key_) != nullptr) resumed_ = begin_generation(0);
   return floor;
 }
 

@@ -162,6 +162,13 @@ TEST_CASE("a share remembers what the members have heard, also if its increments
   CHECK(std::stoi(share.gain().text()) <= 25);
 }
 
+TEST_CASE("of two generations that end together, a write takes the one that can last longer") {
+  std::optional<Candidate> chosen;
+  prefer(chosen, {{at(1, {}), 60}, 50});
+  prefer(chosen, {{at(2, {}), 70}, 50});
+  CHECK(chosen->generation.deadline_ms == 70);
+}
+
 TEST_CASE("a record must not name a generation from its future") {
   const auto base = core::encode_key("k");
   const auto ttl = core::encode_key_ttl(base, at(5, {}));
