@@ -59,6 +59,27 @@ Plan with_long_delays() {
   return plan;
 }
 
+// The other member is lost, and two copies of a disk go on counting.
+Plan with_counting_copies() {
+  auto plan = with_restored_inviter();
+  plan.seed = 12;
+  plan.spares = 1;
+  plan.knobs.think_time = 1s;
+  plan.knobs.typed_think_time = 400ms;
+  plan.faults = {{FaultKind::isolation, 15s, 25s, {0}},
+                 {FaultKind::clone, 16s, 1s, {0, 2}},
+                 {FaultKind::wipe, 17s, 23s, {1}}};
+  return plan;
+}
+
+// The seed of the run chooses the corrupt record.
+Plan with_rot_and_backup() {
+  auto plan = drawn(88400915);
+  plan.seed += 51;
+  plan.knobs.typed_think_time = {};
+  return plan;
+}
+
 TEST_CASE("each expected failure still occurs in its plan") {
   using enum Exemption;
   const std::map<Exemption, Plan> plans{
@@ -68,9 +89,9 @@ TEST_CASE("each expected failure still occurs in its plan") {
       {joined_copy, drawn(7020827)},
       {all_behind, drawn(7021241)},
       {conflict_of_copies, drawn(9000011)},
-      {share_of_copies, drawn(9000034)},
+      {share_of_copies, with_counting_copies()},
       {endless_search, drawn(7021309)},
-      {behind_corrupt_record, drawn(88400915)},
+      {behind_corrupt_record, with_rot_and_backup()},
       {delay_as_clock, with_long_delays()},
   };
   for (const auto& terms : exemptions()) {

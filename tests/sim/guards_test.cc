@@ -93,8 +93,17 @@ TEST_CASE("if frontiers survive a change of the roster, a promise is broken" *
           doctest::should_fail()) {
   CHECK(found_without(core::Guard::roster_restart, drawn, 217, plans_without_hope) != "");
 }
+Plan with_rot(std::uint64_t seed) {
+  auto plan = busy(seed);
+  plan.knobs.think_time = 500ms;
+  plan.knobs.work_spread = 5ms;
+  plan.knobs.typed_think_time = {};
+  for (auto from = 6s; from < 29s; from += 1s)
+    plan.faults.push_back({FaultKind::rot, from, 1s, {0}});
+  return plan;
+}
 TEST_CASE("without the check of value hashes, a promise is broken") {
-  CHECK(found_without(core::Guard::value_hash, drawn, 65) != "");
+  CHECK(found_without(core::Guard::value_hash, with_rot, 1) != "");
 }
 TEST_CASE("if a record is sent before it is durable on its writer, a promise is broken") {
   CHECK(found_without(core::Guard::durable_first, with_power_losses, 1) != "");

@@ -385,6 +385,8 @@ void Holdings::forget_purged(core::NodeId id, Exemption why) {
 Excuse Holdings::why_forgotten(const core::Bytes& key, const core::Stamp& after) const {
   for (const auto& [place, version] : forgotten_) {
     const bool concerns = place.starts_with(key) || place == core::key_for_users(key);
+    if (core::is_ttl_record(place) && core::key_for_users(place) == core::key_for_users(key))
+      return version.second;
     if (concerns && version.first.made() > after) return version.second;
   }
   return {};

@@ -57,7 +57,7 @@ class Holdings {
   // The node joins a cluster that may not know which keys it has purged.
   void forget_purged(core::NodeId node, Exemption why = Exemption::purged_before_join);
   // The reason that forget_purged() got for a later version of this record, of its shares or of its
-  // base record.
+  // base record; or for a TTL of its key.
   Excuse why_forgotten(const core::Bytes& key, const core::Stamp& after) const;
   // A thief begins or ceases to run under this id, and to acknowledge what the node does not hold.
   void on_impersonated(core::NodeId node, bool has_ended);

@@ -502,7 +502,8 @@ Violations TypeBook::check_values(const core::Bytes& name, const KeyView& view,
   const auto& key = keys_.at(name);
   Violations violations;
   auto unexplained = view.values;
-  core::Stamp removal;  // Of a member that is still there.
+  std::map<core::Bytes, const Entry*> ended;  // By name: a write that counts, and must not.
+
   for (const auto& write : key.entries) {
     if (write.amount == 0) continue;
     const auto add = [&](std::string_view what) {
@@ -520,19 +521,26 @@ Violations TypeBook::check_values(const core::Bytes& name, const KeyView& view,
     const bool counts = Judge::counts_in(view, write);
     const auto why_not = judge.must_not_count(write);
     if (!counts && judge.must_count(write)) add("is lost");
-    if (counts && write.has_run && !why_not.empty()) removal = judge.end_of(write);
+    if (counts && write.has_run && !why_not.empty()) ended[write.item.name] = &write;
     if (counts && why_not.empty()) unexplained.erase(write.item.name);
     if (counts && !why_not.empty() && view.type != Type::set)
       add(std::format("{}, and counts", why_not));
   }
   if (violations.empty() && !unexplained.empty()) {
-    violations.push_back({"order of stamps",
-                          std::format("{} has {:.1}, but none of its writes may count",
-                                      text_of_key(name), unexplained.begin()->first),
-                          {},
-                          name,
-                          {},
-                          removal});
+    const auto& member = unexplained.begin()->first;
+    if (const auto* write = ended[member]) {
+      violations.push_back(
+          {"order of stamps",
+           std::format("{} {}, and counts", text_of(*write), judge.must_not_count(*write)),
+           {},
+           write->place,
+           write->made,
+           judge.end_of(*write)});
+    } else {
+      violations.push_back(
+          {"order of stamps",
+           std::format("{} has {:.1}, which no command has written", text_of_key(name), member)});
+    }
   }
   const auto check_end = [&](const Item& scope, std::uint64_t end_ms) {
     if (!violations.empty() || judge.may_end_at(view, scope, end_ms)) return;
