@@ -59,6 +59,7 @@ def names(folder):
                        a.members().get("edge-b", {}).get("address") == c.peer_address, 60, "the new names")
             shown = a.members()["edge-b"]["id"]
             c.stop()
+            wait_until(lambda: a.members()["edge-b"]["state"] in ("left", "dead"), 60, "the stop is noticed")
             contains(a.cli("forget", "edge-b", "--yes").stdout, shown, "is forgotten")
 
 

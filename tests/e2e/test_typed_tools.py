@@ -85,7 +85,7 @@ def differences(cluster, a, b):
         # Node a has begun a second share if the members have confirmed its start between the two increments.
         assert by_key["d:count"]["op"] in ("differ", "only_a"), by_key["d:count"]
         contains(says(a, "diff", b.name, code=1), "d:hash (field other)", f"d:count (increments of {a.name})",
-                 f"TTL only on {a.name}")
+                 "d:brief (TTL)")
     with checks.case("why tells that the elements of a key differ, and which version of one wins"):
         for key in ("d:hash", "d:count"):
             contains(says(a, "why", key, code=1), "ELEMENTS", "different elements", "starling diff")

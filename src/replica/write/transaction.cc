@@ -220,7 +220,13 @@ RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool
   const auto place = direction == Direction::forwards ? rest.begin : rest.end;
   auto* run = ranges.find(place, direction);
   if (run != nullptr && (run->rows || !needs_rows)) return run;
-  if (run != nullptr) ranges.forget(run->range.begin);
+  // The following runs without rows go too. Otherwise a long walk would run again for each of them.
+  for (auto left = std::max<std::uint64_t>(rows_used_ / core::limits::run_rows, 1);
+       run != nullptr && !run->rows && left > 0; --left) {
+    const auto next = direction == Direction::forwards ? run->range.end : run->range.begin;
+    ranges.forget(run->range.begin);
+    run = rest.begin < next && next < rest.end ? ranges.find(next, direction) : nullptr;
+  }
   auto gap = ranges.gap(range_to_list(rest.begin, rest.end, direction), direction);
   if (listed_ < limits::listed_at_once_max) {
     const auto runs = records_.list_now(gap, direction);
