@@ -133,10 +133,6 @@ constexpr Terms all_terms[] = {
      "acknowledged them",
      "When one group joins the other, the writes of the joining copy count as deleted.",
      "an acknowledgement names an id, not a store"},
-    {Exemption::all_behind, "all_behind", 0.3, Basis::hosts,
-     "the first wait for agreement, if no host is current after a copy has joined",
-     "In another outcome, all nodes stay *behind*.",
-     "the last current member learns of its copy from the joiner, and takes a new id too"},
     {Exemption::conflict_of_copies, "conflict_of_copies", 2, Basis::entries,
      "losers and siblings, if they or their winner were written under an id after its disk was "
      "copied",

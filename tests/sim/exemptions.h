@@ -49,7 +49,6 @@ enum class Exemption {
   joined_backup,
   unjournaled_on_return,
   joined_copy,
-  all_behind,
   conflict_of_copies,
   share_of_copies,
   endless_search,

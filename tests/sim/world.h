@@ -202,7 +202,7 @@ class World final : private Receiver, private Surroundings {
   void heal();
   void read_rotten();
 
-  bool wait_until_equal(bool may_adopt = true);
+  bool wait_until_equal();
   std::optional<std::string> what_differs();
   bool is_equal() { return !what_differs(); }
   bool is_large() const;

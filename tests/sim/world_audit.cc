@@ -64,7 +64,7 @@ core::Hlc World::purgeable_until() {
   return core::Hlc::from_ms(static_cast<std::uint64_t>(hosts_[0]->wall().ms - waited));
 }
 
-bool World::wait_until_equal(bool may_adopt) {
+bool World::wait_until_equal() {
   const auto healed = timeline_.time();
   while (timeline_.time() < healed + equal_within) {
     timeline_.run_until(timeline_.time() + 100ms);
@@ -72,12 +72,6 @@ bool World::wait_until_equal(bool may_adopt) {
     if (!is_equal()) continue;
     outcome_.stats.equal_after = timeline_.time() - healed;
     return true;
-  }
-  if (may_adopt && !joined_copies_.empty() &&
-      std::ranges::none_of(statuses(), &node::Status::is_current)) {
-    add({{"convergence", "all hosts stay behind", Exemption::all_behind}});
-    adopt_fullest();
-    return wait_until_equal(false);
   }
   add({{"convergence",
         std::format("not equal {} s after healing: {}", seconds_of(equal_within),

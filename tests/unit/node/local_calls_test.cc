@@ -95,7 +95,7 @@ TEST_CASE("a body sees its own changes, and each key is written once, with the l
 TEST_CASE("a body that drops its changes writes nothing") {
   FakeHost host{1};
   host.start();
-  host.set("a", "x");
+  host.set("a", "1");
   const auto a = core::encode_key("a");
   const auto b = core::encode_key("b");
   const auto reply = host.call({a, b}, true, [&](RecordAccess& records) {

@@ -207,7 +207,7 @@ TEST_CASE("a new store has all column families and its format") {
   for (const auto* name : {"records", "values", "meta", "leaves", "rescue"}) raw.family(name);
   std::string format;
   REQUIRE(raw.db().Get({}, raw.family("meta"), "format", &format).ok());
-  CHECK(format == "8");
+  CHECK(format == "9");
 }
 
 TEST_CASE("a store of the former format is opened, and has the new one from then on") {
@@ -226,7 +226,7 @@ TEST_CASE("a store of the former format is opened, and has the new one from then
   format_of("6");
   home.restart();
   home.close();
-  CHECK(format_of(nullptr) == "8");
+  CHECK(format_of(nullptr) == "9");
 }
 
 TEST_CASE(

@@ -202,7 +202,7 @@ TEST_CASE("malicious pointers are refused without large allocations") {
   };
   constexpr std::size_t records_at = 11;
   constexpr std::size_t first_record_at = 13;
-  const auto honest = encode_frame(golden::frames().at(2).message, cluster);
+  const auto honest = encode_frame({{1}, gossip::Rumours{1, golden::records()}}, cluster);
   REQUIRE_FALSE(refused(honest));
 
   SUBCASE("a list of 2^29 - 1 elements of size zero") {
