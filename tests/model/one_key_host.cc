@@ -13,7 +13,7 @@ Host::Host(std::size_t number, const core::Now& now, std::uint64_t max_ttl_secon
   if (max_ttl_seconds == 0) return;
   const core::Record empty{
       {.stamp = {core::hlc_of(testing::noon_now.wall), {1}}, .value_hash = merkle::value_hash({})}};
-  take({{replica::max_ttl_document(0, max_ttl_seconds), empty}}, true);
+  take({{replica::max_ttl_document(0, {.seconds = max_ttl_seconds}), empty}}, true);
 }
 
 void Host::restart() {

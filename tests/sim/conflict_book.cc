@@ -63,9 +63,18 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     }
     if (head.is_amended() && head.expiry_ms != 0) ended_.insert({key, head.stamp});
     held_[{key, host}] = head.stamp;
+    if (head.tombstone) deletes_.insert({key, head.stamp});
     // A corrupt record may be replaced by an older one.
     if (is_ours || !before || before->stamp >= head.stamp || before->is_expired(soon_ms)) continue;
-    if (is_harmless) continue;
+    // Two deletes are no conflict. So a writer that has seen the later one has replaced both.
+    const auto is_later_delete = [&](const core::Stamp& other) {
+      return other > before->stamp && deletes_.contains({key, other});
+    };
+    const auto seen = seen_.find({key, head.stamp});
+    if (is_harmless || (before->tombstone && is_typed(key) && seen != seen_.end() &&
+                        std::ranges::any_of(seen->second, is_later_delete))) {
+      continue;
+    }
     const bool is_equal =
         before->value_hash == head.value_hash && before->tombstone == head.tombstone;
     if (!is_equal && !has_seen({key, head.stamp}, before->stamp)) {
