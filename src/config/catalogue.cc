@@ -167,7 +167,7 @@ constexpr std::array table{
     Setting{
         "resp", "script_steps", Shape::number, "5000000", "a whole number (10000 to 1000000000)",
         "Stop a Lua script after this many steps. A million steps block all other clients for "
-        "about 8 ms, or for about 50 ms if they are spent on commands that write",
+        "about 8 ms, or for up to 0.3 s if they are spent on commands that write",
         [](const Written& value, Settings& to) {
           return put_between(parse_number(value.text), 10'000, 1'000'000'000, to.resp.script_steps);
         }},

@@ -105,7 +105,7 @@ enum class Meta : std::uint8_t {
   places_met,        // Where this node has met each member last.
   max_ttl,           // core/by_space.h: the limits, in seconds, that all stored records obey.
   conversion,        // How far the records of a former format are converted: store/conversion.h.
-  delivered,         // Own writes that all members had got: replica/write/local_writer.cc.
+  delivered,         // Own writes that all members had got: replica/state/deliveries.h.
   split_call,        // The call that runs in parts; empty: none. See node/calls/split_call.h.
   split_progress,    // How far that call has come.
   host_expected,     // 8 bytes: until then, a host that was let in may be on its way.
