@@ -539,10 +539,15 @@ class CommandLine {
     diff->usage("Usage: starling diff [OPTIONS] [A] B");
     diff->add_flag("--all", diff_.is_with_all, "Compare this node with every other member")
         ->excludes(sides);
-    diff->add_flag("--stat", diff_.is_stat, "Print only totals, no keys");
-    diff->add_flag("--values", diff_.has_values, "Also show this node's current values")
+    diff->add_flag("--stat", diff_.is_stat, "Print only the counts by prefix and kind, no keys");
+    diff->add_flag("--values", diff_.has_values, "Also show the values of both sides")
         ->type_name("");
-    diff->add_option("--prefix", diff_.prefix, "Only keys with this prefix")->type_name("P");
+    diff->add_option("--prefix", diff_.prefixes, "Only keys with this prefix; may be repeated")
+        ->allow_extra_args(false)
+        ->type_name("P");
+    diff->add_option("--exclude", diff_.excluded, "No keys with this prefix; may be repeated")
+        ->allow_extra_args(false)
+        ->type_name("P");
     diff->add_option("--limit", diff_.keys_max,
                      "Show at most N keys; default 20, with --json or --plain all")
         ->type_name("N");

@@ -66,9 +66,9 @@ class DiffRun {
       return std::unexpected(on.error());
     }
     std::vector<std::string> words{"STARLING", "DIFF", pair_.a.id, pair_.b.id};
-    if (!command_.prefix.empty()) {
+    for (const auto& prefix : command_.prefixes) {
       words.push_back("PREFIX");
-      words.push_back(command_.prefix);
+      words.push_back(prefix);
     }
     if (auto sent = client->send(words); !sent) return std::unexpected(sent.error());
     auto summary = follow(*client);

@@ -114,7 +114,8 @@ struct Diff {
   bool is_with_all = false;
   bool is_stat = false;
   bool has_values = false;
-  std::string prefix;
+  std::vector<std::string> prefixes;  // With Access::database, these two make a KeyFilter.
+  std::vector<std::string> excluded;
   std::optional<std::size_t> keys_max;
 };
 struct Why {

@@ -36,7 +36,9 @@ void Output::bytes(std::string_view data) {
   std::_Exit(static_cast<int>(Exit::trouble));
 }
 
-void Output::line(std::string_view text) { bytes(std::string{text} + "\n"); }
+void Output::line(std::string_view text) {
+  bytes((is_json() ? escaped_json(text) : std::string{text}) + "\n");
+}
 
 void Output::value(std::string_view data) {
   if (is_plain() || isatty(STDOUT_FILENO) != 0) return line(escaped(data));

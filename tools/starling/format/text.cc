@@ -124,6 +124,22 @@ std::string escaped(std::string_view bytes) {
   return text;
 }
 
+std::string escaped_json(std::string_view json) {
+  std::string text;
+  for (;;) {
+    const auto is_rare = [](char byte) { return static_cast<unsigned char>(byte) >= 0x7f; };
+    const auto plain = static_cast<std::size_t>(std::ranges::find_if(json, is_rare) - json.begin());
+    text += json.substr(0, plain);
+    json.remove_prefix(plain);
+    if (json.empty()) return text;
+    const auto [length, value] = first_character(json);
+    const auto taken = json.substr(0, std::max<std::size_t>(length, 1));
+    const bool steers = length != 0 && steers_a_terminal(value);
+    text += steers ? format("\\u%04x", static_cast<unsigned>(value)) : std::string{taken};
+    json.remove_prefix(taken.size());
+  }
+}
+
 std::string shortened(std::string_view bytes, std::size_t columns) {
   std::string text;
   std::size_t used = 0;

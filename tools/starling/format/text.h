@@ -15,6 +15,8 @@ using Milliseconds = std::chrono::milliseconds;
 // Keeps printable UTF-8. Writes all other bytes, and characters that could control a terminal, as
 // \n, \r, \t, \\ or \xNN. Bash reads the result back as $'…'.
 std::string escaped(std::string_view bytes);
+// The same JSON, with \uNNNN for the characters beyond U+007E that could control a terminal.
+std::string escaped_json(std::string_view json);
 // `escaped`, cut to at most `columns` characters. The last one is an ellipsis if text was cut off.
 std::string shortened(std::string_view bytes, std::size_t columns);
 

@@ -1,0 +1,113 @@
+#pragma once
+// One key that differs between two sides, in the terms of an application, and the counts of a whole
+// comparison. A side is a member, a Redis server or a file. Pure.
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace starling::cli {
+
+// The first of these that applies to a key is its kind.
+enum class DiffKind : std::uint8_t {
+  only_a,  // Clients read the key on one side, and the other side has no trace of a delete.
+  only_b,
+  deleted,    // Clients read the key on one side, and the other side has deleted it.
+  type,       // Both have the key, with different types.
+  value,      // The string, or some elements.
+  ttl,        // Only the TTL of the key or of some fields.
+  invisible,  // The records differ, but clients read the same.
+};
+inline constexpr std::array<std::string_view, 7> diff_kind_names{
+    "only_a", "only_b", "deleted", "type", "value", "ttl", "invisible"};
+
+// The side whose key clients read after the repair. `none`: no repair joins the two sides.
+enum class Winner : std::uint8_t { none, a, b, merged };
+inline constexpr std::array<std::string_view, 4> winner_names{"", "a", "b", "merged"};
+
+// Members also compare the documents of the cluster, such as its rules. They have this number.
+inline constexpr unsigned documents_database = 16;
+
+// A row has this much of each value, and this many of the elements that differ.
+inline constexpr std::size_t diff_value_bytes_max = 1024;
+inline constexpr std::size_t diff_elements_max = 10;
+
+// What clients read of a key, or of one element, on one side.
+struct KeyState {
+  std::string type = "none";           // The reply to TYPE. "none": the key or element is absent.
+  std::uint64_t elements = 0;          // Of a hash, set or sorted set.
+  std::uint64_t expiry_ms = 0;         // Since 1970; 0: never.
+  std::uint64_t bytes = 0;             // The whole length of a string, field value or score.
+  std::optional<std::string> value{};  // Its beginning; only with --values.
+  std::string hlc{};                   // The last change and its writer; only members know them.
+  std::string origin{};
+
+  bool exists() const { return type != "none"; }
+};
+
+struct ElementDifference {
+  std::string name;
+  KeyState a{};
+  KeyState b{};
+};
+
+struct KeyDifference {
+  unsigned database = 0;
+  std::string key{};
+  DiffKind kind = DiffKind::value;
+  KeyState a{};
+  KeyState b{};
+  Winner winner = Winner::none;
+  std::optional<std::uint64_t> age_ms{};  // Since the last change that one side lacks.
+  std::uint64_t elements_differ = 0;
+  std::vector<ElementDifference> elements{};  // The first of these.
+};
+
+// The keys to compare.
+struct KeyFilter {
+  std::optional<unsigned> database{};   // None: all.
+  std::vector<std::string> prefixes{};  // Empty: all keys.
+  std::vector<std::string> excluded{};  // Prefixes, too.
+
+  bool admits(unsigned key_database, std::string_view key) const;
+  // The group of a key in the overview: the key up to the first of ":/.|" behind the prefix that
+  // admits it. Empty if there is no such character.
+  std::string_view group_of(std::string_view key) const;
+  // The options that give this filter, each after a space.
+  std::string options() const;
+};
+
+// The keys that differ under one prefix. An empty prefix stands for all other keys.
+struct DiffGroup {
+  unsigned database = 0;
+  std::string prefix{};
+  std::array<std::uint64_t, diff_kind_names.size()> kinds{};  // By DiffKind.
+  std::optional<std::uint64_t> oldest_ms{};
+
+  void add(const DiffGroup& other);
+  std::uint64_t keys() const;
+  std::uint64_t invisible() const { return kinds.back(); }
+};
+
+// The two sides, as they are shown. Not escaped, and without a password.
+struct SideNames {
+  std::string a;
+  std::string b;
+};
+
+// One line of JSON that stands by itself.
+std::string to_json(const KeyDifference& difference, const SideNames& names);
+// Sign, key, kind, database, names of a and b, their types, winner, number of elements that differ,
+// age in milliseconds. With `has_values` also the two values of a string.
+std::vector<std::string> plain_row(const KeyDifference& difference, const SideNames& names,
+                                   bool has_values);
+// For people: one line for each key, and with `has_values` both sides below it.
+std::vector<std::string> lines_of(const std::vector<KeyDifference>& differences,
+                                  const SideNames& names, bool has_values);
+// A key or prefix in full, behind its database unless that is 0. Escaped.
+std::string key_text(unsigned database, std::string_view key);
+
+}
