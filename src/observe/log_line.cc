@@ -16,8 +16,9 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t lines_queued_max = 1024;  // About half a MiB in spdlog.
-constexpr std::size_t texts_remembered_max = 256;
-constexpr auto repeat_window = 10s;
+constexpr std::size_t repeat_kinds_max = 256;
+constexpr core::Duration repeat_window_min = 10s;
+constexpr core::Duration repeat_window_max = 5min;
 
 std::string_view name_of(core::Severity severity) {
   switch (severity) {
@@ -68,6 +69,19 @@ std::string quoted(std::string_view text) {
   return out + "\"";
 }
 
+// A colon ends a word only at its end, so that an address is one word.
+template <typename Replace>
+std::string with_words_replaced(std::string_view text, Replace replace) {
+  std::string result;
+  while (!text.empty()) {
+    auto word = text.substr(0, text.find_first_of(" ,;()"));
+    if (word.ends_with(':')) word.remove_suffix(1);
+    result += word.empty() ? std::string{text.front()} : replace(std::string{word});
+    text.remove_prefix(std::max<std::size_t>(word.size(), 1));
+  }
+  return result;
+}
+
 bool is_bare(std::string_view text) {
   return !text.empty() && std::ranges::all_of(text, [](char byte) {
     return byte > ' ' && byte < '\x7f' && byte != '"' && byte != '=' && byte != '\\';
@@ -98,26 +112,51 @@ std::string format_line(const LogOptions& options, core::WallTime at, core::Seve
   return is_json ? line + "}" : line;
 }
 
-std::optional<std::uint64_t> RepeatFilter::admit(const std::string& text, core::Instant now) {
-  const auto found = logged_.find(text);
-  if (found == logged_.end()) {
-    if (logged_.size() >= texts_remembered_max) make_room(now);
-    logged_.emplace(text, Logged{now});
-    return 0;
-  }
-  auto& [at, held_back] = found->second;
-  if (now - at < repeat_window) {
-    ++held_back;
-    return std::nullopt;
-  }
-  at = now;
-  return std::exchange(held_back, 0);
+std::string with_names(const std::string& text, const MemberLookup& members) {
+  constexpr std::size_t id_digits = 16;
+  return with_words_replaced(text, [&](const std::string& word) {
+    const auto id = word.size() == id_digits ? core::from_hex(word) : std::nullopt;
+    if (!id || text.contains("(" + word) || text.contains("forget " + word)) return word;
+    const auto name = members.name_of({*id});
+    return name.empty() ? word : name;
+  });
 }
 
-void RepeatFilter::make_room(core::Instant now) {
-  std::erase_if(logged_,
-                [now](const auto& entry) { return now - entry.second.at >= repeat_window; });
-  if (logged_.size() >= texts_remembered_max) logged_.clear();
+std::string without_numbers(std::string_view text, const MemberLookup& members) {
+  return with_words_replaced(text, [&](const std::string& word) {
+    const bool is_number =
+        word.find_first_not_of("-.0123456789") == word.npos && std::ranges::count(word, '.') <= 1;
+    return is_number && !members.is_name(word) ? std::string{} : word;
+  });
+}
+
+bool RepeatFilter::admit(const std::string& kind, const core::Notice& notice, core::Now now) {
+  if (const auto found = windows_.find(kind); found != windows_.end()) {
+    auto& sum = found->second.sum;
+    sum = {notice, now.wall, sum.count + 1};
+    return false;
+  }
+  if (windows_.size() < repeat_kinds_max) {
+    windows_.emplace(kind, Window{now.instant, repeat_window_min});
+  }
+  return true;
+}
+
+std::vector<RepeatFilter::Sum> RepeatFilter::take_sums(std::optional<core::Instant> now) {
+  const auto has_ended = [now](const Window& one) {
+    return !now || *now - one.begin >= one.length;
+  };
+  std::erase_if(windows_, [&](const auto& one) {
+    return has_ended(one.second) && one.second.sum.count == 0;
+  });
+  std::vector<Sum> sums;
+  for (auto& [kind, window] : windows_) {
+    if (!has_ended(window)) continue;
+    sums.push_back(std::move(window.sum));
+    window = {now.value_or(window.begin), std::min(2 * window.length, repeat_window_max)};
+  }
+  std::ranges::stable_sort(sums, {}, [](const Sum& sum) { return sum.at.ms; });
+  return sums;
 }
 
 // Two loggers with a common queue and thread. When the queue is full, one drops the line and the
@@ -147,16 +186,34 @@ Log::~Log() = default;
 // Destroying the sink waits until its thread has written the queued lines.
 void Log::close() { sink_.reset(); }
 
-void Log::write(const core::Notice& notice, core::Now now) {
+void Log::write(const core::Notice& notice, core::Now now, const MemberLookup& members) {
   if (notice.severity < options_.least) return;
-  const auto held_back = repeats_.admit(notice.topic + " " + notice.text, now.instant);
-  if (!held_back) {
+  on_time(now);
+  // A number in an alarm may be a key that the operator needs.
+  const bool keeps_numbers =
+      notice.severity == core::Severity::alarm || options_.least == core::Severity::debug;
+  const auto kind = std::string{name_of(notice.severity)} + " " + notice.topic + " " +
+                    (keeps_numbers ? notice.text : without_numbers(notice.text, members));
+  const core::Notice named{notice.severity, notice.topic, with_names(notice.text, members)};
+  if (repeats_.admit(kind, named, now)) {
+    write(named.severity, named.text, {{"topic", named.topic}}, now.wall);
+  } else {
     ++held_back_;
-    return;
   }
-  LogFields fields = {{"topic", notice.topic}};
-  if (*held_back > 0) fields.emplace_back("repeated", std::to_string(*held_back));
-  write(notice.severity, notice.text, fields, now.wall);
+}
+
+void Log::on_time(core::Now now) {
+  for (const auto& sum : repeats_.take_sums(now.instant)) write(sum, now.wall);
+}
+
+void Log::write_sums(core::WallTime at) {
+  for (const auto& sum : repeats_.take_sums(std::nullopt)) write(sum, at);
+}
+
+void Log::write(const RepeatFilter::Sum& sum, core::WallTime at) {
+  const auto& [severity, topic, text] = sum.last;
+  write(severity, text,
+        {{"topic", topic}, {"repeated", std::to_string(sum.count)}, {"last", text_of(sum.at)}}, at);
 }
 
 void Log::write(core::Severity severity, const std::string& message, const LogFields& fields,

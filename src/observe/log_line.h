@@ -4,17 +4,22 @@
 //
 //   ts=2026-11-24T09:12:03.120Z level=warning node=edge-a topic=clock msg="14 ms off"
 //
-// If topic and text repeat within ten seconds, the repeats are counted instead of written. The next
-// line that is written carries the count.
+// Repeats of a notice are counted instead of written, also if its numbers differ. Later the last of
+// them is written with the count and its own time:
+//
+//   ts=… level=warning node=edge-a topic=clock repeated=9 last=… msg="15 ms off"
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "core/ids.h"
 #include "core/notice.h"
 #include "core/time.h"
 
@@ -35,21 +40,41 @@ using LogFields = std::vector<std::pair<std::string, std::string>>;
 std::string format_line(const LogOptions& options, core::WallTime at, core::Severity severity,
                         const std::string& message, const LogFields& fields);
 
-// Admits each text once in ten seconds and counts the repeats in between.
+// What the log knows of the members.
+struct MemberLookup {
+  // Empty: the id is unknown, or that of this node.
+  std::function<std::string(core::NodeId)> name_of = [](core::NodeId) { return std::string{}; };
+  std::function<bool(std::string_view)> is_name = [](std::string_view) { return false; };
+};
+
+// Replaces the ids of members by their names. An id stays if it follows its name in brackets, or if
+// the text advises to forget it: two members can have one name.
+std::string with_names(const std::string& text, const MemberLookup& members);
+// The text without its counts and measures. Digits in names and addresses stay.
+std::string without_numbers(std::string_view text, const MemberLookup& members);
+
+// Admits the first notice of a kind, and sums up those that follow within a window. The window is
+// ten seconds long, and doubles up to five minutes while repeats go on.
 class RepeatFilter {
  public:
-  // None: do not write this text now. Else write it; the number is that of the repeats suppressed
-  // since it was last written.
-  std::optional<std::uint64_t> admit(const std::string& text, core::Instant now);
+  struct Sum {
+    core::Notice last{};
+    core::WallTime at{};  // Of `last`.
+    std::uint64_t count = 0;
+  };
+
+  // False: the notice was added to a sum. With too many kinds at once, further ones are admitted.
+  bool admit(const std::string& kind, const core::Notice& notice, core::Now now);
+  // The sums whose windows have ended by `now`, or all of them, in the order of their last notices.
+  std::vector<Sum> take_sums(std::optional<core::Instant> now);
 
  private:
-  void make_room(core::Instant now);
-
-  struct Logged {
-    core::Instant at;
-    std::uint64_t held_back = 0;
+  struct Window {
+    core::Instant begin;
+    core::Duration length;
+    Sum sum{};
   };
-  std::map<std::string, Logged> logged_;
+  std::map<std::string, Window> windows_;
 };
 
 class Log {
@@ -59,7 +84,11 @@ class Log {
 
   // When the queue is full, a warning or an alarm waits until there is space; other lines are
   // dropped.
-  void write(const core::Notice& notice, core::Now now);
+  void write(const core::Notice& notice, core::Now now, const MemberLookup& members = {});
+  // Writes the sums that are due. Call it about once a second.
+  void on_time(core::Now now);
+  // Writes all sums, before the last line of the process.
+  void write_sums(core::WallTime at);
   // Writes repeats, too. For lines that occur once, at start and at the end.
   void write(core::Severity severity, const std::string& message, const LogFields& fields,
              core::WallTime at);
@@ -73,6 +102,8 @@ class Log {
 
  private:
   struct Sink;
+
+  void write(const RepeatFilter::Sum& sum, core::WallTime at);
 
   LogOptions options_;
   RepeatFilter repeats_;

@@ -27,20 +27,45 @@ TEST_CASE("a JSON line is one object") {
         R"({"ts":"2025-11-24T16:00:00.123Z","level":"error","topic":"corrupt","msg":"a\\b"})");
 }
 
-TEST_CASE("repeats within the window are counted, not written") {
+TEST_CASE("repeats are summed up at growing intervals, and none is lost") {
   RepeatFilter filter;
-  CHECK(filter.admit("a", noon) == 0);
-  CHECK(filter.admit("b", noon) == 0);
-  CHECK(filter.admit("a", noon + 5s) == std::nullopt);
-  CHECK(filter.admit("a", noon + 10s - 1ns) == std::nullopt);
-  CHECK(filter.admit("a", noon + 10s) == 2);
-  CHECK(filter.admit("a", noon + 20s) == 0);
+  std::vector<std::uint64_t> counts;
+  const auto notice = [](int number) {
+    return core::Notice{core::Severity::warning, "clock", std::to_string(number)};
+  };
+  std::string last;
+  for (int second = 0; second < 2000; ++second) {
+    const auto now = noon + std::chrono::seconds{second};
+    for (const auto& sum : filter.take_sums(now)) {
+      counts.push_back(sum.count);
+      last = sum.last.text;
+    }
+    if (second < 700) REQUIRE(filter.admit("a", notice(second), {now, at}) == (second == 0));
+  }
+  CHECK(counts == std::vector<std::uint64_t>{9, 20, 40, 80, 160, 300, 90});
+  CHECK(last == "699");
+  CHECK(filter.admit("a", notice(0), {noon + 1h, at}));
 }
 
-TEST_CASE("the filter keeps a bounded number of texts") {
+TEST_CASE("the filter keeps a bounded number of kinds") {
   RepeatFilter filter;
-  for (int i = 0; i < 10'000; ++i) CHECK(filter.admit(std::to_string(i), noon) == 0);
-  CHECK(filter.admit("9999", noon) == std::nullopt);
+  for (int i = 0; i < 10'000; ++i) filter.admit(std::to_string(i / 2), {}, {noon, at});
+  CHECK(filter.take_sums(std::nullopt).size() == 256);
+}
+
+TEST_CASE("lines that differ in a count are of one kind, lines about two members are not") {
+  const MemberLookup members{.is_name = [](std::string_view word) { return word == "17"; }};
+  CHECK(without_numbers("with shop-3 at 10.0.0.1:7381, 17: 12 sent (-0.5 s)", members) ==
+        "with shop-3 at 10.0.0.1:7381, 17:  sent ( s)");
+}
+
+TEST_CASE("an id becomes a name, unless the operator needs the id") {
+  const MemberLookup members{.name_of = [](core::NodeId id) { return id.value == 11 ? "b" : ""; }};
+  CHECK(with_names("with 000000000000000b: failed", members) == "with b: failed");
+  for (const std::string text : {"with 000000000000000c: failed", "b (000000000000000b) has left",
+                                 "type starling forget 000000000000000b"}) {
+    CHECK(with_names(text, members) == text);
+  }
 }
 
 TEST_CASE("the log counts suppressed repeats, and writes nothing below its level") {
