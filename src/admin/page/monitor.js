@@ -494,7 +494,9 @@ function metrics_view(monitor) {
     ["Members", states.join(", ")],
     ["Same data", `${count(equal === null ? null : equal + 1)} of ${count(others === null ? null : others + 1)}`],
     ["Keys that differ", count(object(monitor.difference).keys)],
-    ["Record lag", `${age(metrics.record_lag_p50_ms)}`, `p99 ${age(metrics.record_lag_p99_ms)}`],
+    // A node measures the lag of the writes that peers push to it.
+    metrics.record_lag_p50_ms === null ? ["Record lag", "–", "no recent writes received"]
+      : ["Record lag", age(metrics.record_lag_p50_ms), `p99 ${age(metrics.record_lag_p99_ms)}`],
     ["Unacknowledged write", oldest === 0 ? "none" : age(oldest)],
     ["Largest clock offset", age(metrics.clock_offset_max_ms)],
   ]);
@@ -518,7 +520,7 @@ function node_view(monitor) {
 function data_text(member) {
   if (differs(member)) {
     const keys = number(object(member.difference).keys);
-    return [make("b", {class: "sign bad"}, "≠"), ` ${keys === null ? "differs" : plural(keys, "key", "keys")}`];
+    return [make("b", {class: "sign bad"}, "≠"), ` ${keys ? plural(keys, "key differs", "keys differ") : "differs"}`];
   }
   if (member.verdict === "equal") return [make("b", {class: "sign good"}, "="), " equal"];
   return [make("b", {class: "sign"}, "?"), " unknown"];
@@ -552,9 +554,10 @@ function members_view(monitor) {
   const rows = worst.map(member => ({key: text(member.id), row: [
     link(member), state_text(member), data_text(member), member.verdict === "equal" ? "" : age(member.unequal_ms),
     strip(cells_of(member)), ago(member.heard_ago_ms), age(member.rtt_ms)]}));
-  const total = [plural(keys, "key", "keys"), unknown > 0 && keys !== null && " or more"];
-  rows.unshift({key: "all", kind: "all", row: ["All members", "", total, "", strip(all.cells), "", ""]});
   const others = others_of(members);
+  const verdict = worst.some(differs) ? "differs" : others > 0 && members.equal === others ? "equal" : "unknown";
+  const total = others === 0 ? "" : [data_text({verdict, difference: all}), unknown > 0 && keys > 0 && ", or more"];
+  rows.unshift({key: "all", kind: "all", row: ["All members", "", total, "", strip(all.cells), "", ""]});
   return [
     make("div", {class: "title"},
          make("h2", null, worst.length < others ? `The ${worst.length} worst members` : "Members"),

@@ -121,6 +121,13 @@ std::string links(const Json& reply) {
   return count(part(part(reply, "figures"), "peers_linked")) + (kind.empty() ? "" : "  " + kind);
 }
 
+// A node measures the lag of the writes that peers push to it.
+std::string record_lag(const Json& metrics) {
+  const auto& median = part(metrics, "record_lag_p50_ms");
+  if (median.is_null() && metrics.contains("record_lag_p50_ms")) return "none received";
+  return time(median) + " / " + time(part(metrics, "record_lag_p99_ms"));
+}
+
 Element members_and_data(const Json& reply) {
   const auto& metrics = part(reply, "figures");
   const auto& members = part(reply, "members");
@@ -130,9 +137,7 @@ Element members_and_data(const Json& reply) {
        row("Alive", count(part(members, "alive")) + " / " + count(part(members, "total"))),
        row("Equal when last compared", count(part(members, "equal")) + " / " +
                                            std::to_string(std::max<std::int64_t>(others, 0))),
-       row("Record lag p50 / p99", time(part(metrics, "record_lag_p50_ms")) + " / " +
-                                       time(part(metrics, "record_lag_p99_ms"))),
-       heading("Divergence"),
+       row("Record lag p50 / p99", record_lag(metrics)), heading("Divergence"),
        row("Keys that differ, most", count(part(part(reply, "difference"), "keys"))),
        row("Oldest unacknowledged write", age(part(metrics, "oldest_unacknowledged_write_ms"))),
        row("Repair sessions now", count(part(metrics, "sessions_open"))),
