@@ -123,7 +123,7 @@ struct Assembly::Inside {
   void probe_store();
   void free_space(std::uint64_t stale);
   void continue_stop();
-  void notice(core::Notice notice) { log.write(notice, loop.now()); }
+  void notice(const core::Notice& what);
   views::Measurements measure() const;
   std::string look();  // At the monitor.
   void report(const node::OnReply& answer, std::size_t minutes);
@@ -154,6 +154,7 @@ struct Assembly::Inside {
   const DescriptorSplit descriptors = split_descriptors(raise_descriptor_limit());
   const std::string& version = surroundings.version;
   wire::Versions spoken;
+  bool is_backup_reader = false;
   observe::Log& log;
   core::Prng prng{draw_entropy()};
   // Of this process. Every peer sees it, so it must tell nothing about `prng`.
@@ -240,6 +241,7 @@ core::Result<void> Assembly::Inside::open_and_recall() {
   });
   if (!converted) return converted;
   if (opened->salvage) {
+    if (is_backup_reader) return core::fail(core::Errc::io, "the backup is damaged");
     if (auto noted = note_salvage(*opened->salvage); !noted) return noted;
   }
   if (auto made = open_secure_peers(); !made) return made;
@@ -448,6 +450,7 @@ void Assembly::Inside::make_node() {
   options.sync_delay = settings.sync;
   options.disk = {.full = settings.disk_full_bytes, .tight = settings.disk_tight_bytes};
   options.scrub_period = std::chrono::days{settings.scrub_days};
+  if (is_backup_reader) options.first_start_timeout = {};
   node = std::make_unique<node::Node>(std::move(options), identity.persisted, *store,
                                       prng.fork("node"));
   identity.persisted = {};  // The node has copied it; free the memory.
@@ -467,6 +470,7 @@ core::Result<void> Assembly::Inside::open_peers() {
   links = std::make_unique<transport::LinkPool>(
       loop, std::move(options), secure_peers->security(), prng.fork("links"),
       [this](node::Event event) { driver->deliver(std::move(event)); });
+  if (is_backup_reader) return {};
   if (auto listening = links->listen(settings.peers.listen); !listening) {
     return std::unexpected(listening.error());
   }
@@ -570,6 +574,7 @@ core::Result<void> Assembly::Inside::open_clients() {
 }
 
 core::Result<void> Assembly::Inside::open_admin() {
+  if (is_backup_reader) return {};
   admin::AdminSources sources;
   sources.measure = [this] { return measure(); };
   sources.metrics = [this] {
@@ -613,13 +618,30 @@ Outlets Assembly::Inside::outlets() {
   outlets.answers_due = [this](node::AnswersDue&& effect) { clients->on_due(effect); };
   outlets.published = [this](node::Published&& effect) { clients->on_published(effect); };
   outlets.keys_changed = [this](node::KeysChanged&& effect) { clients->on_keys_changed(effect); };
-  outlets.notice = [this](core::Notice&& effect) { notice(std::move(effect)); };
+  outlets.notice = [this](core::Notice&& effect) { notice(effect); };
   outlets.turn_ended = [this] {
     store->allow_cached_reads(limits::cached_reads_per_turn);
     keep_to_memory();
   };
   outlets.give_up = [this](const core::Error& error) { give_up(error); };
+  if (is_backup_reader) {
+    outlets.datagram = [](node::SendDatagram&&) {};
+    outlets.dial = [](node::Dial&&) {};
+    outlets.beacon = [] {};
+  }
   return outlets;
+}
+
+void Assembly::Inside::notice(const core::Notice& what) {
+  if (!node) return log.write(what, loop.now());
+  const auto name_of = [this](core::NodeId id) {
+    const auto* const member = id == identity.id ? nullptr : node->members().find(id);
+    return member != nullptr ? member->name : std::string{};
+  };
+  const auto is_name = [this](std::string_view word) {
+    return std::ranges::contains(node->members().rows(), word, &membership::Member::name);
+  };
+  log.write(what, loop.now(), {name_of, is_name});
 }
 
 // The allocator keeps freed memory for a second. Large calls free some 20 MiB each.
@@ -641,6 +663,7 @@ void Assembly::Inside::keep_to_memory() {
 // must not be retried, because the kernel may have marked the lost pages as clean.
 void Assembly::Inside::give_up(const core::Error& error) {
   if (must_restart) return;
+  if (is_backup_reader) return restart_process("store", error.detail);
   // If the store is damaged again right after a repair, another repair will not help.
   const bool can_be_mended = error.code == core::Errc::corrupt && !is_mended;
   if (can_be_mended && store::mark_damaged(settings.data_dir, error.detail)) {
@@ -749,6 +772,7 @@ void Assembly::Inside::look_at_certificate() {
 }
 
 void Assembly::Inside::on_signal() {
+  if (is_backup_reader) return loop.stop();
   if (is_draining) std::_Exit(EXIT_SUCCESS);  // The second signal. Acknowledged writes are logged.
   is_draining = true;
   stop_deadline = loop.now().instant + stop_timeout;
@@ -820,6 +844,7 @@ void Assembly::Inside::continue_stop() {
 
 void Assembly::Inside::housekeep() {
   if (is_draining) return continue_stop();
+  log.on_time(loop.now());
   probe_store();
   look_at_addresses();
   const auto measured = measure();
@@ -867,7 +892,8 @@ bool Assembly::Inside::is_alive() const {
 
 // Reads from the store on a worker. Also reports the free disk space to the node.
 void Assembly::Inside::probe_store() {
-  if (is_probing) return;
+  // A probe also reserves disk space, and starts compactions.
+  if (is_probing || is_backup_reader) return;
   // Filled by the worker, read by the loop.
   auto disk = std::make_shared<store::DiskUse>();
   is_probing = workers->submit(
@@ -929,7 +955,7 @@ views::Measurements Assembly::Inside::measure() const {
   daemon.uncertified_address = uncertified_address;
   if (rules) daemon.rules_score = rules->score();
   const auto counted = links->counters();
-  const auto sent = datagrams->counters();
+  const auto sent = datagrams ? datagrams->counters() : transport::DatagramCounters{};
   daemon.peer_bytes = {counted.bytes_in + sent.bytes_in, counted.bytes_out + sent.bytes_out};
   daemon.link_queue_bytes = links->queued_bytes();
   daemon.dropped_queue_full = counted.dropped_queue_full;
@@ -980,9 +1006,11 @@ std::string Assembly::Inside::look() {
 
 core::Result<std::unique_ptr<Assembly>> Assembly::build(config::Surroundings surroundings,
                                                         config::StartOptions start_options,
-                                                        observe::Log& log, wire::Versions spoken) {
+                                                        observe::Log& log, wire::Versions spoken,
+                                                        Role role) {
   auto inside = std::make_unique<Inside>(std::move(surroundings), std::move(start_options), log);
   inside->spoken = spoken;
+  inside->is_backup_reader = role == Role::backup_reader;
   if (auto opened = inside->open_store(); !opened) return std::unexpected(opened.error());
   inside->make_node();
   if (auto opened = inside->open_peers(); !opened) return std::unexpected(opened.error());
@@ -996,9 +1024,11 @@ Assembly::Assembly(std::unique_ptr<Inside> inside) : inside_{std::move(inside)} 
 // Ends writes that wait for disk space, so that the workers finish before the store is destroyed.
 Assembly::~Assembly() { inside_->store->stop_waiting(); }
 
-Assembly::End Assembly::run() {
+Assembly::End Assembly::run(const std::function<void()>& on_started) {
   inside_->introduce();
+  on_started();
   inside_->loop.run();
+  inside_->log.write_sums(inside_->loop.now().wall);
   if (inside_->must_restart) return End::restart_process;
   inside_->log.write(core::Severity::info, "stopped", {}, inside_->loop.now().wall);
   return End::stopped;

@@ -66,6 +66,14 @@ core::Result<void> give_to_owner(const fs::path& data_dir) {
   return {};
 }
 
+core::Result<Manifest> read_manifest(const fs::path& path) {
+  std::ifstream file{path / manifest_name, std::ios::binary};
+  std::string text(manifest_bytes_max, '\0');
+  file.read(text.data(), static_cast<std::streamsize>(text.size()));
+  text.resize(static_cast<std::size_t>(file.gcount()));
+  return parse_manifest(text);
+}
+
 bool is_backup(const fs::path& folder) {
   std::error_code error;
   return fs::exists(folder / manifest_name, error) &&
@@ -181,11 +189,7 @@ void remove_backup_for_client(const std::string& data_dir) {
 
 core::Result<Manifest> restore(const std::string& folder, const std::string& data_dir) {
   const fs::path path{folder};
-  std::ifstream file{path / manifest_name, std::ios::binary};
-  std::string text(manifest_bytes_max, '\0');
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<std::size_t>(file.gcount()));
-  auto manifest = parse_manifest(text);
+  auto manifest = read_manifest(path);
   if (!manifest) {
     return core::fail(manifest.error().code,
                       folder + " cannot be restored: " + manifest.error().detail);
@@ -211,6 +215,25 @@ core::Result<Manifest> restore(const std::string& folder, const std::string& dat
   if (auto owned = give_to_owner(data_dir); !owned) return std::unexpected(owned.error());
   if (auto durable = make_durable(data_dir); !durable) return std::unexpected(durable.error());
   return *std::move(manifest);
+}
+
+core::Result<void> link_backup(const std::string& folder, const std::string& data_dir) {
+  if (::access(folder.c_str(), R_OK | X_OK) != 0) return failure(folder, last_error());
+  if (auto manifest = read_manifest(folder); !manifest) return std::unexpected(manifest.error());
+  if (!is_backup(folder)) return core::fail(core::Errc::corrupt, "its store is missing");
+  std::error_code error;
+  for (const auto& entry : fs::directory_iterator{fs::absolute(folder) / store_name, error}) {
+    const auto& path = entry.path();
+    const auto target = data_dir / path.filename();
+    if (path.extension() == ".sst" || path.extension() == ".blob") {
+      fs::create_symlink(path, target, error);
+    } else if (fs::copy_file(path, target, error)) {
+      fs::permissions(target, fs::perms::owner_write, fs::perm_options::add, error);
+    }
+    if (error) return failure(path, error);
+  }
+  if (error) return failure(folder, error);
+  return {};
 }
 
 core::Result<void> check_whole(const std::string& data_dir) {

@@ -52,6 +52,10 @@ void remove_backup_for_client(const std::string& data_dir);
 // `data_dir`. Returns the manifest of the backup.
 core::Result<Manifest> restore(const std::string& folder, const std::string& data_dir);
 
+// Blocks. Makes a store with the backup's data in the empty directory `data_dir`, for a node that
+// only reads. Table files are not copied but linked, so the backup must stay. It is not changed.
+core::Result<void> link_backup(const std::string& folder, const std::string& data_dir);
+
 // Blocks. If `data_dir` is a backup, restores it there: otherwise the node would start without its
 // keys. An error when a restore into `data_dir` was interrupted.
 core::Result<void> check_whole(const std::string& data_dir);

@@ -4,12 +4,15 @@
 //   78  a restart would not help: the configuration is invalid, the data directory does not fit it,
 //       or its store is damaged beyond repair
 
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <chrono>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -89,6 +92,57 @@ int restore(int argc, char** argv) {
   return 0;
 }
 
+// Serves the store in `scratch` on a unix socket there. Prints its path, and then takes `signals`.
+int serve_scratch(const std::string& scratch, const sigset_t& signals) {
+  namespace config = starling::config;
+  using starling::app::Assembly;
+  const auto socket = scratch + "/resp.sock";
+  const config::Surroundings surroundings{
+      {"--name", "backup", "--data-dir", scratch, "--resp-socket", socket, "--resp-value-max",
+       "16MiB", "--scrub-days", "0"},
+      {},
+      STARLING_VERSION};
+  auto options = config::load(surroundings);
+  if (!options) return complain(options.error().detail, exit_failed);
+  options->settings.resp.listen.clear();
+  // Static, because no destructor may run: see run().
+  static starling::observe::Log log{{.node = "backup"}};
+  log.close();
+  static const auto assembly = Assembly::build(surroundings, *std::move(options), log, spoken,
+                                               Assembly::Role::backup_reader);
+  if (!assembly) return complain(assembly.error().detail, exit_failed);
+  const auto end = (*assembly)->run([&] {
+    std::puts(socket.c_str());
+    std::fflush(stdout);
+    sigprocmask(SIG_UNBLOCK, &signals, nullptr);
+  });
+  return end == Assembly::End::stopped ? 0 : complain("the backup is damaged", exit_failed);
+}
+
+// starlingd read-backup DIR: lets `starling diff` read a backup, until that program ends.
+int read_backup(const std::string& folder) {
+  // No signal may end this process before it has removed its directory.
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (const int number : {SIGINT, SIGTERM, SIGHUP}) sigaddset(&signals, number);
+  sigprocmask(SIG_BLOCK, &signals, nullptr);
+  std::signal(SIGPIPE, SIG_IGN);
+  prctl(PR_SET_PDEATHSIG, SIGTERM);
+  unsetenv("NOTIFY_SOCKET");
+  std::error_code error;
+  auto scratch = (std::filesystem::temp_directory_path(error) / "starling-XXXXXX").string();
+  if (error || mkdtemp(scratch.data()) == nullptr) {
+    return complain("cannot create a temporary directory; set TMPDIR", exit_failed);
+  }
+  const auto linked = starling::app::link_backup(folder, scratch);
+  const int code = linked ? serve_scratch(std::filesystem::absolute(scratch), signals)
+                          : complain(linked.error().detail, exit_failed);
+  // The threads of the store may still create files under the old name.
+  std::filesystem::rename(scratch, scratch + ".old", error);
+  std::filesystem::remove_all(error ? scratch : scratch + ".old", error);
+  std::_Exit(code);
+}
+
 // Returns the exit code, or does not return.
 int run(int argc, char** argv) {
   namespace config = starling::config;
@@ -130,5 +184,6 @@ int run(int argc, char** argv) {
 int main(int argc, char** argv) {
   starling::app::return_memory_when_idle();
   if (argc > 1 && std::string_view{argv[1]} == "restore") return restore(argc, argv);
+  if (argc == 3 && std::string_view{argv[1]} == "read-backup") return read_backup(argv[2]);
   return run(argc, argv);
 }

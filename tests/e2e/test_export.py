@@ -1,10 +1,12 @@
 """`starling export` and `starling import` move data between clusters, and from and to Redis."""
 import contextlib
+import hashlib
 import json
 import os
 import pathlib
 import random
 import resource
+import signal
 import stat
 import subprocess
 import sys
@@ -13,11 +15,12 @@ import threading
 import time
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-sys.path.append(str(TOP / "tools/harness"))
+sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/bench")]
 
 from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402
+from copies import export_busy, replacing  # noqa: E402
 from resp import Connection  # noqa: E402
 
 YES, NO, TROUBLE = 0, 1, 2
@@ -48,6 +51,12 @@ def commands(*lines):
     """The lines, as they stand in a file of `export`."""
     return b"".join(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
                     for words in lines)
+
+
+def sealed(data, keys=None):
+    """`data` and its checksum; with `keys`, in the end mark."""
+    end = b"" if keys is None else b"end of export: %d keys, " % keys
+    return data + commands((b"ECHO", end + b"sha256 " + hashlib.sha256(data).hexdigest().encode()))
 
 
 def clear(node):
@@ -101,7 +110,7 @@ def transfer(old, new, folder):
         cli(new.socket_path, "import", "-", stdin=data)
         equal(sorted(contents(new.redis_port)), [b"large:1", b"large:2"])
         equal(cli(old.socket_path, "export", "-", "--prefix", "none", "-q"),
-              (commands((b"ECHO", b"end of export: 0 keys")), b""))
+              (sealed(b"", 0), b""))
 
 
 def collections(old, new, folder):
@@ -140,7 +149,7 @@ def collections(old, new, folder):
 
 
 def bad_files(new):
-    """Damaged files: what precedes the damage is imported, and the exit code is 2."""
+    """Damaged files: from a pipe, what a checksum confirms is imported, and the exit code is 2."""
     def refused(data, *parts, **more):
         clear(new)
         output, errors = cli(new.socket_path, "import", "-", "--json", code=TROUBLE, stdin=data, **more)
@@ -148,12 +157,12 @@ def bad_files(new):
         equal((summary(output)["complete"], summary(output)["written"]), (False, len(contents(new.redis_port))))
         return summary(output)["written"]
 
-    head = commands((b"SELECT", b"0"), *((b"SET", b"k%d" % i, b"v") for i in range(3000)))
-    whole = head + commands((b"ECHO", b"end of export: 3000 keys"))
-    with checks.case("a truncated file: all complete keys are imported"):
+    head = sealed(commands((b"SELECT", b"0"), *((b"SET", b"k%d" % i, b"v") for i in range(3000))))
+    whole = sealed(head, 3000)
+    with checks.case("a truncated pipe: the keys before the last checksum are imported"):
         equal(refused(head, "incomplete", "after 3,000 keys"), 3000)
         equal(refused(whole[:-1], "incomplete"), 3000)
-        equal(refused(head[:-1], "incomplete", "after 2,999 keys"), 2999)
+        equal(refused(head[:-1], "incomplete"), 0)
         equal(refused(b"", "incomplete", "after 0 keys"), 0)
     with checks.case("other commands and garbage are refused by name and position"):
         equal(refused(head + commands((b"FLUSHALL",)) + whole, '"FLUSHALL"', f"byte {len(head)}"), 3000)
@@ -166,14 +175,70 @@ def bad_files(new):
             equal(refused(head + key + claim, "starling: ", memory=64 * MIB), 3000)
     with checks.case("keys and values that the node does not take are left out and named, the others are imported"):
         clear(new)
-        large = commands((b"SET", b"too large", bytes(MIB + 1)), (b"SET", b"k" * 4097, b"v"), (b"SET", b"last", b"v"),
-                         (b"ECHO", b"end of export: 3003 keys"))
-        output, _ = cli(new.socket_path, "import", "-", "--json", code=NO, stdin=head + large)
+        large = commands((b"SET", b"too large", bytes(MIB + 1)), (b"SET", b"k" * 4097, b"v"), (b"SET", b"last", b"v"))
+        output, _ = cli(new.socket_path, "import", "-", "--json", code=NO, stdin=sealed(head + large, 3003))
         left_out = [json.loads(line) for line in output.splitlines()][:-1]
         equal([one["key"] for one in left_out], ["too large", "k" * 4097])
         contains(left_out[0]["why"], "maximum allowed size")
         equal((summary(output)["complete"], summary(output)["written"], summary(output)["left_out"]), (True, 3001, 2))
         equal(new.redis("GET", "last"), b"v")
+
+
+def damaged_copies(node, folder):
+    def fill(value):
+        for key in ("first", "second"):
+            node.redis("HSET", key, *(word for field in range(1200) for word in (field, value * 700)))
+
+    def state():
+        return [(node.redis("HLEN", key), {value[:3] for value in node.redis("HVALS", key)}) for key in ("first", "second")]
+
+    old, new, file = (1200, {b"old"}), (1200, {b"new"}), folder / "damaged"
+    clear(node)
+    fill("old")
+    good = cli(node.socket_path, "export", "-")[0]
+    with checks.case("a flipped bit or a lost end: a file changes nothing, and a pipe leaves no key in part"):
+        for data, reason in ((b"olf".join(good.rsplit(b"old", 1)), "checksum"), (good[:-MIB], "incomplete")):
+            fill("new")
+            file.write_bytes(data)
+            contains(cli(node.socket_path, "import", file, "--overwrite", code=TROUBLE)[1].decode(), reason, "nothing was written")
+            equal(state(), [new, new])
+            cli(node.socket_path, "import", "-", "--overwrite", code=TROUBLE, stdin=data)
+            equal(state(), [old, new])
+    with checks.case("a pipe that stalls, and then Ctrl-C, leave no key in part"):
+        fill("new")
+        with subprocess.Popen([node.cluster.binary("starling"), "--addr", node.socket_path, "import", "-", "--overwrite"],
+                              stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, bufsize=0) as importing:
+            importing.stdin.write(good[:-MIB])
+            equal(state(), [old, new])
+            importing.send_signal(signal.SIGINT)
+            contains(importing.communicate()[1].decode(), "interrupted")
+        equal(state(), [old, new])
+
+
+def replaced(writer, peer):
+    with checks.case("hashes of several parts that are replaced without pause are exported as one version each"):
+        with replacing(writer, 1, 1500):
+            for _ in range(3):
+                equal(export_busy(writer, 1, 1500), (YES, 1, 0))
+    with checks.case("a key that is too large for a script and keeps changing is named, and is missing from the file"):
+        with redis_server(writer.folder / "redis") as server, Connection(server) as client:
+            client.command("SADD", "restless", *range(51_000))
+            with subprocess.Popen(["redis-cli", "-s", server, "-r", "-1", "-i", "0.002", "EXPIRE", "restless", "1000"],
+                                  stdout=subprocess.DEVNULL) as changing:
+                try:
+                    wait_until(lambda: client.command("TTL", "restless") > 0, 10, "changes")
+                    data, errors = cli(server, "export", "-", "-q", code=NO)
+                finally:
+                    changing.kill()
+            contains(errors.decode(), "restless: it changes faster")
+            equal(data, sealed(b"", 0))
+            cli(server, "export", "-")
+    with checks.case("a member that receives such replacements exports one version of each, too"):
+        writer.redis("DEL", "busy:0")
+        writer.cluster.wait_equal()
+        with replacing(writer, 1, 400, then=[("WAIT", 1, 0)]):
+            for _ in range(15):
+                equal(export_busy(peer, 1, 400), (YES, 1, 0))
 
 
 def bounded_memory(new):
@@ -317,10 +382,14 @@ with tempfile.TemporaryDirectory(prefix="starling-") as name:
         transfer(a, b, place)
         collections(a, b, place)
         bad_files(b)
+        damaged_copies(a, place)
         bounded_memory(b)
         interrupted(b)
         busy(a, b, place)
         from_redis(b, place)
     finally:
         cluster.destroy()
+    with Cluster(place / "pair", 2) as pair:
+        checks.nodes = pair.nodes
+        replaced(*pair.nodes)
 checks.end()

@@ -141,6 +141,9 @@ def run(node, port, server, keys, folder):
     with checks.case("a key that the node refuses is named, and stops no other"):
         server.pipeline([("SELECT", 8), ("SET", "ageless", "v", "EX", 10**15), ("SET", "plain", "v")])
         contains(node.cli("import", f"{url}/8").stdout, "left out ageless", "1 key written")
+    with checks.case("a HyperLogLog is named"):
+        server.pipeline([("SELECT", 10), ("PFADD", "visitors", "ada"), ("SET", "text", "HYLL is only how this begins")])
+        contains(node.cli("import", f"{url}/10", check=True).stdout, "HyperLogLog visitors", "PFCOUNT", "; 1 HyperLogLog ")
     with checks.case("a replica without its master is refused"):
         server.command("REPLICAOF", "127.0.0.1", 1)
         contains(node.cli("import", f"{url}/7", "--overwrite").stderr, "REPLICAOF NO ONE")

@@ -101,6 +101,7 @@ class CommandLine {
     add_watch();
     add_transfer();
     add_comparison();
+    add_outside_diff();
     add_verify();
     add_membership();
     add_conflicts();
@@ -460,10 +461,10 @@ class CommandLine {
         "old starlingd on it, export, then import into the new one.\n"
         "With --db N only that database is exported.\n"
         "The file contains values and TTLs as Redis commands; redis-cli --pipe can load it,\n"
-        "too. A string or element that changes during the export has its old or its new\n"
-        "value. Counters are exported as their sums. A Redis server may list a key twice; the\n"
-        "file then has it twice. Exit 1: some keys could not be read, or have a type that\n"
-        "Starling lacks.\n");
+        "too. It has checksums, and each key as it was at one moment. Counters are exported as\n"
+        "their sums. A Redis server may list a key twice; the file then has it twice.\n"
+        "Exit 1: the keys that are named are missing from the file. They could not be read,\n"
+        "changed faster than they could be read, or have a type that Starling lacks.\n");
     to_file->add_option("FILE", export_.file, "New file; - is standard output")->required();
     to_file->add_option("--prefix", export_.prefix, "Only keys with this prefix")->type_name("P");
     auto* const from_file = command(
@@ -473,6 +474,8 @@ class CommandLine {
         "  starling import keys.resp\n"
         "  starling import keys.resp --overwrite\n"
         "  ssh edge-a starling export - | starling import -\n"
+        "A damaged file is refused before the first write. From a pipe, only whole keys that\n"
+        "match their checksum are written.\n"
         "Keys that exist keep their values, so an import that was interrupted can be repeated.\n"
         "A key with more than 500 elements is written in parts; a second import reports it if it "
         "is\n"
@@ -569,6 +572,24 @@ class CommandLine {
         ->check(one_of({"hash", "set", "zset"}))
         ->needs(element)
         ->type_name("T");
+  }
+
+  void add_outside_diff() {
+    auto* const diff = app_.get_subcommand("diff");
+    diff->footer(
+        diff->get_footer() +
+        "This node can also be compared with data outside of its cluster:\n"
+        "  starling diff redis://10.0.0.9:6379   Redis, Valkey or a node of another cluster\n"
+        "  starling diff ./keys.resp             a file of starling export; - is standard input\n"
+        "  starling diff /var/backups/monday     a directory of starling backup\n"
+        "That reads all keys of both sides, and those that differ once more a second later.\n"
+        "The password of a server is taken from REDISCLI_AUTH. rediss:// uses TLS.\n");
+    diff->add_option("--ttl-tolerance", ttl_,
+                     "Outside of the cluster: TTLs may differ by this much; default 5s")
+        ->type_name("TIME");
+    diff->add_option("--source-cacert", diff_.certificate_file,
+                     "Certificates to trust with rediss://")
+        ->type_name("FILE");
   }
 
   void add_conflicts() {
@@ -857,6 +878,10 @@ class CommandLine {
   }
 
   Outcome<void> finish(Diff& diff) {
+    if (!ttl_.empty()) {
+      if (auto read = read_time("--ttl-tolerance", ttl_, diff.ttl_tolerance.emplace()); !read)
+        return read;
+    }
     if (!diff.sides.empty() || diff.is_with_all) return {};
     return trouble("diff: name a member to compare with, or pass --all",
                    "starling members, then starling diff NAME");

@@ -11,6 +11,7 @@ int main(int argc, char** argv) {
   // Report a closed pipe or connection as an error. Not SIG_IGN: the command of `watch` would
   // inherit that.
   std::signal(SIGPIPE, [](int) {});
+  hide_passwords_in({argv, argv + argc});
   auto parsed = parse_command_line(argc, argv);
   if (!parsed) {
     complain(parsed.error());

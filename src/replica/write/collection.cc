@@ -1,6 +1,7 @@
 #include "replica/write/collection.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cmath>
 #include <limits>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "replica/limits.h"
 #include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"
+#include "stability/replacement.h"
 
 namespace starling::replica {
 
@@ -116,6 +118,23 @@ std::uint64_t Collection::version() {
   const auto [type, expiry_ms, size] = state();
   if (type == Type::none) return 0;
   return entry_.changes + entry_.of(type).newest.hlc.value + (size << 32) + 1;
+}
+
+std::optional<Collection::Arrival> Collection::arrival() {
+  // A link is at most 10 s behind if it can carry the newest versions. Most keys are never
+  // replaced, and readers should not wait that long for them.
+  constexpr std::chrono::milliseconds lag_max{10'000};
+  constexpr std::chrono::milliseconds lag_usual{1'000};
+  const auto type = state().type;
+  if (type == Type::none || type == Type::string) return std::nullopt;
+  const auto newest = entry_.of(type).newest;
+  if (newest.origin == storage_.options.id || (base_ && newest <= base_->made()) ||
+      newest.hlc <= storage_.stability.completeness()) {
+    return std::nullopt;
+  }
+  if (base_ && stability::is_replacement(key_, *base_)) return Arrival{entry_.floor.hlc, lag_max};
+  if (newest.hlc.ms() + std::uint64_t{lag_max.count()} < now_ms_) return std::nullopt;
+  return Arrival{entry_.floor.hlc, lag_usual};
 }
 
 // Zero: the element has none.

@@ -115,6 +115,14 @@ class Collection {
   void end_replacement(core::Hlc floor);
   // Differs after each change of an element, and after the key has expired.
   std::uint64_t version();
+  // Elements of a peer look the same whether they were added to the key or replace it. Only the
+  // base record that follows them tells (stability/replacement.h).
+  struct Arrival {
+    core::Hlc floor;         // It changes if they were part of a replacement,
+    core::Duration timeout;  // usually within this time.
+  };
+  // None: there is no sign that a replacement has arrived in part.
+  std::optional<Arrival> arrival();
 
   // ---- records that an operator restores --------------------------------------------------------
   bool has_ended(const core::Generation& generation);

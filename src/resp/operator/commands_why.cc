@@ -67,6 +67,14 @@ std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& 
   return refuse(reply, texts::syntax);
 }
 
+void starling_arriving(DataCall& call) {
+  const auto arrival = call.records.collection(call.request.key(2)).arrival();
+  if (!arrival) return call.reply.array(0);
+  call.reply.array(2);
+  call.reply.bulk(std::to_string(arrival->floor.value));
+  call.reply.integer(arrival->timeout / std::chrono::milliseconds{1});
+}
+
 Rows why_rows() {
   return {
       {"starling|why", -3, flag_readonly | flags_steps, after_subcommand, "starling", "0.1.0",
@@ -75,6 +83,10 @@ Rows why_rows() {
       {"starling|survey", 2, flag_readonly | flags_steps, no_keys, "starling", "0.1.0",
        "Asks every member for its keys, tombstones, conflicts, disk, lag and uptime, as JSON.",
        starling_survey},
+      {"starling|arriving", 3, flags_looks, after_subcommand, "starling", "0.2.0",
+       "Empty, unless a peer may be replacing the key: then its version, and milliseconds to wait "
+       "for the next one.",
+       starling_arriving},
   };
 }
 

@@ -18,9 +18,17 @@ ExportReader reader_of(std::string_view file, std::size_t piece_bytes = 3) {
   }};
 }
 
+std::string with_end(const std::string& commands, std::uint64_t keys) {
+  Checksum checksum;
+  checksum.add(commands);
+  return commands + end_mark(keys, checksum);
+}
+
 std::string small_export() {
-  return command_of(ExportedDatabase{3}) + command_of(ExportedKey{"k\r\n", "$5\r\n", 1700}) +
-         command_of(ExportedKey{"", "", {}}) + end_mark(2);
+  return with_end(command_of(ExportedDatabase{3}) +
+                      command_of(ExportedKey{"k\r\n", "$5\r\n", 1700}) +
+                      command_of(ExportedKey{"", "", {}}),
+                  2);
 }
 
 // The keys that can be read, and why reading stopped.
@@ -67,11 +75,19 @@ TEST_CASE("a file that was cut anywhere gives its complete keys, and is called i
   CHECK(read_all(file).trouble.empty());
 }
 
+TEST_CASE("every flipped bit is noticed") {
+  for (std::size_t bit = 0; bit < 8 * small_export().size(); ++bit) {
+    auto file = small_export();
+    file[bit / 8] = static_cast<char>(file[bit / 8] ^ (1 << bit % 8));
+    REQUIRE_FALSE(read_all(file).trouble.empty());
+  }
+}
+
 TEST_CASE("a key with elements is read back part by part, and counts once") {
   const KeyPart first{"h", &hash_type, true, {{"f", "v", 1500}, {"g", ""}}, 1700};
   const KeyPart second{"h", &hash_type, false, {{"i", "w"}}, 1700};
   const KeyPart scored{"z", &zset_type, true, {{"m", "-inf"}}};
-  const auto file = command_of(first) + command_of(second) + command_of(scored) + end_mark(2);
+  const auto file = with_end(command_of(first) + command_of(second) + command_of(scored), 2);
   auto reader = reader_of(file);
   for (const auto& part : {first, second, scored}) {
     CHECK(command_of(std::get<KeyPart>(reader.next().value())) == command_of(part));
@@ -95,8 +111,8 @@ TEST_CASE("anything else is refused, with its name and its position") {
   CHECK(refusal("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$18446744073709551615\r\n").contains("16 MiB"));
   CHECK(refusal("*3\r\n$99999999999999999999999").contains("is no length"));
   CHECK(refusal("*\r\n").contains("a length is missing"));
-  CHECK(refusal(end_mark(1)).contains("0 keys precede it"));
-  CHECK(refusal(end_mark(0) + "x").contains("goes on after its end mark"));
+  CHECK(read_all(with_end("", 1)).trouble.contains("0 keys precede it"));
+  CHECK(read_all(with_end("", 0) + "x").trouble.contains("goes on after its end mark"));
 }
 
 }

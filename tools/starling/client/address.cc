@@ -22,6 +22,11 @@ std::string Address::to_text() const {
 }
 
 Outcome<Address> parse_address(std::string_view text) {
+  // The error must not repeat a password.
+  if ((text.contains("://") && !text.starts_with("unix:")) ||
+      (text.contains('@') && !text.contains('/'))) {
+    return trouble("--addr takes no URL and no password", "--addr HOST:PORT --password-file FILE");
+  }
   const bool is_marked = text.starts_with("unix:");
   if (is_marked || text.contains('/')) {
     const auto path = is_marked ? text.substr(5) : text;

@@ -275,7 +275,9 @@ Trouble trouble_of_error(const std::string& text) {
   if (starts("ERR unknown command 'STARLING'") || starts("ERR unknown command 'starling'")) {
     return {"the server at this address is not starlingd", "check --addr"};
   }
-  return {"the node answered: " + (starts("ERR ") ? text.substr(4) : text), ""};
+  // The arguments of an unknown command may include a password.
+  const auto said = text.substr(0, text.find(", with args beginning with"));
+  return {"the node answered: " + (starts("ERR ") ? said.substr(4) : said), ""};
 }
 
 }

@@ -8,7 +8,10 @@
 
 #include <algorithm>
 #include <array>
+#include <csignal>
 #include <filesystem>
+
+#include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
@@ -65,6 +68,27 @@ Ran run_program(const std::vector<std::string>& words) {
 
 std::optional<int> exit_code_of(const std::vector<std::string>& words) {
   return start_program(words, std::nullopt).and_then(await_exit_code);
+}
+
+BackupDaemon::~BackupDaemon() {
+  if (!process_) return;
+  kill(*process_, SIGTERM);
+  await_exit_code(*process_);
+}
+
+Outcome<std::string> BackupDaemon::start(const std::string& folder) {
+  int ends[2];
+  if (pipe2(ends, O_CLOEXEC) != 0) return trouble("cannot create a pipe");
+  process_ = start_program({daemon_program(), "read-backup", folder}, ends[1]);
+  close(ends[1]);
+  std::string line;  // The path, or an error.
+  for (char byte = 0; read(ends[0], &byte, 1) == 1 && byte != '\n';) line += byte;
+  close(ends[0]);
+  if (!process_) return trouble("only starlingd can read a backup, and it is not on the PATH");
+  if (line.starts_with('/')) return line;
+  return trouble(
+      "cannot read the backup " + escaped(folder) + ": " + escaped(line.substr(line.find(' ') + 1)),
+      "a directory that starling backup has made, as a user who may read it");
 }
 
 // "listen = ["127.0.0.1:7379"]   # starling.toml:9" under [resp]

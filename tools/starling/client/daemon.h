@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "tools/starling/format/trouble.h"
+
 namespace starling::cli {
 
 inline constexpr const char* standard_config = "/etc/starling/starling.toml";
@@ -20,6 +22,22 @@ struct Ran {
 Ran run_program(const std::vector<std::string>& words);
 // Runs a program without capturing its output. None: it could not run, or was killed.
 std::optional<int> exit_code_of(const std::vector<std::string>& words);
+
+// A daemon of its own that serves the keys of a backup on a unix socket, for as long as this object
+// lives. It has no network, and does not change the backup.
+class BackupDaemon {
+ public:
+  BackupDaemon() = default;
+  BackupDaemon(const BackupDaemon&) = delete;
+  BackupDaemon& operator=(const BackupDaemon&) = delete;
+  ~BackupDaemon();
+
+  // Returns the path of the socket. Call it once.
+  Outcome<std::string> start(const std::string& folder);
+
+ private:
+  std::optional<int> process_;
+};
 
 // "data_dir", "resp.listen" and so on, as starlingd --print-config shows them.
 using Settings = std::map<std::string, std::string>;

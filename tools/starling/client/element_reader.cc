@@ -1,19 +1,27 @@
 #include "tools/starling/client/element_reader.h"
 
 #include <algorithm>
+#include <chrono>
 #include <iterator>
 #include <utility>
 
 namespace starling::cli {
 namespace {
 
+// The reply to a question for a TTL says that there is no such key or field.
+bool says_gone(const Reply& reply) { return reply.integer == -2; }
+
+}
+
+std::uint64_t unix_time_ms() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(std::chrono::duration_cast<Milliseconds>(now).count());
+}
+
 std::optional<std::uint64_t> ttl_in(const Reply& reply) {
   if (reply.kind != Reply::Kind::integer || reply.integer < 0) return std::nullopt;
   return static_cast<std::uint64_t>(reply.integer);
 }
-
-// The reply to a question for a TTL says that there is no such key or field.
-bool says_gone(const Reply& reply) { return reply.integer == -2; }
 
 std::vector<Element> elements_in(std::vector<Reply>& words, const CollectionType& type) {
   const std::size_t step = type.value.empty() ? 1 : 2;
@@ -25,8 +33,7 @@ std::vector<Element> elements_in(std::vector<Reply>& words, const CollectionType
   return elements;
 }
 
-// Moves the elements out of `page`, in parts within the limits.
-Outcome<void> hand_over(KeyPart& page, const ElementReader::Takers& takers) {
+Outcome<void> hand_over(KeyPart& page, const std::function<Outcome<void>(KeyPart)>& take) {
   auto elements = std::exchange(page.elements, {});
   for (auto next = elements.begin(); next != elements.end(); page.is_first = false) {
     auto part = page;
@@ -36,11 +43,9 @@ Outcome<void> hand_over(KeyPart& page, const ElementReader::Takers& takers) {
       if (is_full && !part.elements.empty()) break;
       part.elements.push_back(std::move(*next));
     }
-    if (auto taken = takers.part(std::move(part)); !taken) return taken;
+    if (auto taken = take(std::move(part)); !taken) return taken;
   }
   return {};
-}
-
 }
 
 Outcome<void> ElementReader::read(std::vector<KeyPart> keys, const Takers& takers) {
@@ -55,7 +60,7 @@ Outcome<void> ElementReader::read(std::vector<KeyPart> keys, const Takers& taker
 
 Outcome<void> ElementReader::read_to_end(Page& page, const Takers& takers) {
   while (!page.miss) {
-    if (auto taken = hand_over(page.part, takers); !taken) return taken;
+    if (auto taken = hand_over(page.part, takers.part); !taken) return taken;
     if (page.cursor == "0") {
       return page.part.is_first ? takers.miss(page.part.key, "") : Outcome<void>{};
     }
@@ -116,6 +121,21 @@ Outcome<void> ElementReader::ask_field_ttls(std::span<Page> pages) {
       asked[at]->part.elements.push_back(std::move(fields[field]));
     }
   }
+  return {};
+}
+
+Outcome<void> scan_keys(Client& client, const std::string& prefix,
+                        const std::function<Outcome<void>(std::vector<std::string>)>& take) {
+  std::string cursor = "0";
+  do {
+    auto reply = client.ask({"SCAN", cursor, "MATCH", pattern_of_prefix(prefix), "COUNT", "1000"});
+    if (!reply) return std::unexpected(reply.error());
+    if (reply->elements.size() != 2) return trouble("cannot parse the reply to SCAN");
+    cursor = reply->elements[0].text;
+    std::vector<std::string> keys;
+    for (auto& key : reply->elements[1].elements) keys.push_back(std::move(key.text));
+    if (auto taken = take(std::move(keys)); !taken) return taken;
+  } while (cursor != "0");
   return {};
 }
 

@@ -13,6 +13,15 @@
 
 namespace starling::cli {
 
+// The clock of this host, in the unit of absolute TTLs.
+std::uint64_t unix_time_ms();
+// The TTL in a reply to PTTL, PEXPIRETIME and the like; none if it names no time.
+std::optional<std::uint64_t> ttl_in(const Reply& reply);
+// Moves the elements out of a list of names, each followed by its value if `type` has values.
+std::vector<Element> elements_in(std::vector<Reply>& words, const CollectionType& type);
+// Moves the elements out of `page`, in parts within the limits.
+Outcome<void> hand_over(KeyPart& page, const std::function<Outcome<void>(KeyPart)>& take);
+
 class ElementReader {
  public:
   struct Takers {
@@ -44,6 +53,11 @@ class ElementReader {
   Client& client_;
   const TtlForm ttl_form_;
 };
+
+// Passes on the keys of the selected database that have this prefix, some at a time. Redis may list
+// a key twice.
+Outcome<void> scan_keys(Client& client, const std::string& prefix,
+                        const std::function<Outcome<void>(std::vector<std::string>)>& take);
 
 // All elements of a key in their order, with absolute TTLs. None: the key does not exist, or
 // is not a hash, set or sorted set. `refusal` gets the reply if the server cannot read this key.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdio>
+#include <cstdlib>
 #include <ranges>
 #include <utility>
 
@@ -44,10 +45,13 @@ std::unexpected<Trouble> server_is_odd() {
 
 std::unexpected<Trouble> refusal_of(const std::string& command, const std::string& error) {
   const bool is_login = error.starts_with("NOAUTH") || command == "AUTH";
-  return trouble("the Redis server has refused " + command + ": " + shortened(error, 200),
-                 is_login ? "REDISCLI_AUTH=PASSWORD starling import redis://[USER@]HOST:PORT"
-                          : "check that it is Redis 6 or newer, and that this user may read all "
-                            "keys and use INFO, PING, MULTI, SUBSCRIBE and CLIENT");
+  // A server may repeat the arguments of a command that it refuses.
+  const bool may_repeat = command == "AUTH" && !error.starts_with("WRONGPASS");
+  return trouble(
+      "the Redis server has refused " + command + (may_repeat ? "" : ": " + shortened(error, 200)),
+      is_login ? "the same command behind REDISCLI_AUTH=PASSWORD; with a user: redis://USER@HOST"
+               : "check that it is Redis 6 or newer, and that this user may read all "
+                 "keys and use INFO, PING, MULTI, SUBSCRIBE and CLIENT");
 }
 
 // Sends commands together. Fails if the server refuses one.
@@ -81,18 +85,6 @@ Outcome<std::vector<std::string>> scan_server(Client& client, unsigned database,
   return keys;
 }
 
-Outcome<Client> log_in(const RedisUrl& url, const Access& access) {
-  auto client = Client::connect(access);
-  if (!client)
-    return trouble(client.error().what,
-                   "check the address of the Redis server; with rediss://, also --source-cacert");
-  if (url.password.empty()) return client;
-  const auto done =
-      ask_server(*client, {{"AUTH", url.user.empty() ? "default" : url.user, url.password}});
-  if (!done) return std::unexpected(done.error());
-  return client;
-}
-
 }
 
 bool is_redis_url(std::string_view text) {
@@ -100,8 +92,8 @@ bool is_redis_url(std::string_view text) {
 }
 
 Outcome<RedisUrl> parse_redis_url(std::string_view text) {
-  const auto wrong = trouble("this is no address of a Redis server",
-                             "starling import redis://[USER@]HOST[:PORT][/DATABASE]");
+  const auto wrong =
+      trouble("this is no address of a Redis server", "redis://[USER@]HOST[:PORT][/DATABASE]");
   RedisUrl url{.has_tls = text.starts_with("rediss")};
   text.remove_prefix(text.find("//") + 2);
   if (const auto at = text.rfind('@'); at != text.npos) {
@@ -116,17 +108,66 @@ Outcome<RedisUrl> parse_redis_url(std::string_view text) {
     return wrong;
   if (!host.contains(':') || host.ends_with(']')) host += ":6379";
   const auto address = parse_address(host);
-  if (!address) return wrong;
+  if (!address || host.contains('?')) return wrong;
   url.address = *address;
   return url;
 }
 
+std::string RedisUrl::to_text() const {
+  return (has_tls ? "rediss://" : "redis://") + address.to_text() +
+         (database ? "/" + std::to_string(*database) : "");
+}
+
+Outcome<Client> log_in(const RedisUrl& url, const std::string& certificate_file,
+                       Milliseconds timeout) {
+  auto client =
+      Client::connect({url.address, "", url.has_tls ? certificate_file : "", {}, timeout});
+  if (!client)
+    return trouble(client.error().what,
+                   "check the address of the Redis server; with rediss://, also --source-cacert");
+  const char* const variable = std::getenv("REDISCLI_AUTH");
+  const std::string password =
+      url.password.empty() && variable != nullptr ? variable : url.password;
+  if (password.empty()) return client;
+  const auto done =
+      ask_server(*client, {{"AUTH", url.user.empty() ? "default" : url.user, password}});
+  if (!done) return std::unexpected(done.error());
+  return client;
+}
+
+Outcome<void> check_has_all_keys(Client& server) {
+  const auto info = ask_server(server, {{"INFO"}});
+  if (!info) return std::unexpected(info.error());
+  if (info->text.contains("cluster_enabled:1")) {
+    return trouble("this server is a part of a Redis Cluster, and holds only some of the keys",
+                   "start a redis-server without cluster on the RDB file of each part, and import "
+                   "these with --overwrite");
+  }
+  if (info->text.contains("master_link_status:down")) {
+    return trouble("this server is a replica without a link to its master, so it may lack keys",
+                   "name the master; if that is gone, send REPLICAOF NO ONE to this one first");
+  }
+  return {};
+}
+
+Outcome<std::map<unsigned, std::uint64_t>> count_keys_by_database(Client& server) {
+  const auto info = ask_server(server, {{"INFO", "keyspace"}});
+  if (!info) return std::unexpected(info.error());
+  std::map<unsigned, std::uint64_t> counts;
+  for (const auto piece : std::views::split(info->text, '\n')) {
+    const std::string line{std::string_view{piece}};
+    unsigned database = 0;
+    unsigned long long keys = 0;
+    if (std::sscanf(line.c_str(), "db%u:keys=%llu", &database, &keys) == 2) counts[database] = keys;
+  }
+  return counts;
+}
+
 Outcome<RedisSource> RedisSource::connect(const RedisUrl& url, const std::string& certificate_file,
                                           Milliseconds timeout) {
-  const Access access{url.address, "", url.has_tls ? certificate_file : "", {}, timeout};
-  auto reader = log_in(url, access);
+  auto reader = log_in(url, certificate_file, timeout);
   if (!reader) return std::unexpected(reader.error());
-  auto listener = log_in(url, access);
+  auto listener = log_in(url, certificate_file, timeout);
   if (!listener) return std::unexpected(listener.error());
   RedisSource source{*std::move(reader), *std::move(listener), url.database};
   if (auto begun = source.begin_tracking(); !begun) return std::unexpected(begun.error());
@@ -135,18 +176,7 @@ Outcome<RedisSource> RedisSource::connect(const RedisUrl& url, const std::string
 }
 
 Outcome<void> RedisSource::begin_tracking() {
-  const auto info = ask_server(reader_, {{"INFO"}});
-  if (!info) return std::unexpected(info.error());
-  if (info->text.contains("cluster_enabled:1")) {
-    return trouble("this server is a part of a Redis Cluster, and holds only some of the keys",
-                   "start a redis-server without cluster on the RDB file of each part, and import "
-                   "these with --overwrite");
-  }
-  if (info->text.contains("master_link_status:down")) {
-    return trouble(
-        "this server is a replica without a link to its master, so it may lack keys",
-        "import from the master; if that is gone, send REPLICAOF NO ONE to this one first");
-  }
+  if (auto whole = check_has_all_keys(reader_); !whole) return whole;
   const auto id = ask_server(listener_, {{"CLIENT", "ID"}});
   if (!id) return std::unexpected(id.error());
   auto done = ask_server(listener_, {{"SUBSCRIBE", "__redis__:invalidate"}});
@@ -158,16 +188,11 @@ Outcome<void> RedisSource::begin_tracking() {
 }
 
 Outcome<void> RedisSource::look_at_databases() {
-  const auto info = ask_server(reader_, {{"INFO", "keyspace"}});
-  if (!info) return std::unexpected(info.error());
+  const auto counts = count_keys_by_database(reader_);
+  if (!counts) return std::unexpected(counts.error());
   keys_ = 0;
-  for (const auto piece : std::views::split(info->text, '\n')) {
-    const std::string line{std::string_view{piece}};
-    unsigned database = 0;
-    unsigned long long keys = 0;
-    if (std::sscanf(line.c_str(), "db%u:keys=%llu", &database, &keys) != 2 ||
-        only_.value_or(database) != database)
-      continue;
+  for (const auto& [database, keys] : *counts) {
+    if (only_.value_or(database) != database) continue;
     databases_.insert(database);
     keys_ += keys;
   }

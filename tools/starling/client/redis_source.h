@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -24,10 +25,21 @@ struct RedisUrl {
   std::string user{};
   std::string password{};
   std::optional<unsigned> database{};  // None: all.
+
+  // Without user and password.
+  std::string to_text() const;
 };
 bool is_redis_url(std::string_view text);
 // The error does not repeat the text, which may contain a password.
 Outcome<RedisUrl> parse_redis_url(std::string_view text);
+
+// Without a password in `url`, it uses that in REDISCLI_AUTH. `certificate_file`: the certificates
+// to trust with TLS.
+Outcome<Client> log_in(const RedisUrl& url, const std::string& certificate_file,
+                       Milliseconds timeout);
+// Fails for a part of a Redis Cluster, and for a replica without its master.
+Outcome<void> check_has_all_keys(Client& server);
+Outcome<std::map<unsigned, std::uint64_t>> count_keys_by_database(Client& server);
 
 // A key as the server held it at one moment, or a part of a hash, set or sorted set. If a key
 // changes between its parts, it is read again.
@@ -44,7 +56,7 @@ class RedisSource {
  public:
   using Take = std::function<Outcome<void>(SourceKey)>;
 
-  // `certificate_file`: the certificates to trust with TLS.
+  // See log_in().
   static Outcome<RedisSource> connect(const RedisUrl& url, const std::string& certificate_file,
                                       Milliseconds timeout);
 

@@ -50,6 +50,9 @@ Outcome<Exit> run(const Backup& command, Context context) {
 
 // Only `starlingd` can open a store, so it does the work.
 Outcome<Exit> run(const Restore& command, Context context) {
+  if (command.folder.contains("://")) {
+    return trouble("restore takes a directory, no URL", "starling import redis://HOST:PORT");
+  }
   std::vector<std::string> words{daemon_program(), "restore", command.folder};
   if (!command.data_dir.empty()) words.insert(words.end(), {"--data-dir", command.data_dir});
   if (!command.config.empty()) words.insert(words.end(), {"--config", command.config});

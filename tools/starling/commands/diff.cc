@@ -7,6 +7,7 @@
 
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/outside_diff.h"
 #include "tools/starling/format/difference.h"
 #include "tools/starling/format/text.h"
 
@@ -235,6 +236,11 @@ Outcome<Exit> run(const Diff& command, Context context) {
   if (!client) return std::unexpected(client.error());
   const auto roster = ask_roster(*client);
   if (!roster) return std::unexpected(roster.error());
+  if (has_outside_side(command, *roster)) return run_outside_diff(command, *roster, context);
+  if (command.ttl_tolerance) {
+    return trouble("--ttl-tolerance is for a server, file or backup: members are compared exactly",
+                   "the same command without it");
+  }
   const auto pairs = pairs_of(command, *roster);
   if (!pairs) return std::unexpected(pairs.error());
 

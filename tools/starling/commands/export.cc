@@ -1,4 +1,4 @@
-// export: writes all keys into a file, as Redis commands. For strings it asks only for what any
+// export: writes all keys into a file, as Redis commands. It needs only what any
 // version of starlingd knows, and Redis since 7.0, so that it can read the store of an older
 // release.
 
@@ -11,10 +11,12 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <deque>
 #include <filesystem>
+#include <functional>
+#include <utility>
 
 #include "tools/starling/client/element_reader.h"
+#include "tools/starling/client/snapshot_reader.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/exported.h"
 #include "tools/starling/format/fields.h"
@@ -23,14 +25,7 @@
 namespace starling::cli {
 namespace {
 
-constexpr const char* keys_of_scan = "1000";
-constexpr std::size_t named_keys_max = 10;  // Keys left out that are named.
-
-// Keys whose values are asked for at once. The server may hold all these values in memory. Their
-// names must fit into the buffers of a socket: a server that waits for us to read its replies may
-// stop reading our requests.
-constexpr std::size_t asked_keys_max = 64;
-constexpr std::size_t asked_bytes_max = 16 << 10;
+constexpr std::size_t named_keys_max = 1000;  // Keys left out that are named.
 
 // Deletes the file also when the user ends this program.
 void delete_on_signal(const std::string& path) {
@@ -145,7 +140,7 @@ class Exporter {
       if (!selected) return std::unexpected(selected.error());
       if (auto copied = copy_database({database}); !copied) return std::unexpected(copied.error());
     }
-    if (auto written = write(end_mark(totals_.keys)); !written) {
+    if (auto written = write(end_mark(totals_.keys, checksum_)); !written) {
       return std::unexpected(written.error());
     }
     return totals_;
@@ -153,132 +148,35 @@ class Exporter {
 
  private:
   Outcome<void> copy_database(ExportedDatabase database) {
-    const auto keys_before = totals_.keys;
-    std::string cursor = "0";
-    bool is_named = false;
-    do {
-      const auto reply = client_.ask(
-          {"SCAN", cursor, "MATCH", pattern_of_prefix(command_.prefix), "COUNT", keys_of_scan});
-      if (!reply) return std::unexpected(reply.error());
-      if (reply->elements.size() != 2) return trouble("cannot parse the node's reply to SCAN");
-      std::deque<std::string> keys;
-      for (const auto& key : reply->elements[1].elements) keys.push_back(key.text);
-      if (!keys.empty() && !std::exchange(is_named, true)) {
-        if (auto written = write(command_of(database)); !written) return written;
-      }
-      if (auto copied = copy_keys(std::move(keys)); !copied) return copied;
-      cursor = reply->elements[0].text;
-    } while (cursor != "0");
-    if (totals_.keys > keys_before) ++totals_.databases;
-    return {};
+    unnamed_ = database;
+    SnapshotReader reader{client_,
+                          {std::bind_front(&Exporter::write_key, this),
+                           std::bind_front(&Exporter::note_left_out, this),
+                           std::bind_front(&Exporter::show_progress, this)}};
+    const auto done =
+        scan_keys(client_, command_.prefix, std::bind_front(&SnapshotReader::read, &reader));
+    return done ? reader.finish() : done;
   }
 
-  Outcome<void> copy_keys(std::deque<std::string> keys) {
-    while (!keys.empty()) {
-      auto asked = ask_for_some(keys);
-      if (!asked) return std::unexpected(asked.error());
-      for (auto& key : *asked) {
-        const auto is_done = copy_key(key);
-        if (!is_done) return std::unexpected(is_done.error());
-        if (!*is_done) keys.push_back(std::move(key));
-      }
-      if (auto copied = copy_collections(keys); !copied) return copied;
-      show_progress();
+  Outcome<void> write_key(Spool& commands) {
+    if (const auto database = std::exchange(unnamed_, std::nullopt)) {
+      ++totals_.databases;
+      if (auto written = write(command_of(*database)); !written) return written;
     }
-    return {};
-  }
-
-  // Copies `no_strings_`. Keys whose type has changed meanwhile are added to `again`.
-  Outcome<void> copy_collections(std::deque<std::string>& again) {
-    std::vector<std::vector<std::string>> questions;
-    for (auto& key : std::exchange(no_strings_, {})) questions.push_back({"TYPE", std::move(key)});
-    const auto types = client_.ask_all(questions);
-    if (!types) return std::unexpected(types.error());
-    std::vector<KeyPart> keys;
-    for (std::size_t at = 0; at < questions.size(); ++at) {
-      const auto& key = questions[at][1];
-      const auto& name = (*types)[at].text;
-      if (const auto* type = collection_type(name)) {
-        keys.push_back({key, type});
-      } else if (name == "string") {
-        again.push_back(key);
-      } else if (name != "none") {
-        note_left_out(key, "Starling has no keys of the type " + escaped(name));
-      }
+    for (std::uint64_t at = 0; at < commands.size();) {
+      const auto size = commands.read(at, buffer_);
+      if (!size) return std::unexpected(size.error());
+      if (auto written = write({buffer_.data(), *size}); !written) return written;
+      at += *size;
     }
-    const auto on_part = [this](const KeyPart& part) {
-      totals_.keys += part.is_first;
-      if (!part.is_first) show_progress();
-      return write(command_of(part));
-    };
-    const auto on_miss = [&](const std::string& key, const std::string& error) -> Outcome<void> {
-      if (error.starts_with("WRONGTYPE")) {
-        again.push_back(key);
-      } else if (!error.empty()) {
-        note_left_out(key, trouble_of_error(error).what);
-      }
-      return {};
-    };
-    return ElementReader{client_, TtlForm::absolute}.read(std::move(keys), {on_part, on_miss});
+    ++totals_.keys;
+    if (totals_.bytes < checked_bytes_ + check_interval_bytes) return {};
+    checked_bytes_ = totals_.bytes;
+    return write(check_mark(checksum_));
   }
 
   void show_progress() {
     output_.progress(plural(totals_.keys, "key", "keys") + ", " + size_text(totals_.bytes));
-  }
-
-  // Takes keys from the front, and asks for their values and TTLs.
-  Outcome<std::vector<std::string>> ask_for_some(std::deque<std::string>& keys) {
-    std::vector<std::string> asked;
-    for (std::size_t bytes = 0; !keys.empty() && asked.size() < asked_keys_max;) {
-      bytes += keys.front().size();
-      if (bytes > asked_bytes_max && !asked.empty()) break;
-      asked.push_back(std::move(keys.front()));
-      keys.pop_front();
-      for (const auto* const command : {"PEXPIRETIME", "GET", "PEXPIRETIME"}) {
-        if (auto sent = client_.send({command, asked.back()}); !sent) {
-          return std::unexpected(sent.error());
-        }
-      }
-    }
-    return asked;
-  }
-
-  // Receives the replies for a key and writes it. False: its TTL changed between them, so it
-  // is unknown which one belongs to the value, and the key must be asked for again.
-  Outcome<bool> copy_key(const std::string& key) {
-    std::array<Reply, 3> replies;
-    for (auto& reply : replies) {
-      auto received = client_.receive();
-      if (!received) return std::unexpected(received.error());
-      reply = *std::move(received);
-    }
-    auto& [before, value, after] = replies;
-    if (before.kind != Reply::Kind::error && value.kind == Reply::Kind::error &&
-        value.text.starts_with("WRONGTYPE")) {
-      no_strings_.push_back(key);
-      return true;
-    }
-    for (const auto& reply : replies) {
-      if (reply.kind == Reply::Kind::error) return leave_out(key, reply.text);
-    }
-    if (value.kind != Reply::Kind::text) return true;  // Deleted or expired since SCAN.
-    if (before.integer != after.integer) return false;
-    ExportedKey exported{key, std::move(value.text), std::nullopt};
-    if (after.integer >= 0) exported.expiry_ms = static_cast<std::uint64_t>(after.integer);
-    if (auto written = write(command_of(exported)); !written) {
-      return std::unexpected(written.error());
-    }
-    ++totals_.keys;
-    return true;
-  }
-
-  Outcome<bool> leave_out(const std::string& key, const std::string& error) {
-    if (error.starts_with("ERR unknown command")) {
-      return trouble("the server does not know PEXPIRETIME: it is older than Redis 7.0",
-                     "check --addr");
-    }
-    note_left_out(key, trouble_of_error(error).what);
-    return true;
   }
 
   void note_left_out(const std::string& key, const std::string& why) {
@@ -289,6 +187,7 @@ class Exporter {
 
   Outcome<void> write(std::string_view bytes) {
     totals_.bytes += bytes.size();
+    checksum_.add(bytes);
     return write_(bytes);
   }
 
@@ -297,7 +196,10 @@ class Exporter {
   Client client_;
   Output& output_;
   Write write_;
-  std::vector<std::string> no_strings_;  // Of the keys that were asked for last.
+  std::optional<ExportedDatabase> unnamed_;  // The selected database, until the file names it.
+  Checksum checksum_;
+  std::uint64_t checked_bytes_ = 0;  // Before the last checksum.
+  std::array<char, 64 << 10> buffer_{};
   Totals totals_;
 };
 
@@ -308,15 +210,15 @@ std::string json_of(const Export& command, const Exporter::Totals& totals) {
   object["databases"] = totals.databases;
   object["bytes"] = totals.bytes;
   object["left_out"] = totals.left_out;
-  return object.dump();
+  if (totals.left_out > 0) object["reasons"] = totals.reasons;
+  return object.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
 std::string text_of(const Exporter::Totals& totals) {
   auto text = "exported " + plural(totals.keys, "key", "keys") + " from " +
               plural(totals.databases, "database", "databases") + ", " + size_text(totals.bytes);
   if (totals.left_out == 0) return text;
-  text += "\n" + plural(totals.left_out, "key is", "keys are") +
-          " missing from the file, or incomplete:";
+  text += "\n" + plural(totals.left_out, "key is", "keys are") + " missing from the file:";
   for (const auto& reason : totals.reasons) text += "\n  " + reason;
   if (totals.left_out > totals.reasons.size()) text += "\n  …";
   return text;
@@ -348,7 +250,11 @@ Outcome<Exit> run(const Export& command, Context context) {
   const auto summary = output.is_json() ? json_of(command, *totals) : text_of(*totals);
   if (is_to_stdout) {
     output.flush();
-    output.note(summary);
+    if (totals->left_out > 0 && !output.is_json()) {
+      complain({summary, ""});  // Also with --quiet.
+    } else {
+      output.note(summary);
+    }
   } else {
     if (auto completed = file.complete(); !completed) return std::unexpected(completed.error());
     output.line(summary);

@@ -1,26 +1,25 @@
 // import: writes the keys of a file that export has written, or of a running Redis server. Many
 // writes are on their way at once, and each one that is counted is safe on the node's disk.
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <csignal>
-#include <cstdlib>
-#include <cstring>
 #include <deque>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <thread>
 #include <unordered_set>
 #include <utility>
 
+#include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/redis_source.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/outside_diff.h"
 #include "tools/starling/format/exported.h"
 #include "tools/starling/format/fields.h"
+#include "tools/starling/format/files.h"
+#include "tools/starling/format/spool.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -42,30 +41,55 @@ constexpr const char* unless_it_exists =
     "end "
     "return 1";
 
-Outcome<int> open_file(const std::string& path) {
-  if (path == "-") return STDIN_FILENO;
-  // A URL may contain a password, so the error must not repeat it.
-  if (path.contains("://"))
-    return trouble("this kind of URL is not known", "starling import redis://HOST:PORT");
-  const int file = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) {
-    return trouble("cannot open " + path + ": " + std::strerror(errno), "ls -l " + path);
-  }
-  return file;
+// Redis keeps a HyperLogLog as a string with a header of 16 bytes.
+bool is_hyperloglog(std::string_view value) {
+  return value.size() >= 16 && value.starts_with("HYLL") && (value[4] == 0 || value[4] == 1);
 }
 
-Outcome<std::size_t> read_some(int file, std::span<char> buffer) {
-  for (;;) {
-    const auto size = read(file, buffer.data(), buffer.size());
-    if (size >= 0) return static_cast<std::size_t>(size);
-    if (errno != EINTR) return trouble(std::string{"cannot read: "} + std::strerror(errno));
-  }
+volatile std::sig_atomic_t is_told_to_end = 0;
+
+// The first signal only sets `is_told_to_end`. `flags`: as for sigaction.
+void defer_signals(unsigned flags) {
+  struct sigaction once{};
+  once.sa_handler = [](int) { is_told_to_end = 1; };
+  once.sa_flags = static_cast<int>(flags | SA_RESETHAND);
+  for (const int signal : {SIGINT, SIGTERM}) sigaction(signal, &once, nullptr);
 }
 
-std::uint64_t now_ms() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return static_cast<std::uint64_t>(std::chrono::duration_cast<Milliseconds>(now).count());
-}
+// Passes on the bytes of a pipe only after the checksum that follows them has been verified.
+class CheckedPipe {
+ public:
+  explicit CheckedPipe(const InputFile& file)
+      : reader_{std::bind_front(&InputFile::read, file), std::bind_front(&Spool::append, &block_)} {
+  }
+
+  Outcome<std::size_t> read(std::span<char> buffer) {
+    if (passed_ == block_.size() && !has_ended_) {
+      if (auto checked = read_block(); !checked) return std::unexpected(checked.error());
+    }
+    auto size = block_.read(passed_, buffer);
+    passed_ += size.value_or(0);
+    return size;
+  }
+
+ private:
+  Outcome<void> read_block() {
+    block_.clear();
+    passed_ = 0;
+    while (block_.status() && !has_ended_) {
+      const auto item = reader_.next();
+      if (!item) return std::unexpected(item.error());
+      if (std::holds_alternative<ExportCheck>(*item)) break;
+      has_ended_ = std::holds_alternative<ExportEnd>(*item);
+    }
+    return block_.status();
+  }
+
+  Spool block_;
+  ExportReader reader_;
+  std::uint64_t passed_ = 0;  // Of `block_`.
+  bool has_ended_ = false;
+};
 
 class Importer {
  public:
@@ -76,6 +100,7 @@ class Importer {
     std::uint64_t kept = 0;
     std::uint64_t expired = 0;
     std::uint64_t left_out = 0;  // The node takes no such key or value.
+    std::uint64_t hyperloglogs = 0;
   };
 
   Importer(bool overwrites, Client client, Output& output)
@@ -89,18 +114,28 @@ class Importer {
 
   const Totals& totals() const { return totals_; }
 
-  Outcome<void> copy(ExportReader& reader) {
+  // A signal stops it between two keys.
+  Outcome<void> copy(ExportReader reader) {
+    defer_signals(0);
     for (;;) {
       auto item = reader.next();
+      const auto* const part = item ? std::get_if<KeyPart>(&*item) : nullptr;
+      if (is_told_to_end != 0 && (part == nullptr || part->is_first)) {
+        return trouble("it was interrupted", "the same command again");
+      }
       if (!item) return std::unexpected(item.error());
-      if (std::holds_alternative<ExportEnd>(*item)) return {};
-      const auto* const database = std::get_if<ExportedDatabase>(&*item);
-      const auto* const part = std::get_if<KeyPart>(&*item);
-      auto done = database != nullptr ? select(*database)
-                  : part != nullptr   ? write(*part)
-                                      : write(std::get<ExportedKey>(std::move(*item)));
-      if (!done) return done;
+      const auto done = std::visit([this](auto& one) { return write(std::move(one)); }, *item);
+      if (!done || std::holds_alternative<ExportEnd>(*item)) return done;
     }
+  }
+
+  Outcome<void> write(ExportedDatabase database) { return select(database); }
+  // A pipe may pause here, and the rest of a key must not wait in a buffer meanwhile.
+  Outcome<void> write(ExportCheck) { return receive_until(0); }
+  Outcome<void> write(ExportEnd end) {
+    output_.end_progress();
+    if (!end.has_checksum) output_.note(no_checksum_note);
+    return {};
   }
 
   Outcome<void> select(ExportedDatabase database) {
@@ -114,10 +149,11 @@ class Importer {
   }
 
   Outcome<void> write(ExportedKey item) {
-    if (item.expiry_ms && *item.expiry_ms <= now_ms()) {
+    if (item.expiry_ms && *item.expiry_ms <= unix_time_ms()) {
       ++totals_.expired;
       return {};
     }
+    if (is_hyperloglog(item.value)) note_hyperloglog(item.key);
     const auto bytes = item.key.size() + item.value.size();
     std::vector<std::string> words{"SET", item.key, std::move(item.value)};
     if (item.expiry_ms) words.insert(words.end(), {"PXAT", std::to_string(*item.expiry_ms)});
@@ -127,7 +163,7 @@ class Importer {
 
   Outcome<void> write(const KeyPart& part) {
     if (part.is_first) {
-      large_key_ = {.is_expired = part.ttl && *part.ttl <= now_ms()};
+      large_key_ = {.is_expired = part.ttl && *part.ttl <= unix_time_ms()};
       totals_.expired += large_key_.is_expired;
     }
     if (large_key_.is_expired) return {};
@@ -151,6 +187,7 @@ class Importer {
 
   // The clocks of two hosts may differ, so this names no end, but a duration.
   Outcome<void> write_for(std::optional<Milliseconds> ttl, std::string key, std::string value) {
+    if (is_hyperloglog(value)) note_hyperloglog(key);
     const auto bytes = key.size() + value.size();
     std::vector<std::string> words{"SET", key, std::move(value)};
     if (ttl) words.insert(words.end(), {"PX", std::to_string(ttl->count())});
@@ -165,21 +202,37 @@ class Importer {
   Outcome<Reply> count_keys() { return client_.ask({"DBSIZE"}); }
   void expect(std::uint64_t keys) { expected_ = " of about " + grouped(keys); }
 
-  // Names each key once.
   void leave_out(std::uint64_t database, const std::string& key, const std::string& why) {
-    if (!left_out_.insert(std::hash<std::string>{}(key) + database).second) return;
-    ++totals_.left_out;
+    name_key({"left_out", "left out", totals_.left_out}, database, key, why);
+  }
+
+ private:
+  struct Remark {
+    const char* type;  // For --json.
+    const char* label;
+    std::uint64_t& count;
+  };
+
+  // Names each key once.
+  void name_key(Remark remark, std::uint64_t database, const std::string& key,
+                const std::string& why) {
+    if (!named_.insert(std::hash<std::string>{}(remark.type + key) + database).second) return;
+    ++remark.count;
     if (output_.is_json()) {
-      Json object{{"type", "left_out"}, {"database", database}, {"why", why}};
+      Json object{{"type", remark.type}, {"database", database}, {"why", why}};
       put_bytes(object, "key", key);
       output_.line(object.dump());
-    } else if (output_.is_plain() || totals_.left_out <= left_out_shown_max) {
-      output_.line("left out " + escaped(key) +
+    } else if (output_.is_plain() || remark.count <= left_out_shown_max) {
+      output_.line(remark.label + (" " + escaped(key)) +
                    (database == 0 ? "" : " of database " + std::to_string(database)) + ": " + why);
     }
   }
 
- private:
+  void note_hyperloglog(const std::string& key) {
+    name_key({"hyperloglog", "HyperLogLog", totals_.hyperloglogs}, database_, key,
+             "it is copied as a string, but Starling refuses PFADD and PFCOUNT");
+  }
+
   enum class Counts : std::uint8_t { key, bytes, deletion, nothing };
   struct Sent {
     std::string key;
@@ -290,7 +343,7 @@ class Importer {
   LargeKey large_key_;
   std::uint64_t database_ = 0;
   std::string expected_;
-  std::unordered_set<std::size_t> left_out_;  // Hashes of keys.
+  std::unordered_set<std::size_t> named_;  // Hashes of the keys that name_key() has got.
   Totals totals_;
 };
 
@@ -345,8 +398,6 @@ class Mirror {
   std::map<unsigned, std::unordered_set<std::size_t>> written_;
 };
 
-volatile std::sig_atomic_t is_told_to_end = 0;
-
 // Reads the changes until none are left, or until they do not become fewer.
 Outcome<void> catch_up(RedisSource& source, const RedisSource::Take& take) {
   for (auto before = SIZE_MAX;;) {
@@ -359,10 +410,7 @@ Outcome<void> catch_up(RedisSource& source, const RedisSource::Take& take) {
 
 Outcome<void> follow(RedisSource& source, const RedisSource::Take& take, Importer& importer,
                      Output& output) {
-  struct sigaction once{};
-  once.sa_handler = [](int) { is_told_to_end = 1; };
-  once.sa_flags = static_cast<int>(SA_RESTART | SA_RESETHAND);
-  for (const int signal : {SIGINT, SIGTERM}) sigaction(signal, &once, nullptr);
+  defer_signals(SA_RESTART);
   output.end_progress();
   output.note(
       "all keys are read, and changes follow: stop the writers of the server, then press Ctrl-C");
@@ -378,8 +426,6 @@ Outcome<void> follow(RedisSource& source, const RedisSource::Take& take, Importe
 Outcome<void> copy_server(const Import& command, Importer& importer, Context context) {
   auto url = parse_redis_url(command.file);
   if (!url) return std::unexpected(url.error());
-  const char* const password = std::getenv("REDISCLI_AUTH");
-  if (url->password.empty() && password != nullptr) url->password = password;
   auto source = RedisSource::connect(*url, command.certificate_file, context.access.timeout);
   if (!source) return std::unexpected(source.error());
   importer.expect(source->keys());
@@ -399,6 +445,31 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
   return {};
 }
 
+// Reads a regular file to its end.
+Outcome<void> check_file(const InputFile& file, Output& output) {
+  std::uint64_t offset = 0;
+  ExportReader reader{[&](std::span<char> buffer) {
+    auto size = file.read_at(offset, buffer);
+    offset += size.value_or(0);
+    return size;
+  }};
+  for (;;) {
+    const auto item = reader.next();
+    if (!item) return trouble(item.error().what + "; nothing was written", item.error().remedy);
+    if (std::holds_alternative<ExportEnd>(*item)) return {};
+    if (std::holds_alternative<ExportCheck>(*item)) output.progress(size_text(offset) + " checked");
+  }
+}
+
+Outcome<void> copy_export(const InputFile& file, Importer& importer, Output& output) {
+  if (!file.is_regular()) {
+    CheckedPipe checked{file};
+    return importer.copy(ExportReader{std::bind_front(&CheckedPipe::read, &checked)});
+  }
+  if (auto checked = check_file(file, output); !checked) return checked;
+  return importer.copy(ExportReader{std::bind_front(&InputFile::read, file)});
+}
+
 std::string json_of(const Importer::Totals& totals, bool is_complete) {
   return Json{{"type", "import"},
               {"complete", is_complete},
@@ -407,6 +478,7 @@ std::string json_of(const Importer::Totals& totals, bool is_complete) {
               {"kept", totals.kept},
               {"expired", totals.expired},
               {"left_out", totals.left_out},
+              {"hyperloglogs", totals.hyperloglogs},
               {"deleted", totals.deleted}}
       .dump();
 }
@@ -421,7 +493,11 @@ std::string text_of(const Importer::Totals& totals) {
     text += "; " + grouped(totals.deleted) + " deleted again, as on the server";
   if (totals.expired > 0) text += "; " + grouped(totals.expired) + " skipped, as they have expired";
   if (totals.left_out > 0) text += "; " + grouped(totals.left_out) + " left out, see above";
-  if (totals.left_out > left_out_shown_max) text += " (--plain and --json name all)";
+  if (totals.hyperloglogs > 0)
+    text += "; " + plural(totals.hyperloglogs, "HyperLogLog", "HyperLogLogs") +
+            " that no command can use, see above";
+  if (std::max(totals.left_out, totals.hyperloglogs) > left_out_shown_max)
+    text += " (--plain and --json name all)";
   return text;
 }
 
@@ -430,17 +506,16 @@ std::string text_of(const Importer::Totals& totals) {
 Outcome<Exit> run(const Import& command, Context context) {
   auto& output = context.output;
   const bool is_server = is_redis_url(command.file);
-  const auto file = is_server ? Outcome<int>{-1} : open_file(command.file);
+  const auto file = is_server ? Outcome<InputFile>{} : InputFile::open(command.file);
   if (!file) return std::unexpected(file.error());
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
   if (auto set = client->ask({"STARLING", "ACK", "durable"}); !set) {
     return std::unexpected(set.error());
   }
-  ExportReader reader{[&](std::span<char> buffer) { return read_some(*file, buffer); }};
   Importer importer{command.overwrites, *std::move(client), output};
-  const auto done =
-      importer.finish(is_server ? copy_server(command, importer, context) : importer.copy(reader));
+  const auto done = importer.finish(is_server ? copy_server(command, importer, context)
+                                              : copy_export(*file, importer, output));
   output.line(output.is_json() ? json_of(importer.totals(), done.has_value())
                                : text_of(importer.totals()));
   output.flush();
@@ -450,7 +525,10 @@ Outcome<Exit> run(const Import& command, Context context) {
                                             : escaped(command.file);
     return trouble("import of " + name + " stopped: " + done.error().what, done.error().remedy);
   }
-  output.next("starling check --within 30s");
+  const auto comparison = is_server || (file->is_regular() && command.file != "-")
+                              ? outside_diff_command(command.file, command.certificate_file)
+                              : "… | starling diff -";
+  output.next(comparison + "        starling check --within 30s");
   return importer.totals().left_out == 0 ? Exit::yes : Exit::no;
 }
 

@@ -87,11 +87,12 @@ struct Export {
   std::string file;  // "-": standard output.
   std::string prefix;
 };
+inline constexpr const char* system_certificates = "/etc/ssl/certs/ca-certificates.crt";
 struct Import {
   std::string file;  // "-": standard input. Or the URL of a Redis server.
   bool overwrites = false;
   bool follows = false;  // Only for a server, like `certificate_file`.
-  std::string certificate_file = "/etc/ssl/certs/ca-certificates.crt";
+  std::string certificate_file = system_certificates;
 };
 
 struct Watch {
@@ -117,6 +118,8 @@ struct Diff {
   std::vector<std::string> prefixes;  // With Access::database, these two make a KeyFilter.
   std::vector<std::string> excluded;
   std::optional<std::size_t> keys_max;
+  std::optional<Milliseconds> ttl_tolerance{};  // These two are for a side that is no member.
+  std::string certificate_file = system_certificates;
 };
 struct Why {
   std::string key;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <initializer_list>
+#include <utility>
 #include <vector>
 
 #include "tools/starling/format/text.h"
@@ -15,6 +16,9 @@ constexpr std::size_t piece_bytes = 64 << 10;
 constexpr std::uint64_t word_bytes_max = 16 << 20;
 // Of one command: a key, and one element with the longest name and value.
 constexpr std::uint64_t command_bytes_max = 2 * word_bytes_max + part_bytes_max;
+
+constexpr const char* checksum_word = "sha256 ";
+constexpr std::size_t length_digits_max = 20;
 
 // 0: no export has this command.
 std::size_t words_max(std::string_view name) {
@@ -98,7 +102,13 @@ std::string command_of(const KeyPart& part) {
   return text + command_of_words({"EXEC"});
 }
 
-std::string end_mark(std::uint64_t keys) { return command_of_words({"ECHO", text_of_end(keys)}); }
+std::string end_mark(std::uint64_t keys, const Checksum& before) {
+  return command_of_words({"ECHO", text_of_end(keys) + ", " + checksum_word + before.text()});
+}
+
+std::string check_mark(const Checksum& before) {
+  return command_of_words({"ECHO", checksum_word + before.text()});
+}
 
 Outcome<ExportedItem> ExportReader::next() {
   auto words = take_command();
@@ -109,6 +119,8 @@ Outcome<ExportedItem> ExportReader::next() {
 }
 
 Outcome<std::vector<std::string>> ExportReader::take_command() {
+  checksum_.add(command_);
+  command_.clear();
   begin_ = position();
   const auto count = take_number('*');
   if (!count) return std::unexpected(count.error());
@@ -121,6 +133,8 @@ Outcome<std::vector<std::string>> ExportReader::take_command() {
       return refused(words);
     }
   }
+  release();
+  copy_(command_);
   return words;
 }
 
@@ -157,7 +171,7 @@ Outcome<ExportedItem> ExportReader::item_of(std::span<std::string> words) {
       return ExportedKey{std::move(words[1]), std::move(words[2]), expiry};
     }
   }
-  if (name == "ECHO" && words.size() == 2) return end_of(words[1]);
+  if (name == "ECHO" && words.size() == 2) return item_of_mark(words[1]);
   return refused(words);
 }
 
@@ -167,8 +181,17 @@ std::unexpected<Trouble> ExportReader::refused(std::span<const std::string> word
                  "transactions that write a hash, set or sorted set, and its end mark");
 }
 
-Outcome<ExportedItem> ExportReader::end_of(const std::string& mark) {
-  if (mark != text_of_end(keys_)) {
+Outcome<ExportedItem> ExportReader::item_of_mark(std::string_view mark) {
+  const bool has_checksum = mark.contains(checksum_word) || checked_ > 0;
+  const auto expected = checksum_word + checksum_.text();
+  if (has_checksum && !mark.ends_with(expected)) {
+    return trouble("the file is damaged: the bytes " + std::to_string(checked_) + " to " +
+                       std::to_string(position()) + " do not match their checksum",
+                   "export or copy it again");
+  }
+  checked_ = position();
+  if (mark == expected) return ExportCheck{};
+  if (mark != text_of_end(keys_) + (has_checksum ? ", " + expected : "")) {
     return damaged("the end mark is \"" + shortened(mark, key_columns_max) + "\", but " +
                    plural(keys_, "key precedes", "keys precede") + " it");
   }
@@ -176,21 +199,27 @@ Outcome<ExportedItem> ExportReader::end_of(const std::string& mark) {
   const auto has_more = fill();
   if (!has_more) return std::unexpected(has_more.error());
   if (*has_more) return damaged("the file goes on after its end mark");
-  return ExportEnd{};
+  return ExportEnd{has_checksum};
 }
 
 Outcome<bool> ExportReader::fill() {
   if (at_ < held_.size()) return true;
-  before_ += held_.size();
-  at_ = 0;
-  held_.resize(piece_bytes);
-  const auto size = source_(held_);
-  held_.resize(size.value_or(0));
+  release();
+  buffer_.resize(piece_bytes);
+  const auto size = source_(buffer_);
+  held_ = {buffer_.data(), size.value_or(0)};
   if (!size) return std::unexpected(size.error());
   return *size > 0;
 }
 
+void ExportReader::release() {
+  command_ += held_.substr(0, at_);
+  held_.remove_prefix(at_);
+  before_ += std::exchange(at_, 0);
+}
+
 Outcome<char> ExportReader::take() {
+  if (at_ < held_.size()) return held_[at_++];
   const auto has_more = fill();
   if (!has_more) return std::unexpected(has_more.error());
   if (!*has_more) return ended_early();
@@ -214,7 +243,8 @@ Outcome<std::uint64_t> ExportReader::take_number(char kind) {
     if (!byte) return std::unexpected(byte.error());
     if (*byte == '\r') break;
     digits += *byte;
-    if (!number_of(digits)) return damaged("\"" + escaped(digits) + "\" is no length");
+    if (digits.size() > length_digits_max || !number_of(digits))
+      return damaged("\"" + escaped(digits) + "\" is no length");
   }
   if (auto is_there = expect('\n'); !is_there) return std::unexpected(is_there.error());
   const auto number = number_of(digits);
@@ -234,7 +264,7 @@ Outcome<std::string> ExportReader::take_word() {
     const auto has_more = fill();
     if (!has_more) return std::unexpected(has_more.error());
     if (!*has_more) return ended_early();
-    const auto piece = std::string_view{held_}.substr(at_, *size - word.size());
+    const auto piece = held_.substr(at_, *size - word.size());
     word += piece;
     at_ += piece.size();
   }
@@ -247,12 +277,12 @@ Outcome<std::string> ExportReader::take_word() {
 std::unexpected<Trouble> ExportReader::ended_early() const {
   return trouble("the file is incomplete: it ends after " + plural(keys_, "key", "keys") +
                      ", at byte " + std::to_string(position()) + ", without the end mark",
-                 "export or copy it again, then import it: keys that exist are kept");
+                 "export or copy it again");
 }
 
 std::unexpected<Trouble> ExportReader::damaged(const std::string& what) const {
   return trouble("command at byte " + std::to_string(begin_) + ": " + what,
-                 "import a file that starling export has written");
+                 "export or copy it again: it must be a file that starling export has written");
 }
 
 }

@@ -11,8 +11,9 @@
 //     HPEXPIREAT key milliseconds FIELDS 1 field
 //     PEXPIREAT key milliseconds
 //   EXEC
-//   …
-//   ECHO "end of export: 2 keys"     without this end mark the file is incomplete
+//   ECHO "sha256 …"                  between two keys, after each MiB: of all bytes before this
+//   command … ECHO "end of export: 2 keys, sha256 …"     without this end mark the file is
+//   incomplete
 
 #include <cstdint>
 #include <functional>
@@ -22,6 +23,7 @@
 #include <variant>
 #include <vector>
 
+#include "tools/starling/format/checksum.h"
 #include "tools/starling/format/elements.h"
 #include "tools/starling/format/trouble.h"
 
@@ -35,14 +37,22 @@ struct ExportedKey {
   std::string value;
   std::optional<std::uint64_t> expiry_ms;  // Unix time.
 };
-struct ExportEnd {};
-using ExportedItem = std::variant<ExportedDatabase, ExportedKey, KeyPart, ExportEnd>;
+// All bytes up to here match their checksum, and no key is incomplete.
+struct ExportCheck {};
+struct ExportEnd {
+  bool has_checksum = true;  // Files of release 0.1 have none.
+};
+inline constexpr const char* no_checksum_note =
+    "this file of release 0.1 has no checksum, so damaged values are not noticed";
+using ExportedItem = std::variant<ExportedDatabase, ExportedKey, KeyPart, ExportCheck, ExportEnd>;
 
 std::string command_of(const ExportedDatabase& database);
 std::string command_of(const ExportedKey& key);
 std::string command_of(const KeyPart& part);
 // `keys`: how many SET and DEL commands the file has.
-std::string end_mark(std::uint64_t keys);
+std::string end_mark(std::uint64_t keys, const Checksum& before);
+std::string check_mark(const Checksum& before);
+inline constexpr std::size_t check_interval_bytes = 1 << 20;
 
 // Reads such a file. It allocates memory for the bytes that it has read, never for a length that
 // the file claims.
@@ -51,15 +61,24 @@ class ExportReader {
   // Fills a part of the buffer and returns its size; 0 at the end of the file.
   using Source = std::function<Outcome<std::size_t>(std::span<char> buffer)>;
 
-  explicit ExportReader(Source source) : source_{std::move(source)} {}
+  // Gets the bytes of each command that was read.
+  using Copy = std::function<void(std::string_view)>;
 
-  // Fails if the file ends without the end mark, and at a command that export does not write. Do
-  // not call it again after an error or the end.
+  explicit ExportReader(
+      Source source, Copy copy = [](std::string_view) {})
+      : source_{std::move(source)}, copy_{std::move(copy)} {}
+
+  // Fails if the file ends without the end mark, at a wrong checksum, and at a command that export
+  // does not write. Do not call it again after an error or the end.
   Outcome<ExportedItem> next();
+  // The bytes of all items so far.
+  std::uint64_t position() const { return before_ + at_; }
 
  private:
   // Makes sure that there is a byte to take, unless the file has ended.
   Outcome<bool> fill();
+  // Moves the bytes that are taken from `held_` to `command_`.
+  void release();
   Outcome<char> take();
   Outcome<void> expect(char expected);
   // Reads the number after `kind`, as in "$5\r\n".
@@ -69,15 +88,19 @@ class ExportReader {
   Outcome<ExportedItem> item_of(std::span<std::string> words);
   // Reads the commands between MULTI and EXEC.
   Outcome<ExportedItem> take_part();
-  Outcome<ExportedItem> end_of(const std::string& mark);
+  Outcome<ExportedItem> item_of_mark(std::string_view mark);
 
-  std::uint64_t position() const { return before_ + at_; }
   std::unexpected<Trouble> ended_early() const;
   std::unexpected<Trouble> refused(std::span<const std::string> words) const;
   std::unexpected<Trouble> damaged(const std::string& what) const;
 
   Source source_;
-  std::string held_;          // The piece of the file that is being read.
+  Copy copy_;
+  Checksum checksum_;    // Of the bytes before `command_`.
+  std::string command_;  // The bytes of the current command, as far as they have left `held_`.
+  std::uint64_t checked_ = 0;  // The end of the last checksum.
+  std::vector<char> buffer_;
+  std::string_view held_;     // The piece of the file that is being read, in `buffer_`.
   std::size_t at_ = 0;        // How much of `held_` is taken.
   std::uint64_t before_ = 0;  // Bytes of the file before `held_`.
   std::uint64_t begin_ = 0;   // Position of the current command.

@@ -1,6 +1,7 @@
 #include "tools/starling/format/files.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <array>
@@ -17,6 +18,11 @@ namespace starling::cli {
 namespace {
 
 namespace fs = std::filesystem;
+
+Outcome<std::size_t> size_read(ssize_t result) {
+  if (result >= 0) return static_cast<std::size_t>(result);
+  return trouble(std::string{"cannot read: "} + std::strerror(errno));
+}
 
 std::error_code sync(const fs::path& path) {
   const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
@@ -53,6 +59,30 @@ std::error_code copy_entries(const fs::path& from, const fs::path& to, const std
   return error ? error : sync(to);
 }
 
+}
+
+Outcome<InputFile> InputFile::open(const std::string& path) {
+  if (path.contains("://")) return trouble("this kind of URL is not known", "redis://HOST:PORT");
+  InputFile file;
+  file.descriptor_ = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  struct stat status{};
+  if (file.descriptor_ < 0 || fstat(file.descriptor_, &status) != 0) {
+    const std::string why = std::strerror(errno);
+    return trouble("cannot open " + escaped(path) + ": " + why, "ls -l " + shell_word(path));
+  }
+  if (S_ISREG(status.st_mode)) {
+    file.begin_ = static_cast<std::uint64_t>(lseek(file.descriptor_, 0, SEEK_CUR));
+  }
+  return file;
+}
+
+Outcome<std::size_t> InputFile::read(std::span<char> buffer) const {
+  return size_read(::read(descriptor_, buffer.data(), buffer.size()));
+}
+
+Outcome<std::size_t> InputFile::read_at(std::uint64_t offset, std::span<char> buffer) const {
+  return size_read(
+      pread(descriptor_, buffer.data(), buffer.size(), static_cast<off_t>(*begin_ + offset)));
 }
 
 Outcome<void> copy_directory(const fs::path& from, const fs::path& to, const std::string& last) {

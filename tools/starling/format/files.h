@@ -2,12 +2,32 @@
 // Reads, writes and copies files.
 
 #include <cstddef>
+#include <cstdint>
 #include <filesystem>
+#include <optional>
+#include <span>
 #include <string>
 
 #include "tools/starling/format/trouble.h"
 
 namespace starling::cli {
+
+// A file or pipe that is open for reading. It stays open until the process ends.
+class InputFile {
+ public:
+  // "-": standard input.
+  static Outcome<InputFile> open(const std::string& path);
+
+  bool is_regular() const { return begin_.has_value(); }
+  // Fills a part of the buffer and returns its size; 0 at the end. Fails if a signal interrupts it.
+  Outcome<std::size_t> read(std::span<char> buffer) const;
+  // The same at any place of a regular file. Does not change where read() goes on.
+  Outcome<std::size_t> read_at(std::uint64_t offset, std::span<char> buffer) const;
+
+ private:
+  int descriptor_ = -1;
+  std::optional<std::uint64_t> begin_;  // Standard input need not be at the beginning of its file.
+};
 
 // "-": standard input. Fails on a file that is larger than `bytes_max`, without reading the rest.
 Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max);

@@ -8,10 +8,18 @@
 #include <cstring>
 #include <utility>
 
+#include "tools/starling/format/passwords.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+std::vector<std::string> arguments_typed;
+
+std::string without_passwords(std::string message) {
+  for (const auto& argument : arguments_typed) message = without_password(message, argument);
+  return message;
+}
 
 bool is_set(const char* variable) {
   const char* const value = std::getenv(variable);
@@ -71,7 +79,7 @@ void Output::table(const std::vector<std::string>& header,
 void Output::note(std::string_view text) const {
   if (options_.is_quiet) return;
   std::fflush(stdout);
-  std::fprintf(stderr, "%.*s\n", static_cast<int>(text.size()), text.data());
+  std::fprintf(stderr, "%s\n", without_passwords(std::string{text}).c_str());
 }
 
 void Output::next(std::string_view text) {
@@ -101,9 +109,14 @@ bool wants_color(std::string_view choice) {
   return is_set("CLICOLOR_FORCE") || isatty(STDOUT_FILENO) != 0;
 }
 
+void hide_passwords_in(std::vector<std::string> arguments) {
+  arguments_typed = std::move(arguments);
+}
+
 void complain(const Trouble& trouble) {
-  std::fprintf(stderr, "starling: %s\n", trouble.what.c_str());
-  if (!trouble.remedy.empty()) std::fprintf(stderr, "try: %s\n", trouble.remedy.c_str());
+  std::fprintf(stderr, "starling: %s\n", without_passwords(trouble.what).c_str());
+  if (!trouble.remedy.empty())
+    std::fprintf(stderr, "try: %s\n", without_passwords(trouble.remedy).c_str());
 }
 
 }

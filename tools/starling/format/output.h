@@ -59,6 +59,8 @@ class Output {
 // `choice` is auto, always or never. With auto, NO_COLOR decides, then CLICOLOR_FORCE, then whether
 // stdout is a terminal.
 bool wants_color(std::string_view choice);
+// From now on, no error or note shows a password that is part of one of these arguments.
+void hide_passwords_in(std::vector<std::string> arguments);
 // Prints an error and its remedy on stderr.
 void complain(const Trouble& trouble);
 

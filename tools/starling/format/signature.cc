@@ -9,6 +9,8 @@
 #include <cstddef>
 #include <memory>
 
+#include "tools/starling/format/checksum.h"
+
 namespace starling::cli {
 namespace {
 
@@ -41,18 +43,9 @@ bool is_signed_by(std::string_view public_key, std::string_view text, std::strin
 }
 
 std::string hash_text(std::string_view bytes) {
-  std::array<unsigned char, EVP_MAX_MD_SIZE> hash{};
-  std::size_t size = 0;
-  if (EVP_Q_digest(nullptr, "SHA256", nullptr, bytes.data(), bytes.size(), hash.data(), &size) !=
-      1) {
-    return "";
-  }
-  constexpr std::string_view digits = "0123456789abcdef";
-  std::string text;
-  for (std::size_t at = 0; at < size; ++at) {
-    text.append(1, digits[hash[at] >> 4]).append(1, digits[hash[at] & 15]);
-  }
-  return text;
+  Checksum checksum;
+  checksum.add(bytes);
+  return checksum.text();
 }
 
 }

@@ -1,0 +1,235 @@
+#include "tools/starling/client/dataset.h"
+
+#include <algorithm>
+#include <optional>
+#include <ranges>
+#include <utility>
+
+#include "tools/starling/client/element_reader.h"
+#include "tools/starling/client/redis_source.h"
+#include "tools/starling/format/exported.h"
+
+namespace starling::cli {
+namespace {
+
+// The first part of each is in memory, which has up to 1 MiB on a node.
+constexpr std::size_t collections_at_once = 16;
+
+std::unexpected<Trouble> unknown_database(std::uint64_t number) {
+  return trouble("it has keys in database " + std::to_string(number) +
+                     ", and Starling has the databases 0 to 15",
+                 "the same command with --db N, for each of these");
+}
+
+std::unexpected<Trouble> unreadable_key(const std::string& key, const std::string& error) {
+  return trouble("cannot read " + escaped(key) + ": " + shortened(error, 200),
+                 "the same command with --exclude " + shell_word(key));
+}
+
+class ServerDataset final : public Dataset {
+ public:
+  ServerDataset(Client client, TtlForm ttl_form)
+      : client_{std::move(client)}, ttl_form_{ttl_form} {}
+
+  Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Take& take) override {
+    const auto counts = count_keys_by_database(client_);
+    if (!counts) return std::unexpected(counts.error());
+    if (const auto beyond = counts->lower_bound(node_databases);
+        beyond != counts->end() && !filter.database) {
+      return unknown_database(beyond->first);
+    }
+    // All of them: a count of keys may lack some that only a conflict rule shows.
+    for (unsigned database = 0; database < node_databases; ++database) {
+      if (filter.database.value_or(database) != database) continue;
+      if (auto done = list_database(database, filter, take); !done)
+        return std::unexpected(done.error());
+    }
+    return {};
+  }
+
+  Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) override {
+    if (auto selected = select(keys.front().database); !selected || !has_database_) return selected;
+    const auto others = read_strings(keys, batch);
+    if (!others) return std::unexpected(others.error());
+    std::vector<std::vector<std::string>> questions;
+    for (const auto index : *others) questions.push_back({"TYPE", keys[index].name});
+    const auto types = client_.ask_all(questions);
+    if (!types) return std::unexpected(types.error());
+    std::vector<KeyPart> collections;
+    for (const auto& [index, reply] : std::views::zip(*others, *types)) {
+      if (reply.kind == Reply::Kind::error) return unreadable_key(keys[index].name, reply.text);
+      batch.keys[index].type = reply.text;
+      batch.is_torn[index] = reply.text == "string";
+      if (const auto* type = collection_type(reply.text))
+        collections.push_back({keys[index].name, type});
+    }
+    return read_collections(collections, keys, batch);
+  }
+
+ private:
+  Outcome<void> select(unsigned database) {
+    if (std::exchange(database_, database) == database) return {};
+    const auto reply = client_.ask({"SELECT", std::to_string(database)});
+    has_database_ = reply.has_value();
+    if (reply || reply.error().what.contains("out of range")) return {};
+    return std::unexpected(reply.error());
+  }
+
+  Outcome<void> list_database(unsigned database, const KeyFilter& filter, const Take& take) {
+    if (auto selected = select(database); !selected || !has_database_) return selected;
+    const auto take_all = [&](std::vector<std::string> names) -> Outcome<void> {
+      for (auto& name : names) {
+        if (!filter.admits(database, name)) continue;
+        if (auto taken = take({database, std::move(name)}); !taken) return taken;
+      }
+      return {};
+    };
+    if (filter.prefixes.empty()) return scan_keys(client_, "", take_all);
+    for (const auto& prefix : filter.prefixes) {
+      if (auto done = scan_keys(client_, prefix, take_all); !done) return done;
+    }
+    return {};
+  }
+
+  // Returns the indexes of the keys that have another type. One value is in memory at a time.
+  Outcome<std::vector<std::size_t>> read_strings(std::span<const ListedKey> keys, KeyBatch& batch) {
+    for (const auto& key : keys) {
+      for (const auto* const command :
+           {"GET", ttl_form_ == TtlForm::absolute ? "PEXPIRETIME" : "PTTL"}) {
+        if (auto sent = client_.send({command, key.name}); !sent)
+          return std::unexpected(sent.error());
+      }
+    }
+    std::vector<std::size_t> others;
+    for (std::size_t index = 0; index < keys.size(); ++index) {
+      auto value = client_.receive();
+      if (!value) return std::unexpected(value.error());
+      const auto ttl = client_.receive();
+      if (!ttl) return std::unexpected(ttl.error());
+      if (ttl->kind == Reply::Kind::error) return unreadable_key(keys[index].name, ttl->text);
+      if (value->kind == Reply::Kind::error) {
+        if (!value->text.starts_with("WRONGTYPE"))
+          return unreadable_key(keys[index].name, value->text);
+        others.push_back(index);
+      } else if (value->kind == Reply::Kind::text) {
+        batch.put_string(index, std::move(value->text), absolute(ttl_in(*ttl)));
+      }
+    }
+    return others;
+  }
+
+  Outcome<void> read_collections(const std::vector<KeyPart>& collections,
+                                 std::span<const ListedKey> keys, KeyBatch& batch) {
+    const auto index_of = [keys](const std::string& name) {
+      return static_cast<std::size_t>(std::ranges::lower_bound(keys, name, {}, &ListedKey::name) -
+                                      keys.begin());
+    };
+    const auto on_part = [&](KeyPart part) {
+      part.ttl = absolute(part.ttl);
+      for (auto& element : part.elements) element.ttl = absolute(element.ttl);
+      const auto index = index_of(part.key);
+      batch.add_part(index, std::move(part));
+      return batch.elements.status();
+    };
+    const auto on_miss = [&](const std::string& key, const std::string& error) -> Outcome<void> {
+      if (!error.empty() && !error.starts_with("WRONGTYPE")) return unreadable_key(key, error);
+      batch.is_torn[index_of(key)] = true;
+      return {};
+    };
+    ElementReader reader{client_, ttl_form_};
+    for (const auto some : collections | std::views::chunk(collections_at_once)) {
+      if (auto done = reader.read({some.begin(), some.end()}, {on_part, on_miss}); !done)
+        return done;
+    }
+    return {};
+  }
+
+  std::optional<std::uint64_t> absolute(std::optional<std::uint64_t> ttl) const {
+    return ttl && ttl_form_ == TtlForm::relative ? *ttl + unix_time_ms() : ttl;
+  }
+
+  Client client_;
+  const TtlForm ttl_form_;
+  std::optional<unsigned> database_;
+  bool has_database_ = false;  // Redis can be configured with fewer than 16.
+};
+
+// The place of a key is the offset of its first byte, followed by that of its end.
+class FileDataset final : public Dataset {
+ public:
+  explicit FileDataset(InputFile file) : file_{file} {}
+
+  Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Take& take) override {
+    ExportReader reader{std::bind_front(&InputFile::read, file_), [this](std::string_view bytes) {
+                          if (!file_.is_regular()) copy_.append(bytes);
+                        }};
+    unsigned database = 0;
+    for (std::optional<ListedKey> open; copy_.status();) {
+      const auto offset = packed(reader.position());
+      const auto item = reader.next();
+      if (!item) return std::unexpected(item.error());
+      const auto* const part = std::get_if<KeyPart>(&*item);
+      if (part != nullptr && !part->is_first) continue;
+      if (auto key = std::exchange(open, std::nullopt); key && filter.admits(database, key->name)) {
+        key->place += offset;
+        if (auto taken = take(*std::move(key)); !taken) return std::unexpected(taken.error());
+      }
+      if (part != nullptr) {
+        open = ListedKey{database, part->key, offset};
+      } else if (const auto* const string = std::get_if<ExportedKey>(&*item)) {
+        open = ListedKey{database, string->key, offset};
+      } else if (const auto* const selected = std::get_if<ExportedDatabase>(&*item)) {
+        if (selected->number >= node_databases && !filter.database)
+          return unknown_database(selected->number);
+        database = static_cast<unsigned>(std::min<std::uint64_t>(selected->number, node_databases));
+      } else if (const auto* const end = std::get_if<ExportEnd>(&*item)) {
+        if (end->has_checksum) return {};
+        return std::vector<std::string>{no_checksum_note};
+      }
+    }
+    return std::unexpected(copy_.status().error());
+  }
+
+  Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) override {
+    batch.expired_up_to_ms = unix_time_ms();
+    std::uint64_t next = 0;
+    std::uint64_t end = 0;
+    ExportReader reader{[&](std::span<char> buffer) {
+      buffer = buffer.first(std::min<std::uint64_t>(buffer.size(), end - next));
+      auto size = file_.is_regular() ? file_.read_at(next, buffer) : copy_.read(next, buffer);
+      next += size.value_or(0);
+      return size;
+    }};
+    for (std::size_t index = 0; index < keys.size(); ++index) {
+      if (keys[index].place.empty()) continue;
+      next = unpacked(keys[index].place);
+      end = unpacked(keys[index].place, packed_bytes);
+      for (const auto last = reader.position() + end - next; reader.position() < last;) {
+        auto item = reader.next();
+        if (!item) return std::unexpected(item.error());
+        if (auto* const part = std::get_if<KeyPart>(&*item)) {
+          batch.add_part(index, std::move(*part));
+        } else if (auto* const string = std::get_if<ExportedKey>(&*item)) {
+          batch.put_string(index, std::move(string->value), string->expiry_ms);
+        }
+      }
+    }
+    return {};
+  }
+
+ private:
+  const InputFile file_;
+  Spool copy_;  // Of a pipe.
+};
+
+}
+
+std::unique_ptr<Dataset> make_server_dataset(Client client, TtlForm ttl_form) {
+  return std::make_unique<ServerDataset>(std::move(client), ttl_form);
+}
+
+std::unique_ptr<Dataset> make_file_dataset(InputFile file) {
+  return std::make_unique<FileDataset>(file);
+}
+
+}

@@ -1,0 +1,40 @@
+#include "tools/starling/format/checksum.h"
+
+#include <openssl/evp.h>
+
+#include <array>
+#include <cstdlib>
+
+namespace starling::cli {
+namespace {
+
+EVP_MD_CTX* digest_of(void* context) { return static_cast<EVP_MD_CTX*>(context); }
+
+// These calls fail only if memory is lacking.
+void demand_success(int result) {
+  if (result != 1) std::abort();
+}
+
+}
+
+void Checksum::Free::operator()(void* context) const { EVP_MD_CTX_free(digest_of(context)); }
+
+Checksum::Checksum() : context_{EVP_MD_CTX_new()} {
+  demand_success(EVP_DigestInit_ex(digest_of(context_.get()), EVP_sha256(), nullptr));
+}
+
+void Checksum::add(std::string_view bytes) {
+  demand_success(EVP_DigestUpdate(digest_of(context_.get()), bytes.data(), bytes.size()));
+}
+
+std::string Checksum::text() const {
+  const std::unique_ptr<void, Free> copy{EVP_MD_CTX_dup(digest_of(context_.get()))};
+  std::array<unsigned char, 32> digest{};
+  demand_success(EVP_DigestFinal_ex(digest_of(copy.get()), digest.data(), nullptr));
+  constexpr const char* digits = "0123456789abcdef";
+  std::string hex;
+  for (const auto byte : digest) hex += {digits[byte >> 4], digits[byte & 15]};
+  return hex;
+}
+
+}

@@ -1,0 +1,48 @@
+#pragma once
+// What clients read of some keys on one side, and the comparison of two such batches. Long values
+// are kept as their beginning and a checksum, and elements go through a Sorter. So keys may have
+// any size.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/starling/format/elements.h"
+#include "tools/starling/format/key_difference.h"
+#include "tools/starling/format/spool.h"
+
+namespace starling::cli {
+
+struct KeyBatch {
+  explicit KeyBatch(std::size_t size) : keys(size), is_torn(size) {}
+
+  // TTLs are absolute. These two skip what has expired by `expired_up_to_ms`.
+  void put_string(std::size_t index, std::string value, std::optional<std::uint64_t> ttl);
+  void add_part(std::size_t index, KeyPart part);
+
+  std::uint64_t expired_up_to_ms = 0;
+  std::vector<KeyState> keys;
+  std::vector<bool> is_torn;  // The key was deleted or got another type while it was read.
+  Sorter elements;
+};
+
+struct KeyVerdict {
+  std::optional<KeyDifference> difference{};  // Without database and key.
+  // One side lacks the key or a field, which is about to expire on the other side.
+  bool is_expiring = false;
+  bool is_torn = false;           // Nothing is known.
+  std::uint64_t fingerprint = 0;  // Of what differs, apart from the times of expiry.
+};
+
+struct ComparisonTerms {
+  std::uint64_t now_ms = 0;
+  std::uint64_t ttl_tolerance_ms = 0;
+  bool has_values = false;
+};
+
+// One verdict for each key. Consumes both batches, which have the same keys.
+Outcome<std::vector<KeyVerdict>> compare_batches(KeyBatch& a, KeyBatch& b,
+                                                 const ComparisonTerms& terms);
+
+}
