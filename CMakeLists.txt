@@ -20,7 +20,7 @@ layer(app)
 sub_layers(src/reconcile common "initiator responder")
 sub_layers(src/node api context "overlay calls horizon" roster replication "inspect clock")
 sub_layers(src/resp protocol lua dispatch "data server operator")
-sub_layers(tools/starling format client commands)
+sub_layers(tools/starling format copy client commands)
 sub_layers(src/replica state write "jobs merge")
 
 # Each foreign library is linked to one folder, and only that folder's sources include it.

@@ -242,6 +242,15 @@ def states(browser, server):
         clean(page)
         page.close()
 
+    with checks.case("an idle cluster is called equal, and the page says why it knows no lag"):
+        server.answers["monitor"] = idle = healthy()
+        idle["figures"] |= {"record_lag_p50_ms": None, "record_lag_p99_ms": None}
+        page = browser.open(server.url)
+        page.wait(heading("All 5 members hold the same data"))
+        contains(page.evaluate("document.querySelector('.members .all').innerText"), "= equal")
+        contains(page.text(), "no recent writes received")
+        page.close()
+
     with checks.case("the first metrics appear within 300 ms, in one of 30 attempts, because others use this host"):
         best = math.inf
         attempts = 30

@@ -1,4 +1,4 @@
-#include "tools/starling/format/exported.h"
+#include "tools/starling/copy/exported.h"
 
 #include <doctest/doctest.h>
 

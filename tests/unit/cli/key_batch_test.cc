@@ -1,4 +1,4 @@
-#include "tools/starling/format/key_batch.h"
+#include "tools/starling/copy/key_batch.h"
 
 #include <doctest/doctest.h>
 

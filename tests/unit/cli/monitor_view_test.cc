@@ -53,6 +53,12 @@ TEST_CASE("what is not known is a question mark, and an empty reply can be drawn
   CHECK(plain_frame({.reply = Json::array()}, 60, true).size() > 100);
 }
 
+TEST_CASE("a node that has received no writes says so, instead of an unknown lag") {
+  auto idle = reply();
+  idle["figures"]["record_lag_p50_ms"] = nullptr;
+  CHECK(has(plain_frame({.reply = idle}, 100, false), "none received"));
+}
+
 TEST_CASE("keys open details") {
   View view{.reply = reply()};
   view.panel = Panel::difference;

@@ -7,7 +7,7 @@
 
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/redis_source.h"
-#include "tools/starling/format/exported.h"
+#include "tools/starling/copy/exported.h"
 
 namespace starling::cli {
 namespace {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "tools/starling/client/client.h"
+#include "tools/starling/copy/key_batch.h"
 #include "tools/starling/format/files.h"
-#include "tools/starling/format/key_batch.h"
 
 namespace starling::cli {
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "tools/starling/client/element_reader.h"
-#include "tools/starling/format/exported.h"
+#include "tools/starling/copy/exported.h"
 
 namespace starling::cli {
 namespace {

@@ -15,14 +15,14 @@
 #include <vector>
 
 #include "tools/starling/client/client.h"
-#include "tools/starling/format/spool.h"
+#include "tools/starling/copy/spool.h"
 
 namespace starling::cli {
 
 class SnapshotReader {
  public:
   struct Takers {
-    // The commands that write one key (format/exported.h).
+    // The commands that write one key (copy/exported.h).
     std::function<Outcome<void>(Spool&)> key;
     std::function<void(const std::string& key, const std::string& why)> left_out;
     std::function<void()> progress;

@@ -18,7 +18,7 @@
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/snapshot_reader.h"
 #include "tools/starling/commands/invocation.h"
-#include "tools/starling/format/exported.h"
+#include "tools/starling/copy/exported.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 

@@ -16,10 +16,10 @@
 #include "tools/starling/client/redis_source.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/commands/outside_diff.h"
-#include "tools/starling/format/exported.h"
+#include "tools/starling/copy/exported.h"
+#include "tools/starling/copy/spool.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
-#include "tools/starling/format/spool.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

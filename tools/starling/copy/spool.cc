@@ -1,4 +1,4 @@
-#include "tools/starling/format/spool.h"
+#include "tools/starling/copy/spool.h"
 
 #include <fcntl.h>
 #include <unistd.h>

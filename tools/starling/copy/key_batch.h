@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "tools/starling/copy/spool.h"
 #include "tools/starling/format/elements.h"
 #include "tools/starling/format/key_difference.h"
-#include "tools/starling/format/spool.h"
 
 namespace starling::cli {
 
