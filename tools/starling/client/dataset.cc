@@ -1,6 +1,8 @@
 #include "tools/starling/client/dataset.h"
 
 #include <algorithm>
+#include <deque>
+#include <mutex>
 #include <optional>
 #include <ranges>
 #include <utility>
@@ -26,12 +28,12 @@ std::unexpected<Trouble> unreadable_key(const std::string& key, const std::strin
                  "the same command with --exclude " + shell_word(key));
 }
 
-class ServerDataset final : public Dataset {
+class ServerConnection {
  public:
-  ServerDataset(Client client, TtlForm ttl_form)
+  ServerConnection(Client client, TtlForm ttl_form)
       : client_{std::move(client)}, ttl_form_{ttl_form} {}
 
-  Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Take& take) override {
+  Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Dataset::Take& take) {
     const auto counts = count_keys_by_database(client_);
     if (!counts) return std::unexpected(counts.error());
     if (const auto beyond = counts->lower_bound(node_databases);
@@ -47,7 +49,7 @@ class ServerDataset final : public Dataset {
     return {};
   }
 
-  Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) override {
+  Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) {
     if (auto selected = select(keys.front().database); !selected || !has_database_) return selected;
     const auto others = read_strings(keys, batch);
     if (!others) return std::unexpected(others.error());
@@ -75,7 +77,8 @@ class ServerDataset final : public Dataset {
     return std::unexpected(reply.error());
   }
 
-  Outcome<void> list_database(unsigned database, const KeyFilter& filter, const Take& take) {
+  Outcome<void> list_database(unsigned database, const KeyFilter& filter,
+                              const Dataset::Take& take) {
     if (auto selected = select(database); !selected || !has_database_) return selected;
     const auto take_all = [&](std::vector<std::string> names) -> Outcome<void> {
       for (auto& name : names) {
@@ -154,6 +157,45 @@ class ServerDataset final : public Dataset {
   bool has_database_ = false;  // Redis can be configured with fewer than 16.
 };
 
+class ServerDataset final : public Dataset {
+ public:
+  ServerDataset(Connect connect, TtlForm ttl_form)
+      : connect_{std::move(connect)}, ttl_form_{ttl_form} {}
+
+  Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Take& take) override {
+    auto connection = take_connection();
+    if (!connection) return std::unexpected(connection.error());
+    return connection->list(filter, take);
+  }
+
+  Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) override {
+    auto connection = take_connection();
+    if (!connection) return std::unexpected(connection.error());
+    auto done = connection->read(keys, batch);
+    const std::lock_guard lock{mutex_};
+    if (done) idle_.push_back(*std::move(connection));
+    return done;
+  }
+
+ private:
+  Outcome<ServerConnection> take_connection() {
+    const std::lock_guard lock{mutex_};
+    if (idle_.empty()) {
+      auto client = connect_();
+      if (!client) return std::unexpected(client.error());
+      return ServerConnection{*std::move(client), ttl_form_};
+    }
+    auto connection = std::move(idle_.front());
+    idle_.pop_front();
+    return connection;
+  }
+
+  const Connect connect_;
+  const TtlForm ttl_form_;
+  std::mutex mutex_;
+  std::deque<ServerConnection> idle_;
+};
+
 // The place of a key is the offset of its first byte, followed by that of its end.
 class FileDataset final : public Dataset {
  public:
@@ -191,6 +233,7 @@ class FileDataset final : public Dataset {
   }
 
   Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) override {
+    const std::lock_guard lock{mutex_};
     batch.expired_up_to_ms = unix_time_ms();
     std::uint64_t next = 0;
     std::uint64_t end = 0;
@@ -219,13 +262,14 @@ class FileDataset final : public Dataset {
 
  private:
   const InputFile file_;
-  Spool copy_;  // Of a pipe.
+  std::mutex mutex_;  // For `copy_`.
+  Spool copy_;        // Of a pipe.
 };
 
 }
 
-std::unique_ptr<Dataset> make_server_dataset(Client client, TtlForm ttl_form) {
-  return std::make_unique<ServerDataset>(std::move(client), ttl_form);
+std::unique_ptr<Dataset> make_server_dataset(Connect connect, TtlForm ttl_form) {
+  return std::make_unique<ServerDataset>(std::move(connect), ttl_form);
 }
 
 std::unique_ptr<Dataset> make_file_dataset(InputFile file) {

@@ -34,11 +34,14 @@ class Dataset {
   virtual Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Take& take) = 0;
   // Reads keys of one database, which are sorted by name and need not exist. Their names have at
   // most some 16 KiB together, so that the requests fit into the buffers of a socket.
+  // Several threads may call it at once.
   virtual Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) = 0;
 };
 
 // With relative TTLs, the clock of the server does not matter.
-std::unique_ptr<Dataset> make_server_dataset(Client client, TtlForm ttl_form);
+// It makes one connection for each call that runs at the same time.
+using Connect = std::function<Outcome<Client>()>;
+std::unique_ptr<Dataset> make_server_dataset(Connect connect, TtlForm ttl_form);
 // A pipe is copied into a temporary file.
 std::unique_ptr<Dataset> make_file_dataset(InputFile file);
 

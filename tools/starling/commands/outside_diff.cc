@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <deque>
 #include <filesystem>
+#include <functional>
 #include <future>
 #include <memory>
+#include <mutex>
 #include <thread>
 #include <utility>
 
@@ -19,6 +22,8 @@ namespace {
 // A server may hold the values of a batch in memory.
 constexpr std::size_t batch_keys_max = 256;
 constexpr std::size_t batch_name_bytes_max = 16 << 10;
+// So both sides and this program work at the same time.
+constexpr std::size_t batches_at_once = 4;
 constexpr int looks_max = 5;
 // Ten rounds of `import --follow`.
 constexpr std::chrono::seconds look_pause{1};
@@ -41,8 +46,9 @@ class OutsideComparison {
       : command_{command}, node_{node}, other_{other}, printer_{printer} {}
 
   DiffEnd run(const KeyFilter& filter) {
-    auto done = list(other_, filter);
-    if (done) done = list(node_, filter);
+    auto listing = std::async([&] { return list(other_, filter); });
+    auto done = list(node_, filter);
+    if (auto listed = listing.get(); !listed) done = listed;
     for (; done && has_pending_; ++look_) {
       if (look_ > 1) std::this_thread::sleep_for(look_pause);
       done = look_at_pending();
@@ -62,12 +68,14 @@ class OutsideComparison {
   Outcome<void> list(NamedDataset& side, const KeyFilter& filter) {
     std::uint64_t listed = 0;
     const auto notes = side.keys->list(filter, [&](const ListedKey& key) {
+      const std::lock_guard lock{listing_};
       if (++listed % 10'000 == 0)
         printer_.progress(grouped(listed) + " keys of " + escaped(side.name) + " listed");
       add_pending(key, 0);
       return pending_->status();
     });
     if (!notes) return side.failed(notes.error());
+    const std::lock_guard lock{listing_};
     end_.notes.insert(end_.notes.end(), notes->begin(), notes->end());
     expected_ = std::max(expected_, listed);
     return {};
@@ -79,23 +87,37 @@ class OutsideComparison {
     has_pending_ = true;
   }
 
+  // Some keys of one database, while another thread compares them.
+  struct Batch {
+    std::vector<ListedKey> keys;
+    std::vector<std::uint64_t> fingerprints;
+    std::future<Outcome<std::vector<KeyVerdict>>> verdicts;  // Last: its destructor waits.
+  };
+
+  void begin_batch(Sorter& rows, Batch& batch) const {
+    auto& keys = batch.keys;
+    const char database = rows.front()->front();
+    for (std::size_t bytes = 0; keys.size() < batch_keys_max && bytes < batch_name_bytes_max;) {
+      if (rows.front() == nullptr || rows.front()->front() != database) break;
+      const auto [name, value] = rows.pop();
+      bytes += name.size();
+      keys.push_back({static_cast<unsigned>(database), name.substr(1), value.substr(packed_bytes)});
+      batch.fingerprints.push_back(unpacked(value));
+    }
+    batch.verdicts = std::async([this, &keys] { return compare(keys); });
+  }
+
   Outcome<void> look_at_pending() {
     const auto rows = std::exchange(pending_, std::make_unique<Sorter>());
     has_pending_ = false;
     rows->sort();
-    for (std::uint64_t seen = 0; rows->front() != nullptr;) {
-      std::vector<ListedKey> keys;
-      std::vector<std::uint64_t> fingerprints;
-      const char database = rows->front()->front();
-      for (std::size_t bytes = 0; keys.size() < batch_keys_max && bytes < batch_name_bytes_max;) {
-        if (rows->front() == nullptr || rows->front()->front() != database) break;
-        const auto [name, value] = rows->pop();
-        bytes += name.size();
-        keys.push_back(
-            {static_cast<unsigned>(database), name.substr(1), value.substr(packed_bytes)});
-        fingerprints.push_back(unpacked(value));
-      }
-      auto verdicts = compare(keys);
+    std::deque<Batch> batches;
+    for (std::uint64_t seen = 0;; batches.pop_front()) {
+      while (batches.size() < batches_at_once && rows->front() != nullptr)
+        begin_batch(*rows, batches.emplace_back());
+      if (batches.empty()) return rows->status();
+      auto& [keys, fingerprints, awaited] = batches.front();
+      auto verdicts = awaited.get();
       if (!verdicts) return std::unexpected(verdicts.error());
       for (std::size_t at = 0; at < keys.size(); ++at)
         take(keys[at], (*verdicts)[at], fingerprints[at]);
@@ -104,16 +126,13 @@ class OutsideComparison {
       printer_.progress(grouped(seen) + (look_ > 1 ? " keys that differed read again"
                                                    : " of about " + grouped(expected_) + " keys"));
     }
-    return rows->status();
   }
 
-  // Reads both sides at the same time.
-  Outcome<std::vector<KeyVerdict>> compare(const std::vector<ListedKey>& keys) {
+  Outcome<std::vector<KeyVerdict>> compare(const std::vector<ListedKey>& keys) const {
     KeyBatch a{keys.size()};
     KeyBatch b{keys.size()};
-    auto reading = std::async([&] { return other_.keys->read(keys, b); });
+    if (auto done = other_.keys->read(keys, b); !done) return other_.failed(done.error());
     if (auto done = node_.keys->read(keys, a); !done) return node_.failed(done.error());
-    if (auto done = reading.get(); !done) return other_.failed(done.error());
     const auto tolerance = command_.ttl_tolerance.value_or(ttl_tolerance_default);
     return compare_batches(a, b,
                            {.now_ms = unix_time_ms(),
@@ -143,6 +162,7 @@ class OutsideComparison {
   const Diff& command_;
   NamedDataset& node_;
   NamedDataset& other_;
+  std::mutex listing_;  // For all that follows, while both sides are listed.
   DiffPrinter& printer_;
   std::unique_ptr<Sorter> pending_ = std::make_unique<Sorter>();  // The keys for the next look.
   bool has_pending_ = false;
@@ -165,10 +185,11 @@ Outcome<NamedDataset> open_redis_side(const Diff& command, KeyFilter& filter,
     }
     filter.database = database;
   }
-  auto client = log_in(*url, command.certificate_file, timeout);
+  const auto connect = std::bind_front(log_in, *url, command.certificate_file, timeout);
+  auto client = connect();
   if (!client) return std::unexpected(client.error());
   if (auto whole = check_has_all_keys(*client); !whole) return std::unexpected(whole.error());
-  return NamedDataset{url->to_text(), make_server_dataset(*std::move(client), TtlForm::relative)};
+  return NamedDataset{url->to_text(), make_server_dataset(connect, TtlForm::relative)};
 }
 
 Outcome<NamedDataset> open_path_side(const std::string& path, BackupDaemon& daemon,
@@ -181,15 +202,16 @@ Outcome<NamedDataset> open_path_side(const std::string& path, BackupDaemon& daem
   context.output.progress("opening the backup");
   const auto socket = daemon.start(path);
   if (!socket) return std::unexpected(socket.error());
-  auto client =
-      Client::connect({{.socket = *socket, .host = {}}, "", "", {}, context.access.timeout});
+  const Access access{{.socket = *socket, .host = {}}, "", "", {}, context.access.timeout};
+  auto client = Client::connect(access);
   if (!client) return std::unexpected(client.error());
   for (;; std::this_thread::sleep_for(Milliseconds{20})) {
     const auto state = client->ask({"INFO", "persistence"});
     if (!state) return std::unexpected(state.error());
     if (!state->text.contains("\nloading:1")) break;
   }
-  return NamedDataset{path, make_server_dataset(*std::move(client), TtlForm::absolute)};
+  return NamedDataset{
+      path, make_server_dataset(std::bind_front(Client::connect, access), TtlForm::absolute)};
 }
 
 }
@@ -215,10 +237,10 @@ Outcome<Exit> run_outside_diff(const Diff& command, const Roster& roster, Contex
   auto other = is_server ? open_redis_side(command, filter, context.access.timeout)
                          : open_path_side(side, daemon, context);
   if (!other) return std::unexpected(other.error());
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
   const auto ttl_form = is_server ? TtlForm::relative : TtlForm::absolute;
-  NamedDataset node{roster.self()->name, make_server_dataset(*std::move(client), ttl_form)};
+  NamedDataset node{
+      roster.self()->name,
+      make_server_dataset(std::bind_front(Client::connect, context.access), ttl_form)};
 
   auto advice = outside_diff_command(side, command.certificate_file);
   if (const auto tolerance = command.ttl_tolerance) {

@@ -24,7 +24,7 @@ struct KeyBatch {
   std::uint64_t expired_up_to_ms = 0;
   std::vector<KeyState> keys;
   std::vector<bool> is_torn;  // The key was deleted or got another type while it was read.
-  Sorter elements;
+  Sorter elements{1 << 20};
 };
 
 struct KeyVerdict {
