@@ -121,19 +121,24 @@ std::uint64_t Collection::version() {
 }
 
 std::optional<Collection::Arrival> Collection::arrival() {
-  // A link is at most 10 s behind if it can carry the newest versions. Most keys are never
-  // replaced, and readers should not wait that long for them.
-  constexpr std::chrono::milliseconds lag_max{10'000};
-  constexpr std::chrono::milliseconds lag_usual{1'000};
   const auto type = state().type;
   if (type == Type::none || type == Type::string) return std::nullopt;
   const auto newest = entry_.of(type).newest;
-  if (newest.origin == storage_.options.id || (base_ && newest <= base_->made()) ||
-      newest.hlc <= storage_.stability.completeness()) {
-    return std::nullopt;
+  const auto frontier = storage_.stability.frontier_of(newest.origin);
+  if (!frontier || newest.origin == storage_.options.id) return std::nullopt;
+  const auto held = std::max(core::end_of(*frontier), storage_.stability.completeness());
+  if (newest.hlc <= held || (base_ && newest <= base_->made())) return std::nullopt;
+  const auto age_of = [this](core::Hlc then) {
+    return std::chrono::milliseconds{now_ms_ - std::min(now_ms_, then.ms())};
+  };
+  // A key that was replaced lately is likely to be replaced again. Its reader waits until the
+  // frontier has passed its first look. Most keys are never replaced, and must not depend on that.
+  constexpr std::chrono::seconds lag_usual{1};
+  constexpr std::chrono::seconds lag_max{10};
+  if (base_ && stability::is_replacement(key_, *base_)) {
+    return Arrival{entry_.floor.hlc, age_of(held) + lag_usual};
   }
-  if (base_ && stability::is_replacement(key_, *base_)) return Arrival{entry_.floor.hlc, lag_max};
-  if (newest.hlc.ms() + std::uint64_t{lag_max.count()} < now_ms_) return std::nullopt;
+  if (age_of(newest.hlc) > lag_max) return std::nullopt;
   return Arrival{entry_.floor.hlc, lag_usual};
 }
 

@@ -20,8 +20,8 @@ constexpr std::size_t asked_bytes_max = 16 << 10;
 constexpr const char* script_elements_usual = "1000";
 constexpr const char* script_elements_max = "50000";
 constexpr std::size_t postponed_keys_max = 5'000;
-// Longer than STARLING ARRIVING lets a reader wait.
-constexpr std::chrono::seconds retry_timeout{15};
+// Without any key read. Longer than STARLING ARRIVING lets a reader wait in a healthy cluster.
+constexpr std::chrono::seconds retry_timeout{30};
 constexpr int retries_min = 3;
 constexpr int torn_reads_max = 10;
 constexpr Milliseconds retry_pause{50};
@@ -91,7 +91,7 @@ Outcome<void> SnapshotReader::finish() {
   for (const auto& key : std::exchange(postponed_, {})) {
     takers_.left_out(key.name, key.version.empty()
                                    ? too_busy
-                                   : "another member keeps replacing it; export on that member");
+                                   : "its replacement may have arrived in part; export on its writer");
   }
   return {};
 }
