@@ -13,11 +13,10 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr core::Duration answers_pass_for = 30s;  // As Linux has it for UDP.
-constexpr std::int64_t narrow_bytes_per_second = 100'000 / 8;
 // A router drops datagrams that would have to wait longer.
 constexpr core::Duration router_keeps = 500ms;
 // As much as a node gives to its kernel at a time; nothing can pass that.
-constexpr std::size_t part_bytes = narrow_bytes_per_second / 8;
+constexpr std::size_t part_bytes = Network::narrow_bytes_per_second / 8;
 
 }
 
@@ -303,19 +302,20 @@ void Network::send_part(std::size_t from, std::size_t to) {
   const auto& front = link.lanes.at(from).queue.front();
   const auto bytes = std::min(part_bytes, front.bytes.size() - front.sent);
   timeline_.at(std::max(front.ready, pass(from, to, bytes)),
-               [this, from, to, bytes, epoch = link.epoch] {
+               [this, from, to, bytes, is_urgent = front.is_urgent, epoch = link.epoch] {
                  const auto& now = link_of(pair_of(from, to));
-                 if (now.is_up && now.epoch == epoch) end_part(from, to, bytes);
+                 if (now.is_up && now.epoch == epoch) end_part(from, to, bytes, is_urgent);
                });
 }
 
 // An urgent frame may be the first one by now. It gets the part: bytes are bytes.
-void Network::end_part(std::size_t from, std::size_t to, std::size_t bytes) {
+void Network::end_part(std::size_t from, std::size_t to, std::size_t bytes, bool is_urgent) {
   const auto pair = pair_of(from, to);
   auto& link = link_of(pair);
   auto& lane = link.lanes[from];
   if (carries(pair) && !held_.contains(pair)) {
-    lane.queue.front().sent += bytes;
+    // An urgent frame may have taken the first place while this part was on its way.
+    std::ranges::find(lane.queue, is_urgent, &Waiting::is_urgent)->sent += bytes;
     if (timeline_.time() >= link.moved_at + 1s) {
       link.moved_at = timeline_.time();
       receiver_.on_link_moved(from, to);

@@ -46,6 +46,8 @@ class Receiver {
 
 class Network {
  public:
+  static constexpr std::int64_t narrow_bytes_per_second = 100'000 / 8;
+
   // Every host is down until host_up().
   Network(Timeline& timeline, Receiver& receiver, const Knobs& knobs, std::size_t hosts,
           core::Prng prng);
@@ -165,7 +167,7 @@ class Network {
   }
   core::Instant pass(std::size_t from, std::size_t to, std::size_t bytes);
   void send_part(std::size_t from, std::size_t to);
-  void end_part(std::size_t from, std::size_t to, std::size_t bytes);
+  void end_part(std::size_t from, std::size_t to, std::size_t bytes, bool is_urgent);
 
   Timeline& timeline_;
   Receiver& receiver_;
