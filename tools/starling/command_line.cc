@@ -1029,7 +1029,7 @@ class CommandLine {
   Invocation invocation_{};
   std::string address_{standard_address};
   std::string timeout_ = "20s";
-  std::string within_ = "15s";
+  std::string within_ = "30s";
   std::string valid_ = "1h";
   std::string color_ = "auto";
   std::string ttl_;

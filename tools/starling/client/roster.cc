@@ -61,7 +61,7 @@ std::string why_not_equal(const Member& member, std::uint64_t cut) {
                            : std::string{"never heard"};
     return (member.state == "left" ? "it is stopped" : member.state) + ": " + heard;
   }
-  if (member.equal_at && *member.equal_at >= cut && !member.differs) return "";
+  if (member.equal_at && *member.equal_at >= cut) return "";
   if (!member.equal_at) {
     return (member.differs ? "differs, never seen equal" : "not compared yet") +
            std::string{frozen};

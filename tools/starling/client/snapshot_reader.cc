@@ -89,9 +89,10 @@ Outcome<void> SnapshotReader::finish() {
     if (postponed_.size() < before) deadline = std::chrono::steady_clock::now() + retry_timeout;
   }
   for (const auto& key : std::exchange(postponed_, {})) {
-    takers_.left_out(key.name, key.version.empty()
-                                   ? too_busy
-                                   : "its replacement may have arrived in part; export on its writer");
+    takers_.left_out(key.name,
+                     key.version.empty()
+                         ? too_busy
+                         : "its replacement may have arrived in part; export on its writer");
   }
   return {};
 }

@@ -7,6 +7,7 @@
 #include <map>
 #include <ranges>
 #include <thread>
+#include <utility>
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
@@ -71,16 +72,34 @@ struct Checked {
   std::string release;  // Of this node.
 };
 
-Outcome<Checked> await_equality(const Check& command, Context context) {
-  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
-  // By the node's clock, not by ours: the two may differ.
-  const auto now = milliseconds_of_stamp(text_field(asked->object, "hlc"));
+// The moment from which members must be equal. By the node's clock, not by ours: the two may
+// differ.
+struct Round {
+  std::uint64_t cut;
+  std::uint64_t records_taken;  // From peers, since the node's start.
+};
+
+Outcome<Round> round_from(const Json& status) {
+  const auto now = milliseconds_of_stamp(text_field(status, "hlc"));
   if (!now) {
     return trouble("the node's reply to STARLING STATUS has no clock reading",
                    "starling version   (the daemon must have the same version)");
   }
-  const auto cut = cut_after(*now);
+  const auto& counters = part(status, "counters");
+  return Round{cut_after(*now),
+               number_field(counters, "rumours_taken") + number_field(counters, "exchanged_in")};
+}
+
+// Members are compared one by one. This node may have been equal to one of them, and then have got
+// a record from another that the first still lacks. So if records have come, a second round
+// follows.
+Outcome<Checked> await_equality(const Check& command, Context context) {
+  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
+  if (!asked) return std::unexpected(asked.error());
+  const auto first = round_from(asked->object);
+  if (!first) return std::unexpected(first.error());
+  auto cut = first->cut;
+  bool is_last_round = false;
 
   const auto start = Clock::now();
   for (;;) {
@@ -91,6 +110,14 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
     const auto roster = ask_roster(asked->client);
     if (!roster) return std::unexpected(roster.error());
     const auto verdict = judge(*roster, cut, command.is_whole_roster);
+    if (verdict.is_equal() && verdict.members > 2 && !std::exchange(is_last_round, true)) {
+      const auto status = asked->client.ask({"STARLING", "STATUS"});
+      if (!status) return std::unexpected(status.error());
+      const auto second = round_from(parse_json(status->text));
+      if (!second) return std::unexpected(second.error());
+      if (second->records_taken != first->records_taken) cut = second->cut;
+      continue;
+    }
     const auto took = std::chrono::duration_cast<Milliseconds>(Clock::now() - start);
     if (verdict.is_equal() || took >= command.within) {
       context.output.end_progress();

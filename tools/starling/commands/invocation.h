@@ -104,11 +104,11 @@ struct Watch {
 
 struct Check {
   bool is_whole_roster = false;
-  Milliseconds within{15'000};
+  Milliseconds within{30'000};
 };
 struct Upgrade {
   std::string to;  // A release; empty: any that is new.
-  Milliseconds within{15'000};
+  Milliseconds within{30'000};
 };
 struct Diff {
   std::vector<std::string> sides;  // One member: compare this node with it. Two: A and B.
