@@ -127,6 +127,46 @@ struct Rumours {
   # The message has all that the node wrote after that, up to its newest record, or newer versions.
   # A receiver takes the tombstone of a replaced collection only if it has taken all messages since
   # the stamp of that tombstone, and never from `repair`.
+  thinned @6 :Thinned;
+  # Null unless the link, or one before it, has fallen behind.
+}
+
+struct Thinned {
+  # A link that has fallen behind leaves out versions that their writer has overwritten. The last
+  # version before a full hour is never left out. (Without this struct a version is left out only for
+  # one of the same second in the same message.)
+  newest @0 :UInt64;
+  # hlc: the message stands for all writes after `follows` up to here.
+  until @1 :UInt64;
+  # hlc: the successors of what this message and earlier ones leave out were made up to here. So
+  # the period from `follows` to `until` is thinned out. 0: nothing is left out.
+  skipped @2 :UInt64;
+  # The sequences that the message uses beside those of its records.
+}
+
+struct RumourEcho {
+  # Sent behind every few kB of rumours. The receiver sends it back at once, with `isAnswer`. From
+  # the delay the sender learns how many rumours the link carries.
+  number @0 :UInt64;
+  isAnswer @1 :Bool;
+}
+
+struct Covered {
+  # Ends a repair during which writes went on, so that roots may never be equal. The initiator says
+  # that all differences have moved, that it has refused nothing, and that it holds all durably. The
+  # responder answers if the last two are true for it. Then each holds all that the other held at
+  # `cut`, or successors.
+  session @0 :UInt64;
+  cut @1 :UInt64;
+  # The first cut of the repair.
+  ended @2 :UInt64;
+  # A cut that contains all that the sender holds now.
+  frontier @3 :List(Level);
+  # As in FullHeartbeat, at `cut`, when the repair began.
+  isPartial @4 :Bool;
+  # A record was removed since that cut, or a merge has made a sibling. The repair counts
+  # when another one has ended whose first cut is `ended` or later.
+  isAnswer @5 :Bool;
 }
 
 struct RumourAck {

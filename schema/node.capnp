@@ -86,6 +86,8 @@ struct Frame {
     # neither side wants is closed after a minute.
     survey @25 :Survey;
     surveyReply @26 :SurveyReply;
+    rumourEcho @27 :Gossip.RumourEcho;
+    covered @28 :Gossip.Covered;
   }
   ahead @13 :UInt64;
   # In milliseconds: how far `hlc` is ahead of the sender's wall clock, if that is more than clocks
@@ -124,6 +126,9 @@ struct Survey {
   topic @4 :Topic;
   key @5 :Data;
   # Null unless the topic is a key.
+  wantsFrontiers @6 :Bool;
+  # Roots have differed. Members without this root report their frontier for the requester, and all
+  # send their frontiers to their neighbours for a while.
 }
 
 enum Topic {
@@ -145,6 +150,14 @@ struct SurveyReply {
   # The newest 16 at most. Members that hold a further one are in `different`.
   metrics @5 :List(MemberMetrics);
   # Only those that were in no earlier reply.
+  frontiers @6 :List(MemberFrontier);
+  # Likewise.
+}
+
+struct MemberFrontier {
+  # This member holds durably all that the requester held `age` cuts before that of the survey.
+  place @0 :UInt32;
+  age @1 :UInt32;
 }
 
 struct KeyVersion {

@@ -289,6 +289,8 @@ struct PullReply {
   # In key order, about 256 KiB, at most 4096; at least one if any matches.
   valueBytes @5 :List(UInt64);
   # Where heads were wanted: the length of each value. Else empty.
+  withholds @6 :Bool;
+  # A wanted record may be stored, and will not be sent. Otherwise the missing ones have been removed.
 }
 
 struct Push {

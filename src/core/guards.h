@@ -67,6 +67,14 @@ enum class Guard : std::uint8_t {
   replacement_last,    // The base record of a replacement is made after its elements.
   replacement_no_gap,  // Its rumour is refused if a rumour with its elements may be missing.
   replacement_held,    // A repair holds it back until its elements are stored.
+  // ---- writes that never pause
+  successor_has_value,    // An amendment without its value is no successor of that value.
+  successor_before_base,  // An element is not skipped if its replacement is sent.
+  held_after_successors,  // A skipped version counts as held when its successor is.
+  cover_without_refusal,  // A repair proves nothing if either side has refused a record.
+  cover_first_cut,        // It proves only its first cut.
+  cover_after_removal,    // If a record was removed meanwhile, the next repair must end.
+  frontier_successors,    // A frontier is passed on only at a cut that has all its successors.
   // ---- within one node
   value_hash,  // A record whose value does not match its hash counts as missing.
   last_of_them,

@@ -1,104 +1,214 @@
 #include "gossip/forward_log.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "core/limits.h"
 #include "gossip/limits.h"
 #include "gossip/rumours.h"
 
 namespace starling::gossip {
+namespace {
 
-std::size_t ForwardLog::add(Rumours message, std::vector<core::NodeId> receivers) {
+// The memory of one entry in the queue of a link.
+constexpr std::size_t bytes_per_receiver = 56;
+
+}
+
+// ---- the log ------------------------------------------------------------------------------------
+
+std::size_t ForwardLog::add(const Rumours& message, std::vector<core::NodeId> receivers) {
   if (receivers.empty()) return 0;
-  message.first_sequence = ++numbers_;
+  const auto number = ++numbers_;
+  for (const auto peer : receivers) links_[peer].queue.insert(number);
+  LoggedRumours logged{.follows = message.follows,
+                       .oldest = newest_of(message),
+                       .newest = newest_of(message),
+                       .records = message.records,
+                       .thinned_until = message.thinned.value_or(Thinned{}).until};
+  for (const auto& one : *message.records) {
+    logged.oldest = std::min(logged.oldest, one.record.head.made().hlc);
+  }
   const auto bytes = size_of(message);
-  bytes_ += bytes;
-  waiting_.push_back({std::move(message), bytes, std::move(receivers)});
+  bytes_ += bytes + receivers.size() * bytes_per_receiver;
+  compaction_.on_added(bytes);
+  waiting_.emplace(number, Waiting{std::move(logged), message.route, message.origin, bytes,
+                                   std::move(receivers)});
+  if (is_too_large() && compaction_.is_due()) compact();
   std::size_t dropped = 0;
-  // The newest message always stays, whatever its size.
-  while (waiting_.size() > 1 && bytes_ > limits::rumour_log_bytes_max) {
-    if (!waiting_.front().receivers.empty()) dropped += waiting_.front().message.records->size();
-    drop_front();
+  while (is_too_large()) {
+    dropped += waiting_.begin()->second.records->size();
+    drop(waiting_.begin()->first);
   }
   return dropped;
 }
 
-void ForwardLog::drop_front() {
-  bytes_ -= waiting_.front().bytes;
-  waiting_.pop_front();
+// The newest message always stays, whatever its size.
+bool ForwardLog::is_too_large() const {
+  return waiting_.size() > 1 && bytes_ > limits::rumour_log_bytes_max;
 }
 
-std::vector<std::pair<core::NodeId, Rumours>> ForwardLog::take(core::Instant now) {
-  std::vector<std::pair<core::NodeId, Rumours>> taken;
-  const auto first = numbers_ + 1 - waiting_.size();
-  for (auto number = std::max(look_from_, first); number <= numbers_; ++number) {
-    auto& waiting = waiting_[number - first];
-    std::erase_if(waiting.receivers, [&](core::NodeId peer) {
-      if (!send(peer, waiting, now)) return false;
-      taken.emplace_back(peer, waiting.message);
-      return true;
-    });
-  }
-  look_from_ = numbers_ + 1;
-  while (!waiting_.empty() && waiting_.front().receivers.empty()) drop_front();
-  return taken;
+void ForwardLog::release(std::uint64_t number, core::NodeId peer) {
+  auto& waiting = waiting_.at(number);
+  auto& link = links_.at(peer);
+  link.queue.erase(number);
+  link.run.left.erase({waiting.origin, number});
+  std::erase(waiting.receivers, peer);
+  bytes_ -= bytes_per_receiver;
+  if (!waiting.receivers.empty()) return;
+  bytes_ -= waiting.bytes;
+  waiting_.erase(number);
 }
 
-// A message larger than the window is sent alone.
-bool ForwardLog::send(core::NodeId peer, const Waiting& waiting, core::Instant now) {
-  auto& window = windows_[peer];
-  if (window.full_at) return false;
-  const auto& message = waiting.message;
-  if (window.bytes > 0 && window.bytes + waiting.bytes > core::limits::rumour_window_bytes) {
-    window.full_at = message.first_sequence;
-    return false;
+void ForwardLog::drop(std::uint64_t number) {
+  for (const auto peer : std::vector{waiting_.at(number).receivers}) release(number, peer);
+}
+
+void ForwardLog::compact() {
+  const auto newest =
+      std::ranges::max(waiting_ | std::views::values | std::views::transform(&Waiting::newest));
+  std::vector run_ends{last_cut_end(newest)};
+  for (const auto& [peer, link] : links_) run_ends.push_back(link.run.end);
+  std::ranges::sort(run_ends);
+  std::map<core::NodeId, std::vector<std::uint64_t>> by_origin;
+  for (const auto& [number, waiting] : waiting_ | std::views::reverse) {
+    if (waiting.origin) by_origin[waiting.origin].push_back(number);
   }
-  if (window.bytes == 0) window.moved_at = now;
-  window.bytes += waiting.bytes;
-  window.messages.push_back(
-      {message.first_sequence, waiting.bytes, message.records->front().record.head.made().hlc});
-  return true;
+  const auto before = bytes_;
+  for (const auto& numbers : std::views::values(by_origin)) {
+    for (SuccessorSearch search; const auto number : numbers) search.visit(waiting_.at(number));
+    Waiting* later = nullptr;
+    for (const auto number : numbers) {
+      auto& waiting = waiting_.at(number);
+      waiting.remove_overwritten(run_ends);
+      bytes_ -= std::exchange(waiting.bytes, size_of(Rumours{.records = waiting.records}));
+      bytes_ += waiting.bytes;
+      if (!waiting.records->empty()) {
+        later = &waiting;
+        continue;
+      }
+      if (later != nullptr && later->follows == waiting.newest) later->absorb(waiting);
+      drop(number);
+    }
+  }
+  compaction_.on_compacted(before, bytes_);
+}
+
+// ---- links --------------------------------------------------------------------------------------
+
+std::optional<Rumours> ForwardLog::take(core::NodeId peer, core::Instant now,
+                                        std::optional<core::Hlc> run_end) {
+  const auto found = links_.find(peer);
+  if (found == links_.end() || is_window_full(peer)) return std::nullopt;
+  auto& link = found->second;
+  if (run_end && link.run.left.empty()) begin_run(link, *run_end);
+  while (!link.run.left.empty() || (!run_end && !link.queue.empty())) {
+    if (auto message = pack(peer, link, now)) return message;
+  }
+  return std::nullopt;
+}
+
+void ForwardLog::begin_run(Link& link, core::Hlc end) {
+  // Messages that the last run has left to a later cut need no second look before that cut.
+  auto number = link.run.end == end ? link.queue.upper_bound(link.run.seen) : link.queue.begin();
+  auto& run = link.run = {.end = end, .first = numbers_, .seen = numbers_, .oldest = end};
+  while (number != link.queue.end()) {
+    const auto& waiting = waiting_.at(*number);
+    if (waiting.oldest > end) {
+      ++number;
+      continue;
+    }
+    run.first = std::min(run.first, *number);
+    run.oldest = std::min(run.oldest, waiting.oldest);
+    run.left.emplace(waiting.origin, *number);
+    number = link.queue.erase(number);
+  }
+  std::map<core::NodeId, SuccessorSearch> searches;
+  for (const auto& [origin, of_run] : run.left | std::views::reverse) {
+    if (origin) searches[origin].visit(waiting_.at(of_run));
+  }
+}
+
+std::optional<Rumours> ForwardLog::pack(core::NodeId peer, Link& link, core::Instant now) {
+  const auto& left = link.run.left;
+  std::vector numbers{left.empty() ? *link.queue.begin() : left.begin()->second};
+  const auto& first = waiting_.at(numbers.front());
+  RumourPacker packer{left.empty() ? core::Hlc{} : link.run.end};
+  packer.add(first);
+  for (const auto& [origin, number] : left | std::views::drop(1)) {
+    const auto& next = waiting_.at(number);
+    if (!origin || origin != first.origin || next.route != first.route || !packer.add(next)) break;
+    numbers.push_back(number);
+  }
+  std::optional<Rumours> message;
+  if (!packer.is_empty()) {
+    message = packer.message();
+    message->first_sequence = numbers.back();
+    message->route = first.route;
+    message->origin = first.origin;
+    if (link.on_its_way.empty()) link.moved_at = now;
+    link.on_its_way.push_back({numbers.back(), size_of(*message), first.oldest});
+    link.bytes_on_its_way += link.on_its_way.back().bytes;
+  }
+  for (const auto number : numbers) release(number, peer);
+  return message;
 }
 
 void ForwardLog::on_ack(core::NodeId peer, std::uint64_t through, core::Instant now) {
-  const auto found = windows_.find(peer);
-  if (found == windows_.end()) return;
-  auto& window = found->second;
-  window.moved_at = now;
-  while (!window.messages.empty() && window.messages.front().number <= through) {
-    window.bytes -= window.messages.front().bytes;
-    window.messages.pop_front();
+  const auto found = links_.find(peer);
+  if (found == links_.end()) return;
+  auto& link = found->second;
+  link.moved_at = now;
+  while (!link.on_its_way.empty() && link.on_its_way.front().number <= through) {
+    link.bytes_on_its_way -= link.on_its_way.front().bytes;
+    link.on_its_way.pop_front();
   }
-  if (const auto next = std::exchange(window.full_at, {})) look_from_ = std::min(look_from_, *next);
 }
 
 void ForwardLog::on_link_moved(core::NodeId peer, core::Instant now) {
-  if (const auto found = windows_.find(peer); found != windows_.end()) found->second.moved_at = now;
+  if (const auto found = links_.find(peer); found != links_.end()) found->second.moved_at = now;
 }
 
 void ForwardLog::on_link_ended(core::NodeId peer) {
-  windows_.erase(peer);
-  for (auto& waiting : waiting_) std::erase(waiting.receivers, peer);
+  const auto found = links_.find(peer);
+  if (found == links_.end()) return;
+  const auto& link = found->second;
+  while (!link.run.left.empty()) release(link.run.left.begin()->second, peer);
+  while (!link.queue.empty()) release(*link.queue.begin(), peer);
+  links_.erase(found);
 }
 
 void ForwardLog::give_up_silent(core::Instant bound) {
   std::vector<core::NodeId> silent;
-  for (const auto& [peer, window] : windows_) {
-    if (window.bytes > 0 && window.moved_at < bound) silent.push_back(peer);
+  for (const auto& [peer, link] : links_) {
+    if (!link.on_its_way.empty() && link.moved_at < bound) silent.push_back(peer);
   }
   for (const auto peer : silent) on_link_ended(peer);
 }
 
+// ---- what is known ------------------------------------------------------------------------------
+
+bool ForwardLog::is_window_full(core::NodeId peer) const {
+  const auto found = links_.find(peer);
+  return found != links_.end() &&
+         found->second.bytes_on_its_way >= core::limits::rumour_window_bytes;
+}
+
 bool ForwardLog::has_unsent(core::NodeId peer, std::uint64_t number) const {
-  const auto found = windows_.find(peer);
-  return found != windows_.end() && found->second.full_at && *found->second.full_at <= number;
+  const auto found = links_.find(peer);
+  if (found == links_.end()) return false;
+  const auto& link = found->second;
+  return (!link.run.left.empty() && link.run.first <= number) ||
+         (!link.queue.empty() && *link.queue.begin() <= number);
 }
 
 bool ForwardLog::is_behind(core::NodeId peer, core::Hlc bound) const {
-  const auto found = windows_.find(peer);
-  if (found == windows_.end()) return false;
-  const auto& messages = found->second.messages;
-  return !messages.empty() && messages.front().oldest <= bound;
+  const auto found = links_.find(peer);
+  if (found == links_.end()) return false;
+  const auto& link = found->second;
+  return (!link.on_its_way.empty() && link.on_its_way.front().oldest <= bound) ||
+         (!link.run.left.empty() && link.run.oldest <= bound) ||
+         (!link.queue.empty() && waiting_.at(*link.queue.begin()).oldest <= bound);
 }
 
 }

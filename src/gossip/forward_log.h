@@ -1,7 +1,7 @@
 #pragma once
 // The messages of other nodes that this one forwards, until they are sent. A link carries at most
-// one window of them that its peer has not acknowledged, so a slow link holds up no other. Messages
-// that no longer fit are dropped and left to repair.
+// one window of them that its peer has not acknowledged, so a slow link holds up no other. It skips
+// overwritten versions (gossip/thinning.h). Messages that no longer fit are left to repair.
 //
 // They are apart from this node's own writes (gossip/rumours.h) because they need not wait for a
 // sync, and because no client waits for them. They are not sent again on a new link: by then the
@@ -9,24 +9,27 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
-#include "core/id_map.h"
 #include "core/ids.h"
 #include "core/stamp.h"
 #include "core/time.h"
 #include "gossip/messages.h"
+#include "gossip/thinning.h"
 
 namespace starling::gossip {
 
 class ForwardLog {
  public:
   // `message` has records. Returns the number of records that were dropped to make room.
-  std::size_t add(Rumours message, std::vector<core::NodeId> receivers);
-  // The messages to send now, with their receivers.
-  std::vector<std::pair<core::NodeId, Rumours>> take(core::Instant now);
+  std::size_t add(const Rumours& message, std::vector<core::NodeId> receivers);
+  // The next message for this peer, or none. `run_end`: as in RumourLog::take.
+  std::optional<Rumours> take(core::NodeId peer, core::Instant now,
+                              std::optional<core::Hlc> run_end = std::nullopt);
   // The peer has handled all messages up to this number.
   void on_ack(core::NodeId peer, std::uint64_t through, core::Instant now);
   // The link carries data.
@@ -35,40 +38,56 @@ class ForwardLog {
   // Gives up on links that have been silent since `bound`: their frames may have been dropped.
   void give_up_silent(core::Instant bound);
 
-  // A record stamped at or below `bound` is on its way to the peer.
+  // The peer must acknowledge messages before it gets the next one.
+  bool is_window_full(core::NodeId peer) const;
+  // A record stamped at or below `bound` is on its way to the peer, or next in line.
   bool is_behind(core::NodeId peer, core::Hlc bound) const;
   // The number of the newest message.
   std::uint64_t newest() const { return numbers_; }
-  // A message up to this number waits for the peer's window. Ask after take().
+  // A message up to this number, or a successor of its records, waits to be sent to the peer.
   bool has_unsent(core::NodeId peer, std::uint64_t number) const;
   std::size_t bytes() const { return bytes_; }
 
  private:
-  struct Waiting {
-    Rumours message;
-    std::size_t bytes;
-    std::vector<core::NodeId> receivers;  // Peers that have not been sent it yet.
+  struct Waiting : LoggedRumours {
+    Route route = Route::tree;
+    core::NodeId origin{};
+    std::size_t bytes = 0;
+    std::vector<core::NodeId> receivers{};  // Peers that have not been sent it yet.
   };
   struct OnItsWay {
     std::uint64_t number;
     std::size_t bytes;
     core::Hlc oldest;
   };
-  struct Window {
-    std::deque<OnItsWay> messages;
-    std::size_t bytes = 0;
+  struct Run {
+    core::Hlc end{};
+    std::uint64_t first = 0;  // The least number that it had.
+    std::uint64_t seen = 0;   // The newest number when it began.
+    core::Hlc oldest{};
+    std::set<std::pair<core::NodeId, std::uint64_t>> left{};  // Origins and numbers.
+  };
+  struct Link {
+    Run run;
+    std::set<std::uint64_t> queue;  // The numbers of the messages that wait beside the run.
+    std::deque<OnItsWay> on_its_way;
+    std::size_t bytes_on_its_way = 0;
     core::Instant moved_at;
-    std::optional<std::uint64_t> full_at;  // While it is full: the first message that did not fit.
   };
 
-  bool send(core::NodeId peer, const Waiting& waiting, core::Instant now);
-  void drop_front();
+  void begin_run(Link& link, core::Hlc end);
+  // Takes the next messages out of the run, or one out of the queue. None: all were skipped.
+  std::optional<Rumours> pack(core::NodeId peer, Link& link, core::Instant now);
+  void release(std::uint64_t number, core::NodeId peer);
+  void drop(std::uint64_t number);
+  bool is_too_large() const;
+  void compact();
 
-  std::deque<Waiting> waiting_;
+  std::map<std::uint64_t, Waiting> waiting_;  // By number.
   std::size_t bytes_ = 0;
   std::uint64_t numbers_ = 0;
-  std::uint64_t look_from_ = 1;  // Messages below this number wait for full windows.
-  core::IdMap<Window> windows_;
+  std::map<core::NodeId, Link> links_;
+  CompactionSchedule compaction_;
 };
 
 }

@@ -1,9 +1,12 @@
 #include "gossip/heartbeats.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "core/guards.h"
+#include "core/limits.h"
+#include "gossip/limits.h"
 
 namespace starling::gossip {
 namespace {
@@ -58,7 +61,14 @@ RootVerdict Heartbeats::on_heartbeat(core::NodeId id, const Heartbeat& heard, co
   }
   // A newer cut was already found equal, so this heartbeat was delayed and is out of date.
   if (known.equal_at && heard.cut <= *known.equal_at) return RootVerdict::stale;
-  if (!std::exchange(known.differs, true)) known.differs_since = heard.cut;
+  if (heard.frozen || ours.frozen) known.lags_until = {};
+  if (heard.cut > known.lags_until && !std::exchange(known.differs, true)) {
+    known.differs_since = heard.cut;
+  }
+  if (!known.awaited) known.awaited = {heard.cut.second + limits::awaited_cuts};
+  if (known.unmatched.size() == core::limits::cuts_kept)
+    known.unmatched.erase(known.unmatched.begin());
+  known.unmatched.push_back(heard);
   known.has_confirmed = false;
   return RootVerdict::differs;
 }
@@ -77,8 +87,47 @@ void Heartbeats::on_equal(core::NodeId id, core::Cut cut, const merkle::Summary&
   if (known.equal_at && *known.equal_at >= cut) return;
   known.equal_at = cut;
   known.must_learn |= std::exchange(known.differs, false);
+  known.awaited.reset();
+  known.covered_at = {};
+  std::erase_if(known.unmatched, [cut](const Heartbeat& one) { return one.cut <= cut; });
+  known.lags_until = {known.unmatched.empty() ? 0 : cut.second + 2 * core::limits::cuts_kept};
   known.confirmed = root;
-  known.has_confirmed = true;
+  known.has_confirmed = known.unmatched.empty();
+}
+
+void Heartbeats::on_covered(core::NodeId id, std::optional<core::Cut> cut, core::Cut ended) {
+  auto& known = peers_[id];
+  if (known.awaited) known.awaited = known.covered_at = ended;
+  if (!cut || known.equal_at >= cut) return;
+  known.equal_at = cut;
+  known.differs = false;
+  known.lags_until = {cut->second + limits::proof_counts_cuts};
+}
+
+std::vector<std::pair<core::NodeId, Heartbeat>> Heartbeats::take_matched(
+    core::FunctionRef<bool(const Heartbeat&)> is_ours) {
+  std::vector<std::pair<core::NodeId, Heartbeat>> matched;
+  for (auto& [id, known] : peers_) {
+    const auto newest_first = known.unmatched | std::views::reverse;
+    const auto found = std::ranges::find_if(newest_first, is_ours);
+    if (found == newest_first.end() || known.equal_at >= found->cut) continue;
+    const auto& heard = matched.emplace_back(id, *found).second;
+    on_equal(id, heard.cut, heard.root);
+    known.lags_until = {heard.cut.second + 2 * core::limits::cuts_kept};
+  }
+  return matched;
+}
+
+void Heartbeats::on_link_up(core::NodeId id) {
+  const auto known = peers_.find(id);
+  if (known == peers_.end()) return;
+  known->second.awaited.reset();
+  known->second.lags_until = {};
+}
+
+core::Cut Heartbeats::awaited_for(core::NodeId id, core::Cut newest) const {
+  const auto* const known = peer(id);
+  return known != nullptr && known->awaited ? std::min(*known->awaited, newest) : newest;
 }
 
 const Heartbeats::Peer* Heartbeats::peer(core::NodeId id) const {

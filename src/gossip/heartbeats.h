@@ -8,6 +8,7 @@
 #include <span>
 #include <vector>
 
+#include "core/function_ref.h"
 #include "core/id_map.h"
 #include "core/ids.h"
 #include "core/prng.h"
@@ -50,12 +51,32 @@ class Heartbeats {
 
   // A session has found both roots equal at `cut`.
   void on_equal(core::NodeId peer, core::Cut cut, const merkle::Summary& root);
+  // A repair has moved all that differed by the cut `ended`. If `cut` is set, each node holds what
+  // the other held then, although their roots may differ.
+  void on_covered(core::NodeId peer, std::optional<core::Cut> cut, core::Cut ended);
+  // Late rumours have changed our roots. Returns, for each peer, the newest heartbeat that had
+  // differed and whose root `is_ours` now, and counts it as equal.
+  std::vector<std::pair<core::NodeId, Heartbeat>> take_matched(
+      core::FunctionRef<bool(const Heartbeat&)> is_ours);
+  // Rumours may have queued up while there was no link.
+  void on_link_up(core::NodeId peer);
+  // A repair with this peer waits only for the rumours up to this cut. Under steady writes there
+  // are always later ones.
+  core::Cut awaited_for(core::NodeId peer, core::Cut newest) const;
   void forget(core::NodeId peer) { peers_.erase(peer); }
 
   struct Peer {
-    std::optional<core::Cut> equal_at;
-    bool differs = false;       // At the newest cut that could be compared.
+    std::optional<core::Cut> equal_at;  // Each node holds all that the other held then.
+    // At the newest cut that could be compared, unless the peer only lags: see `lags_until`.
+    bool differs = false;
     core::Cut differs_since{};  // The first of the cuts at which it has differed without a break.
+    // Equality was last proven late, or without equal roots. Up to this cut, other roots are
+    // expected.
+    core::Cut lags_until{};
+    core::Cut covered_at{};  // The end of the last such repair. The next one begins there.
+    std::optional<core::Cut>
+        awaited;  // See awaited_for(). None: no root has differed since a proof.
+    std::vector<Heartbeat> unmatched;  // The last ones that have differed.
     bool is_frozen = false;
     merkle::Summary confirmed;  // The last root of this peer that was equal to ours.
     bool has_confirmed = false;

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 
 namespace starling::gossip::limits {
 
@@ -19,10 +20,34 @@ inline constexpr std::size_t value_resent_max = 128;
 inline constexpr std::size_t rumour_overhead_bytes = 256;
 // Unacknowledged messages of one peer. Far more than the peer's window can hold.
 inline constexpr std::size_t rumour_receipts_max = 32 * 1024;
+// The send window of a link. The least one takes half a second at 64 kbit/s.
+inline constexpr std::size_t send_window_least = 4 * 1024;
+inline constexpr std::size_t send_window_start = 16 * 1024;
+// Rumours may add this much to the round trip of a link, and half of that round trip. Repairs and
+// questions of operators wait in the same queue.
+inline constexpr auto queue_delay = 250ms;
+// Beyond this round trip the window is the least one. It is well below the time for which a cut is
+// kept.
+inline constexpr auto round_trip_max = 4s;
+// A full link is drained this often, to measure its round trip without a queue of its own.
+inline constexpr auto round_trip_measured_every = 10s;
+// A link has fallen behind if its window is full for this long. Shorter bursts keep every version.
+inline constexpr auto behind_after = 500ms;
+// It tries every version again after the first time, which doubles with each failure.
+inline constexpr auto thinning_least = 2s;
+inline constexpr auto thinning_most = 64s;
+// An echo is sent again after this time: a full queue may have dropped it.
+inline constexpr auto echo_timeout = 5s;
 // After a network outage delayed rumours arrive, and until then roots differ. Repair waits until no
 // such rumour was seen for this long.
 inline constexpr auto catch_up_quiet = 2s;
 // But it waits no longer than this: if rumours still arrive then, they will not be enough.
 inline constexpr auto catch_up_max = 5s;
+// When roots begin to differ, a repair waits for the rumours of this many further cuts. A link that
+// lags a little has then ended a run, and roots are equal at its end.
+inline constexpr std::uint64_t awaited_cuts = 4;
+// A peer that lags counts as equal for this many cuts after the one that was proven. That leaves
+// time for the next proof, also over several hops.
+inline constexpr std::uint64_t proof_counts_cuts = 45;
 
 }

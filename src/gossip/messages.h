@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <initializer_list>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -115,6 +116,16 @@ struct TreeUpdate {
   friend bool operator==(const TreeUpdate&, const TreeUpdate&) = default;
 };
 
+// Says that a message of rumours, or one before it, leaves out versions (gossip/thinning.h).
+struct Thinned {
+  core::Hlc newest{};  // The message stands for all writes after Rumours::follows up to here.
+  // Versions were left out for successors that were made up to this reading. The receiver holds
+  // this period only when it has the messages up to there.
+  core::Hlc until{};
+  std::uint64_t skipped = 0;  // The sequences that the message uses beside those of its records.
+  friend bool operator==(const Thinned&, const Thinned&) = default;
+};
+
 // Records that the sender has just accepted, pushed over a link at once. Sequences number the
 // records that the sender has accepted since its start, from 1, without versions that were
 // superseded before they could be sent. A gap between two messages of a link means that rumours
@@ -130,9 +141,12 @@ struct Rumours {
   // The message has all that its maker wrote after this reading, up to its newest record, or newer
   // versions. Without meaning for Route::repair.
   core::Hlc follows{};
+  std::optional<Thinned> thinned{};
 
   // Sequence of the last record; for an empty message, of the record before it.
-  std::uint64_t through() const { return first_sequence + records->size() - 1; }
+  std::uint64_t through() const {
+    return first_sequence + records->size() + (thinned ? thinned->skipped : 0) - 1;
+  }
   friend bool operator==(const Rumours&, const Rumours&) = default;
 };
 
@@ -145,6 +159,26 @@ struct RumourAck {
   // `through` is the number of a forwarded message, and says only that it was merged or refused.
   bool is_of_forwarded = false;
   friend bool operator==(const RumourAck&, const RumourAck&) = default;
+};
+
+// Travels behind rumours, and is sent back at once. So its sender learns what the link carries,
+// however late the receiver syncs (gossip/send_window.h).
+struct RumourEcho {
+  std::uint64_t number = 0;
+  bool is_answer = false;
+  friend bool operator==(const RumourEcho&, const RumourEcho&) = default;
+};
+
+// A repair has moved all that differed, and the sender has refused nothing and holds it durably.
+// The initiator says so first, and the responder answers in kind. See stability/coverage.h.
+struct Covered {
+  std::uint64_t session = 0;
+  core::Cut cut{};                // The first cut of the repair.
+  core::Cut ended{};              // Contains all that the sender holds now.
+  std::vector<Level> frontier{};  // The sender's at `cut`, when the repair began.
+  bool is_partial = false;        // As in stability::FinishedRepair.
+  bool is_answer = false;
+  friend bool operator==(const Covered&, const Covered&) = default;
 };
 
 }

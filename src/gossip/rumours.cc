@@ -2,19 +2,15 @@
 
 #include <algorithm>
 #include <functional>
+#include <iterator>
 #include <utility>
+#include <vector>
 
+#include "core/guards.h"
 #include "core/limits.h"
 #include "gossip/limits.h"
 
 namespace starling::gossip {
-namespace {
-
-std::size_t size_of(const ports::KeyedRecord& record) {
-  return record.key.size() + record.record.value.size() + core::record_header_bytes_max;
-}
-
-}
 
 std::size_t size_of(const Rumours& message) {
   std::size_t bytes = limits::rumour_overhead_bytes;
@@ -23,9 +19,14 @@ std::size_t size_of(const Rumours& message) {
 }
 
 core::Hlc newest_of(const Rumours& message) {
-  core::Hlc newest;
+  auto newest = message.thinned ? message.thinned->newest : core::Hlc{};
   for (const auto& one : *message.records) newest = std::max(newest, one.record.head.made().hlc);
   return newest;
+}
+
+bool has_all_successors(const Rumours& message) {
+  return !message.thinned || core::meets(core::Guard::held_after_successors,
+                                         message.thinned->until <= message.thinned->newest);
 }
 
 // ---- the log ------------------------------------------------------------------------------------
@@ -68,11 +69,52 @@ void RumourLog::add(ports::KeyedRecord record, std::size_t call_bytes) {
     chunks_.back().close();
   }
   if (!supersede(record)) append(std::move(record));
-  // The newest chunk always stays, whatever its size.
-  while (chunks_.size() > 1 &&
-         (bytes_ > limits::rumour_log_bytes_max || records_ > limits::rumour_log_records_max)) {
-    give_up_front();
+  if (is_too_large() && compaction_.is_due()) compact();
+  while (is_too_large()) give_up_front();
+}
+
+// The newest chunk always stays, whatever its size.
+bool RumourLog::is_too_large() const {
+  return chunks_.size() > 1 &&
+         (bytes_ > limits::rumour_log_bytes_max || records_ > limits::rumour_log_records_max);
+}
+
+// Searches the chunks from this sequence on that begin at or below this reading.
+void RumourLog::find_successors(std::uint64_t from, core::Hlc up_to) {
+  SuccessorSearch search;
+  for (auto& chunk : std::ranges::subrange{chunk_at(from), chunks_.end()} | std::views::reverse) {
+    if (chunk.oldest > up_to) continue;
+    chunk.close();
+    search.visit(chunk);
   }
+}
+
+void RumourLog::compact() {
+  std::vector run_ends{last_cut_end(chunks_.back().newest)};
+  for (const auto id : linked_) {
+    if (const auto peer = peers_.find(id); peer != peers_.end())
+      run_ends.push_back(peer->second.run_end);
+  }
+  std::ranges::sort(run_ends);
+  find_successors(begin(),
+                  chunks_.back().follows);  // The newest chunk may be in the middle of a call.
+  const auto before = std::exchange(bytes_, 0);
+  records_ = 0;
+  for (auto& chunk : std::exchange(chunks_, {})) {
+    const auto end = chunk.end();
+    chunk.remove_overwritten(run_ends);
+    if (!chunks_.empty() && chunks_.back().records->empty()) {
+      chunk.absorb(chunks_.back());
+      chunk.first = chunks_.back().first;
+      chunks_.pop_back();
+    }
+    chunk.removed = end - chunk.first - chunk.records->size();
+    chunk.bytes = size_of(chunk.records);
+    bytes_ += chunk.bytes;
+    records_ += chunk.records->size();
+    chunks_.push_back(std::move(chunk));
+  }
+  compaction_.on_compacted(before, bytes_);
 }
 
 void RumourLog::drop_before(core::Hlc bound) {
@@ -122,7 +164,7 @@ void RumourLog::append(ports::KeyedRecord record) {
   if (!fits) {
     if (!chunks_.empty()) chunks_.back().close();
     const auto follows = chunks_.empty() ? gone_ : chunks_.back().newest;
-    chunks_.push_back({.first = end_, .oldest = stamp, .newest = stamp, .follows = follows});
+    chunks_.push_back({{.follows = follows, .oldest = stamp}, end_});
   }
   auto& chunk = chunks_.back();
   chunk.places[std::hash<core::BytesView>{}(record.key)] = chunk.records->size();
@@ -130,6 +172,7 @@ void RumourLog::append(ports::KeyedRecord record) {
   chunk.newest = stamp;
   chunk.bytes += bytes;
   bytes_ += bytes;
+  compaction_.on_added(bytes);
   ++records_;
   ++end_;
 }
@@ -201,26 +244,62 @@ void RumourLog::rewind(Peer& peer, std::uint64_t begin, core::Hlc gone) {
   peer.bytes_on_its_way = 0;
 }
 
-std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::Instant now) {
+// A message larger than the window is sent alone.
+bool RumourLog::has_room_for(const Peer& peer, const Chunk& chunk) {
+  return peer.on_its_way.empty() ||
+         peer.bytes_on_its_way + chunk.bytes <= core::limits::rumour_window_bytes;
+}
+
+bool RumourLog::is_window_full(core::NodeId id) const {
+  const auto peer = peers_.find(id);
+  return peer != peers_.end() && peer->second.next < end_ &&
+         !has_room_for(peer->second, *chunk_at(peer->second.next));
+}
+
+std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::Instant now,
+                                       std::optional<core::Hlc> run_end) {
   const auto found = peers_.find(id);
   if (found == peers_.end() || !linked_.contains(id)) return std::nullopt;
   auto& peer = found->second;
-  const auto chunk = chunk_at(peer.next);
-  if (chunk == chunks_.end() || chunk->newest >= bound) return std::nullopt;
-  // A message larger than the window is sent alone.
-  const bool has_room = peer.bytes_on_its_way + chunk->bytes <= core::limits::rumour_window_bytes;
-  if (!has_room && !peer.on_its_way.empty()) return std::nullopt;
+  auto chunk = chunk_at(peer.next);
+  const auto is_ready = [&](auto one) { return one != chunks_.end() && one->newest < bound; };
+  if (!is_ready(chunk) || !has_room_for(peer, *chunk)) return std::nullopt;
+  // A repair has overtaken the rumours, or another member has forwarded them.
+  while (run_end && chunk->newest <= peer.held && is_ready(std::next(chunk))) ++chunk;
+  if (run_end && chunk->oldest > peer.run_end) {
+    if (chunk->oldest > *run_end) return std::nullopt;
+    peer.run_end = *run_end;
+    find_successors(chunk->first, *run_end);
+  }
+  const auto oldest = chunk->oldest;
+  RumourPacker packer{peer.run_end};
+  for (; is_ready(chunk) && packer.add(*chunk); ++chunk) chunk->close();
+  if (packer.is_empty()) return std::nullopt;  // The successors are not durable yet.
+  auto message = packer.message();
+  note_sent(peer, message, oldest, std::prev(chunk)->end(), now);
+  return message;
+}
 
-  const auto count = chunk->records->size();
+// Gives the message the peer's sequences up to `end`, and the successors that are still to come.
+void RumourLog::note_sent(Peer& peer, Rumours& message, core::Hlc oldest, std::uint64_t end,
+                          core::Instant now) {
+  const auto count = message.records->size();
+  const auto newest = newest_of(message);
+  const auto skipped = end - peer.next - count;
+  if (peer.thinned_until <= message.follows) peer.thinned_from = oldest;
+  if (message.thinned) peer.thinned_until = std::max(peer.thinned_until, message.thinned->until);
+  if (skipped > 0 || peer.thinned_until > message.follows) {
+    message.thinned = {newest, peer.thinned_until, skipped};
+  }
+  message.first_sequence = peer.next;
   counts_.sent += count;
-  if (chunk->end() <= peer.told) counts_.resent += count;
-  chunk->close();
-  peer.on_its_way.push_back({chunk->end(), count, chunk->bytes, chunk->oldest, chunk->newest, now});
-  peer.bytes_on_its_way += chunk->bytes;
-  peer.next = chunk->end();
-  peer.told = std::max(peer.told, peer.next);
-  return Rumours{
-      .first_sequence = chunk->first, .records = chunk->records, .follows = chunk->follows};
+  counts_.skipped += skipped;
+  if (end <= peer.told) counts_.resent += count;
+  const auto bytes = size_of(message.records);
+  peer.on_its_way.push_back({end, count, bytes, oldest, newest, now, has_all_successors(message)});
+  peer.bytes_on_its_way += bytes;
+  peer.next = end;
+  peer.told = std::max(peer.told, end);
 }
 
 std::optional<Rumours> RumourLog::hurry(core::NodeId id) const {
@@ -243,7 +322,7 @@ core::Result<void> RumourLog::on_ack(core::NodeId id, const RumourAck& ack) {
     records += answered.records;
     peer.bytes_on_its_way -= answered.bytes;
     peer.answered = answered.end;
-    peer.newest_answered = answered.newest;
+    if (answered.has_all_successors) peer.newest_answered = answered.newest;
     // The acknowledgement gives only the number of refused records, not which ones.
     if (ack.refused > 0) note_gap(peer, answered.oldest, answered.newest);
     peer.on_its_way.pop_front();
@@ -287,6 +366,7 @@ bool RumourLog::is_behind(core::NodeId id, core::Hlc bound) const {
   const auto found = peers_.find(id);
   if (found == peers_.end()) return false;
   const auto& peer = found->second;
+  if (has_unsent(id, bound)) return true;
   if (!peer.on_its_way.empty()) return peer.on_its_way.front().oldest <= bound;
   const auto chunk = chunk_at(peer.answered);
   return chunk != chunks_.end() && chunk->oldest <= bound;
@@ -295,8 +375,11 @@ bool RumourLog::is_behind(core::NodeId id, core::Hlc bound) const {
 bool RumourLog::has_unsent(core::NodeId id, core::Hlc bound) const {
   const auto found = peers_.find(id);
   if (found == peers_.end()) return false;
-  const auto chunk = chunk_at(found->second.next);
-  return chunk != chunks_.end() && chunk->oldest <= bound;
+  const auto& peer = found->second;
+  const auto chunk = chunk_at(peer.next);
+  if (chunk == chunks_.end()) return false;
+  return (chunk->oldest <= peer.thinned_until ? std::min(peer.thinned_from, chunk->oldest)
+                                              : chunk->oldest) <= bound;
 }
 
 bool RumourLog::has_overflowed(core::NodeId id, core::Hlc bound) const {

@@ -11,9 +11,12 @@
 // is sent once for each sync. Both versions belong to one message, so whatever is known about the
 // message (sent, acknowledged, refused, dropped) holds for both.
 //
+// A peer that has fallen behind skips overwritten versions, and a full log frees them before it
+// drops anything: see gossip/thinning.h.
+//
 // A peer *holds* a stamp when every write of this process stamped at or below it survives power
 // loss at the peer, or a newer record of the same key does. Acknowledgements prove that as long as
-// no record was dropped or refused. After such a gap only an equal root proves it.
+// no record was dropped or refused. After such a gap only a comparison proves it.
 
 #include <cstdint>
 #include <deque>
@@ -28,6 +31,7 @@
 #include "core/stamp.h"
 #include "core/time.h"
 #include "gossip/messages.h"
+#include "gossip/thinning.h"
 
 namespace starling::gossip {
 
@@ -35,6 +39,7 @@ namespace starling::gossip {
 struct RumourCounts {
   std::uint64_t sent = 0;  // Counted once for each peer.
   std::uint64_t resent = 0;
+  std::uint64_t skipped = 0;  // Overwritten before their turn on a link. Once for each peer.
   std::uint64_t acknowledged = 0;
   std::uint64_t declined = 0;  // Refused by a peer.
   std::uint64_t dropped = 0;   // Left the log before every peer had acknowledged them.
@@ -42,8 +47,10 @@ struct RumourCounts {
 
 // The approximate size of the message in memory, in bytes. It is smaller on the wire.
 std::size_t size_of(const Rumours& message);
-// The newest clock reading at which one of its records was made; zero if it has none.
+// The newest clock reading of the writes for which the message stands; zero if there is none.
 core::Hlc newest_of(const Rumours& message);
+// Whether the successors of all versions that were left out are in this message or before it.
+bool has_all_successors(const Rumours& message);
 
 class RumourLog {
  public:
@@ -68,7 +75,12 @@ class RumourLog {
   void on_link_moved(core::NodeId peer, core::Instant now);
   // The next message for a linked peer, or none when everything is sent or the window is full. It
   // holds only records stamped below `bound`; this node may still lose records above it.
-  std::optional<Rumours> take(core::NodeId peer, core::Hlc bound, core::Instant now);
+  // `run_end`: the link has fallen behind. Its next run ends at this reading, which is at or after
+  // the last cut and not in the future. Later writes wait.
+  std::optional<Rumours> take(core::NodeId peer, core::Hlc bound, core::Instant now,
+                              std::optional<core::Hlc> run_end = std::nullopt);
+  // The peer must acknowledge rumours before it gets the next message.
+  bool is_window_full(core::NodeId peer) const;
   // Returns an empty message that asks the peer to sync the rumours in flight. Returns none if no
   // rumour is in flight or the peer is not linked.
   std::optional<Rumours> hurry(core::NodeId peer) const;
@@ -85,7 +97,7 @@ class RumourLog {
   core::Hlc held_by_all() const;
   // The peer has not acknowledged some record stamped at or below `bound`.
   bool is_behind(core::NodeId peer, core::Hlc bound) const;
-  // Such a record still waits to be sent to the peer.
+  // Such a record, or its successor, still waits to be sent to the peer.
   bool has_unsent(core::NodeId peer, core::Hlc bound) const;
   // The log has dropped such a record while the peer was linked, and no equal root has followed.
   bool has_overflowed(core::NodeId peer, core::Hlc bound) const;
@@ -106,19 +118,16 @@ class RumourLog {
 
  private:
   // Consecutive records that one message carries. Records are added until it is closed.
-  struct Chunk {
-    std::uint64_t first;  // Sequence of its first record.
-    core::Hlc oldest;     // Covers all records added, superseded ones included.
-    core::Hlc newest;
-    core::Hlc follows;  // As in Rumours.
-    SharedRecords records{};
+  struct Chunk : LoggedRumours {
+    std::uint64_t first = 0;    // Sequence of its first record.
+    std::uint64_t removed = 0;  // The number of overwritten records that were freed.
     std::size_t bytes = 0;
     // Until it is closed: the place of the newest version of each key, by the key's hash. If two
     // keys have the same hash, one of them may be sent in several versions.
     std::map<std::size_t, std::size_t> places{};
     bool is_closed = false;
 
-    std::uint64_t end() const { return first + records->size(); }
+    std::uint64_t end() const { return first + records->size() + removed; }
     void close();
   };
   struct OnItsWay {
@@ -128,6 +137,7 @@ class RumourLog {
     core::Hlc oldest;
     core::Hlc newest;
     core::Instant sent_at;
+    bool has_all_successors;
   };
   struct Peer {
     std::uint64_t next = 1;      // Sequence to be sent next.
@@ -141,6 +151,10 @@ class RumourLog {
     core::Hlc gap_begin;        // Range of dropped or refused records; zero: none.
     core::Hlc gap_end;
     core::Hlc overflow_end;  // The newest record that was dropped while the peer was linked.
+    core::Hlc run_end;
+    // Versions from the first reading on were skipped for successors up to the second one.
+    core::Hlc thinned_from;
+    core::Hlc thinned_until;
   };
 
   bool supersede(ports::KeyedRecord& record);
@@ -148,6 +162,12 @@ class RumourLog {
   std::deque<Chunk>::iterator chunk_at(std::uint64_t sequence);
   std::deque<Chunk>::const_iterator chunk_at(std::uint64_t sequence) const;
   std::uint64_t begin() const { return chunks_.empty() ? end_ : chunks_.front().first; }
+  bool is_too_large() const;
+  void find_successors(std::uint64_t from, core::Hlc up_to);
+  void compact();
+  static bool has_room_for(const Peer& peer, const Chunk& chunk);
+  void note_sent(Peer& peer, Rumours& message, core::Hlc oldest, std::uint64_t end,
+                 core::Instant now);
   void give_up_front();
   void drop_front();
   void trim();
@@ -161,6 +181,7 @@ class RumourLog {
   core::Hlc gone_;  // The newest stamp that has left the log.
   std::map<core::NodeId, Peer> peers_;
   std::set<core::NodeId> linked_;  // May contain nodes that are not peers yet.
+  CompactionSchedule compaction_;
   RumourCounts counts_;
 };
 

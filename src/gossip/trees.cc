@@ -64,6 +64,14 @@ void Trees::on_link_up(core::NodeId peer) {
   links_.emplace(peer, Link{});
 }
 
+void Trees::on_direct(core::NodeId origin) {
+  if (!links_.contains(origin)) return;
+  trees_[origin].parent = origin;
+  for (auto& [peer, link] : links_) {
+    if (peer != origin && insert_origin(link.declined, origin)) updates_[peer][origin] = false;
+  }
+}
+
 void Trees::on_peer_silent(core::NodeId peer) {
   if (!links_.contains(peer)) return;
   for (auto& [origin, tree] : trees_) {

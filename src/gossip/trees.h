@@ -45,6 +45,8 @@ class Trees {
   void on_missed(core::NodeId origin);
 
   void on_link_up(core::NodeId peer);
+  // The link to this origin works, so no other neighbour need forward its messages.
+  void on_direct(core::NodeId origin);
   // The peer does not answer now. Its link may resume, and then its grafts and prunes still apply.
   void on_peer_silent(core::NodeId peer);
   void on_link_ended(core::NodeId peer);

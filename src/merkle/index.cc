@@ -232,6 +232,8 @@ void Index::on_loser(BytesView key, const RecordHead& stored, const RecordHead& 
 void Index::on_removed(BytesView key, const RecordHead& stored, core::Hlc ended_at) {
   if (has_passed(key, stored)) return;
   auto& in = *inside_;
+  constexpr std::uint64_t unsettled_cuts_max = 4;  // Between the newest cut and the present.
+  removed_by_ = {newest_cut().second + unsettled_cuts_max};
   const auto cut = core::cut_of(ended_at);
   if (stored.made().hlc <= ended_at && is_counted() && in.settling.can_end_at(cut)) {
     const auto delta = Summary{} - in.summary_of(key, &stored);

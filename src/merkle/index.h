@@ -119,6 +119,9 @@ class Index {
   // `ended_at` is the stamp of that delete. Earlier cuts then keep the record, so they do not
   // depend on when a node removes it. They lose it if the removal is late or memory is short.
   void on_removed(core::BytesView key, const core::RecordHead& stored, core::Hlc ended_at = {});
+  // Whether such a removal may have taken a record out of `cut`, or out of a later one, since the
+  // end of `cut`.
+  bool has_removed_since(core::Cut cut) const { return removed_by_ > cut; }
 
   // ---- cuts -----------------------------------------------------------------------------------
   // Reports the time. A cut is applied when `hlc` is `settle_ms` beyond its end. Frees changes that
@@ -208,6 +211,7 @@ class Index {
 
   struct Inside;
   std::unique_ptr<Inside> inside_;
+  core::Cut removed_by_;  // The last removal lies before the end of this cut.
 };
 
 }

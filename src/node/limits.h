@@ -78,7 +78,7 @@ inline constexpr std::size_t deferred_rumour_bytes_max = 4 * 1024 * 1024;
 // The size of the unacknowledged publications on one link. Further ones are dropped.
 inline constexpr std::uint64_t publications_waiting_bytes_max = 1024 * 1024;
 // A message waits this long for the repair of earlier writes that the log of rumours has dropped.
-// Only equal roots end that wait, and under steady overload there are none.
+// Under steady overload that repair may never end.
 inline constexpr auto publication_repair_timeout = std::chrono::seconds{30};
 // The event of a replacement goes before those of its elements if they are among this many.
 inline constexpr std::ptrdiff_t events_searched_max = 64;
@@ -89,6 +89,8 @@ inline constexpr std::uint64_t publication_overhead_bytes = 64;
 // If a peer acknowledges no rumour for this long, and the link carries no data either, the rumours
 // are lost although the link is up. The link is closed and opened again.
 inline constexpr auto rumour_answer_timeout = 25s;
+// What a message of rumours takes on a link beside its records: the heads of frame, TLS and TCP.
+inline constexpr std::size_t rumour_frame_bytes = 128;
 // WAIT commands at the same time: one per connection.
 inline constexpr std::size_t waits_max = 16 * 1024;
 // Scans of applications that wait for the store. The worker pool has room for twice
@@ -122,6 +124,9 @@ inline constexpr std::uint64_t forwarded_age_ms_max = 30'000;
 inline constexpr std::size_t repaired_forwarded_max = 64;
 // Surveys of one topic in which a node takes part at a time. Each holds some sets of members.
 inline constexpr std::size_t surveys_max = 64;
+// A node of a small cluster starts a survey this often while it has no proof that a member without
+// a link is equal.
+inline constexpr std::uint64_t survey_interval_cuts = 10;
 // Short, because a person waits. The replies of 1,250 members take half of this time.
 inline constexpr auto survey_timeout = 3s;
 

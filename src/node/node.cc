@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/little_endian.h"
+#include "gossip/limits.h"
 #include "node/limits.h"
 
 namespace starling::node {
@@ -23,22 +24,26 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 options.sync_later_ms(), options.site, options.release},
                prng.fork("membership")},
       neighbours_{shared_, members_, prng.fork("neighbours")},
-      forwarding_{shared_, neighbours_},
+      forwarding_{shared_, members_, neighbours_},
       surveys_{
           shared_,
           members_,
           neighbours_,
           {.has_root = [this](const auto& theirs) { return exchange_.has_root_of(theirs); },
            .look_up = [this](auto key, auto done) { key_reports_.look_up(key, std::move(done)); },
-           .measure = [this] { return own_metrics(); }}},
+           .measure = [this] { return own_metrics(); },
+           .on_frontiers_wanted =
+               [this] { frontier_gossip_.on_surveyed(storage_.index.newest_cut()); },
+           .on_covered_by = [this](auto member, auto cut) { rumours_.on_equal(member, cut); }}},
       heartbeats_{prng.fork("heartbeats")},
       router_{shared_, members_, paths_},
       tracker_{shared_},
-      rumours_{shared_, neighbours_, forwarding_},
+      rumours_{shared_, neighbours_, forwarding_, heartbeats_},
+      proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
       joining_{shared_, tracker_, members_, neighbours_, persisted, prng.fork("joining")},
-      sessions_{shared_, heartbeats_, forwarding_, prng.fork("sessions")},
+      sessions_{shared_, heartbeats_, forwarding_, proofs_, prng.fork("sessions")},
       exchange_{shared_,
-                {members_, neighbours_, heartbeats_, router_},
+                {members_, neighbours_, heartbeats_, router_, frontier_gossip_},
                 {tracker_, rumours_, sessions_, joining_},
                 prng.fork("relay")},
       compares_{shared_, members_, sessions_, neighbours_, surveys_},
@@ -80,7 +85,6 @@ Effects Node::end_turn(core::Now now) {
   sessions_.update_local_state(exchange_.may_send_roots());
   // After on_new_cut(), which compares roots: an equal root shows which writes a peer holds.
   rumours_.end_turn();
-  forwarding_.end_turn();
   surveys_.end_turn();
   // Paused writes run now, so that they are in the batch of this turn.
   local_calls_.end_turn();
@@ -204,6 +208,7 @@ void Node::on(LinkUp&& event) {
   rumours_.on_link_up(event.peer, event.continues);
   event.continues ? publications_.on_link_drained(event.peer)
                   : publications_.on_link_up(event.peer);
+  heartbeats_.on_link_up(event.peer);
   sessions_.on_link_up(event.peer);
   shared_.links.on_up(event);
   paths_.on_link_up(event.peer);
@@ -250,8 +255,10 @@ void Node::on(LinkDrained&& event) {
 }
 
 void Node::on(AwaitEquality&&) {
-  if (!neighbours_.is_large()) return exchange_.on_someone_waits();
-  if (exchange_.may_send_roots()) surveys_.ask_for_root(exchange_.recent_heartbeat());
+  if (!neighbours_.is_large()) exchange_.on_someone_waits();
+  const bool needs_survey = neighbours_.is_large() || exchange_.has_unproven_member();
+  if (needs_survey && exchange_.may_send_roots())
+    surveys_.ask_for_root(exchange_.recent_heartbeat());
 }
 
 void Node::on(LinkMoved&& event) {
@@ -446,6 +453,21 @@ void Node::on_new_cut() {
   watch_conflicts();
   watch_paths();
   exchange_.collect_roots();
+  survey_unproven();
+}
+
+// While writes go on, a member without a link may never have the root of this node.
+void Node::survey_unproven() {
+  const auto newest = storage_.index.newest_cut().second;
+  const bool is_busy =
+      core::cut_of(storage_.index.largest_hlc()).second + gossip::limits::proof_counts_cuts >
+      newest;
+  const bool is_due =
+      rumours_.has_waits() || (is_busy && newest % limits::survey_interval_cuts ==
+                                              options_.id.value % limits::survey_interval_cuts);
+  if (is_due && !shared_.is_frozen() && exchange_.has_unproven_member()) {
+    surveys_.ask_for_root(exchange_.recent_heartbeat());
+  }
 }
 
 membership::Condition Node::condition() const {

@@ -35,6 +35,7 @@
 #include "node/overlay/neighbours.h"
 #include "node/overlay/refused_peers.h"
 #include "node/overlay/router.h"
+#include "node/replication/coverage_proofs.h"
 #include "node/replication/forwarding.h"
 #include "node/replication/heartbeat_exchange.h"
 #include "node/replication/publications.h"
@@ -142,6 +143,14 @@ class Node {
   core::Result<void> on_body(core::NodeId peer, gossip::RumourAck&& ack) {
     return rumours_.on_ack(peer, ack);
   }
+  core::Result<void> on_body(core::NodeId peer, gossip::RumourEcho&& echo) {
+    rumours_.on_echo(peer, echo);
+    return {};
+  }
+  core::Result<void> on_body(core::NodeId peer, gossip::Covered&& covered) {
+    proofs_.on_covered(peer, covered);
+    return {};
+  }
   core::Result<void> on_body(core::NodeId peer, reconcile::Message&& message);
   core::Result<void> on_body(core::NodeId peer, CompareRequest&& request);
   core::Result<void> on_body(core::NodeId peer, CompareCancel&& cancel);
@@ -187,6 +196,7 @@ class Node {
   void watch();
   void log_missing_links();
   void on_new_cut();
+  void survey_unproven();
   void send_condition();
   membership::Condition condition() const;
 
@@ -198,6 +208,7 @@ class Node {
   void add_stability(Status& status);
   void add_members(Status& status);
   MemberStatus status_of(const membership::Member& member) const;
+  void add_surveyed(MemberStatus& row) const;
   std::string name_of(core::NodeId id) const;
 
   Shared shared_;
@@ -217,6 +228,8 @@ class Node {
   LinkNews link_news_;
   HorizonTracker tracker_;
   RumourTraffic rumours_;
+  FrontierGossip frontier_gossip_;
+  CoverageProofs proofs_;
   Joining joining_;
   Sessions sessions_;
   HeartbeatExchange exchange_;

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "core/limits.h"
+#include "gossip/limits.h"
 #include "node/node.h"
 
 namespace starling::node {
@@ -197,11 +198,28 @@ MemberStatus Node::status_of(const membership::Member& member) const {
       }
     }
   }
-  // An idle neighbour seldom sends its root, so the survey may be newer.
-  const auto surveyed = surveys_.result_for(id);
-  row.equal_at = std::max(row.equal_at, surveyed.equal_at);
-  row.differs = row.differs || (row.is_distant && surveyed.differs);
+  add_surveyed(row);
   return row;
+}
+
+// An idle neighbour seldom sends its root, so the survey may be newer. A member may
+// only lag: then a proof has come through others since its root began to differ.
+void Node::add_surveyed(MemberStatus& row) const {
+  const auto surveyed = surveys_.result_for(row.id);
+  row.equal_at = std::max(row.equal_at, surveyed.equal_at);
+  const auto covered_at = std::max(surveyed.covered_at, storage_.stability.covered_with(row.id));
+  if (covered_at != core::Cut{}) row.equal_at = std::max(row.equal_at, {covered_at});
+  const auto only_lags = [&](core::Cut differs_since) {
+    return !row.is_frozen && !shared_.is_frozen() && row.equal_at >= differs_since &&
+           row.equal_at->second + gossip::limits::proof_counts_cuts >=
+               storage_.index.newest_cut().second;
+  };
+  const auto* const heard = heartbeats_.peer(row.id);
+  if (!row.is_distant && heard != nullptr && only_lags(heard->differs_since)) row.differs = false;
+  const bool is_news =
+      row.is_distant || heard == nullptr || heard->equal_at < surveyed.differs_since;
+  row.differs |=
+      !row.is_linked && surveyed.differs && is_news && !only_lags(surveyed.differs_since);
 }
 
 void Node::add_members(Status& status) {

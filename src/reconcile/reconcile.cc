@@ -1,6 +1,7 @@
 #include "reconcile/reconcile.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "core/guards.h"
@@ -12,6 +13,7 @@ namespace {
 
 // Cells are useless until all have arrived, whereas a walk repairs a part in each short contact.
 constexpr std::size_t sessions_in_vain_max = 2;
+constexpr core::Duration walks_for = std::chrono::seconds{30};
 
 bool is_answer(const Message& message) {
   return std::holds_alternative<ProbeReply>(message) ||
@@ -106,6 +108,11 @@ Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& eff
   options.offers_sketch =
       options.purpose == Purpose::repair &&
       (in_vain == sessions_in_vain_.end() || in_vain->second < sessions_in_vain_max);
+  if (options.purpose == Purpose::repair) {
+    const auto walks = walks_until_.extract(options.peer);
+    options.offers_sketch &= walks.empty() || now >= walks.mapped();
+    options.shares_link = full_links_.erase(options.peer) > 0;
+  }
   const SessionContext context{index_, local_state_, present_cut_, pace_ ? &*pace_ : nullptr};
   auto& session = sessions_[id];
   session = std::make_unique<Session>(std::move(options), context, prng_.fork("session"));
@@ -254,6 +261,7 @@ void Reconcile::reap(core::Instant now) {
     const bool is_done =
         session.outcome() != Outcome::refused && session.outcome() != Outcome::failed;
     if (session.were_cells_in_vain()) ++sessions_in_vain_[options.peer];
+    if (session.outcome() == Outcome::incomplete) walks_until_[options.peer] = now + walks_for;
     if (is_done) {
       sessions_in_vain_.erase(options.peer);
       scheduler_.on_done(options.peer, session.cut());

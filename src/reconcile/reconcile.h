@@ -15,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "core/prng.h"
@@ -51,6 +52,8 @@ class Reconcile {
   // horizon, roster and digest version. Neither side is frozen. Call it for every such heartbeat.
   void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root,
                      core::Instant now);
+  // Rumours fill the link to `peer`. The next repair leaves them room.
+  void on_link_full(core::NodeId peer) { full_links_.insert(peer); }
   // Opens a repair without waiting for a root, unless one is running or none may run now.
   void repair_now(core::NodeId peer, core::Instant now, Effects& effects);
   // This node is about to send a peer this many records as rumours.
@@ -121,6 +124,10 @@ class Reconcile {
   // For each peer, the number of sessions with Session::were_cells_in_vain() since the last
   // completed repair.
   std::map<core::NodeId, std::size_t> sessions_in_vain_;
+  // The last repair with these peers has ended without equal roots. Until then the next one walks
+  // at once, because it would walk after the cells anyway.
+  std::map<core::NodeId, core::Instant> walks_until_;
+  std::set<core::NodeId> full_links_;
   std::uint64_t compares_ = 0;
 };
 

@@ -65,16 +65,23 @@ core::Hlc Stability::held_with(core::NodeId id) const {
 void Stability::on_own_cut(core::Cut cut) {
   own_cut_ = std::max(own_cut_, std::min(cut, own_cut_max_.value_or(cut)));
   if (auto* us = find(self_)) us->frontier = own_cut_;
+  std::erase_if(raises_, [&](const Raise& raise) {
+    const bool is_old = raise.rests_on.second + core::limits::cuts_kept <= cut.second;
+    if (is_old) oldest_passed_on_ = std::max(oldest_passed_on_, raise.rests_on);
+    return is_old;
+  });
+  if (raises_.empty()) raises_.shrink_to_fit();
   review();
 }
 
-void Stability::on_equal(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier) {
+void Stability::raise_frontiers(core::NodeId member, core::Cut cut,
+                                std::span<const core::Cut> frontier, core::Cut rests_on) {
   auto* const them = find(member);
   if (them == nullptr) return;
-  raise_frontier(*them, cut);
+  raise_frontier(*them, cut, rests_on);
   if (frontier.size() == members_.size()) {
     for (std::size_t i = 0; i < members_.size(); ++i) {
-      raise_frontier(members_[i], std::min(frontier[i], cut));
+      raise_frontier(members_[i], std::min(frontier[i], cut), rests_on);
     }
   }
   review();
@@ -107,8 +114,9 @@ void Stability::on_acknowledgements(std::span<const core::Cut> cuts) {
   review();
 }
 
-void Stability::raise_frontier(Member& member, core::Cut cut) {
+void Stability::raise_frontier(Member& member, core::Cut cut, core::Cut rests_on) {
   if (member.id == self_ || cut <= member.frontier) return;
+  raises_.push_back({member.id, member.frontier, rests_on});
   if (std::exchange(member.frontier, cut) == least_frontier_.cut) --least_frontier_.members;
   highest_frontier_ = std::max(highest_frontier_, cut);
 }
@@ -197,6 +205,20 @@ std::optional<core::Cut> Stability::frontier_of(core::NodeId id) const {
 std::vector<core::Cut> Stability::frontier() const {
   std::vector<core::Cut> cuts;
   for (const auto& member : members_) cuts.push_back(member.frontier);
+  return cuts;
+}
+
+std::vector<core::Cut> Stability::frontier_at(core::Cut cut) const {
+  auto cuts = frontier();
+  for (auto& one : cuts) one = std::min(one, cut);
+  if (!core::holds(core::Guard::frontier_successors)) return cuts;
+  if (cut < oldest_passed_on_) return {};
+  for (const auto& raise : raises_) {
+    const auto* const member = raise.rests_on > cut ? find(raise.member) : nullptr;
+    if (member == nullptr) continue;
+    auto& one = cuts[static_cast<std::size_t>(member - members_.data())];
+    one = std::min(one, raise.before);
+  }
   return cuts;
 }
 

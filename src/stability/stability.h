@@ -23,6 +23,7 @@
 #include "core/ids.h"
 #include "core/limits.h"
 #include "core/stamp.h"
+#include "stability/coverage.h"
 #include "stability/limits.h"
 #include "stability/membership_history.h"
 
@@ -48,8 +49,14 @@ class Stability {
   // and will write later. None: they count again.
   void limit_own_cut(std::optional<core::Cut> cut) { own_cut_max_ = cut; }
   // Under this roster and horizon, a member's root at `cut` equals ours. `frontier` is what the
-  // member had at that moment, in roster order; empty if it sent none.
-  void on_equal(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier);
+  // member's frontier_at(cut) was at that moment; empty if it sent none.
+  void on_equal(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier) {
+    raise_frontiers(member, cut, frontier, cut);
+  }
+  // Under this roster, this node covers the member at the cut of this repair.
+  void on_covered(core::NodeId member, const FinishedRepair& repair) {
+    raise_frontiers(member, repair.cut, repair.frontier, repair.ended);
+  }
   // This node has stored a record that was made with this stamp. If that lies before its writer
   // joined, the frontiers that outlived the join tell nothing about the record: they fall below it.
   void on_stored(const core::Stamp& made) {
@@ -116,8 +123,16 @@ class Stability {
   std::uint64_t revision() const { return revision_; }
   // In roster order, our own entry included.
   std::vector<core::Cut> frontier() const;
+  // The frontier that a node may take over if it covers this one at `cut`. It leaves out what rests
+  // on successors from later cuts. Empty if the cut is too old to tell.
+  std::vector<core::Cut> frontier_at(core::Cut cut) const;
   // None for a node that is no member.
   std::optional<core::Cut> frontier_of(core::NodeId id) const;
+  // By its frontier and its acknowledgement, the member and this node cover each other at this cut.
+  core::Cut covered_with(core::NodeId id) const {
+    const auto* const member = find(id);
+    return member == nullptr ? core::Cut{} : std::min(member->frontier, member->acknowledged);
+  }
   // The known acknowledgement of each member, in roster order. Our own entry is limited to
   // `at_most`. The list may be sent once it is durable.
   std::vector<core::Cut> acknowledgements(core::Cut at_most = {~std::uint64_t{0}}) const;
@@ -142,11 +157,20 @@ class Stability {
     core::Cut acknowledged;  // Received from `id`, for this roster.
     core::Hlc held;  // All members of a former roster with this one held everything up to here.
   };
+  // The frontier of a member has risen from `before`, by records up to the cut `rests_on`.
+  struct Raise {
+    core::NodeId member;
+    core::Cut before;
+    core::Cut rests_on;
+  };
+
   Member* find(core::NodeId id);
   const Member* find(core::NodeId id) const;
   core::Hlc held_with(core::NodeId id) const;
   void lower_frontiers_if_uncovered(const core::Stamp& made);
-  void raise_frontier(Member& member, core::Cut cut);
+  void raise_frontiers(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier,
+                       core::Cut rests_on);
+  void raise_frontier(Member& member, core::Cut cut, core::Cut rests_on);
   void raise_acknowledged(Member& member, core::Cut cut);
   // Visits all members. Call it when a cut has fallen, or when members_ has changed.
   void find_least();
@@ -168,6 +192,8 @@ class Stability {
   MembershipInterval own_interval_{};  // Cached for every turn. Zero if this node has none.
   std::uint64_t roster_hash_ = 0;
   std::vector<Member> members_;  // In order of ids.
+  std::vector<Raise> raises_;    // Those that rest on cuts after `oldest_passed_on_`.
+  core::Cut oldest_passed_on_;
   Least least_frontier_;
   Least least_acknowledged_;
   core::Cut highest_frontier_;

@@ -32,17 +32,17 @@ class RecentFrames {
     const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
     if (rumours == nullptr) return make(frame, cluster, version);
     std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
-    for (const auto& [route, first, is_awaited, records, spoken, message] : recent_) {
+    for (const auto& [route, first, is_awaited, thinned, records, spoken, message] : recent_) {
       if (route == rumours->route && first == rumours->first_sequence &&
           is_awaited == rumours->is_awaited && records == rumours->records.identity() &&
-          spoken == version) {
+          thinned == rumours->thinned && spoken == version) {
         return message.lock();
       }
     }
     auto message = make(frame, cluster, version);
     if (recent_.size() >= recent_max) recent_.erase(recent_.begin());
     recent_.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited,
-                       rumours->records.identity(), version, message});
+                       rumours->thinned, rumours->records.identity(), version, message});
     return message;
   }
 
@@ -52,6 +52,7 @@ class RecentFrames {
     gossip::Route route;
     std::uint64_t first;
     bool is_awaited;
+    std::optional<gossip::Thinned> thinned;
     const void* records;  // Sequences are never used again, so an old address does no harm.
     std::uint16_t version;
     std::weak_ptr<const core::Bytes> message;
@@ -71,6 +72,8 @@ LinkBuffer::Priority priority_of(const node::StreamBody& body, std::size_t bytes
   bool may_overtake = !std::holds_alternative<gossip::Rumours>(body) &&
                       !std::holds_alternative<node::Publication>(body) &&
                       !std::holds_alternative<membership::Introduction>(body);
+  if (const auto* const echo = std::get_if<gossip::RumourEcho>(&body))
+    may_overtake = echo->is_answer;
   if (const auto* const message = std::get_if<reconcile::Message>(&body)) {
     may_overtake = !std::holds_alternative<reconcile::Push>(*message) &&
                    !std::holds_alternative<reconcile::PullReply>(*message) &&

@@ -74,6 +74,28 @@ void fields(auto& pass, Is<gossip::Rumours> auto& rumours) {
   pass(FIELD(Route), rumours.route, UpTo{gossip::Route::repair});
   pass(FIELD(Origin), rumours.origin, or_none);
   pass(FIELD(Follows), rumours.follows);
+  pass.optional(FIELD(Thinned), rumours.thinned);
+}
+
+void fields(auto& pass, Is<gossip::Thinned> auto& thinned) {
+  pass(FIELD(Newest), thinned.newest);
+  pass(FIELD(Until), thinned.until);
+  pass(FIELD(Skipped), thinned.skipped);
+  pass.require(thinned.skipped < std::uint64_t{1} << 62, "too many skipped sequences");
+}
+
+void fields(auto& pass, Is<gossip::RumourEcho> auto& echo) {
+  pass(FIELD(Number), echo.number);
+  pass(FIELD(IsAnswer), echo.is_answer);
+}
+
+void fields(auto& pass, Is<gossip::Covered> auto& covered) {
+  pass(FIELD(Session), covered.session);
+  pass(FIELD(Cut), covered.cut);
+  pass(FIELD(Ended), covered.ended);
+  pass(FIELD(Frontier), covered.frontier, AtMost{gossip::levels_max, "levels"});
+  pass(FIELD(IsPartial), covered.is_partial);
+  pass(FIELD(IsAnswer), covered.is_answer);
 }
 
 void fields(auto& pass, Is<gossip::RumourAck> auto& ack) {

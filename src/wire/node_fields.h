@@ -42,7 +42,8 @@ void fields(auto& pass, Is<node::StreamBody> auto& body) {
               FIELD(CompareRequest), FIELD(CompareCancel), FIELD(CompareReply), FIELD(WhyRequest),
               FIELD(WhyReply), FIELD(Datagram), FIELD(Publication), FIELD(PublicationAck),
               FIELD(HasSubscribers), FIELD(Claims), FIELD(TreeUpdate), FIELD(NewHorizon),
-              FIELD(WantsLink), FIELD(Survey), FIELD(SurveyReply));
+              FIELD(WantsLink), FIELD(Survey), FIELD(SurveyReply), FIELD(RumourEcho),
+              FIELD(Covered));
 }
 
 // ---- comparisons --------------------------------------------------------------------------------
@@ -142,6 +143,7 @@ void fields(auto& pass, Is<node::Survey> auto& survey) {
   pass(FIELD(Dialler), survey.dialler, or_none);
   pass(FIELD(Topic), survey.topic, UpTo{node::Survey::Topic::metrics});
   pass.optional(FIELD(Key), survey.key, encoded_key);
+  pass(FIELD(WantsFrontiers), survey.wants_frontiers);
   pass.require(survey.key.empty() != (survey.topic == node::Survey::Topic::key),
                "the key does not match the topic");
 }
@@ -154,6 +156,14 @@ void fields(auto& pass, Is<node::SurveyReply> auto& reply) {
   pass.optional(FIELD(Versions), reply.versions,
                 AtMost{core::limits::survey_versions_max, "versions"});
   pass.optional(FIELD(Metrics), reply.metrics, AtMost{core::limits::roster_members_max, "members"});
+  pass.optional(FIELD(Frontiers), reply.frontiers,
+                AtMost{core::limits::roster_members_max, "members"});
+}
+
+void fields(auto& pass, Is<node::MemberFrontier> auto& frontier) {
+  pass(FIELD(Place), frontier.place);
+  pass.require(frontier.place < core::limits::roster_members_max, "a place beyond any roster");
+  pass(FIELD(Age), frontier.age);
 }
 
 void fields(auto& pass, Is<node::KeyVersion> auto& version) {

@@ -204,6 +204,7 @@ void fields(auto& pass, Is<reconcile::PullReply> auto& reply) {
   pass(FIELD(IsComplete), reply.is_complete);
   pass(FIELD(Records), reply.records, batch_of_records);
   pass(FIELD(ValueBytes), reply.value_bytes, batch_of_records);
+  pass(FIELD(Withholds), reply.withholds);
   pass.require(reply.value_bytes.empty() || reply.value_bytes.size() == reply.records.size(),
                "not one value length for each record");
 }

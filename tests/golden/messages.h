@@ -201,6 +201,15 @@ inline std::vector<NamedFrame> frames() {
                                                      .needed_until = {80}});
   add("gossip/forwarded_rumours",
       gossip::Rumours{81, records(), false, gossip::Route::detour, {82}, {87}});
+  add("gossip/thinned_rumours",
+      gossip::Rumours{.records = records(), .thinned = {{{91}, {92}, 93}}});
+  add("gossip/rumour_echo", gossip::RumourEcho{94, true});
+  add("gossip/covered", gossip::Covered{95, {96}, {97}, {{{12}, {"\x05"}}, {{11}}}, true, true});
+  add("node/survey_of_frontiers", node::Survey{.requester = {98}, .wants_frontiers = true});
+  add("node/survey_reply_of_frontiers",
+      node::SurveyReply{.requester = {98}, .frontiers = {{2, 99}}});
+  add("reconcile/pull_reply_withholding",
+      reconcile::Message{reconcile::PullReply{.session = {1}, .withholds = true}});
   add("gossip/forwarded_ack", gossip::RumourAck{83, 0, true});
   add("gossip/wishes", gossip::TreeUpdate{{{84}, {85}}, {{86}}});
   add("gossip/new_horizon", gossip::NewHorizon{{87}, 88});

@@ -35,7 +35,11 @@ const std::set<Guard> not_told{
     Guard::longest_generation, Guard::new_generation, Guard::reuse_removes_ttl,
     Guard::share_per_generation, Guard::expire_all, Guard::delete_leaves_ttl, Guard::ended_stay,
     Guard::late_writes_journaled, Guard::no_late_rumours, Guard::increment_copies_ttl,
-    Guard::expire_of_number};
+    Guard::expire_of_number,
+    // coverage_test.cc and thinning_test.cc have these.
+    Guard::successor_has_value, Guard::successor_before_base, Guard::held_after_successors,
+    Guard::cover_without_refusal, Guard::cover_first_cut, Guard::cover_after_removal,
+    Guard::frontier_successors};
 
 std::string broken_without(Guard guard, const Bounds& bounds, const std::vector<Action>& way) {
   core::left_out = guard;

@@ -110,7 +110,16 @@ struct Survey {
       dialler{};  // If set, this is no question: it asks that member to dial the requester.
   Topic topic = Topic::root;
   core::Bytes key{};  // Encoded; only for that topic.
+  // Roots have differed. Members without this root report their frontier for the requester, and all
+  // send their frontiers to their neighbours for a while.
+  bool wants_frontiers = false;
   friend bool operator==(const Survey&, const Survey&) = default;
+};
+// This member holds durably all that the requester held `age` cuts before that of the survey.
+struct MemberFrontier {
+  std::uint32_t place = 0;
+  std::uint32_t age = 0;
+  friend bool operator==(const MemberFrontier&, const MemberFrontier&) = default;
 };
 struct KeyVersion {
   KeyFinding finding;
@@ -125,7 +134,8 @@ struct SurveyReply {
   gossip::MemberSet equal{};
   gossip::MemberSet different{};  // From the root; for a key: from all of `versions`.
   std::vector<KeyVersion> versions{};
-  std::vector<MemberMetrics> metrics{};  // Only those that were in no earlier reply.
+  std::vector<MemberMetrics> metrics{};     // Only those that were in no earlier reply.
+  std::vector<MemberFrontier> frontiers{};  // Likewise.
   friend bool operator==(const SurveyReply&, const SurveyReply&) = default;
 };
 
@@ -136,7 +146,8 @@ using StreamBody =
                  gossip::FullHeartbeat, gossip::HeartbeatRequest, gossip::HeartbeatReply,
                  reconcile::Message, CompareRequest, CompareCancel, CompareReply, WhyRequest,
                  WhyReply, Datagram, Publication, PublicationAck, Interest, membership::Claims,
-                 gossip::TreeUpdate, gossip::NewHorizon, LinkUse, Survey, SurveyReply>;
+                 gossip::TreeUpdate, gossip::NewHorizon, LinkUse, Survey, SurveyReply,
+                 gossip::RumourEcho, gossip::Covered>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

@@ -30,6 +30,7 @@ struct Counters : replica::Counters {
   // Received, but refused: frozen, no room, corrupt, too far ahead, or excluded by horizon or
   // roster.
   std::uint64_t rumours_refused = 0;
+  std::uint64_t rumours_skipped = 0;  // Own versions that a link has left out, once for each peer.
   std::uint64_t rumours_forwarded = 0;      // Other members' records, once for each peer.
   std::uint64_t rumours_not_forwarded = 0;  // Dropped before every peer was sent them.
   std::uint64_t rumours_twice = 0;          // Messages that had come from another neighbour before.
@@ -41,6 +42,7 @@ struct Counters : replica::Counters {
   std::uint64_t heartbeats_foreign = 0;  // Not comparable: other roster, horizon or digest version.
   std::uint64_t sessions_equal = 0;
   std::uint64_t sessions_repaired = 0;
+  std::uint64_t coverage_proofs = 0;  // Proofs without equal roots, as initiator or responder.
   std::uint64_t sessions_failed = 0;
   std::uint64_t compares = 0;
   std::uint64_t descent_bytes = 0;  // Both directions, in sessions that this node opened.
@@ -97,7 +99,7 @@ struct MemberStatus {
   std::string reached_through{};
   bool is_udp_blocked = false;              // Its link carries what datagrams would carry.
   bool is_tcp_blocked = false;              // Its datagrams arrive, but no link comes up.
-  std::optional<core::Cut> equal_at{};      // The newest cut at which our roots were equal.
+  std::optional<core::Cut> equal_at{};      // The newest cut up to which both hold the same.
   bool differs = false;                     // Its newest comparable root differed from ours.
   std::optional<std::int64_t> offset_ms{};  // Its clock minus ours.
   core::NodeId inviter{};                   // The member that vouched for it; zero: none.

@@ -4,6 +4,8 @@
 //
 // Nodes send full heartbeats only while some member needs them, to purge or to become current. That
 // member names a cut. All nodes pass the cut on, and stop sending when it has passed.
+//
+// While a survey wants frontiers, nodes of any cluster send them to all linked members, in detail.
 
 #include <algorithm>
 #include <map>
@@ -12,6 +14,8 @@
 
 #include "core/ids.h"
 #include "gossip/messages.h"
+#include "node/limits.h"
+#include "stability/stability.h"
 
 namespace starling::node {
 
@@ -28,6 +32,23 @@ class FrontierGossip {
     on_needed({(newest.second / step_seconds + 2) * step_seconds}, newest, step_seconds);
   }
   core::Cut needed_until() const { return needed_until_; }
+
+  void on_surveyed(core::Cut newest) {
+    surveyed_until_ = {newest.second + limits::survey_interval_cuts + 2};
+  }
+  bool is_surveyed(core::Cut cut) const { return cut < surveyed_until_; }
+
+  // The short form of one cut for each member. In a small cluster it loses nothing.
+  static std::vector<gossip::Level> levels_of(std::span<const core::Cut> cuts,
+                                              std::uint64_t step_seconds) {
+    return gossip::levels_of(cuts, cuts.size() <= gossip::levels_max ? 1 : step_seconds);
+  }
+  // The frontier to pass on with a root at this cut.
+  std::vector<gossip::Level> levels_at(core::Cut cut, const stability::Stability& stability) const {
+    constexpr std::uint64_t detailed_step = 5;  // All levels together span 40 s.
+    return levels_of(stability.frontier_at(cut),
+                     is_surveyed(cut) ? detailed_step : stability.step_seconds());
+  }
 
   // Returns the next neighbours for which `full` has news. Call it once for each cut. Usually it
   // returns one neighbour; a hub with links to all hosts gets more, so that its round takes no
@@ -52,6 +73,7 @@ class FrontierGossip {
 
  private:
   core::Cut needed_until_;
+  core::Cut surveyed_until_;
   std::map<core::NodeId, gossip::FullHeartbeat> sent_;
   std::size_t turns_ = 0;
 };

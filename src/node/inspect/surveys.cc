@@ -30,7 +30,10 @@ constexpr core::Duration metrics_kept_for = 5s;
 void Surveys::ask_for_root(const gossip::Heartbeat& ours) {
   if (root_asked_at_ && instant() < *root_asked_at_ + between_surveys) return;
   root_asked_at_ = instant();
-  open({}, {shared_.options.id, neighbours_.next_number(), ours});
+  open({}, {.requester = shared_.options.id,
+            .number = neighbours_.next_number(),
+            .heartbeat = ours,
+            .wants_frontiers = !neighbours_.is_large() || instant() < wants_frontiers_until_});
 }
 
 void Surveys::ask_for_key(core::Bytes key, OnAnswers done) {
@@ -98,6 +101,7 @@ void Surveys::open(core::NodeId parent, const Survey& survey) {
   const auto lasts = survey.topic == Topic::root ? root_survey_lasts : limits::survey_timeout;
   open_[{survey.requester, survey.topic}] = {
       parent, survey.heartbeat, instant() + lasts, {survey.requester, survey.number}};
+  if (survey.wants_frontiers) callbacks_.on_frontiers_wanted();
   pass_on(survey, parent);
 }
 
@@ -123,6 +127,14 @@ void Surveys::answer(const Survey& survey) {
     case Topic::root:
       if (const auto is_equal = callbacks_.has_root(survey.heartbeat)) {
         (*is_equal ? ours.equal : ours.different) = self;
+      }
+      if (survey.wants_frontiers && (!neighbours_.is_large() || !ours.equal.contains(place))) {
+        const auto cut = survey.heartbeat.cut;
+        const auto frontier =
+            std::min(cut, stability.frontier_of(survey.requester).value_or(core::Cut{}));
+        const auto age = cut.second - frontier.second;
+        if (std::in_range<std::uint32_t>(age))
+          ours.frontiers = {{place, static_cast<std::uint32_t>(age)}};
       }
       return on_reply(ours);
     case Topic::metrics:
@@ -150,7 +162,8 @@ void Surveys::on_reply(const SurveyReply& reply) {
   add(open, reply);
   if (!open.has_news || reply_at_) return;
   // In a small cluster nearly all members answer the requester directly.
-  reply_at_ = instant() + (neighbours_.is_large() ? between_replies : core::Duration{});
+  const bool collects = neighbours_.is_large() || found->first.second == Topic::root;
+  reply_at_ = instant() + (collects ? between_replies : core::Duration{});
 }
 
 void Surveys::add(Open& open, const SurveyReply& reply) const {
@@ -167,6 +180,12 @@ void Surveys::add(Open& open, const SurveyReply& reply) const {
         found.versions, {}, [](const KeyVersion& one) { return one.finding.head; });
     found.different.unite(oldest->holders);
     found.versions.erase(oldest);
+  }
+  for (const auto& frontier : reply.frontiers) {
+    if (open.answered.contains(frontier.place)) continue;
+    open.answered.insert(frontier.place);
+    found.frontiers.push_back(frontier);
+    open.has_news = true;
   }
   open.answered.unite(reply.different);
   for (const auto& metrics : reply.metrics) {
@@ -197,6 +216,7 @@ void Surveys::send_replies() {
     if (open.parent) {
       shared_.out.at_once(SendFrame{open.parent, {shared_.clock.hlc(), open.found}});
       open.found.metrics = {};
+      open.found.frontiers = {};
     } else if (series.second == Topic::root) {
       note_roots(open);
     }
@@ -223,7 +243,7 @@ void Surveys::end_awaited() {
   }
 }
 
-void Surveys::note_roots(const Open& own) {
+void Surveys::note_roots(Open& own) {
   const auto& stability = shared_.replica.storage.stability;
   if (own.heartbeat.roster_hash != stability.roster_hash()) return;
   const auto members = stability.membership_history().members();
@@ -231,15 +251,26 @@ void Surveys::note_roots(const Open& own) {
     if (own.found.equal.contains(place)) {
       answered_[members[place]] = {own.heartbeat.cut};
     } else if (own.found.different.contains(place)) {
-      answered_[members[place]].differs_until = instant() + difference_counts_for;
+      auto& answered = answered_[members[place]];
+      if (instant() >= answered.differs_until) answered.differs_since = own.heartbeat.cut;
+      answered.differs_until = wants_frontiers_until_ = instant() + difference_counts_for;
     }
+  }
+  for (const auto& [place, age] : std::exchange(own.found.frontiers, {})) {
+    if (place >= members.size() || age >= own.heartbeat.cut.second) continue;
+    const core::Cut cut{own.heartbeat.cut.second - age};
+    answered_[members[place]].covers_us = cut;
+    callbacks_.on_covered_by(members[place], cut);
   }
 }
 
 Surveys::Result Surveys::result_for(core::NodeId member) const {
   const auto found = answered_.find(member);
   if (found == answered_.end()) return {};
-  return {found->second.equal_at, instant() < found->second.differs_until};
+  const auto& [equal_at, differs_until, differs_since, covers_us] = found->second;
+  const auto frontier = shared_.replica.storage.stability.frontier_of(member);
+  return {equal_at, instant() < differs_until, differs_since,
+          std::min(covers_us, frontier.value_or(core::Cut{}))};
 }
 
 }

@@ -7,7 +7,8 @@
 //   requester ──Survey──▶ a ──Survey──▶ b          requester ◀──{a}── a,  then  ◀──{a, b}── a
 //   ◀──{b}── b
 //
-// A node has one survey of each topic at a time. The result is for people. No rule depends on it.
+// A node has one survey of each topic at a time. Only WAIT relies on a result; no rule of deletes
+// does.
 
 #include <functional>
 #include <map>
@@ -22,11 +23,14 @@ namespace starling::node {
 
 class Surveys {
  public:
-  // How this node finds its own answers.
+  // How this node finds its own answers, and uses those of others.
   struct Callbacks {
     std::function<std::optional<bool>(const gossip::Heartbeat&)> has_root;  // None: unknown.
     std::function<void(core::Bytes key, std::move_only_function<void(KeyFinding)>)> look_up;
     std::function<MemberMetrics()> measure;
+    std::function<void()> on_frontiers_wanted;
+    // This member holds durably all that this node held at the cut, or successors.
+    std::function<void(core::NodeId, core::Cut)> on_covered_by;
   };
   // Takes the roster at the time of the question, and the answers. It is called once: when all
   // members that are alive have answered, or after limits::survey_timeout.
@@ -56,6 +60,8 @@ class Surveys {
   struct Result {
     std::optional<core::Cut> equal_at;  // The newest cut at which the member had our root.
     bool differs = false;               // In a survey of the last half minute, and in none since.
+    core::Cut differs_since{};
+    core::Cut covered_at{};  // Each of the two nodes holds all that the other held at this cut.
   };
   Result result_for(core::NodeId member) const;
 
@@ -67,7 +73,7 @@ class Surveys {
     gossip::Heartbeat heartbeat;
     core::Instant until;
     SurveyReply found;
-    gossip::MemberSet answered{};  // Used for the topics `key` and `metrics`.
+    gossip::MemberSet answered{};  // Members that have given a version, metrics or a frontier.
     bool has_news = false;
   };
   // A survey of this node for which somebody waits.
@@ -79,6 +85,8 @@ class Surveys {
   struct Answered {
     std::optional<core::Cut> equal_at;
     core::Instant differs_until{};
+    core::Cut differs_since{};
+    core::Cut covers_us{};
   };
 
   core::Instant instant() const { return shared_.clock.instant(); }
@@ -88,7 +96,7 @@ class Surveys {
   void answer(const Survey& survey);
   void add(Open& open, const SurveyReply& reply) const;
   void send_replies();
-  void note_roots(const Open& own);
+  void note_roots(Open& own);
   void end_awaited();
 
   Shared& shared_;
@@ -102,6 +110,7 @@ class Surveys {
   std::map<Topic, Awaited> awaited_;
 
   std::optional<core::Instant> root_asked_at_;
+  core::Instant wants_frontiers_until_{};
   std::map<core::NodeId, Answered> answered_;
 
   std::vector<OnReply> metrics_wanted_;

@@ -262,6 +262,7 @@ void Neighbours::dial(core::NodeId id) {
 }
 
 bool Neighbours::may_forward_to(core::NodeId id) const {
+  if (!is_large_) return links_.is_up(id);
   const auto peer = peers_.find(id);
   return links_.is_up(id) && peer != peers_.end() && peer->second.was_wanted;
 }

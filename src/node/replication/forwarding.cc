@@ -28,7 +28,7 @@ gossip::Trees::Verdict Forwarding::judge(gossip::Trees::Arrival arrival) {
   if (arrival.origin == shared_.options.id || !members.contains(arrival.origin)) return {};
   auto verdict = trees_.on_message(arrival);
   // A frozen node forwards no records, and a publication must not overtake them.
-  if (!neighbours_.is_large() || shared_.is_frozen()) verdict.receivers.clear();
+  if (shared_.is_frozen()) verdict.receivers.clear();
   std::erase_if(verdict.receivers, [&](core::NodeId peer) {
     return !neighbours_.may_forward_to(peer) || !members.contains(peer);
   });
@@ -44,12 +44,14 @@ std::optional<gossip::SharedRecords> Forwarding::on_rumours(core::NodeId from,
       judge({.origin = message.origin, .from = from, .route = message.route, .mark = newest.value});
   if (!verdict.is_new) {
     ++shared_.counters.rumours_twice;
-    return message.records;
+    return neighbours_.is_large() ? std::optional{message.records} : std::nullopt;
   }
+  if (verdict.receivers.empty()) return std::nullopt;
   add({.records = message.records,
        .route = verdict.route,
        .origin = message.route == Route::own ? from : message.origin,
-       .follows = message.follows},
+       .follows = message.follows,
+       .thinned = message.thinned},
       std::move(verdict.receivers));
   return std::nullopt;
 }
@@ -70,7 +72,7 @@ gossip::SharedRecords Forwarding::recent_of(const std::vector<ports::KeyedRecord
 }
 
 void Forwarding::on_repaired(core::NodeId from, gossip::SharedRecords records) {
-  if (records->empty()) return;
+  if (records->empty() || !neighbours_.is_large()) return;
   for (const auto& one : *records) trees_.on_missed(one.record.head.made().origin);
   auto receivers = neighbours_.linked();
   std::erase_if(receivers, [&](core::NodeId peer) {
@@ -79,8 +81,8 @@ void Forwarding::on_repaired(core::NodeId from, gossip::SharedRecords records) {
   add({.records = std::move(records), .route = Route::repair}, std::move(receivers));
 }
 
-void Forwarding::add(gossip::Rumours message, std::vector<core::NodeId> receivers) {
-  shared_.counters.rumours_not_forwarded += log_.add(std::move(message), std::move(receivers));
+void Forwarding::add(const gossip::Rumours& message, std::vector<core::NodeId> receivers) {
+  shared_.counters.rumours_not_forwarded += log_.add(message, std::move(receivers));
 }
 
 // Nobody waits for these acknowledgements. They only open the window, and show a cut later that
@@ -103,25 +105,32 @@ void Forwarding::acknowledge(core::NodeId peer, std::uint64_t through) {
 void Forwarding::on_cut(core::Cut newest) {
   if (std::exchange(cut_, newest) == newest) return;
   repaired_ = 0;
+  must_prune_ = true;
   for (const auto& [peer, waiting] : std::exchange(unacknowledged_, {})) {
     acknowledge(peer, waiting.through);
   }
   log_.give_up_silent(instant() - limits::rumour_answer_timeout);
 }
 
-// Tree updates go first. An update may say that this node has lost its parent, and a message of the
-// same turn that it has a new one. A child must receive the two in this order.
-void Forwarding::end_turn() {
-  auto updates = trees_.take_updates();
-  if (!neighbours_.is_large()) updates.clear();
-  for (auto& [peer, update] : updates) {
+void Forwarding::send_tree_updates() {
+  // Most members of a small cluster are linked. They need not first get each message from everyone.
+  if (std::exchange(must_prune_, false) && !neighbours_.is_large()) {
+    for (const auto peer : shared_.links.up()) {
+      const auto* const member = members_.members().find(peer);
+      if (member == nullptr || member->state == membership::MemberState::alive)
+        trees_.on_direct(peer);
+    }
+  }
+  for (auto& [peer, update] : trees_.take_updates()) {
     shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(update)}});
   }
-  if (shared_.is_frozen()) return;
-  for (auto& [peer, message] : log_.take(instant())) {
-    shared_.counters.rumours_forwarded += message.records->size();
-    shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(message)}});
-  }
+}
+
+std::optional<gossip::Rumours> Forwarding::take(core::NodeId peer,
+                                                std::optional<core::Hlc> run_end) {
+  auto message = log_.take(peer, instant(), run_end);
+  if (message) shared_.counters.rumours_forwarded += message->records->size();
+  return message;
 }
 
 }

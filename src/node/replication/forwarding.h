@@ -1,13 +1,14 @@
 #pragma once
-// Forwards other members' rumours along broadcast trees (Plumtree) in a large cluster, where a
-// writer has links to few members. gossip/trees.h chooses the receivers. A message is forwarded as
+// Forwards other members' rumours along broadcast trees (Plumtree) to the members that
+// have no link to the writer. gossip/trees.h chooses the receivers. A message is forwarded as
 // soon as it arrives: its records are durable at their writer, and every receiver applies the rules
 // for rumours itself.
 //
 //   Rumours ──▶ Trees ──new──▶ ForwardLog ──▶ neighbours that want this origin ──▶ RumourAck
 //
-// A node that has missed a message has not forwarded it either. So it sends a few recent records
-// from each repair to all neighbours. Each neighbour that had missed them does the same.
+// A node that has missed a message has not forwarded it either. So in a large cluster it sends a
+// few recent records from each repair to all neighbours. Each neighbour that had missed them does
+// the same.
 
 #include <optional>
 #include <vector>
@@ -22,13 +23,14 @@ namespace starling::node {
 
 class Forwarding {
  public:
-  // Both outlive this.
-  Forwarding(Shared& shared, const Neighbours& neighbours)
-      : shared_{shared}, neighbours_{neighbours} {}
+  // All outlive this.
+  Forwarding(Shared& shared, const membership::Membership& members, const Neighbours& neighbours)
+      : shared_{shared}, members_{members}, neighbours_{neighbours} {}
 
   void on_link_up(core::NodeId peer) {
     log_.on_link_ended(peer);
     trees_.on_link_up(peer);
+    must_prune_ = true;
   }
   void on_link_ended(core::NodeId peer);
   void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, instant()); }
@@ -37,7 +39,7 @@ class Forwarding {
   // flood all links before a tree has formed. Repairs move each of them once.
   core::Hlc oldest_forwarded() const;
 
-  // Forwards a new message, in a large cluster. For a duplicate or a message from a repair, returns
+  // Forwards a new message. For a duplicate or a message from a repair, returns
   // the records: the caller passes them to on_repaired() if their merge takes any.
   std::optional<gossip::SharedRecords> on_rumours(core::NodeId from,
                                                   const gossip::Rumours& message);
@@ -53,12 +55,16 @@ class Forwarding {
 
   // A forwarded record stamped at or below `bound` is on its way to the peer.
   bool is_bringing(core::NodeId peer, core::Hlc bound) const { return log_.is_behind(peer, bound); }
+  // See gossip::ForwardLog::take.
+  std::optional<gossip::Rumours> take(core::NodeId peer, std::optional<core::Hlc> run_end);
   const gossip::ForwardLog& log() const { return log_; }
   std::size_t bytes() const { return log_.bytes(); }
 
   // Call it in every turn, with the newest cut.
   void on_cut(core::Cut newest);
-  void end_turn();
+  // Call it before messages are taken. An update may say that this node has lost its parent, and a
+  // message of the same turn that it has a new one. A child must receive the two in this order.
+  void send_tree_updates();
 
  private:
   struct Unacknowledged {
@@ -67,15 +73,17 @@ class Forwarding {
   };
 
   core::Instant instant() const { return shared_.clock.instant(); }
-  void add(gossip::Rumours message, std::vector<core::NodeId> receivers);
+  void add(const gossip::Rumours& message, std::vector<core::NodeId> receivers);
   void acknowledge(core::NodeId peer, std::uint64_t through);
 
   Shared& shared_;
+  const membership::Membership& members_;
   const Neighbours& neighbours_;
   gossip::Trees trees_;
   gossip::ForwardLog log_;
   core::IdMap<Unacknowledged> unacknowledged_;
   core::Cut cut_;
+  bool must_prune_ = false;
   std::size_t repaired_ = 0;  // Repaired records that were forwarded since the last cut.
 };
 

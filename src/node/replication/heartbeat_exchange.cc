@@ -18,6 +18,7 @@ HeartbeatExchange::HeartbeatExchange(Shared& shared, Peers peers, Consumers cons
       neighbours_{peers.neighbours},
       heartbeats_{peers.heartbeats},
       router_{peers.router},
+      frontier_gossip_{peers.frontier_gossip},
       tracker_{consumers.tracker},
       rumours_{consumers.rumours},
       sessions_{consumers.sessions},
@@ -40,7 +41,12 @@ void HeartbeatExchange::on_full_heartbeat(core::NodeId peer, const gossip::FullH
   compare_root(peer, full.heartbeat, gossip::cuts_of(full.frontier, members));
   frontier_gossip_.on_needed(full.needed_until, storage_.index.newest_cut(),
                              stability.step_seconds());
-  if (full.wants_answer) send_full_heartbeat(peer, false);
+  if (full.wants_answer) {
+    // The peer may have our root at this cut only.
+    const auto cut = full.heartbeat.cut;
+    send_full_heartbeat(peer, has_root_of(full.heartbeat) == true ? cut : cut_reached_by_all(),
+                        false);
+  }
 }
 
 void HeartbeatExchange::on_request(core::NodeId peer, const gossip::HeartbeatRequest& request) {
@@ -89,7 +95,9 @@ bool HeartbeatExchange::send_new_root() {
 void HeartbeatExchange::collect_roots() {
   for (const auto& [peer, heartbeat] : heartbeats_.take_due(sent_cut_))
     compare_root(peer, heartbeat);
+  if (rumours_.take_has_late()) compare_again();
   neighbours_.is_large() ? send_frontiers(sent_cut_) : ask_for_roots(sent_cut_);
+  if (frontier_gossip_.is_surveyed(sent_cut_) && sent_cut_.second % 2 == 0) send_frontiers_to_all();
 }
 
 // Cuts follow a clock that may step, so this node wakes at least once a second.
@@ -178,7 +186,7 @@ void HeartbeatExchange::ask_for_roots(core::Cut newest) {
   ask(relay_.on_cut(newest, alive, clock_.instant()));
   if (newest.second % full_heartbeat_interval == 0 && tracker_.wants_frontiers()) {
     const std::vector<core::NodeId> linked{shared_.links.up().begin(), shared_.links.up().end()};
-    if (!linked.empty()) send_full_heartbeat(heartbeats_.pick(linked), true);
+    if (!linked.empty()) send_full_heartbeat(heartbeats_.pick(linked), cut_reached_by_all(), true);
   }
 }
 
@@ -191,22 +199,21 @@ void HeartbeatExchange::ask(HeartbeatRelay::Requests requests) {
 // ---- frontiers and the horizon ------------------------------------------------------------------
 
 // Calls `use` when the root is durable, unless it has changed by then.
-void HeartbeatExchange::with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use) {
-  when_root_is_durable(cut_reached_by_all(), [this, use = std::move(use)](auto heartbeat) {
+void HeartbeatExchange::with_full_heartbeat(core::Cut cut,
+                                            std::function<void(gossip::FullHeartbeat)> use) {
+  when_root_is_durable(cut, [this, use = std::move(use)](auto heartbeat) {
     if (!heartbeat) return;  // A later one will be sent.
-    const auto step = neighbours_.is_large() ? storage_.stability.step_seconds() : 1;
-    auto frontier = storage_.stability.frontier();
-    // An equal root says nothing about later cuts.
-    for (auto& known : frontier) known = std::min(known, heartbeat->cut);
+    const auto& stability = storage_.stability;
     use({.heartbeat = *heartbeat,
-         .frontier = gossip::levels_of(frontier, step),
-         .acknowledgements = gossip::levels_of(tracker_.acknowledgements(), step),
+         .frontier = frontier_gossip_.levels_at(heartbeat->cut, stability),
+         .acknowledgements =
+             FrontierGossip::levels_of(tracker_.acknowledgements(), stability.step_seconds()),
          .needed_until = frontier_gossip_.needed_until()});
   });
 }
 
-void HeartbeatExchange::send_full_heartbeat(core::NodeId peer, bool wants_answer) {
-  with_full_heartbeat([this, peer, wants_answer](gossip::FullHeartbeat full) {
+void HeartbeatExchange::send_full_heartbeat(core::NodeId peer, core::Cut cut, bool wants_answer) {
+  with_full_heartbeat(cut, [this, peer, wants_answer](gossip::FullHeartbeat full) {
     full.wants_answer = wants_answer;
     send_full(peer, std::move(full));
   });
@@ -215,9 +222,17 @@ void HeartbeatExchange::send_full_heartbeat(core::NodeId peer, bool wants_answer
 void HeartbeatExchange::send_frontiers(core::Cut newest) {
   if (tracker_.has_use()) frontier_gossip_.on_need(newest, storage_.stability.step_seconds());
   if (newest >= frontier_gossip_.needed_until()) return;
-  with_full_heartbeat([this](gossip::FullHeartbeat full) {
+  with_full_heartbeat(cut_reached_by_all(), [this](gossip::FullHeartbeat full) {
     for (const auto peer : frontier_gossip_.receivers_of(full, neighbours_.linked())) {
       send_full(peer, full);
+    }
+  });
+}
+
+void HeartbeatExchange::send_frontiers_to_all() {
+  with_full_heartbeat(cut_reached_by_all(), [this](const gossip::FullHeartbeat& full) {
+    for (const auto peer : shared_.links.up()) {
+      if (joining_.roster().contains(peer)) send_full(peer, full);
     }
   });
 }

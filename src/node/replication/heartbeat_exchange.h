@@ -39,6 +39,7 @@ class HeartbeatExchange {
     const Neighbours& neighbours;
     gossip::Heartbeats& heartbeats;
     Router& router;
+    FrontierGossip& frontier_gossip;
   };
   // The parts that act on the result of a comparison, as drawn above.
   struct Consumers {
@@ -74,6 +75,8 @@ class HeartbeatExchange {
   // ---- for operators and surveys ----------------------------------------------------------------
   // A client waits for equality, so relayed heartbeats are requested at every cut for a while.
   void on_someone_waits() { relay_.on_someone_waits(clock_.instant()); }
+  // Whether a member of a small cluster is alive, has no link, and has not had our root lately.
+  bool has_unproven_member() const;
   // False while the index is loading or between two horizons: its roots then prove nothing.
   bool may_send_roots() const;
   // This node's heartbeat at a cut that all members have reached. Its root may not be durable yet.
@@ -85,6 +88,7 @@ class HeartbeatExchange {
   // `frontier`: that of the peer, if it has sent a full heartbeat.
   void compare_root(core::NodeId peer, const gossip::Heartbeat& heartbeat,
                     std::vector<core::Cut> frontier = {});
+  void compare_again();
   bool may_repair_now(core::NodeId peer, bool is_peer_catching_up) const;
 
   gossip::Heartbeat heartbeat_at(core::Cut cut) const;
@@ -98,9 +102,10 @@ class HeartbeatExchange {
   void ask_for_roots(core::Cut newest);
   void ask(HeartbeatRelay::Requests requests);
 
-  void with_full_heartbeat(std::function<void(gossip::FullHeartbeat)> use);
-  void send_full_heartbeat(core::NodeId peer, bool wants_answer);
+  void with_full_heartbeat(core::Cut cut, std::function<void(gossip::FullHeartbeat)> use);
+  void send_full_heartbeat(core::NodeId peer, core::Cut cut, bool wants_answer);
   void send_frontiers(core::Cut newest);
+  void send_frontiers_to_all();
   void send_full(core::NodeId peer, gossip::FullHeartbeat full);
 
   Shared& shared_;
@@ -110,12 +115,12 @@ class HeartbeatExchange {
   const Neighbours& neighbours_;
   gossip::Heartbeats& heartbeats_;
   Router& router_;
+  FrontierGossip& frontier_gossip_;
   HorizonTracker& tracker_;
   RumourTraffic& rumours_;
   Sessions& sessions_;
   Joining& joining_;
   HeartbeatRelay relay_;
-  FrontierGossip frontier_gossip_;
   core::Cut sent_cut_;  // The newest cut whose root was sent, or waits for its sync.
   // The time from the end of a cut until it settles. It is longer if a member syncs later.
   std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;

@@ -1,6 +1,7 @@
 // The receiving half of HeartbeatExchange: compares a peer's Merkle root with this node's, and acts
 // on the result.
 
+#include <algorithm>
 #include <utility>
 
 #include "node/replication/heartbeat_exchange.h"
@@ -12,7 +13,8 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   // An early heartbeat may have waited since before the member was forgotten.
   if (joining_.is_forgotten(peer)) return heartbeats_.forget(peer);
   const auto* known = heartbeats_.peer(peer);
-  const bool was_equal = known != nullptr && known->equal_at && !known->differs;
+  const bool was_equal = known != nullptr && known->equal_at && known->unmatched.empty();
+  const auto covered_at = known == nullptr ? core::Cut{} : known->covered_at;
   const auto comparison =
       heartbeats_.on_heartbeat(peer, heartbeat, heartbeat_at(heartbeat.cut), storage_.index,
                                may_send_roots(), storage_.first_sendable());
@@ -33,9 +35,34 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   // Under a conflict rule, a write moves earlier ones to or from their places as siblings, in all
   // cuts at once. So roots differ until it has reached both nodes; the next root will tell.
   if (was_equal && !storage_.conflict_rules().by_prefix.empty()) return;
-  if (may_repair_now(peer, heartbeat.catching_up)) {
-    sessions_.on_root_heard(peer, heartbeat.cut, heartbeat.root);
+  if (heartbeat.cut < covered_at || !may_repair_now(peer, heartbeat.catching_up)) return;
+  if (rumours_.is_link_full(peer)) sessions_.on_link_full(peer);
+  sessions_.on_root_heard(peer, heartbeat.cut, heartbeat.root);
+}
+
+// On a link that lags, roots become equal some seconds after they were sent.
+void HeartbeatExchange::compare_again() {
+  const auto is_ours = [this](const gossip::Heartbeat& theirs) {
+    return has_root_of(theirs) == true;
+  };
+  for (const auto& [peer, heartbeat] : heartbeats_.take_matched(is_ours)) {
+    tracker_.on_equal(peer, heartbeat.cut);
+    rumours_.on_equal(peer, heartbeat.cut);
+    if (shared_.links.is_up(peer)) send_full_heartbeat(peer, heartbeat.cut, true);
   }
+}
+
+bool HeartbeatExchange::has_unproven_member() const {
+  constexpr std::uint64_t relayed_within = 20;  // Cuts: see heartbeat_relay.cc.
+  return !neighbours_.is_large() &&
+         std::ranges::any_of(members_.alive_peers(), [this](core::NodeId id) {
+           if (shared_.links.is_up(id) || !joining_.roster().contains(id)) return false;
+           const auto* const known = heartbeats_.peer(id);
+           if (known == nullptr) return true;
+           const auto equal_at = known->equal_at.value_or(core::Cut{});
+           return !known->is_frozen && (!known->unmatched.empty() ||
+                                        equal_at.second + relayed_within < sent_cut_.second);
+         });
 }
 
 // A repair is unnecessary if rumours on their way bring all missing records. But if the two nodes

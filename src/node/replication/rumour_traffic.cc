@@ -33,7 +33,9 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   if (neighbours_.is_large()) log_.drop_before(forwarding_.oldest_forwarded());
   if (continues) {
     log_.on_link_resumed(peer, clock_.instant());
+    links_[peer].window.on_resumed(clock_.instant());
   } else {
+    links_[peer] = {};
     log_.on_link_up(peer);
     intake_.on_link_up(peer);
     replica_.writer.on_rumours_missed(peer);
@@ -44,6 +46,7 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
 void RumourTraffic::on_link_down(core::NodeId peer) {
   log_.on_link_down(peer);
   intake_.on_link_down(peer);
+  links_.erase(peer);
 }
 
 // The record belongs to a cut that has passed already.
@@ -52,6 +55,9 @@ bool RumourTraffic::is_late(core::Hlc stamp) const {
 }
 
 core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours rumours) {
+  if (const auto link = links_.find(peer); rumours.thinned && link != links_.end()) {
+    link->second.heard_thinned_until = clock_.instant() + gossip::limits::round_trip_measured_every;
+  }
   if (rumours.route != gossip::Route::own) return on_forwarded(peer, std::move(rumours));
   auto arrival = intake_.on_rumours(peer, rumours);
   if (!arrival) return std::unexpected{arrival.error()};
@@ -63,7 +69,8 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
     intake_.on_kept(arrival->receipt, 0);
     return {};
   }
-  const auto newest = gossip::newest_of(rumours);
+  const auto newest =
+      gossip::has_all_successors(rumours) ? gossip::newest_of(rumours) : core::Hlc{};
   take(peer, std::move(rumours),
        [this, receipt = arrival->receipt, newest, is_refused = refuses()](std::uint64_t refused) {
          refused > 0 ? replica_.writer.on_rumours_missed(receipt.peer)
@@ -100,10 +107,10 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
                          std::move_only_function<void(std::uint64_t)> done) {
   const auto now = clock_.instant();
   const auto count = rumours.records->size();
-  if (is_late(rumours.records->front().record.head.made().hlc)) catch_up_.on_sign(now);
+  const bool has_late = is_late(rumours.records->front().record.head.made().hlc);
+  if (has_late) catch_up_.on_sign(now);
   std::optional<gossip::SharedRecords> if_missed;
-  if (neighbours_.is_large() && !shared_.is_frozen())
-    if_missed = forwarding_.on_rumours(peer, rumours);
+  if (!shared_.is_frozen()) if_missed = forwarding_.on_rumours(peer, rumours);
   if (refuses()) {
     counters_.rumours_refused += count;
     return done(count);
@@ -120,9 +127,10 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
     return needs_earlier_rumours(one, rumours);
   });
   merging_.insert(++arrivals_);
-  auto finish = [this, peer, count, number = arrivals_, if_missed = std::move(if_missed),
+  auto finish = [this, peer, count, has_late, number = arrivals_, if_missed = std::move(if_missed),
                  done = std::move(done)](replica::Merger::Merged merged) mutable {
     on_merged(number);
+    has_late_ |= has_late;
     counters_.rumours_taken += merged.taken;
     counters_.rumours_refused += merged.refused;
     counters_.rumours_known += count - merged.taken - merged.refused;
@@ -180,6 +188,7 @@ void RumourTraffic::on_merged(std::uint64_t arrival) {
 void RumourTraffic::on_wait(const LocalWait& wait) {
   waits_.on_wait(wait);
   if (waits_.size() == 0) return;
+  may_push_ = true;
   for (const auto peer : log_.peers()) {
     if (auto rumours = log_.hurry(peer)) {
       out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
@@ -189,6 +198,7 @@ void RumourTraffic::on_wait(const LocalWait& wait) {
 
 core::Result<void> RumourTraffic::on_ack(core::NodeId peer, const gossip::RumourAck& ack) {
   if (ack.is_of_forwarded) {
+    may_push_ |= forwarding_.log().is_window_full(peer);
     forwarding_.on_ack(peer, ack.through);
     return {};
   }
@@ -199,6 +209,18 @@ core::Result<void> RumourTraffic::on_ack(core::NodeId peer, const gossip::Rumour
   if (was_behind) catch_up_.on_sign(clock_.instant());
   has_news_ = may_push_ = true;
   return {};
+}
+
+void RumourTraffic::on_echo(core::NodeId peer, const gossip::RumourEcho& echo) {
+  if (!echo.is_answer) return send(peer, gossip::RumourEcho{echo.number, true});
+  const auto link = links_.find(peer);
+  if (link == links_.end()) return;
+  link->second.window.on_answer(echo, clock_.instant());
+  may_push_ = true;
+}
+
+void RumourTraffic::send(core::NodeId peer, const std::optional<gossip::RumourEcho>& echo) {
+  if (echo) out_.at_once(SendFrame{peer, {clock_.hlc(), *echo}});
 }
 
 // Our tree lacks the records that the store has not taken yet. An equal root does not show that the
@@ -220,12 +242,25 @@ bool RumourTraffic::needs_repair(core::NodeId peer, bool is_peer_catching_up) co
   // A repair would move the records that are on their way a second time, however slow the link is.
   if (is_bringing(peer) || is_peer_catching_up) return false;
   // Nor are they if the log has dropped some.
-  return log_.has_gap(peer) || !is_catching_up();
+  return log_.has_gap(peer) || !is_catching_up_with(peer);
+}
+
+// Late rumours of other links may keep this node catching up for ever.
+bool RumourTraffic::is_catching_up_with(core::NodeId peer) const {
+  const auto newest = storage_.index.newest_cut();
+  return (is_catching_up() && heartbeats_.awaited_for(peer, newest) == newest) || is_bringing(peer);
+}
+
+bool RumourTraffic::is_link_full(core::NodeId peer) const {
+  const auto link = links_.find(peer);
+  const auto now = clock_.instant();
+  return link != links_.end() &&
+         (link->second.window.is_thinning(now) || now < link->second.heard_thinned_until);
 }
 
 bool RumourTraffic::is_bringing(core::NodeId peer) const {
-  const auto newest = core::end_of(storage_.index.newest_cut());
-  return log_.is_behind(peer, newest) || forwarding_.is_bringing(peer, newest);
+  const auto awaited = core::end_of(heartbeats_.awaited_for(peer, storage_.index.newest_cut()));
+  return log_.is_behind(peer, awaited) || forwarding_.is_bringing(peer, awaited);
 }
 
 void RumourTraffic::poll() {
@@ -234,10 +269,24 @@ void RumourTraffic::poll() {
     log_.on_link_down(*peer);
     out_.at_once(DropLink{*peer, "the peer has not acknowledged any rumour for too long"});
   }
+  for (auto& [peer, link] : links_) {
+    if (shared_.links.is_up(peer)) send(peer, link.window.poll(clock_.instant()));
+  }
+}
+
+std::optional<core::Instant> RumourTraffic::next_deadline() const {
+  auto earliest = waits_.next_deadline();
+  core::take_earlier(earliest, next_run_at_);
+  return earliest;
 }
 
 void RumourTraffic::end_turn() {
   update_peers();
+  forwarding_.send_tree_updates();
+  if (next_run_at_ && clock_.instant() >= *next_run_at_) {
+    next_run_at_.reset();
+    may_push_ = true;
+  }
   if (!shared_.is_frozen()) push();
   acknowledge();
   if (!std::exchange(has_news_, false)) return;
@@ -258,6 +307,7 @@ void RumourTraffic::fill_status(Status& status) const {
   status.record_lag_p99 = lag_.quantile(990, clock_.instant());
   const auto& counts = log_.counts();
   status.counters.rumours_sent = counts.sent;
+  status.counters.rumours_skipped = counts.skipped;
   status.counters.rumours_resent = counts.resent;
   status.counters.rumours_acknowledged = counts.acknowledged;
   status.counters.rumours_declined = counts.declined;
@@ -276,18 +326,53 @@ void RumourTraffic::update_peers() {
 void RumourTraffic::push() {
   // Usually nothing has changed. Do not ask for each peer then.
   const auto bound = replica_.writer.durable_below();
-  const bool has_more = bound != pushed_below_ || log_.end() != pushed_end_;
+  const bool has_more = bound != pushed_below_ || log_.end() != pushed_end_ ||
+                        forwarding_.log().newest() != pushed_forwarded_;
   if (!std::exchange(may_push_, false) && !has_more) return;
   pushed_below_ = bound;
   pushed_end_ = log_.end();
-  for (const auto peer : log_.peers()) {
-    while (auto rumours = log_.take(peer, bound, clock_.instant())) {
-      // The log does not know what earlier processes have written.
-      if (rumours->follows == core::Hlc{}) rumours->follows = clock_.first_reading();
-      rumours->is_awaited = waits_.size() > 0;
-      out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
-    }
+  pushed_forwarded_ = forwarding_.log().newest();
+  for (auto& [peer, link] : links_) {
+    if (shared_.links.is_up(peer)) push_to(peer, link);
   }
+}
+
+void RumourTraffic::push_to(core::NodeId peer, Link& link) {
+  const auto now = clock_.instant();
+  while (link.window.has_room(now)) {
+    auto rumours = next_for(peer, link);
+    if (!rumours) break;
+    const auto bytes = gossip::size_of(rumours->records) + limits::rumour_frame_bytes;
+    link.own_lead +=
+        static_cast<std::int64_t>(bytes) * (rumours->route == gossip::Route::own ? 1 : -1);
+    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
+    send(peer, link.window.on_sent(bytes, now));
+  }
+  const bool is_blocked = log_.is_window_full(peer) || forwarding_.log().is_window_full(peer);
+  send(peer, link.window.on_burst_ended(is_blocked, now));
+  if (link.window.is_thinning(now) && !next_run_at_) {
+    next_run_at_ = now + std::chrono::milliseconds{1001 - clock_.hlc().ms() % 1000};
+  }
+}
+
+std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& link) {
+  const auto now = clock_.instant();
+  std::optional<core::Hlc> run_end;
+  if (link.window.is_thinning(now)) run_end = gossip::last_cut_end(clock_.hlc());
+  if (link.own_lead > 0) {
+    if (auto forwarded = forwarding_.take(peer, run_end)) return forwarded;
+    link.own_lead = 0;
+  }
+  // A client that waits should not wait for the next cut, too.
+  auto own = log_.take(peer, pushed_below_, now, run_end && has_waits() ? clock_.hlc() : run_end);
+  if (!own) {
+    link.own_lead = 0;
+    return forwarding_.take(peer, run_end);
+  }
+  // The log does not know what earlier processes have written.
+  if (own->follows == core::Hlc{}) own->follows = clock_.first_reading();
+  own->is_awaited = has_waits();
+  return own;
 }
 
 void RumourTraffic::acknowledge() {

@@ -4,6 +4,8 @@
 // needs a repair, or whether rumours in flight may close the gap.
 //
 //   RumourLog ──take──▶ Rumours ──▶ peer ──merge, sync──▶ RumourAck ──▶ RumourLog ──▶ Waits
+//
+// Own and forwarded rumours share the send window of a link in equal parts.
 
 #include <cstdint>
 #include <deque>
@@ -12,8 +14,10 @@
 #include <utility>
 
 #include "gossip/catch_up.h"
+#include "gossip/heartbeats.h"
 #include "gossip/rumour_chain.h"
 #include "gossip/rumour_intake.h"
+#include "gossip/send_window.h"
 #include "node/context/shared.h"
 #include "node/replication/forwarding.h"
 #include "node/replication/lag_meter.h"
@@ -24,10 +28,12 @@ namespace starling::node {
 class RumourTraffic {
  public:
   // All outlive this.
-  RumourTraffic(Shared& shared, const Neighbours& neighbours, Forwarding& forwarding)
+  RumourTraffic(Shared& shared, const Neighbours& neighbours, Forwarding& forwarding,
+                const gossip::Heartbeats& heartbeats)
       : shared_{shared},
         neighbours_{neighbours},
         forwarding_{forwarding},
+        heartbeats_{heartbeats},
         replica_{shared.replica},
         storage_{shared.replica.storage},
         clock_{shared.clock},
@@ -43,9 +49,10 @@ class RumourTraffic {
   void on_link_down(core::NodeId peer);
   core::Result<void> on_rumours(core::NodeId peer, gossip::Rumours rumours);
   core::Result<void> on_ack(core::NodeId peer, const gossip::RumourAck& ack);
+  void on_echo(core::NodeId peer, const gossip::RumourEcho& echo);
   // The step runs when the records of all rumours that have arrived so far can be read.
   void after_arrived(Outgoing::Continuation step);
-  // The peer's root at `cut` equals ours, and the peer holds its records durably.
+  // The peer holds durably all that this node held at `cut`, or successors.
   void on_equal(core::NodeId peer, core::Cut cut);
   // A datagram came from a member to which there is no link.
   void on_heard_unlinked() { catch_up_.on_sign(clock_.instant()); }
@@ -57,9 +64,11 @@ class RumourTraffic {
   bool needs_repair(core::NodeId peer, bool is_peer_catching_up) const;
   // The "catching up" flag of this node's heartbeats: for all peers, and for one peer.
   bool is_catching_up() const { return catch_up_.is_on(clock_.instant()); }
-  bool is_catching_up_with(core::NodeId peer) const {
-    return is_catching_up() || is_bringing(peer);
-  }
+  bool is_catching_up_with(core::NodeId peer) const;
+  // The link to this peer has fallen behind lately, in either direction.
+  bool is_link_full(core::NodeId peer) const;
+  // Whether rumours have changed a cut that had passed, since the last call.
+  bool take_has_late() { return std::exchange(has_late_, false); }
 
   void on_wait(const LocalWait& wait);
   bool has_waits() const { return waits_.size() > 0; }
@@ -67,7 +76,7 @@ class RumourTraffic {
   // Drops a link whose peer has stopped acknowledging. Call it at least once a second.
   void poll();
   void on_time() { waits_.on_time(); }
-  std::optional<core::Instant> next_deadline() const { return waits_.next_deadline(); }
+  std::optional<core::Instant> next_deadline() const;
 
   // Sends rumours and acknowledgements, and answers WAIT calls that are fulfilled.
   void end_turn();
@@ -76,6 +85,12 @@ class RumourTraffic {
   void fill_status(Status& status) const;
 
  private:
+  struct Link {
+    gossip::SendWindow window;
+    std::int64_t own_lead = 0;  // Bytes of own rumours minus forwarded ones, while both wait.
+    core::Instant heard_thinned_until{};
+  };
+
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it
   // carries nothing, RumourLog::silent_since() ends that.
   bool is_bringing(core::NodeId peer) const;
@@ -90,12 +105,16 @@ class RumourTraffic {
   void on_merged(std::uint64_t arrival);
   void update_peers();
   void push();
+  void push_to(core::NodeId peer, Link& link);
+  std::optional<gossip::Rumours> next_for(core::NodeId peer, Link& link);
+  void send(core::NodeId peer, const std::optional<gossip::RumourEcho>& echo);
   void acknowledge();
   bool is_late(core::Hlc stamp) const;
 
   Shared& shared_;
   const Neighbours& neighbours_;
   Forwarding& forwarding_;
+  const gossip::Heartbeats& heartbeats_;
   replica::Replica& replica_;
   replica::Storage& storage_;
   replica::Clock& clock_;
@@ -104,6 +123,7 @@ class RumourTraffic {
   gossip::RumourLog& log_;
   Waits waits_;
   gossip::RumourIntake intake_;
+  std::map<core::NodeId, Link> links_;
   gossip::CatchUp catch_up_;
   LagMeter lag_;
   // Rumours have numbers in the order in which they arrive, and may be merged in another one.
@@ -116,7 +136,10 @@ class RumourTraffic {
   bool has_news_ = false;            // Peers may hold more than before: waits must be reviewed.
   bool may_push_ = false;            // A link or a window has opened since rumours were last sent.
   core::Hlc pushed_below_;
-  std::uint64_t pushed_end_ = 0;  // RumourLog::end() then.
+  std::uint64_t pushed_end_ = 0;              // RumourLog::end() then.
+  std::uint64_t pushed_forwarded_ = 0;        // ForwardLog::newest() then.
+  std::optional<core::Instant> next_run_at_;  // While some link skips versions.
+  bool has_late_ = false;
 };
 
 }

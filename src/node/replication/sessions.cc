@@ -20,7 +20,7 @@ constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
 }
 
 Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& forwarding,
-                   core::Prng prng)
+                   CoverageProofs& proofs, core::Prng prng)
     : shared_{shared},
       replica_{shared.replica},
       storage_{shared.replica.storage},
@@ -30,6 +30,7 @@ Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& f
       options_{shared.options},
       heartbeats_{heartbeats},
       forwarding_{forwarding},
+      proofs_{proofs},
       reconcile_{{options_.id, options_.repair_bytes_per_second}, storage_.index, prng},
       rate_{limits::repair_rate_least, options_.repair_bytes_per_second, limits::repair_rate_most} {
 }
@@ -65,6 +66,7 @@ void Sessions::update_local_state(bool is_ready) {
       .membership_history = &stability.membership_history(),
       .is_large = stability.member_count() > limits::small_cluster_members_max};
   if (local_state == reconcile_.local_state()) return;
+  proofs_.on_terms_changed();
   reconcile::Effects effects;
   reconcile_.set_local_state(local_state, clock_.instant(), effects);
   perform(std::move(effects));
@@ -98,6 +100,7 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
     refuse(from, *probe);
     return {};
   }
+  if (is_repair) proofs_.on_probe(from, CoverageProofs::Role::responder, *probe);
   reconcile::Effects effects;
   reconcile_.set_present_cut(core::cut_of(clock_.hlc()));
   auto result = reconcile_.on_message(from, std::move(message), clock_.instant(), effects);
@@ -118,6 +121,7 @@ void Sessions::on_link_paused(core::NodeId peer) {
 
 void Sessions::on_link_down(core::NodeId peer) {
   incomplete_.erase(peer);
+  proofs_.on_link_ended(peer);
   reconcile::Effects effects;
   reconcile_.on_link_down(peer, clock_.instant(), effects);
   perform(std::move(effects));
@@ -163,6 +167,10 @@ void Sessions::perform(reconcile::Effects effects) {
 }
 
 void Sessions::perform(reconcile::Send&& send) {
+  const auto* const probe = std::get_if<reconcile::Probe>(&send.message);
+  if (probe != nullptr && probe->purpose == reconcile::Purpose::repair) {
+    proofs_.on_probe(send.peer, CoverageProofs::Role::initiator, *probe);
+  }
   out_.at_once(SendFrame{send.peer, {clock_.hlc(), StreamBody{std::move(send.message)}}});
 }
 
@@ -180,10 +188,8 @@ void Sessions::perform(reconcile::Fetch&& fetch) {
     bool needs_sync = false;
     for (auto& [key, stored] : results) {
       const bool is_whole = stored.presence == ports::Presence::found && stored.bytes_left_out == 0;
-      const bool is_durable = replica_.writer.may_send(stored.record);
-      const bool is_sent = is_whole && (is_durable || core::is_element(key));
-      needs_sync |= is_sent && !is_durable;
-      found.push_back(is_sent ? std::optional{std::move(stored.record)} : std::nullopt);
+      needs_sync |= is_whole && !replica_.writer.may_send(stored.record);
+      found.push_back(is_whole ? std::optional{std::move(stored.record)} : std::nullopt);
     }
     if (!needs_sync) return answer(done, std::move(found));
     storage_.outbox.after_next_sync(
@@ -199,8 +205,9 @@ void Sessions::perform(reconcile::Merge&& merge) {
   });
   auto recent = forwarding_.recent_of(merge.records);
   replica_.merger.merge(std::move(merge.records), merge.terms,
-                        [this, recent, peer = merge.peer,
+                        [this, recent, peer = merge.peer, session = merge.session,
                          done = std::move(merge.done)](replica::Merger::Merged merged) {
+                          proofs_.on_merged(peer, session, merged);
                           const auto linked = incomplete_.find(peer);
                           if (linked != incomplete_.end())
                             linked->second.keys.add(merged.incomplete);
@@ -283,48 +290,54 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   auto& counters = counters_;
   // A refusal without a reason is no failure: another session will do this repair.
   const bool is_quiet = ended.outcome == Outcome::refused && ended.trouble.empty();
-  switch (ended.outcome) {
-    case Outcome::equal:
-      ++counters.sessions_equal;
-      break;
-    case Outcome::repaired:
-      ++counters.sessions_repaired;
-      break;
-    default:
-      if (!is_quiet) ++counters.sessions_failed;
+  const bool is_equal = ended.outcome == Outcome::equal || ended.outcome == Outcome::repaired;
+  const bool is_done = proofs_.on_ended(ended) || is_equal;
+  if (is_done) {
+    ++(ended.outcome == Outcome::equal ? counters.sessions_equal : counters.sessions_repaired);
+  } else if (!is_quiet) {
+    ++counters.sessions_failed;
   }
   counters.exchanged_out += stats.records_sent;
   counters.descent_bytes += stats.descent_sent + stats.descent_received;
   counters.exchange_bytes_in += stats.exchange_received;
   counters.exchange_bytes_out += stats.exchange_sent;
-  const bool is_equal = ended.outcome == Outcome::equal || ended.outcome == Outcome::repaired;
   if (is_equal && storage_.index.is_kept(stats.cut)) {
     heartbeats_.on_equal(ended.peer, stats.cut, storage_.index.root(stats.cut));
   }
   const bool has_moved = stats.records_sent + stats.records_received > 0;
-  if (has_moved || !ended.trouble.empty()) log_repair(ended);
+  const bool is_warning = !is_done && !is_quiet && keeps_failing(ended.peer);
+  if (has_moved || is_warning) log_repair(ended, is_warning);
 }
 
-// Where hosts do not reach each other, the ones between them repair after every write. One line a
-// minute is enough then; the counters have the sums.
-void Sessions::log_repair(const reconcile::Ended& ended) {
+// In a healthy cluster single repairs end early, too: each step of the horizon ends them.
+bool Sessions::keeps_failing(core::NodeId peer) {
+  constexpr std::size_t usual_failures_max = 3;
+  const auto* const known = heartbeats_.peer(peer);
+  const auto equal_at = known == nullptr ? std::nullopt : known->equal_at;
+  auto& failures = failures_[peer];
+  if (failures.equal_at != equal_at) failures = {equal_at};
+  return ++failures.count > usual_failures_max;
+}
+
+// While a link lags, repairs follow each other. One line a minute is enough then; the counters have
+// the sums.
+void Sessions::log_repair(const reconcile::Ended& ended, bool is_warning) {
   const auto now = clock_.instant();
-  if (ended.trouble.empty() && logged_repair_at_ &&
-      now < *logged_repair_at_ + repair_log_interval) {
+  if (!is_warning && logged_repair_at_ && now < *logged_repair_at_ + repair_log_interval) {
     ++repairs_unlogged_;
     return;
   }
   logged_repair_at_ = now;
   const auto untold = std::exchange(repairs_unlogged_, 0);
   const auto& stats = ended.stats;
-  out_.notice(ended.trouble.empty() ? core::Severity::info : core::Severity::warning, "session",
+  out_.notice(is_warning ? core::Severity::warning : core::Severity::info, "session",
               "with " + core::to_text(ended.peer) + ": " + std::to_string(stats.records_sent) +
                   " records sent, " + std::to_string(stats.records_received) + " received, " +
                   std::to_string(stats.round_trips) + " round trips, " +
                   std::to_string(stats.descent_sent + stats.descent_received) +
                   " bytes of descent" +
                   (untold == 0 ? "" : ", after " + std::to_string(untold) + " other sessions") +
-                  (ended.trouble.empty() ? "" : "; " + ended.trouble));
+                  (is_warning ? "; " + ended.trouble : ""));
 }
 
 }

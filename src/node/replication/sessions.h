@@ -13,6 +13,7 @@
 #include "node/api/event.h"
 #include "node/context/shared.h"
 #include "node/limits.h"
+#include "node/replication/coverage_proofs.h"
 #include "node/replication/forwarding.h"
 #include "pacing/auto_rate.h"
 #include "reconcile/reconcile.h"
@@ -21,7 +22,8 @@ namespace starling::node {
 
 class Sessions {
  public:
-  Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& forwarding, core::Prng prng);
+  Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& forwarding,
+           CoverageProofs& proofs, core::Prng prng);
 
   // Ends all open repairs if the roster, the horizon or the readiness of this node has changed.
   // `is_ready`: its roots may be compared.
@@ -31,6 +33,7 @@ class Sessions {
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
   void on_link_up(core::NodeId peer);
   void on_link_moved(core::NodeId peer) { reconcile_.on_link_moved(peer, clock_.instant()); }
+  void on_link_full(core::NodeId peer) { reconcile_.on_link_full(peer); }
   void on_link_paused(core::NodeId peer);
   void on_link_down(core::NodeId peer);
   void on_time();
@@ -66,6 +69,12 @@ class Sessions {
     replica::KeyFilter keys{};
   };
 
+  // The repairs with one peer that have failed since the two were last known to be equal.
+  struct Failures {
+    std::optional<core::Cut> equal_at;
+    std::size_t count = 0;
+  };
+
   // Repairs are allowed only between members of the roster in force.
   bool may_meet(core::NodeId peer) const;
   void refuse(core::NodeId peer, const reconcile::Probe& probe);
@@ -85,7 +94,9 @@ class Sessions {
   void give_up(reconcile::DropOrRescue leave);
   void end_comparison(const reconcile::Ended& ended);
   void end_repair(const reconcile::Ended& ended);
-  void log_repair(const reconcile::Ended& ended);
+  void log_repair(const reconcile::Ended& ended, bool is_warning);
+  // Counts a failed repair. Returns whether so many have failed that an operator should know.
+  bool keeps_failing(core::NodeId peer);
 
   Shared& shared_;
   replica::Replica& replica_;
@@ -96,6 +107,7 @@ class Sessions {
   const NodeOptions& options_;
   gossip::Heartbeats& heartbeats_;
   Forwarding& forwarding_;
+  CoverageProofs& proofs_;
   reconcile::Reconcile reconcile_;
   pacing::AutoRate rate_;
   bool is_slow_ = false;
@@ -104,6 +116,7 @@ class Sessions {
   std::optional<core::Instant> logged_repair_at_;
   std::map<std::uint64_t, OpenCompare> comparisons_;
   std::map<core::NodeId, Incomplete> incomplete_;  // For the newest repair with each linked peer.
+  std::map<core::NodeId, Failures> failures_;
 };
 
 }

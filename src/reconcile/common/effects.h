@@ -61,8 +61,7 @@ struct List {
 };
 
 // Asks for the newest stored records. Answered in the order of `keys`, with none for
-// a key that is absent or may not be sent (corrupt, or stamped above the persisted lease). The
-// answer waits for an element that is not durable yet, since a replacement may rely on it.
+// a key that is absent or corrupt. The answer waits until all are durable.
 struct Fetch {
   using Records = std::vector<std::optional<core::Record>>;
 
@@ -135,6 +134,10 @@ struct Ended {
   Outcome outcome = Outcome::failed;
   std::string trouble{};  // The reason, for logs and clients; may be empty.
   SessionStats stats{};
+  SessionId session{};
+  // The repair has moved all that differed at its first cut and is still stored
+  // (stability/coverage.h). The node may have refused some of it.
+  bool has_moved_all = false;
 };
 
 }

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "core/key.h"
 #include "core/limits.h"
 #include "reconcile/common/division.h"
 #include "reconcile/common/size.h"
@@ -14,6 +15,10 @@ namespace {
 using core::Errc;
 using core::fail;
 
+}
+
+bool is_removable(core::BytesView key) {
+  return core::is_element(key) || core::space_of(key) == core::siblings;
 }
 
 void Pulls::want(Wish wish) {

@@ -17,6 +17,9 @@
 
 namespace starling::reconcile {
 
+// Whether a node removes such a record without a tombstone, when it gets a later write of the key.
+bool is_removable(core::BytesView key);
+
 class Pulls {
  public:
   // Keys to fetch from one listed range. A comparison adds our records of the keys that differ.

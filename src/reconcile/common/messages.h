@@ -229,6 +229,7 @@ struct PullReply {
   bool is_complete = true;  // False: a limit was reached; ask again for the missing records.
   std::vector<ports::KeyedRecord> records{};
   std::vector<std::uint64_t> value_bytes{};  // With heads: the length of each record's value.
+  bool withholds = false;                    // A wanted record may be stored, and will not be sent.
   friend bool operator==(const PullReply&, const PullReply&) = default;
 };
 

@@ -91,7 +91,7 @@ void Descent::wait_for(std::vector<Piece> pieces, std::uint64_t round) {
 }
 
 std::optional<Descend> Descent::take_question(const Basis& basis, std::uint32_t request,
-                                              bool may_list) {
+                                              bool may_list, std::size_t ranges_max) {
   Descend descend;
   descend.basis = basis;
   descend.request = request;
@@ -103,7 +103,9 @@ std::optional<Descend> Descent::take_question(const Basis& basis, std::uint32_t 
     auto division = divide(index_, to_cut_.back().piece, basis);
     if (division) {
       fingerprints += division->fingerprints.size();
-      if (fingerprints > fingerprints_per_question && !descend.divisions.empty()) break;
+      if (fingerprints > std::min(fingerprints_per_question, ranges_max) &&
+          !descend.divisions.empty())
+        break;
       bytes += size_of(*division);
       question.round = std::max(question.round, to_cut_.back().round + 1);
       question.cut.push_back(to_cut_.back().piece);
@@ -115,7 +117,7 @@ std::optional<Descend> Descent::take_question(const Basis& basis, std::uint32_t 
     to_cut_.pop_back();
   }
   while (may_list && !to_list_.empty() && bytes < core::limits::batch_bytes_max &&
-         descend.to_list.size() < lists_per_question) {
+         descend.to_list.size() < std::min(lists_per_question, ranges_max)) {
     bytes += size_of(to_list_.back().piece.range);
     question.round = std::max(question.round, to_list_.back().round + 1);
     descend.to_list.push_back(std::move(to_list_.back().piece.range));

@@ -44,11 +44,15 @@ class Descent {
   // differ.
   void begin_at(std::vector<core::Range> ranges, int level, std::uint64_t round);
 
-  // Returns the next question, or none. It asks for lists only if `may_list`.
-  std::optional<Descend> take_question(const Basis& basis, std::uint32_t request, bool may_list);
+  // Returns the next question, or none. It asks for lists only if `may_list`. It names at most
+  // `ranges_max` ranges, or those of one division.
+  std::optional<Descend> take_question(const Basis& basis, std::uint32_t request, bool may_list,
+                                       std::size_t ranges_max = SIZE_MAX);
 
   // The cut of an open question; none when there is no such question.
   std::optional<core::Cut> cut_of(std::uint32_t request) const;
+  // The answer to this open question is compared with our tree at another cut.
+  void set_cut(std::uint32_t request, core::Cut cut) { questions_.at(request).basis.cut = cut; }
   // An error changes nothing.
   core::Result<std::vector<Leaf>> on_reply(const DescendReply& reply);
   // The question was not answered: its pieces are asked about again.

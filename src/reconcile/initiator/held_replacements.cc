@@ -23,6 +23,8 @@ void HeldReplacements::hold_back(Records& records, Side from, core::Cut present)
       held.records.push_back(one);
       bytes_ += size_of(one);
       fetched_at_ = present;
+    } else if (state_ == State::collecting) {
+      has_left_any_ = true;
     }
     return true;
   });

@@ -29,6 +29,9 @@ class HeldReplacements {
   void give_up(Side from) { of(from) = {.is_given_up = true}; }
   bool is_empty() const { return ours_.records.empty() && theirs_.records.empty(); }
 
+  // A replacement that the first walk has found is left to the next session.
+  bool has_left_any() const { return has_left_any_ || ours_.is_given_up || theirs_.is_given_up; }
+
   State state() const { return state_; }
   // Returns the first cut at which the second walk may compare.
   core::Cut begin_check();
@@ -46,6 +49,7 @@ class HeldReplacements {
   Held ours_;
   Held theirs_;
   std::size_t bytes_ = 0;
+  bool has_left_any_ = false;
   core::Cut fetched_at_;
 };
 

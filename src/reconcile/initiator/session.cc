@@ -238,6 +238,9 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
   if (!good) return good;
   method_ = reply.sketch ? Method::sketch : Method::walk;
   if (options_.purpose == Purpose::repair) {
+    options_.cut = std::max(options_.cut, basis_.cut);
+    has_walked_all_ |=
+        !reply.sketch && replacements_.state() == HeldReplacements::State::collecting;
     terms_ = context_.local_state.terms_with(options_.peer, reply.is_current);
     fetches_only_ = reply.gives_only;
     gives_deletes_only_ = reply.takes_deletes_only;
@@ -380,7 +383,16 @@ void Session::end(Outcome outcome, std::string trouble, SendAbort send_abort, co
                           .compare = options_.compare,
                           .outcome = outcome,
                           .trouble = std::move(trouble),
-                          .stats = stats_});
+                          .stats = stats_,
+                          .session = options_.id,
+                          .has_moved_all = is_complete(outcome)});
+}
+
+// Cells prove nothing: they miss some differences, and a search may miss a key.
+bool Session::is_complete(Outcome outcome) const {
+  if (outcome == Outcome::equal || outcome == Outcome::repaired) return true;
+  return outcome == Outcome::incomplete && has_walked_all_ && !is_withheld_ &&
+         !replacements_.has_left_any();
 }
 
 }

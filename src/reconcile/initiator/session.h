@@ -48,6 +48,8 @@ struct SessionOptions {
   core::Cut cut;               // The session uses this cut or a later one.
   std::uint64_t compare = 0;   // The number of the comparison.
   bool offers_sketch = false;  // Only for a repair.
+  // Rumours fill the link. The session then keeps one short answer at a time in its queue.
+  bool shares_link = false;
 };
 
 // References that a session gets from Reconcile. All of them outlive the session.
@@ -171,7 +173,9 @@ class Session {
     return !leaves_.is_empty() || (key_lookup_ && key_lookup_->is_reading());
   }
   bool has_room_for_what_waits() const;
+  std::size_t credit() const;
   bool has_all_moved() const;
+  bool is_complete(Outcome outcome) const;
   void want_what_is_left();
 
   // ---- metrics, timeouts, the end -------------------------------------------------------------
@@ -197,6 +201,8 @@ class Session {
   Method method_ = Method::none;
   bool has_offered_sketch_ = false;  // In the last probe.
   bool has_used_sketch_ = false;     // A session tries it once.
+  bool has_walked_all_ = false;      // A walk has begun at the root, in time for all replacements.
+  bool is_withheld_ = false;         // A side has a record that differs, and does not send it.
   stability::RepairTerms terms_;     // This and the next two: set by the first answer "differ".
   bool fetches_only_ = false;        // The peer asked for no records.
   bool gives_deletes_only_ = false;
@@ -230,6 +236,7 @@ class Session {
   core::Instant started_at_;
   core::Instant moved_at_;  // When a record, or a part of one, last moved.
   bool is_paused_ = false;
+  BatchSize list_size_;
   BatchSize pull_size_;
   BatchSize push_size_;
   core::Instant heard_at_;  // Last answer, or the first question since no answer was due.

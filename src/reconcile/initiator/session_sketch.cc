@@ -10,7 +10,6 @@
 #include "reconcile/common/planner.h"
 #include "reconcile/common/size.h"
 #include "reconcile/initiator/session.h"
-#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 
@@ -107,7 +106,7 @@ void Session::on_searched(core::Instant now, Effects& effects) {
 }
 
 void Session::ask_sought(core::Instant now, Effects& effects) {
-  while (key_lookup_->in_flight() + merging_ < limits::session_credit) {
+  while (key_lookup_->in_flight() + merging_ < credit()) {
     // The peer drops a session that is silent while we search a large store.
     const bool is_silent = key_lookup_->is_reading() && awaited_ == 0 &&
                            now >= heard_at_ + core::limits::session_timeout / 4;

@@ -31,7 +31,15 @@ constexpr std::size_t records_without_room_max = 256;
 core::Result<void> Session::on(DescendReply reply, core::Instant now, Effects& effects) {
   const auto cut = descent_.cut_of(reply.request);
   if (!cut) return fail(Errc::unexpected, "an unrequested division");
-  if (reply.gone || !context_.index.is_kept(*cut)) {
+  const auto& index = context_.index;
+  list_size_.on_done(options_.shares_link ? size_of(Message{reply}) : 0, now);
+  // On a slow link every answer may outlast its cut. At a later cut of ours some more keys differ,
+  // which does no harm to a repair.
+  const bool may_use_later =
+      options_.purpose == Purpose::repair && index.is_kept(index.newest_cut());
+  if (!reply.gone && !index.is_kept(*cut) && may_use_later) {
+    descent_.set_cut(reply.request, index.newest_cut());
+  } else if (reply.gone || !index.is_kept(*cut)) {
     on_answer(now);
     descent_.put_back(reply.request);
     if (state_ == State::walking) look_again(State::probing, now, effects);
@@ -94,6 +102,7 @@ void Session::take(Differing differing, std::uint64_t round) {
   if (terms_.may_give(ours.head) || amends_theirs) {
     pushes_.offer({std::move(ours.key), ours.value_bytes, round});
   } else if (terms_.may_drop()) {
+    is_withheld_ = true;
     offers_.offer({std::move(ours.key), ours.head}, round, ahead != Ahead::only_ours);
   } else {
     ++kept_back_;
@@ -127,6 +136,7 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
     auto differing = compare_records(options_.compare, options_.range, std::move(*ours), reply);
     for (auto& found : differing) find(std::move(found), effects);
   } else {
+    is_withheld_ |= reply.withholds;
     merge(std::move(reply.records), now, effects);
   }
   pump(now, effects);
@@ -161,10 +171,16 @@ void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, co
   std::uint64_t round = 0;
   for (std::size_t i = 0; i < std::min(offers.size(), records.size()); ++i) {
     round = std::max(round, offers[i].round);
-    if (!records[i]) continue;
+    if (!records[i]) {
+      is_withheld_ |= !is_removable(offers[i].key);
+      continue;
+    }
     const auto& head = records[i]->head;
     if (offers[i].theirs >= head) continue;
-    if (!terms_.may_give(head) && !head.is_amended() && !offers[i].is_unreadable_there) continue;
+    if (!terms_.may_give(head) && !head.is_amended() && !offers[i].is_unreadable_there) {
+      is_withheld_ = true;
+      continue;
+    }
     batch.push_back({std::move(offers[i].key), std::move(*records[i])});
   }
   replacements_.hold_back(batch, HeldSide::ours, context_.present_cut);
@@ -293,10 +309,15 @@ bool Session::has_room_for_what_waits() const {
          stats_.records_received + pulls_.keys_waiting() <= records_without_room_max;
 }
 
+std::size_t Session::credit() const { return options_.shares_link ? 1 : limits::session_credit; }
+
 void Session::ask_divisions(core::Instant now, Effects& effects) {
-  while (descent_.in_flight() < limits::session_credit) {
-    auto question = descent_.take_question(basis_, requests_ + 1, may_list());
+  constexpr std::size_t bytes_of_leaf = 1024;
+  const auto ranges_max = options_.shares_link ? list_size_.bytes() / bytes_of_leaf : SIZE_MAX;
+  while (descent_.in_flight() < credit()) {
+    auto question = descent_.take_question(basis_, requests_ + 1, may_list(), ranges_max);
     if (!question) return;
+    list_size_.on_begun(now);
     ++requests_;
     question->session = options_.id;
     say(std::move(*question), now, effects);
@@ -307,7 +328,7 @@ void Session::ask_records(core::Instant now, Effects& effects) {
   const bool is_repair = options_.purpose == Purpose::repair;
   // Small batches would use up the credit while leaves that are still being read bring more keys.
   while (pulls_.keys_waiting() > 0 && (!is_reading() || pulls_.has_full_batch()) &&
-         pulls_.in_flight() + merging_ < limits::session_credit) {
+         pulls_.in_flight() + merging_ < credit()) {
     const bool deletes_only = is_repair && !has_room_for_what_waits();
     if (is_repair && !may_spend(pulls_.expected_bytes(), now)) return;
     auto question = pulls_.take_question(basis_, ++requests_,
@@ -324,7 +345,7 @@ void Session::ask_records(core::Instant now, Effects& effects) {
 
 void Session::fetch_offers(core::Instant now, Effects& effects) {
   while (pushes_.waiting() > 0 && (!is_reading() || pushes_.has_full_batch()) &&
-         fetching_ + pushing_.size() < limits::session_credit) {
+         fetching_ + pushing_.size() < credit()) {
     if (!may_spend(pushes_.batch_bytes(), now)) return;
     auto offers = pushes_.take_batch();
     std::vector<core::Bytes> keys;

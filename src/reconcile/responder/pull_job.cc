@@ -5,6 +5,7 @@
 
 #include "core/limits.h"
 #include "reconcile/common/division.h"
+#include "reconcile/common/exchange.h"
 #include "reconcile/common/size.h"
 #include "reconcile/limits.h"
 
@@ -110,7 +111,10 @@ bool PullJob::may_give(core::BytesView key, const core::RecordHead& head) const 
 }
 
 void PullJob::pick(core::Bytes key, const core::RecordHead& head, std::uint64_t value_bytes) {
-  if (!may_give(key, head)) return;
+  if (!may_give(key, head)) {
+    reply_.withholds = true;
+    return;
+  }
   const bool is_values = pull_.want == ports::Want::values;
   ports::KeyedRecord record{std::move(key), {.head = head, .value = {}}};
   const auto weight = size_of(record) + (is_values ? value_bytes : 0);
@@ -139,8 +143,11 @@ void PullJob::on_fetched(Fetch::Records records) {
   is_done_ = true;
   std::size_t bytes = 0;
   for (std::size_t i = 0; i < std::min(records.size(), to_fetch_.size()); ++i) {
-    if (!records[i]) continue;  // Corrupt records count as missing and are never sent.
-    if (!may_give(to_fetch_[i], records[i]->head)) continue;
+    // Corrupt records count as missing and are never sent.
+    if (!records[i] || !may_give(to_fetch_[i], records[i]->head)) {
+      reply_.withholds |= records[i] || !is_removable(to_fetch_[i]);
+      continue;
+    }
     ports::KeyedRecord record{std::move(to_fetch_[i]), std::move(*records[i])};
     bytes += size_of(record);
     // Values may have grown since they were listed.
@@ -152,7 +159,7 @@ void PullJob::on_fetched(Fetch::Records records) {
   }
   // An incomplete answer must contain a record, so an empty one counts as complete. The next
   // session asks for the rest; by then the corrupt records will have left the tree.
-  if (reply_.records.empty()) reply_.is_complete = true;
+  if (reply_.records.empty()) reply_.withholds |= !std::exchange(reply_.is_complete, true);
 }
 
 }

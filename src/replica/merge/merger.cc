@@ -260,6 +260,8 @@ void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
 void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
                          const core::Bytes& ender) {
   auto& transaction = transaction_;
+  work.merged.has_lost_to_passed |= core::is_element(ender) || core::is_share(incoming.key) ||
+                                    collection.entry().floor.hlc <= storage_.stability.horizon();
   if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record, ender);
   if (knows_better(work) && !storage_.records.is_pinned(ender)) transaction.lack(ender);
   // Nodes that got the element before its end have lost the tombstone that it replaces. If the
@@ -356,6 +358,8 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_no_con
     record.value = stored.record.value;
     record.is_bare = false;
   }
+  work.merged.has_lost_to_passed |=
+      is_found && !wins && storage_.index.has_passed(key, winner.head);
   if (keeps_loser) keep_as_sibling(key, loser);
   remove_replaced(record, places);
   if (stored.presence == ports::Presence::corrupt) storage_.note_corrupt(key, stored.record.head);
@@ -382,6 +386,7 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord incoming) {
     // A record that the horizon has passed is hidden from the peer.
     const bool is_hidden = newest.presence == ports::Presence::found &&
                            storage_.index.has_passed(of_users, newest.record.head);
+    work.merged.has_lost_to_passed |= is_hidden;
     if (!is_hidden || !knows_better(work)) return;
     if (newest.bytes_left_out > 0) {
       work.records.push_back(std::move(incoming));
@@ -419,6 +424,7 @@ void Merger::merge_in(Work& work, const core::Bytes& key, core::Record record) {
 
 void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
   auto& records = storage_.records;
+  ++siblings_made_;
   const auto place = core::encode_sibling(key, record.head.stamp.origin);
   // A place that is not pinned is empty: see take().
   const auto pin = records.is_pinned(place) ? records.pin(place, ports::Want::heads)

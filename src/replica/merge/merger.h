@@ -44,6 +44,8 @@ class Merger {
     // without value of a version that is not here.
     std::uint64_t refused = 0;
     KeyFilter incomplete{};  // The keys of which an element was refused.
+    // A record has lost to one that the horizon has passed, and that its sender may never get.
+    bool has_lost_to_passed = false;
   };
   // Called when the store holds each record that was not refused, or a newer version of its key.
   using OnMerged = std::move_only_function<void(Merged)>;
@@ -61,6 +63,8 @@ class Merger {
   void on_time();
   std::optional<core::Instant> next_deadline() const;
   std::size_t future_records() const { return future_records_.records(); }
+  // The number of siblings that merges have made since the start.
+  std::uint64_t siblings_made() const { return siblings_made_; }
 
  private:
   struct Work {
@@ -114,6 +118,7 @@ class Merger {
   Sweeper& sweeper_;
   std::deque<Work> sliced_;  // Large batches, each waiting for a turn of the loop.
   FutureRecords future_records_;
+  std::uint64_t siblings_made_ = 0;
 };
 
 }

@@ -103,17 +103,16 @@ Rumours of_size(std::size_t bytes, std::uint64_t ms = 1) {
 
 TEST_CASE("a link whose window is full holds up no other, and goes on in order") {
   ForwardLog log;
-  constexpr auto large = core::limits::rumour_window_bytes * 2 / 3;
-  log.add(of_size(large), {a});
-  log.add(of_size(large), {a, b});
+  log.add(of_size(core::limits::rumour_window_bytes), {a});
   log.add(of_size(1), {a, b});
-  CHECK(log.take(noon).size() == 3);
-  CHECK(log.take(noon).empty());
+  log.add(of_size(1), {a, b});
+  CHECK(log.take(a, noon)->first_sequence == 1);
+  CHECK_FALSE(log.take(a, noon));
+  CHECK(log.take(b, noon)->first_sequence == 2);
+  CHECK(log.take(b, noon)->first_sequence == 3);
   log.on_ack(a, 1, noon);
-  const auto rest = log.take(noon);
-  REQUIRE(rest.size() == 2);
-  CHECK(rest[0].second.first_sequence == 2);
-  CHECK(rest[1].second.first_sequence == 3);
+  CHECK(log.take(a, noon)->first_sequence == 2);
+  CHECK(log.take(a, noon)->first_sequence == 3);
   CHECK(log.bytes() == 0);
 }
 
@@ -122,14 +121,13 @@ TEST_CASE("a neighbour that acknowledges nothing costs no more than the log hold
   std::size_t dropped = 0;
   for (int i = 0; i < 100; ++i) {
     dropped += log.add(of_size(100'000, 5), {a});
-    log.take(noon);
+    log.take(a, noon);
     CHECK(log.bytes() <= gossip::limits::rumour_log_bytes_max);
   }
   CHECK(dropped > 0);
   CHECK(log.is_behind(a, core::Hlc::from_ms(5)));
   CHECK_FALSE(log.is_behind(a, core::Hlc::from_ms(4)));
   log.give_up_silent(noon + 1s);
-  log.take(noon + 1s);
   CHECK_FALSE(log.is_behind(a, core::Hlc::from_ms(5)));
   CHECK(log.bytes() == 0);
 }

@@ -1,0 +1,66 @@
+#pragma once
+// Congestion control for the rumours of one link. A version that is on its way can no longer be
+// skipped, so the window holds little more than the link carries in one round trip. The rest waits
+// in the logs. As in BBR (Cardwell et al., 2016), the window is the delivery rate times a round
+// trip that is measured on the drained link. RumourEcho gives the samples.
+//
+//   every version ──the window stays full──▶ thinning (gossip/thinning.h)
+//        ▲                                      │
+//        └────────2 to 64 s without that────────┘
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "core/time.h"
+#include "gossip/limits.h"
+#include "gossip/messages.h"
+
+namespace starling::gossip {
+
+class SendWindow {
+ public:
+  // Whether another message may be sent, of any size.
+  bool has_room(core::Instant now) const;
+  // Each of the next three returns an echo if one must be sent now.
+  std::optional<RumourEcho> on_sent(std::size_t bytes, core::Instant now);
+  // The sender has nothing more to send, or no room. `is_blocked`: by a window of the logs.
+  std::optional<RumourEcho> on_burst_ended(bool is_blocked, core::Instant now);
+  // Call it about once a second.
+  std::optional<RumourEcho> poll(core::Instant now);
+  // An answer that nobody has asked for is ignored.
+  void on_answer(const RumourEcho& echo, core::Instant now);
+  // The link was down. That time says nothing about its rate.
+  void on_resumed(core::Instant now);
+
+  bool is_thinning(core::Instant now) const { return now < thins_until_; }
+
+ private:
+  struct Asked {
+    std::uint64_t number;  // The bytes that were sent before it.
+    std::uint64_t in_flight;
+    core::Instant at;
+    bool measures_round_trip;
+  };
+
+  RumourEcho ask(core::Instant now);
+  std::uint64_t unasked() const {
+    return sent_ - (asked_.empty() ? arrived_ : asked_.back().number);
+  }
+  bool must_measure(core::Instant now) const;
+  core::Duration allowed_delay() const;
+
+  std::uint64_t sent_ = 0;  // Both in bytes, since the link came up.
+  std::uint64_t arrived_ = 0;
+  std::uint64_t window_ = limits::send_window_start;
+  std::vector<Asked> asked_;
+  core::Instant repeated_at_{};
+  std::optional<core::Duration> round_trip_;
+  core::Instant measured_at_{};
+  std::optional<core::Instant> full_since_;
+  core::Instant thins_until_{};
+  core::Duration thins_for_{};
+};
+
+}
