@@ -42,9 +42,6 @@ LATE_REPAIR = Exemption(
 DELAY_AS_CLOCK = Exemption(
     "delay as clock", 0.02, "operations", "a node mistakes a lasting delay above 500 ms for a wrong clock",
     is_defect=True, grows_with_load=True)
-BUSY_KEYS = Exemption(
-    "busy keys", 0.1, "heals", "Keys that are overwritten without pause can keep nodes from ever counting as equal.",
-    is_defect=True)
 SALVAGED_ALONE = Exemption(
     "salvaged alone", 0.75, "heals", "If the damage hits the node's own metadata, the node leaves its cluster.", is_defect=True)
 JOIN_IGNORED = Exemption(

@@ -13,6 +13,8 @@ CONVERGED_WITHIN = 5.0  # Seconds after a heal, without the time to transfer rec
 REPAIR_RATE = 2000  # Records per second: a low estimate, so that the time limit is never too short.
 MEMORY_MAX = 256 * 1024 * 1024  # For a node with less than a million small records.
 RECONNECTED_WITHIN = 25.0  # Seconds more after a fault that has dropped packets.
+CHECKED_WITHIN = 30  # Seconds for `starling check --all`, while the clients write.
+PURGED_WITHIN = 150.0  # Seconds: five steps of the horizon.
 ANSWERED_WITHIN = 5.0  # Seconds.
 GRACE = 2.0  # Seconds after a node's own fault in which it may still refuse.
 FOUND_OUT_WITHIN = 10.0  # Seconds in which nodes must notice a shared id, or an old copy of their disk.
@@ -66,12 +68,14 @@ def check_convergence(report, agreements):
         if at - heal.at <= limit or not history.is_timed:
             continue
         if any(heal.at < pause.at < at <= pause.at + limit for pause in history.events_of("paused")):
-            report.excuse(exemptions.BUSY_KEYS, heal)
+            report.add("slow", f"equal only when the clients had stopped writing, {after}")
         elif DROPPING_FAULTS.intersection(heal.fault.split()) and at - heal.at <= limit + RECONNECTED_WITHIN:
             report.excuse(exemptions.LATE_REPAIR, heal)
         else:
             report.add("slow", f"equal {at - heal.at:.1f} s {after}, the limit is {limit:.1f} s")
     report.figures["convergence, s"] = took
+    for event in history.events_of("stalled"):
+        report.add("slow", f"no progress during {event.fault} at {event.at:.1f}: {event.text}")
 
 
 def time_limit(heal):

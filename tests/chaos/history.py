@@ -158,6 +158,7 @@ class Sample:
     late: float = 0.0
     id: str = ""
     purged: int = 0  # Since the start of the process.
+    horizon: float = 0.0  # Seconds since 1970.
 
 
 # By the time `at`, all nodes had shown the same root for `cut`. Both are times of the run.

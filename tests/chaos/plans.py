@@ -26,13 +26,14 @@ def fault(kind, who=1, spared=0, **arguments):
 class Step:
     faults: tuple
     seconds: float = 8
+    must_progress: bool = False  # The faults last until `check` has succeeded and deletes were purged.
 
     def __str__(self):
         return " + ".join(map(str, self.faults))
 
 
-def step(*faults, seconds=8.0):
-    return Step(faults, seconds)
+def step(*faults, seconds=8.0, must_progress=False):
+    return Step(faults, seconds, must_progress)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,7 +64,7 @@ class Plan:
         """An estimate for one round in containers, with the start, the heals and the end."""
         if self.application_minutes:
             return round(60 * self.application_minutes + 150)
-        return round(15 + 3 * self.nodes + self.warm + sum(step.seconds + 3 + self.nodes for step in self.steps))
+        return round(15 + 3 * self.nodes + self.warm + sum(step.seconds + 90 * step.must_progress + 3 + self.nodes for step in self.steps))
 
 
 HALVES = fault("halves")
@@ -90,6 +91,9 @@ PLANS = (
     Plan("delay", "50 ± 20 ms and 300 ± 100 ms, a fifth of the packets out of order",
          (step(fault("delay", 1.0, ms=50, jitter_ms=20, reorder_ratio=0.2), seconds=20),
           step(fault("delay", 0.4, ms=300, jitter_ms=100), seconds=20)), (22, 23)),
+    Plan("steady", "a star, then also 300 ms of delay: `check` must succeed and deletes be purged while the clients write",
+         (step(fault("bridge"), seconds=20, must_progress=True),
+          step(fault("bridge"), fault("delay", 1.0, ms=300, jitter_ms=60), seconds=20, must_progress=True)), (27,), nodes=3),
     # ---- processes
     Plan("kill", "nodes are killed under load, repeatedly", tuple(step(fault("kill", 0.4), seconds=2) for _ in range(6)), (1,)),
     Plan("pause", "processes are paused for 1, 5 and 30 s", tuple(step(fault("pause", 0.4), seconds=s) for s in (1, 5, 30)), (39,)),

@@ -170,6 +170,8 @@ class Run:
         began = self.recorder.now()
         self.nemesis.begin(step)
         self._for(step.seconds)
+        if step.must_progress:
+            self._await_progress(step)
         self._require(self.nemesis.may_end, f"{step} has an effect")
         extra = self.nemesis.end()
         all_over = any(fault.kind in ("wipe", "corrupt_sst") for fault in step.faults)
@@ -183,6 +185,16 @@ class Run:
             self.clients.may_write = True
         self._require(lambda: self._try_tidy_up(began), "all nodes answer the operator")
         self._for(CALM)
+
+    def _await_progress(self, step):
+        """While the faults last, each node must find all others equal, and the horizon must pass this moment."""
+        began = time.time()
+        for node in self.field.nodes:
+            if (done := self.field.cli(node, "check", "--all", "--within", f"{health.CHECKED_WITHIN}s")).returncode:
+                self.recorder.event("stalled", fault=str(step), text=f"check on {node}: {done.stdout.strip()}")
+        if not self._until(lambda: all(sample.horizon >= began for sample in self.watcher.last()),
+                           began + health.PURGED_WITHIN - time.time()):
+            self.recorder.event("stalled", fault=str(step), text=f"no delete was purged within {health.PURGED_WITHIN:g} s")
 
     def _try_tidy_up(self, since):
         try:

@@ -46,7 +46,11 @@ class Nodes(Case):
         self.h.heal(took=33)
         self.h.sleep(30)
         self.h.event("paused")
-        self.passes(exemptions.BUSY_KEYS)
+        self.finds("slow")
+
+    def test_no_progress_while_the_clients_write(self):
+        self.h.event("stalled", fault="bridge", text="no delete was purged")
+        self.finds("slow")
 
     def test_equal_long_after_the_writes_pause(self):
         self.h.heal(took=40, fault="halves")

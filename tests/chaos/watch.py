@@ -98,4 +98,5 @@ def sample_of(at, node, status, late):
                   keys=status["keys"], rss=status["resident_bytes"], sessions_open=status["sessions_open"],
                   sessions_total=counters["sessions_repaired"] + counters["sessions_failed"],
                   conflicts=counters["same_stamp_conflicts"], corrupt=counters["corrupt_records"],
-                  refuses=status["refuses_writes"], late=round(late, 3), id=status["id"], purged=counters["purged"])
+                  refuses=status["refuses_writes"], late=round(late, 3), id=status["id"], purged=counters["purged"],
+                  horizon=int(status["horizon"].partition("+")[0]) / 1000)

@@ -62,6 +62,15 @@ core::Bytes Clients::some_key() {
   return core::encode_key("key-" + std::to_string(number), spaces[number % std::size(spaces)]);
 }
 
+// The id of a write decides the length of its value.
+std::uint64_t Clients::begin_value(const Intent& intent) {
+  for (;;) {
+    const auto write = history_.begin(intent);
+    if (value_of(write).size() <= knobs_.value_bytes_max) return write;
+    history_.refused(write);
+  }
+}
+
 node::Ack Clients::some_level() {
   return prng_.chance(1, 3) ? node::Ack::durable : node::Ack::fast;
 }
@@ -79,7 +88,7 @@ void Clients::set(std::size_t client, std::size_t keys) {
   std::vector<Put> puts;
   for (std::size_t i = 0; i < keys; ++i) {
     auto key = some_key();
-    const auto write = history_.begin({.host = record.host, .key = key, .level = call.ack});
+    const auto write = begin_value({.host = record.host, .key = key, .level = call.ack});
     puts.push_back({key, write, some_ttl_ms()});
     record.writes.push_back(write);
     call.keys.push_back(std::move(key));
@@ -175,6 +184,30 @@ void Clients::erase(std::size_t host, const core::Bytes& key) {
     return {};
   };
   callbacks_.deliver(host, std::move(call));
+}
+
+std::uint64_t Clients::put(std::size_t host, const core::Bytes& key) {
+  node::LocalCall call;
+  call.is_write = true;
+  call.keys = {key};
+  const auto write = begin_value({.host = host, .key = key});
+  call.reply_to = remember({clients_.size() + 1}, {clients_.size(), host, {write}, {}});
+  call.body = [this, key, write](node::RecordAccess& transaction) -> core::Bytes {
+    transaction.put(key, value_of(write), 0);
+    history_.ran(write);
+    return {};
+  };
+  callbacks_.deliver(host, std::move(call));
+  return write;
+}
+
+void Clients::keep_writing(const SteadyWrites& steady, std::size_t turn) {
+  if (is_stopped_) return;
+  // Like a connection, it has few calls open.
+  if (up_[steady.writer] && calls_.size() < clients_.size() + 4) {
+    put(steady.writer, core::encode_key("busy-" + std::to_string(turn % steady.keys)));
+  }
+  timeline_.after(steady.pause, [this, &steady, turn] { keep_writing(steady, turn + 1); });
 }
 
 void Clients::scan(std::size_t client) {

@@ -35,6 +35,10 @@ class Clients {
   void read(std::size_t host, const core::Bytes& key);
   // The same for a delete.
   void erase(std::size_t host, const core::Bytes& key);
+  // And for a write. Returns its id.
+  std::uint64_t put(std::size_t host, const core::Bytes& key);
+  // Overwrites these keys in turn until stop().
+  void keep_writing(const SteadyWrites& steady, std::size_t turn = 0);
 
   void on_reply(std::size_t host, std::uint64_t ticket, const node::LocalReply& reply,
                 std::uint64_t batches_written);
@@ -85,6 +89,7 @@ class Clients {
   void submit(std::size_t client, node::LocalCall call, Call record);
   // For the next call. Keeps its record until the answer.
   node::ReplyTo remember(node::ClientId client, Call record);
+  std::uint64_t begin_value(const Intent& intent);
   core::Bytes some_key();
   std::uint64_t some_ttl_ms();
   node::Ack some_level();

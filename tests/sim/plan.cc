@@ -234,6 +234,32 @@ void add_edge_fault(core::Prng prng, FaultKind kind, Plan& plan) {
   plan.faults.push_back(fault);
 }
 
+// If no member, address or clock changes, all hosts reach each other only through the first one.
+void add_steady_writes(core::Prng prng, Plan& plan) {
+  auto& steady = plan.steady.emplace();
+  steady.pause = between(prng, 15ms, 60ms);
+  steady.keys = 1 + prng.below(20);
+  steady.writer = prng.below(plan.hosts);
+  if (prng.chance(2, 3)) steady.narrow = prng.chance(1, 2) ? steady.writer : prng.below(plan.hosts);
+  if (prng.chance(1, 3))
+    steady.deprived = (steady.writer + 1 + prng.below(plan.hosts - 1)) % plan.hosts;
+  plan.is_calm = false;
+  // A narrow link must carry the newest versions.
+  if (steady.narrow) plan.knobs.value_bytes_max = 10'000;
+  plan.knobs.keys = 5 + plan.knobs.keys % 20;
+  plan.knobs.think_time *= static_cast<std::int64_t>(plan.hosts);
+  plan.knobs.typed_think_time *= static_cast<std::int64_t>(plan.hosts);
+  const auto needs_mesh = [](const Fault& one) {
+    return is_act(one.kind) || is_attack(one.kind) || one.moves || one.step_ms != 0;
+  };
+  if (!plan.shut.empty() || std::ranges::any_of(plan.faults, needs_mesh)) return;
+  for (std::size_t to = 1; to < plan.hosts; ++to) {
+    for (std::size_t from = 1; from < plan.hosts; ++from) {
+      if (from != to) plan.shut.insert({from, to});
+    }
+  }
+}
+
 }
 
 bool is_act(FaultKind kind) { return kind >= FaultKind::forget && kind <= FaultKind::join; }
@@ -358,6 +384,7 @@ Plan make_plan(const PlanOptions& options) {
   // cache.
   const bool rots = std::ranges::contains(plan.faults, FaultKind::rot, &Fault::kind);
   if (!rots && prng.chance(2, 3)) plan.knobs.recent_records_bytes = 4 * 1024 << prng.below(6);
+  if (options.is_steady) add_steady_writes(core::Prng{options.seed}.fork("steady"), plan);
   return plan;
 }
 
@@ -386,6 +413,13 @@ std::string Plan::text() const {
   if (knobs.typed_think_time != core::Duration{}) {
     text += std::format("  typed keys: one call in {:.0f} ms on each host\n",
                         ms_of(knobs.typed_think_time));
+  }
+  if (steady) {
+    text += std::format("  steady writes: host {} overwrites one of {} keys in {:.0f} ms",
+                        steady->writer, steady->keys, ms_of(steady->pause));
+    if (steady->narrow) text += std::format("; host {} is narrow", *steady->narrow);
+    if (steady->deprived) text += std::format("; a record is kept from host {}", *steady->deprived);
+    text += '\n';
   }
   for (const auto& fault : faults) {
     text += std::format("  {:5.1f} s: {} of", ms_of(fault.from) / 1000, name_of(fault.kind));

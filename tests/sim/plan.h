@@ -3,6 +3,7 @@
 // drawn from the seed before the run begins. `text` prints a plan for people.
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -81,6 +82,7 @@ struct Knobs {
   core::Duration think_time{};   // Average pause of a client between calls.
   std::size_t clients_per_host = 0;
   std::size_t keys = 0;
+  std::size_t value_bytes_max = SIZE_MAX;
   std::uint64_t erases_per_100 = 15;    // Of a client's calls.
   std::uint64_t expiring_per_100 = 10;  // Of its writes.
   std::uint64_t horizon_step_seconds = 30;
@@ -94,6 +96,16 @@ struct PlanOptions {
   core::Duration trouble{};  // Duration of the phase with faults; zero: drawn.
   std::size_t hosts_min = 2;
   std::size_t hosts_max = 9;
+  bool is_steady = false;
+};
+
+// Clients go on writing after the faults, and the hosts must make progress meanwhile.
+struct SteadyWrites {
+  std::size_t writer = 0;  // Overwrites some keys without pause, from the start.
+  std::size_t keys = 0;
+  core::Duration pause{};
+  std::optional<std::size_t> narrow{};    // This host has 100 kbit/s until the writes end.
+  std::optional<std::size_t> deprived{};  // For a while one record reaches this host only damaged.
 };
 
 // Larger clusters run only as scenes.
@@ -108,6 +120,7 @@ struct Plan {
   bool is_calm = false;      // No faults: then no repair may be needed.
   bool changes_keys = true;  // Each host changes its key now and then.
   Knobs knobs;
+  std::optional<SteadyWrites> steady;
   std::vector<Fault> faults;  // By start time; all end within `trouble`.
   // Routers and firewalls are no faults: they stay after `trouble`, and the hosts must agree.
   std::set<std::size_t> behind_nat;                    // All know the same address of themselves.

@@ -45,6 +45,7 @@ int usage() {
       "usage: starling_sim --seed N [--runs N] [--nodes 2..200] [--seconds 7..3600] [--verbose]\n"
       "                    [--nodes A-B]: each seed draws its number of hosts; 2-9 unless set\n"
       "                    [--minutes M]: begins no further run after this time\n"
+      "                    [--steady]: writers never pause, and progress is judged meanwhile\n"
       "                    [--show EXEMPTION]: also prints the runs that use it\n"
       "                    [--only TEXT]: only the runs whose plan contains this text\n"
       "       starling_sim --scene NAME [--nodes 10..5120] [--seed N] [--seconds S] [--loss "
@@ -145,6 +146,10 @@ int main(int count, char** arguments) {
     const std::string_view name = arguments[i];
     if (name == "--verbose") {
       series.has_story = true;
+      continue;
+    }
+    if (name == "--steady") {
+      options.is_steady = true;
       continue;
     }
     if (name == "--only" && i + 1 < count) {

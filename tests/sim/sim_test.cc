@@ -34,6 +34,8 @@ void add(Sum& sum, const Outcome& outcome) {
   all.may_be_lost += one.may_be_lost;
   all.records_repaired += one.records_repaired;
   all.records_by_rumour += one.records_by_rumour;
+  all.versions_skipped += one.versions_skipped;
+  all.coverage_proofs += one.coverage_proofs;
   all.future_records += one.future_records;
   all.corrupt_found += one.corrupt_found;
   all.refused += one.refused;
@@ -52,13 +54,14 @@ void add(Sum& sum, const Outcome& outcome) {
   sum.tally += outcome.tally;
 }
 
-Sum run_seeds(std::uint64_t first, std::uint64_t last, std::size_t hosts) {
+Sum run_seeds(std::uint64_t first, std::uint64_t last, std::size_t hosts, bool is_steady = false) {
   Sum sum;
   std::mutex mutex;
   std::atomic<std::uint64_t> next = first;
   const auto work = [&] {
     for (auto seed = next++; seed <= last; seed = next++) {
-      const auto outcome = World{make_plan({.seed = seed, .hosts = hosts}), false}.run();
+      const auto outcome =
+          World{make_plan({.seed = seed, .hosts = hosts, .is_steady = is_steady}), false}.run();
       const std::scoped_lock lock{mutex};
       add(sum, outcome);
     }
@@ -104,6 +107,13 @@ TEST_CASE("140 clusters of four hosts keep all promises and reach every rare pat
 }
 
 TEST_CASE("60 clusters of two hosts keep all promises") { expect_all_kept(run_seeds(141, 200, 2)); }
+
+TEST_CASE("30 clusters make progress although their writers never pause") {
+  const auto sum = run_seeds(201, 230, 3, true);
+  expect_all_kept(sum);
+  CHECK(sum.stats.versions_skipped > 1'000);
+  CHECK(sum.stats.coverage_proofs > 20);
+}
 
 TEST_CASE("clusters of eleven hosts, which forward records, keep all promises") {
   expect_all_kept(run_seeds(1, 12, 11));

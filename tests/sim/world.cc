@@ -28,7 +28,8 @@ std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uin
 }
 
 std::string Outcome::repeat() const {
-  return std::format("tools/dev sim --seed {} --nodes {}", plan.seed, plan.hosts);
+  return std::format("tools/dev sim --seed {} --nodes {}{}", plan.seed, plan.hosts,
+                     plan.steady ? " --steady" : "");
 }
 
 std::string Outcome::text() const {
@@ -44,6 +45,10 @@ std::string Outcome::text() const {
       stats.records_by_rumour, stats.conflicts, stats.typed_commands, stats.elements, stats.crashes,
       stats.future_records, stats.corrupt_found, stats.root_checks, stats.horizon_moves,
       stats.purged, stats.corrections, stats.datagrams, stats.frames, core::to_hex(trace));
+  if (plan.steady) {
+    text += std::format("  {} versions skipped, {} proofs without equal roots\n",
+                        stats.versions_skipped, stats.coverage_proofs);
+  }
   for (const auto& violation : violations) {
     text += std::format("  VIOLATED {}: {}\n", violation.invariant, violation.detail);
   }
@@ -99,6 +104,8 @@ Outcome World::run() {
                     [this, i] { start(i); });
   }
   clients_.start();
+  if (plan_.steady) clients_.keep_writing(*plan_.steady);
+  if (plan_.steady && plan_.steady->narrow) network_.narrow(*plan_.steady->narrow);
   if (!may_change_ids()) typed_.book().expect_no_accidents();
   typed_.start();
   look_at_directories();
@@ -112,6 +119,9 @@ Outcome World::run() {
   if (plan_.is_calm) run_calm();
   timeline_.run_until(began_ + plan_.trouble);
   heal();
+  if (plan_.steady) run_steady();
+  clients_.stop();
+  typed_.stop();
   make_room();
   const bool are_equal = wait_until_equal();
   TypedSnapshots early;  // More TTLs run now than in the end.
@@ -465,9 +475,7 @@ void World::keep_rules() {
 }
 
 void World::heal() {
-  tell("all faults have ended, and clients stop writing");
-  clients_.stop();
-  typed_.stop();
+  tell("all faults have ended");
   network_.heal();
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (!hosts_[i]->has_lived()) {  // A spare host, or one that still waits for its invitation.
@@ -642,6 +650,7 @@ void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
   trace_.add(bytes);
   auto frame = wire::decode_frame(bytes, at(to).cluster());
   if (!frame) return add(check_wire("a frame", frame.error().detail));
+  damage_withheld(to, *frame);
   siblings_.on_received(to, given_records(*frame));
   typed_.book().on_received(to, given_records(*frame));
   if (const auto* rumours = std::get_if<gossip::Rumours>(&frame->body)) {
@@ -883,6 +892,7 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
     return clients_.on_reply(host, ticket, reply, hosts_[host]->batches_written());
   }
   if (auto* summary = std::get_if<node::CompareSummary>(&reply)) comparison_ = *summary;
+  if (const auto* holders = std::get_if<node::Holders>(&reply)) holders_ = *holders;
   // Not within the host's own turn: it must not be taken down while it runs.
   if (stopping_.contains(host) && ticket == ticket_of(node::LocalAdmin::Act::stop)) {
     timeline_.after(0s, [this, host] {
@@ -893,6 +903,9 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
 
 void World::on_notice(std::size_t host, const core::Notice& notice) {
   if (notice.text.contains("belong to separate rosters")) have_lived_apart_ = true;
+  if (is_healthy_ && notice.severity != core::Severity::info && notice.topic == "session") {
+    add({{"a healthy cluster logs no warning", std::format("host {}: {}", host, notice.text)}});
+  }
   if (!is_thief(host)) look_for_intruder(notice.text);
   if (has_story_) tell(std::format("host {}: {}: {}", host, notice.topic, notice.text));
 }

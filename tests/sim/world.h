@@ -3,12 +3,14 @@
 // determines the plan, and the plan determines the history.
 //
 //   trouble: clients write while faults begin and end
+//   steady:  in some plans clients go on writing, and the hosts must make progress meanwhile
 //   healed:  no writes, no faults; all hosts must become equal within a time limit
 //   quiet:   no repair may run any more
 //   audit:   the records on the hosts are checked against the promises
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -42,6 +44,8 @@ struct RunStats {
   std::uint64_t sessions_failed = 0;
   std::uint64_t records_repaired = 0;
   std::uint64_t records_by_rumour = 0;
+  std::uint64_t versions_skipped = 0;
+  std::uint64_t coverage_proofs = 0;
   std::uint64_t future_records = 0;
   std::uint64_t conflicts = 0;      // Lost writes in the journals.
   std::uint64_t context_bytes = 0;  // Of the records on one host, at the end.
@@ -183,6 +187,17 @@ class World final : private Receiver, private Surroundings {
   void forget_retired();
   void look_for_intruder(const std::string& notice);
   void adopt_fullest();
+  // world_steady.cc
+  void run_steady();
+  // Runs until `what_lacks` finds nothing. After `limit` the invariant is violated.
+  bool await(const char* invariant, core::Duration limit,
+             const std::function<std::optional<std::string>()>& what_lacks, Excuse excuse = {});
+  std::optional<std::string> what_is_unsettled();
+  std::optional<std::string> what_is_unproven(core::Cut cut);
+  core::Duration time_to_send();
+  void check_lag(std::size_t first_write);
+  void check_deprived(std::size_t host);
+  void damage_withheld(std::size_t to, node::Frame& frame) const;
   // world.cc
   bool dials(std::size_t host, const membership::Address& address) const;
   void move(const std::vector<std::size_t>& hosts, bool swap);
@@ -268,6 +283,10 @@ class World final : private Receiver, private Surroundings {
   std::vector<std::pair<std::size_t, core::Bytes>> rotten_;
   core::Instant next_look_;
   std::size_t directories_seen_ = 0;
+  bool is_healthy_ = false;           // Under steady writes: no node may warn of its repairs.
+  core::Duration longest_sending_{};  // The largest time_to_send() so far.
+  std::optional<std::size_t> deprived_;
+  std::optional<node::Holders> holders_;  // The answer to the operator's WAIT.
   std::optional<node::CompareSummary> comparison_;
   struct Image {
     Host::Image data;

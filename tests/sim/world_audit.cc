@@ -334,6 +334,8 @@ void World::count() {
     stats.sessions_failed += counters.sessions_failed;
     stats.records_repaired += counters.exchanged_in;
     stats.records_by_rumour += counters.rumours_taken;
+    stats.versions_skipped += counters.rumours_skipped;
+    stats.coverage_proofs += counters.coverage_proofs;
     stats.future_records += counters.future_records;
     stats.corrupt_found += counters.corrupt_records;
   }

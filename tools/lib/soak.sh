@@ -13,6 +13,7 @@ scenes     computing   3  simulations of 1,250 hosts, of halves that unite, and 
 large      computing  15  fresh simulations of 9 to 100 hosts
 sim-asan   computing  10  fresh simulations under ASan and UBSan
 sim        computing  20  fresh simulations of 2 to 8 hosts
+steady     computing  20  fresh simulations with writers that never pause
 fuzz       computing  70  every fuzzer, under ASan and UBSan
 chaos      chaos      60  every chaos plan, in compose
 apps       chaos      10  six applications with TTLs, through partitions and kills
@@ -38,7 +39,7 @@ not_sanitized='costly_inputs memory memory_by_command small_memory
 soak_steps() {
   each() { awk "BEGIN { printf \"%.2f\", $1 / $2 }"; }
   case $1 in
-    model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*'|" |
+    model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*,in a chain*'|" |
       sed '1a tools/dev test suite model --test-suite=long' ;;
     power)
       seq -w 0 5 195 | sed "s|.*|STARLING_POWER_SEED=$seed& STARLING_POWER_WORKLOADS=5 STARLING_POWER_CUTS=all \
@@ -48,6 +49,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     large) echo "tools/dev sim --seed ${seed}10000 --nodes 9-100 --seconds 10 --minutes $2" ;;
     sim-asan) echo "tools/dev --preset asan sim --seed ${seed}20000 --minutes $2" ;;
     sim) echo "tools/dev sim --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
+    steady) echo "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8 --minutes $2" ;;
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
     chaos) tools/dev chaos --list | awk '$1 != "walk" && $1 != "apps" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
     tsan) for plan in kill short; do echo "tools/dev --preset tsan chaos $plan --seed $seed --minutes $(each "$2" 2)"; done ;;
@@ -119,7 +121,7 @@ build_for_soak() {
       model) echo release starling_model_test ;;
       power) echo release starling_property_test ;;
       scenes) echo release starling_sim_test ;;
-      sim | large) echo release starling_sim ;;
+      sim | steady | large) echo release starling_sim ;;
       sim-asan) echo asan starling_sim ;;
       fuzz) echo asan fuzzers ;;
       e2e-asan) echo asan "$e2e_programs" ;;

@@ -1,0 +1,101 @@
+"""Two shops reach only the office, and one overwrites keys faster than its line carries the versions. While it writes, the
+other shop stays close, `check`, `diff` and WAIT succeed, and a delete is purged. None of that may overlook a frozen member.
+
+    test_steady_writes.py [--keys 20] [--rate 200] [--kbit 64]
+"""
+import argparse
+import itertools
+import json
+import pathlib
+import sys
+import threading
+import time
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from cluster import wait_until  # noqa: E402
+from network_hosts import Site  # noqa: E402
+from resp import Connection  # noqa: E402
+from timing import timed  # noqa: E402
+
+RECORD_BYTES = 100  # On the line.
+
+
+def overwrite(host, keys, rate, stopping):
+    with Connection(host.folder / "s", 60) as connection:
+        began = time.monotonic()
+        for count, key in enumerate(itertools.cycle(keys)):
+            if stopping.wait(began + count / rate - time.monotonic()):
+                return
+            connection.command("SET", key, time.time())
+
+
+def holders_of_a_write(host, key, seconds):
+    with Connection(host.folder / "s", seconds + 60) as connection:
+        connection.command("SET", key, time.time())
+        return connection.command("WAIT", 2, seconds * 1000)
+
+
+def status(host):
+    return json.loads(host.redis("STARLING", "STATUS"))
+
+
+def check_progress(hosts, keys, options):
+    office, north, south = hosts
+    assert north.redis("DEL", "old") == 1
+    deleted_at = time.monotonic()
+    wait_until(lambda: south.redis("GET", "old") is None, 60, "the delete at the other shop")
+    for host in hosts:
+        print(host.cli("check", "--all", "--within", "100s", check=True).stdout, end="")
+    assert holders_of_a_write(north, keys[0], 100) == 2
+    timed(south.cli("diff", office.name).returncode == 0, "diff lists keys")
+    wait_until(lambda: not any(status(host)["tombstones"] for host in hosts), 300, "the purge", interval=1)
+    purged_after = time.monotonic() - deleted_at
+    lag = time.time() - min(map(float, south.redis("MGET", *keys))) - options.keys / options.rate
+    print(f"purged after {purged_after:.0f} s; the other shop is {lag:.1f} s behind")
+    timed(purged_after <= 150, "a late purge")
+    timed(lag <= 10 + 2 * options.keys * RECORD_BYTES / (options.kbit * 125), "the other shop is too far behind")
+    warnings = [line for host in hosts for line in host.log() if "level=warning" in line]
+    timed(not warnings, f"warnings: {warnings}")
+
+
+def check_frozen(hosts, keys):
+    office, north, south = hosts
+    south.cli("freeze", check=True)
+    assert holders_of_a_write(north, keys[0], 8) < 2
+    for host in hosts:
+        assert host.cli("check", "--all", "--within", "5s").returncode == 1, f"{host.name} overlooks the frozen member"
+    listed = office.cli("diff", south.name, "--prefix", keys[0])
+    assert listed.returncode == 1 and keys[0] in listed.stdout, listed
+    south.cli("thaw", check=True)
+    north.cli("check", "--all", "--within", "100s", check=True)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--keys", type=int, default=20)
+    parser.add_argument("--rate", type=int, default=200, help="writes a second")
+    parser.add_argument("--kbit", type=int, default=64)
+    options = parser.parse_args()
+    keys = [f"sensor:{number}" for number in range(options.keys)]
+    with Site() as site:
+        hosts = [site.host(name, 11 + at, is_behind_nat=at > 0).start() for at, name in enumerate(["office", "north", "south"])]
+        office, north, south = hosts
+        for shop in north, south:
+            shop.join(office)
+        wait_until(lambda: all(len(host.others()) == 2 for host in hosts), 60, "three members")
+        assert holders_of_a_write(north, "old", 100) == 2
+        north.router.run("tc", "qdisc", "add", "dev", "wan", "root", "tbf", "rate", f"{options.kbit}kbit", "burst", "4k", "latency", "300ms")
+        stopping = threading.Event()
+        writer = threading.Thread(target=overwrite, args=(north, keys, options.rate, stopping))
+        writer.start()
+        try:
+            wait_until(lambda: status(north)["counters"]["rumours_skipped"], 60, "a link that skips versions")
+            check_progress(hosts, keys, options)
+            check_frozen(hosts, keys)
+            assert writer.is_alive(), "a write was refused"
+        finally:
+            stopping.set()
+            writer.join()
+
+
+main()

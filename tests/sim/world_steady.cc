@@ -1,0 +1,196 @@
+// The phase in which all faults have ended, but clients go on writing. Hosts must stay close, prove
+// that they are equal, and purge deletes meanwhile. They must not do so while one lacks a record.
+
+#include <algorithm>
+#include <chrono>
+#include <format>
+#include <ranges>
+
+#include "core/key.h"
+#include "sim/world.h"
+
+namespace starling::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr core::Duration settled_within = 120s;  // Hosts join again, and catch up.
+constexpr core::Duration proven_within = 45s;
+constexpr core::Duration purged_within = 150s;
+constexpr core::Duration lag_beside_sending = 10s;
+constexpr core::Duration deprived_for = 30s;
+const core::Bytes deleted_key = core::encode_key("deleted");
+const core::Bytes withheld_key = core::encode_key("withheld");
+
+bool is_equal_to_all(const node::Status& status, core::Cut cut) {
+  return std::ranges::all_of(status.members, [cut](const node::MemberStatus& member) {
+    return member.is_self || !member.is_in_roster || member.equal_at >= cut;
+  });
+}
+
+}
+
+bool World::await(const char* invariant, core::Duration limit,
+                  const std::function<std::optional<std::string>()>& what_lacks, Excuse excuse) {
+  const auto timeout = timeline_.time() + limit;
+  while (const auto lacking = what_lacks()) {
+    if (timeline_.time() >= timeout) {
+      add({{invariant, std::format("not within {:.0f} s: {}", seconds_of(limit), *lacking),
+            excuse}});
+      return false;
+    }
+    timeline_.run_until(timeline_.time() + 1s);
+  }
+  tell(std::format("under steady writes: {}", invariant));
+  return true;
+}
+
+std::optional<std::string> World::what_is_unsettled() {
+  auto all = statuses();
+  for (auto& status : all) {
+    status.root = merkle::Summary{};
+    status.cut = {};
+    status.horizon = {};
+  }
+  return sim::what_differs(all, members_, apart_);
+}
+
+// One round of `starling check --all`, on one host after the other.
+std::optional<std::string> World::what_is_unproven(core::Cut cut) {
+  for (const auto& host : hosts_) {
+    if (!host->is_up() || is_equal_to_all(*host->status(), cut)) continue;
+    host->deliver(node::AwaitEquality{});
+    return std::format("host {} has no proof for cut {}", host->index(), cut.second);
+  }
+  return std::nullopt;
+}
+
+// For all records, over each link of the narrow host.
+core::Duration World::time_to_send() {
+  if (!plan_.steady->narrow) return {};
+  std::size_t bytes = 0;
+  for (const auto& [key, record] : contents_of(plan_.steady->writer)) {
+    bytes += key.size() + record.value.size() + core::record_header_bytes_max;
+  }
+  bytes *= links_[*plan_.steady->narrow].size();
+  return core::Duration{1s} * static_cast<std::int64_t>(bytes) / Network::narrow_bytes_per_second;
+}
+
+// Each host holds the writes that are old enough, and those up to the cut at which it counts as
+// equal to their writer.
+void World::check_lag(std::size_t first_write) {
+  const auto lag = std::chrono::duration_cast<std::chrono::milliseconds>(lag_beside_sending +
+                                                                         2 * longest_sending_);
+  for (const auto& host : hosts_) {
+    const auto status = host->status();
+    if (!status) continue;
+    const auto old = core::Hlc::from_ms(status->hlc.ms() - static_cast<std::uint64_t>(lag.count()));
+    for (const auto& write : clients_.history().writes() | std::views::drop(first_write)) {
+      if (!write.rank || holdings_.holds(book_of(host->index()), write.intent.key, *write.rank))
+        continue;
+      const auto made = write.rank->made();
+      const auto writer = std::ranges::find(status->members, made.origin, &node::MemberStatus::id);
+      const bool is_proven =
+          writer != status->members.end() && writer->equal_at >= core::cut_of(made.hlc);
+      if (!is_proven && made.hlc > old) continue;
+      is_healthy_ = false;
+      return add({{is_proven ? "equal hosts hold each other's writes" : "replicas stay close",
+                   std::format("host {} lacks {} of {} after {} ms", host->index(),
+                               text_of_key(write.intent.key), rank_text(*write.rank),
+                               status->hlc.ms() - made.hlc.ms())}});
+    }
+  }
+}
+
+void World::damage_withheld(std::size_t to, node::Frame& frame) const {
+  if (deprived_ != to) return;
+  const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
+  for (const auto& one : rumours != nullptr ? std::span{*rumours->records} : given_records(frame)) {
+    // The frame was just decoded, so nobody shares its records.
+    if (one.key == withheld_key) const_cast<core::Record&>(one.record).value = "damaged";
+  }
+}
+
+// That no horizon passes the record is checked by `holdings_`.
+void World::check_deprived(std::size_t host) {
+  auto& writer = *hosts_[plan_.steady->writer];
+  deprived_ = host;
+  const auto write = clients_.put(writer.index(), withheld_key);
+  timeline_.run_until(timeline_.time() + 1s);
+  const auto rank = clients_.history().find(write)->rank;
+  if (!rank) return deprived_.reset();  // The refusal was judged.
+  const auto cut = core::cut_of(rank->stamp.hlc);
+  writer.deliver(
+      node::LocalWait{writer.reply_to(operator_id, ++orders_), rank->stamp.hlc, members_ - 1});
+  // `starling check` has two rounds. The second one begins when the first has succeeded.
+  std::map<std::string, core::Cut> second_rounds;
+  for (auto left = deprived_for; left > 0s; left -= 1s) {
+    writer.deliver(node::AwaitEquality{});
+    timeline_.run_until(timeline_.time() + 1s);
+    for (const auto& status : statuses()) {
+      if (is_equal_to_all(status, cut))
+        second_rounds.emplace(status.name, core::cut_of(status.hlc));
+    }
+  }
+  for (const auto& status : statuses()) {
+    const auto second = second_rounds.find(status.name);
+    if (second == second_rounds.end() || (members_ > 2 && !is_equal_to_all(status, second->second)))
+      continue;
+    add({{"a missing record shows", status.name + " says equal"}});
+  }
+  if (holders_ && !is_large()) add({{"a missing record shows", "WAIT has counted all members"}});
+  deprived_.reset();
+  await("WAIT returns", proven_within + 4 * longest_sending_,
+        [this]() -> std::optional<std::string> {
+          if (holders_) return std::nullopt;
+          return "no answer";
+        });
+}
+
+void World::run_steady() {
+  for (const auto& host : hosts_) host->set_room({});
+  const auto now_cut = [this] { return core::cut_of(statuses().front().hlc); };
+  std::size_t first_write = 0;
+  const auto watch = [&] {
+    longest_sending_ = std::max(longest_sending_, time_to_send());
+    if (is_healthy_) check_lag(first_write);
+  };
+  // Backlogs and backoffs from the faults end with the first proof.
+  timeline_.run_until(timeline_.time() + 10s);
+  if (hosts_[plan_.steady->writer]->is_up()) clients_.put(plan_.steady->writer, deleted_key);
+  watch();
+  bool goes_on = await(
+                     "hosts settle", settled_within, [this] { return what_is_unsettled(); },
+                     excuse_for_difference()) &&
+                 await("hosts catch up", settled_within,
+                       [&, cut = now_cut()] { return what_is_unproven(cut); });
+  if (goes_on) {
+    first_write = clients_.history().writes().size();
+    is_healthy_ = true;
+    const auto began = timeline_.time();
+    clients_.erase(plan_.steady->writer, deleted_key);
+    timeline_.run_until(began + 1s);
+    const auto cut = now_cut();
+    const auto deleted = std::min(core::end_of(cut), core::hlc_of(hosts_[0]->wall()));
+    goes_on = await("check succeeds", proven_within + 4 * longest_sending_, [&] {
+      watch();
+      return what_is_unproven(cut);
+    });
+    const auto what_is_unpurged = [&]() -> std::optional<std::string> {
+      watch();
+      for (std::size_t host = 0; host < hosts_.size(); ++host) {
+        const auto left = check_purged(host, contents_of(host), deleted);
+        if (!left.empty()) return left.front().detail;
+      }
+      return std::nullopt;
+    };
+    await("deletes are purged", began + purged_within * (is_large() ? 2 : 1) - timeline_.time(),
+          what_is_unpurged, excuse_for_unpurged());
+    is_healthy_ = false;
+  }
+  if (goes_on && plan_.steady->deprived) check_deprived(*plan_.steady->deprived);
+  if (plan_.steady->narrow) network_.widen(*plan_.steady->narrow);
+  tell("clients stop writing");
+}
+
+}
