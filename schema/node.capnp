@@ -3,13 +3,14 @@
 # frames. Each of the three begins with protocol version and cluster id, which are checked first. A
 # message of another cluster or version is dropped and counted, and its address is not learned.
 #
-# Also here: the requests that a node makes for an application, namely to compare the receiver with
-# a third node, and to report what the receiver holds under a key.
+# Also here: the requests that a node makes for an application, such as to report
+# what the receiver holds under a key.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("starling::schema");
 
 using Common = import "common.capnp";
+using Diff = import "diff.capnp";
 using Gossip = import "gossip.capnp";
 using Membership = import "membership.capnp";
 using Reconcile = import "reconcile.capnp";
@@ -60,9 +61,7 @@ struct Frame {
     introduction @3 :Membership.Introduction;
     rumours @4 :Gossip.Rumours;
     reconcile @5 :Reconcile.Message;
-    compareRequest @6 :CompareRequest;
-    compareCancel @7 :CompareCancel;
-    compareReply @8 :CompareReply;
+    diff @6 :Diff.Message;
     fullHeartbeat @9 :Gossip.FullHeartbeat;
     rumourAck @10 :Gossip.RumourAck;
     whyRequest @11 :WhyRequest;
@@ -86,8 +85,8 @@ struct Frame {
     # neither side wants is closed after a minute.
     survey @25 :Survey;
     surveyReply @26 :SurveyReply;
-    rumourEcho @27 :Gossip.RumourEcho;
-    covered @28 :Gossip.Covered;
+    rumourEcho @7 :Gossip.RumourEcho;
+    covered @8 :Gossip.Covered;
   }
   ahead @13 :UInt64;
   # In milliseconds: how far `hlc` is ahead of the sender's wall clock, if that is more than clocks
@@ -186,75 +185,6 @@ struct PublicationAck {
   # 64 bytes for each.
 }
 
-struct CompareRequest {
-  # "Compare yourself with this member, and tell me what differs": an application of the sender
-  # asked for a diff that starts at the receiver. At the next cut the receiver opens a session with
-  # purpose `compare`, and reports its findings in any number of CompareReply messages. It runs at
-  # most 3 comparisons for one peer at a time and refuses further ones in a summary.
-  number @0 :UInt64;
-  # Counted up by the sender. Names the comparison on this link until its summary, a CompareCancel
-  # or the end of the link, whichever comes first.
-  peer @1 :UInt64;
-  # Node id, never 0. May be the sender's own id.
-  range @2 :Common.Range;
-}
-
-struct CompareCancel {
-  # The requester no longer wants the result. No answer; replies already on their way are ignored.
-  number @0 :UInt64;
-}
-
-struct CompareEntry {
-  # One key that differs. "Ours" is the node that runs the comparison. At least one of the two
-  # records is present.
-  key @0 :Data;
-  ours @1 :Data;
-  # The record as of the cut, as in KeyedRecord, without its value: a tombstone, or flagged as value
-  # dropped. Null: absent.
-  theirs @2 :Data;
-  ourBytes @3 :UInt64;
-  # Lengths of the values.
-  theirBytes @4 :UInt64;
-}
-
-struct CompareSummary {
-  trouble @0 :Text;
-  # Error text for people, at most 256 bytes without control characters. Empty: the comparison is
-  # complete. Otherwise the other fields are partial.
-  fromName @1 :Text;
-  # The names and the id of the two nodes, as the comparing node knows them; names have at most 64
-  # bytes without control characters.
-  peerName @2 :Text;
-  peer @3 :UInt64;
-  cut @4 :UInt64;
-  leaves @5 :UInt64;
-  # Leaves in the tree of the comparing node.
-  rangesCompared @6 :UInt64;
-  leavesDiffer @7 :UInt64;
-  keysDiffer @8 :UInt64;
-  # Equals the number of entries sent, unless `trouble` is set. A requester that received fewer has
-  # lost some.
-  inFlight @9 :UInt64;
-  # Versions newer than the cut on the comparing node.
-  bytesSent @10 :UInt64;
-  # Bytes of the descent and of record heads, between the two compared nodes.
-  bytesReceived @11 :UInt64;
-  roundTrips @12 :UInt64;
-  took @13 :UInt64;
-  # Nanoseconds, below 2^63.
-}
-
-struct CompareReply {
-  # The findings since the previous reply. Sent at least every 2 seconds, empty if necessary: the
-  # requester ends the comparison after twenty seconds of silence.
-  number @0 :UInt64;
-  # `number` of the CompareRequest.
-  entries @1 :List(CompareEntry);
-  # In no particular order, about 64 KiB, at most 4096.
-  summary @2 :CompareSummary;
-  # Null: more replies follow.
-}
-
 struct WhyRequest {
   # "What do you hold of this key?" Answered by one WhyReply. At most 16 requests are open for one
   # peer at a time; further ones are answered "busy".
@@ -283,7 +213,7 @@ struct WhyReply {
   # `number` of the WhyRequest.
   holding @1 :Holding;
   head @2 :Data;
-  # The record, as in CompareEntry, without its value. Null unless `holding` is found, or corrupt
+  # The record, as in KeyedRecord, without its value. Null unless `holding` is found, or corrupt
   # with a readable head.
   valueBytes @3 :UInt64;
   # Length of the value.
@@ -295,7 +225,16 @@ struct WhyReply {
   elements @7 :UInt64;
   # How many live elements and shares the key has. The node stops counting at 100,000.
   elementsHash @8 :UInt64;
-  # The low 64 bits of the sum of their digests.
+  # The low 64 bits of the sum of their digests. For an element, both are those of its shares.
+  floorAt @9 :UInt64;
+  floorBy @10 :UInt64;
+  # For an element: the stamp of the base record of its key; 0: none.
+  type @11 :Diff.Type;
+  valuesHash @12 :UInt64;
+  ttlsHash @13 :UInt64;
+  # What clients read of the key or element.
+  sum @14 :Text;
+  # The number that they read, if it has increments. At most 64 bytes.
 }
 
 struct Hello {

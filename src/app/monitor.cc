@@ -73,45 +73,38 @@ void Monitor::compare_next(const node::Status& status, core::Now now) {
   callbacks_.submit(
       node::LocalCompare{{own_id, [this](const node::LocalReply& reply) { on_compared(reply); }},
                          core::to_text(next->id),
-                         core::all_keys()});
+                         {.entries_max = keys_max}});
 }
 
 void Monitor::on_compared(const node::LocalReply& reply) {
   if (!comparison_) {
     return;  // It was cancelled.
-  } else if (const auto* entry = std::get_if<node::CompareEntry>(&reply)) {
-    take(*entry);
-  } else if (const auto* summary = std::get_if<node::CompareSummary>(&reply)) {
-    end(*summary, callbacks_.now());
+  } else if (const auto* page = std::get_if<diff::Page>(&reply)) {
+    for (const auto& entry : page->entries) take(entry);
+    if (page->summary) end(*page, callbacks_.now());
   } else {
     comparison_.reset();  // The node has refused it.
   }
 }
 
-void Monitor::take(const node::CompareEntry& entry) {
+void Monitor::take(const diff::Entry& entry) {
   auto& found = comparison_->found;
-  if (found.keys == keys_max) {
-    found.is_partial = true;
-    return;
-  }
   ++found.keys;
-  ++found.by_place[callbacks_.place_of(entry.key, views::cells)];
+  const bool has_elements = entry.a.elements + entry.b.elements > 0;
+  const auto place = has_elements ? core::begin_of_elements(entry.key) : entry.key;
+  ++found.by_place[callbacks_.place_of(place, views::cells)];
   if (found.sample.size() < sample_max) found.sample.push_back(entry.key);
-  const auto made = [](const std::optional<core::RecordHead>& head) {
-    return head ? head->made().hlc : core::Hlc{};
-  };
-  const auto newer = std::max(made(entry.ours), made(entry.theirs));
-  if (found.oldest == core::Hlc{} || newer < found.oldest) found.oldest = newer;
+  if (found.oldest == core::Hlc{} || entry.changed < found.oldest) found.oldest = entry.changed;
 }
 
-void Monitor::end(const node::CompareSummary& summary, core::Now now) {
+void Monitor::end(const diff::Page& last, core::Now now) {
+  const auto& summary = *last.summary;
   auto [peer, begun_at, found] = *std::exchange(comparison_, std::nullopt);
-  const std::chrono::seconds paid_after{(summary.bytes_sent + summary.bytes_received) /
-                                        bytes_per_second};
+  const std::chrono::seconds paid_after{summary.bytes / bytes_per_second};
   next_comparison_at_ = now.instant + std::clamp<core::Duration>(paid_after, pause_min, pause_max);
   if (!summary.trouble.empty()) return;
-  found.keys = std::max(found.keys, summary.keys_differ);
-  found.leaves = summary.leaves_differ;
+  found.is_partial = last.keys > found.keys;
+  found.keys = last.keys;
   found.compared_at = now.instant;
   sights_.differences.insert_or_assign(peer, std::move(found));
 }

@@ -43,8 +43,8 @@ class Monitor {
 
   void compare_next(const node::Status& status, core::Now now);
   void on_compared(const node::LocalReply& reply);
-  void take(const node::CompareEntry& entry);
-  void end(const node::CompareSummary& summary, core::Now now);
+  void take(const diff::Entry& entry);
+  void end(const diff::Page& last, core::Now now);
 
   Callbacks callbacks_;
   views::Sights sights_;

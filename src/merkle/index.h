@@ -50,6 +50,9 @@ struct Segment {
   Summary summary;
 };
 
+// For cut_range() and cut_range_at(), instead of a kept cut.
+inline constexpr core::Cut newest_records{UINT64_MAX};
+
 struct SketchOptions {
   std::size_t cells = 0;  // 0: no sketch is kept.
 };

@@ -99,14 +99,14 @@ void Index::Inside::take_back(const Range& range, std::vector<Segment>& pieces, 
 
 std::optional<std::vector<Segment>> Index::cut_range(const Range& range, int level, Cut cut,
                                                      std::size_t pieces_max) const {
-  STARLING_ASSERT(is_kept(cut));
+  STARLING_ASSERT(is_kept(cut) || cut == newest_records);
   return inside_->cut(range, level, cut, pieces_max, [](const auto&) { return true; });
 }
 
 std::optional<std::vector<Segment>> Index::cut_range_at(const Range& range,
                                                         std::span<const std::uint32_t> boundaries,
                                                         Cut cut) const {
-  STARLING_ASSERT(is_kept(cut));
+  STARLING_ASSERT(is_kept(cut) || cut == newest_records);
   std::vector<std::pair<std::uint32_t, std::size_t>> places;
   places.reserve(boundaries.size());
   for (std::size_t i = 0; i < boundaries.size(); ++i) places.emplace_back(boundaries[i], i);

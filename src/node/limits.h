@@ -40,12 +40,24 @@ inline constexpr auto horizon_held_logged_again = 1h;
 inline constexpr std::uint64_t repair_rate_least = 256 * 1024;
 inline constexpr std::uint64_t repair_rate_start = 4 * 1024 * 1024;
 inline constexpr std::uint64_t repair_rate_most = 1024 * 1024 * 1024;
-// Comparisons that this node runs at the same time on request of one peer. Further requests are
-// refused.
-inline constexpr std::size_t compares_for_peer_max = 3;
-// A comparison that finds nothing sends an empty reply at this interval. It is well below
-// core::limits::session_timeout.
-inline constexpr auto compare_keepalive = 2s;
+
+// ---- comparisons --------------------------------------------------------------------------------
+// Open at the same time. Each holds up to three chunks and a page: usually one or two MiB.
+inline constexpr std::size_t compares_max = 6;
+// Questions of other nodes that are being read for. Each holds a chunk.
+inline constexpr std::size_t compare_answers_max = 6;
+// A reader gets a page after this time, even an empty one, as a sign of life.
+inline constexpr auto compare_page_interval = 1s;
+// A comparison whose reader has paused for this long gives way to a new one, if all are in use.
+inline constexpr auto compare_pause_assured = 2min;
+// Nothing tells that a reader on another node has crashed.
+inline constexpr auto compare_pause_max = 24h;
+// Between two attempts to ask a member that is not ready, or not linked.
+inline constexpr auto compare_retry = 250ms;
+// A comparison fails after this time without an answer. A link that broke has returned by then.
+inline constexpr auto compare_silence_max = 3 * core::limits::session_timeout;
+// While the link carries data, it is not silent. But no answer takes longer than this.
+inline constexpr auto compare_answer_timeout = 5min;
 
 // ---- questions about one key ------------------------------------------------------------------
 // The number of reports open at once, for local clients and for each peer. Each report holds a row

@@ -46,7 +46,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 {members_, neighbours_, heartbeats_, router_, frontier_gossip_},
                 {tracker_, rumours_, sessions_, joining_},
                 prng.fork("relay")},
-      compares_{shared_, members_, sessions_, neighbours_, surveys_},
+      compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
       rescue_{shared_},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_},
@@ -89,7 +89,7 @@ Effects Node::end_turn(core::Now now) {
   // Paused writes run now, so that they are in the batch of this turn.
   local_calls_.end_turn();
   rescue_.resume();
-  // Sends the differences found in this turn. Its place among the other calls does not matter.
+  // Before the replica, which hands out the listings that comparisons ask for.
   compares_.end_turn();
   // Before the tracker: while the roster may still grow, completeness and horizon must not move.
   storage_.stability.wait_for_others(joining_.is_growing());
@@ -137,7 +137,6 @@ void Node::on(TimePassed&&) {
   perform(std::move(effects));
   joining_.on_time();
   sessions_.on_time();
-  compares_.on_time();
   rumours_.on_time();
   rumours_.poll();
   key_reports_.on_time();
@@ -264,6 +263,7 @@ void Node::on(AwaitEquality&&) {
 void Node::on(LinkMoved&& event) {
   paths_.on_heard_by_link(event.peer);
   sessions_.on_link_moved(event.peer);
+  compares_.on_link_moved(event.peer);
   rumours_.on_link_moved(event.peer);
   forwarding_.on_link_moved(event.peer);
 }
@@ -319,17 +319,8 @@ core::Result<void> Node::on_body(core::NodeId peer, reconcile::Message&& message
   return sessions_.on_message(peer, std::move(message));
 }
 
-core::Result<void> Node::on_body(core::NodeId peer, CompareRequest&& request) {
-  return compares_.on_request(peer, request);
-}
-
-core::Result<void> Node::on_body(core::NodeId peer, CompareCancel&& cancel) {
-  compares_.on_cancel(peer, cancel);
-  return {};
-}
-
-core::Result<void> Node::on_body(core::NodeId peer, CompareReply&& reply) {
-  return compares_.on_reply(peer, std::move(reply));
+core::Result<void> Node::on_body(core::NodeId peer, diff::Message&& message) {
+  return compares_.on_message(peer, std::move(message));
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, WhyRequest&& request) {

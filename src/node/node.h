@@ -152,9 +152,7 @@ class Node {
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, reconcile::Message&& message);
-  core::Result<void> on_body(core::NodeId peer, CompareRequest&& request);
-  core::Result<void> on_body(core::NodeId peer, CompareCancel&& cancel);
-  core::Result<void> on_body(core::NodeId peer, CompareReply&& reply);
+  core::Result<void> on_body(core::NodeId peer, diff::Message&& message);
   core::Result<void> on_body(core::NodeId peer, WhyRequest&& request);
   core::Result<void> on_body(core::NodeId peer, WhyReply&& reply);
   core::Result<void> on_body(core::NodeId peer, Publication&& message) {

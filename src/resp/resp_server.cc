@@ -275,7 +275,8 @@ struct RespServer::Inside {
   void remove(std::uint64_t id) {
     const auto found = clients.find(id);
     if (found == clients.end()) return;
-    if (found->second->connection.has_calls_out()) {
+    const auto& connection = found->second->connection;
+    if (connection.has_calls_out() || connection.session().has_compared) {
       gone.push_back({id});
       next_turn.signal();
     }

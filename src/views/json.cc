@@ -87,18 +87,6 @@ Json problems_of(const node::MemberStatus& member) {
   return problems;
 }
 
-std::string_view operation_of(const node::CompareEntry& entry) {
-  if (!entry.ours && !entry.theirs) return "unknown";
-  if (!entry.theirs) return "only_a";
-  if (!entry.ours) return "only_b";
-  // Two versions of a share may have equal stamps: one of them is the join of others.
-  const bool has_same_stamps =
-      entry.ours->stamp == entry.theirs->stamp && entry.ours->amended == entry.theirs->amended;
-  if (has_same_stamps && !core::is_share(entry.key)) return "same_stamp";
-  if (entry.ours->tombstone != entry.theirs->tombstone) return "tombstone";
-  return "differ";
-}
-
 }
 
 Json member_json(const node::MemberStatus& member) {
@@ -269,38 +257,6 @@ MemberNames names_of(const node::Status& status) {
     if (!member.name.empty()) names.emplace(member.id, member.name);
   }
   return names;
-}
-
-std::string compare_entry_json(const node::CompareEntry& entry, const MemberNames& names,
-                               core::Hlc now) {
-  Json json{{"type", "key"}, {"op", operation_of(entry)}};
-  put_key(json, entry.key, names);
-  if (entry.ours) json["a"] = side_object(entry.key, *entry.ours, entry.our_bytes, names, now);
-  if (entry.theirs)
-    json["b"] = side_object(entry.key, *entry.theirs, entry.their_bytes, names, now);
-  const bool a_wins = entry.ours && (!entry.theirs || *entry.ours > *entry.theirs);
-  json["winner"] = a_wins ? "a" : "b";
-  return dump(json);
-}
-
-std::string compare_summary_json(const node::CompareSummary& summary) {
-  return dump({{"type", "summary"},
-               {"a", summary.from_name},
-               {"b", summary.peer_name},
-               {"b_id", core::to_text(summary.peer)},
-               {"cut", summary.cut.second},
-               {"leaves", summary.leaves},
-               {"ranges_compared", summary.ranges_compared},
-               {"leaves_differ", summary.leaves_differ},
-               {"keys_differ", summary.keys_differ},
-               {"in_flight", summary.in_flight},
-               {"round_trips", summary.round_trips},
-               {"bytes", summary.bytes_sent + summary.bytes_received},
-               {"bytes_sent", summary.bytes_sent},
-               {"bytes_received", summary.bytes_received},
-               {"equal", summary.trouble.empty() && summary.keys_differ == 0},
-               {"took_ms", ms_of(summary.took)},
-               {"trouble", summary.trouble}});
 }
 
 std::string verified_json(const node::Verified& verified, std::uint64_t cursor) {

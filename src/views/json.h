@@ -39,9 +39,9 @@ using MemberNames = std::map<core::NodeId, std::string>;
 MemberNames names_of(const node::Status& status);
 
 // One key that differs between `a` (this node, or the one named in FROM) and `b` (the peer).
-std::string compare_entry_json(const node::CompareEntry& entry, const MemberNames& names,
-                               core::Hlc now);
-std::string compare_summary_json(const node::CompareSummary& summary);
+std::string diff_entry_json(const diff::Entry& entry, const MemberNames& names, core::Hlc now);
+// The summary of the last page, or the progress of another one.
+std::string diff_page_json(const diff::Page& page, core::Hlc now);
 
 // The metrics of each member that has answered, and the names of the others.
 std::string survey_json(const node::MetricsReport& report, const MemberNames& names);

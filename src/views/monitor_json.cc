@@ -46,8 +46,7 @@ Json difference_object(const Difference& difference, core::Now now) {
     sample.push_back(std::move(one));
   }
   const auto wall_ms = core::hlc_of(now.wall).ms();
-  Json json{
-      {"keys", difference.keys}, {"leaves", difference.leaves}, {"partial", difference.is_partial}};
+  Json json{{"keys", difference.keys}, {"partial", difference.is_partial}};
   json["oldest_ms"] =
       difference.keys == 0 ? Json() : Json(wall_ms - std::min(wall_ms, difference.oldest.ms()));
   json["compared_ago_ms"] = ms_of(now.instant - difference.compared_at);

@@ -26,7 +26,6 @@ using Cells = std::array<std::uint32_t, cells>;
 // The last comparison of this node with a member.
 struct Difference {
   std::uint64_t keys = 0;
-  std::uint64_t leaves = 0;
   core::Hlc oldest{};  // The oldest stamp among the newer records of the keys that differ.
   Cells by_place{};
   std::vector<core::Bytes> sample;  // A few of the keys, encoded.

@@ -59,8 +59,10 @@ std::string_view rule_between(const core::RecordHead& winner, const core::Record
 class Judgement {
  public:
   explicit Judgement(const node::WhyReport& report) : horizon_{report.horizon} {
+    for (const auto& row : report.rows) floor_ = std::max(floor_, row.finding.floor);
     for (const auto& row : report.rows) {
-      if (!is_holding(row, Holding::found)) continue;
+      has_deleted_ |= is_deleted(row);
+      if (!is_holding(row, Holding::found) || is_deleted(row)) continue;
       if (!winner_ || *winner_ < *row.finding.head) winner_ = row.finding.head;
     }
     is_equal_ = std::ranges::all_of(report.rows, [this](const node::WhyRow& row) {
@@ -68,7 +70,7 @@ class Judgement {
       return verdict == "wins" || verdict == "agrees";
     });
     for (const auto& row : report.rows) {
-      if (is_holding(row, Holding::found) && *row.finding.head != *winner_) {
+      if (is_holding(row, Holding::found) && !is_deleted(row) && row.finding.head != winner_) {
         runner_up_ = std::max(runner_up_.value_or(*row.finding.head), *row.finding.head);
       }
     }
@@ -77,7 +79,16 @@ class Judgement {
   const std::optional<core::RecordHead>& winner() const { return winner_; }
   bool is_equal() const { return is_equal_; }
 
+  // The row has an element that a later SET or DEL of its key, on any member, has ended.
+  bool is_deleted(const node::WhyRow& row) const {
+    return is_holding(row, Holding::found) && !row.finding.head->tombstone &&
+           row.finding.head->stamp <= floor_;
+  }
+
   std::string_view verdict_of(const node::WhyRow& row) const {
+    if (is_deleted(row)) {
+      return row.finding.head->stamp <= row.finding.floor && may_be_purged() ? "agrees" : "loses";
+    }
     if (is_holding(row, Holding::found)) return row.finding.head == winner_ ? "wins" : "loses";
     if (is_holding(row, Holding::absent)) return may_be_purged() ? "agrees" : "lacks";
     return is_holding(row, Holding::corrupt) ? "corrupt" : "unknown";
@@ -85,7 +96,7 @@ class Judgement {
 
   // The rule that decided between the winner and the next largest version.
   std::string_view rule() const {
-    if (!winner_) return "nobody";
+    if (!winner_) return has_deleted_ ? "deleted" : "nobody";
     return runner_up_ ? rule_between(*winner_, *runner_up_) : "only";
   }
   bool is_below_horizon() const { return winner_ && winner_->stamp.hlc <= horizon_; }
@@ -100,6 +111,8 @@ class Judgement {
   }
 
   core::Hlc horizon_;
+  core::Stamp floor_;
+  bool has_deleted_ = false;
   std::optional<core::RecordHead> winner_;
   std::optional<core::RecordHead> runner_up_;
   bool is_equal_ = false;
@@ -117,6 +130,34 @@ std::optional<bool> are_elements_equal(const node::WhyReport& report) {
   return versions.size() == 1;
 }
 
+// How the members that have answered differ, in the words of a comparison. Empty: they do not.
+std::string_view kind_of_report(const node::WhyReport& report, const Judgement& judgement,
+                                const Clocks& now) {
+  std::set<types::Type> read_types;
+  std::set<std::uint64_t> values;
+  std::set<std::uint64_t> ttls;
+  bool differs = !are_elements_equal(report).value_or(true);
+  bool is_deleted = judgement.rule() == "deleted";
+  for (const auto& row : report.rows) {
+    const auto verdict = judgement.verdict_of(row);
+    if (verdict == "unknown") continue;
+    differs |= verdict != "wins" && verdict != "agrees";
+    is_deleted |= verdict == "wins" && row.finding.type == types::Type::none &&
+                  !row.finding.head->is_live(now.wall.ms());
+    read_types.insert(row.finding.type);
+    values.insert(row.finding.values_hash);
+    ttls.insert(row.finding.ttls_hash);
+  }
+  if (read_types.size() > 1) {
+    if (!read_types.contains(types::Type::none)) return "type";
+    // A delete that all members hold is older than what some of them read.
+    return is_deleted && !judgement.is_equal() ? "deleted" : "missing";
+  }
+  if (values.size() > 1) return "value";
+  if (ttls.size() > 1) return "ttl";
+  return differs ? "invisible" : "";
+}
+
 Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& judgement,
                 const MemberNames& names, const Clocks& now) {
   Json json{{"name", row.name},
@@ -131,13 +172,16 @@ Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& j
     json["hash"] = core::to_hex(finding.head->value_hash);
     json["expired"] = finding.head->is_expired(now.wall.ms());
     if (judgement.verdict_of(row) == "loses") {
-      json["because"] = rule_between(*judgement.winner(), *finding.head);
+      json["because"] =
+          judgement.is_deleted(row) ? "deleted" : rule_between(*judgement.winner(), *finding.head);
     }
   }
   if (finding.elements > 0) {
     json["elements"] = finding.elements;
     json["elements_hash"] = core::to_hex(finding.elements_hash);
   }
+  if (finding.type != types::Type::none) json["reads_type"] = types::name_of(finding.type);
+  if (!finding.sum.empty()) json["sum"] = finding.sum;
   json["rescued"] = finding.is_rescued;
   json["frozen"] = finding.is_frozen;
   json["behind"] = !finding.is_current;
@@ -151,12 +195,14 @@ std::string why_json(const node::WhyReport& report, const MemberNames& names, co
   Json json{{"type", "why"}};
   put_key(json, report.key);
   const auto elements_equal = are_elements_equal(report);
-  json["equal"] = judgement.is_equal() && elements_equal.value_or(true);
+  const bool is_partial = std::ranges::any_of(report.rows, [](const node::WhyRow& row) {
+    return row.finding.elements >= core::limits::key_report_elements_max;
+  });
+  const auto kind = kind_of_report(report, judgement, now);
+  json["equal"] = judgement.is_equal() && kind.empty() && !is_partial;
   if (elements_equal) {
     json["elements_equal"] = *elements_equal;
-    json["elements_partial"] = std::ranges::any_of(report.rows, [](const node::WhyRow& row) {
-      return row.finding.elements >= core::limits::key_report_elements_max;
-    });
+    json["elements_partial"] = is_partial;
   }
   json["rule"] = judgement.rule();
   json["below_horizon"] = judgement.is_below_horizon();
@@ -165,6 +211,7 @@ std::string why_json(const node::WhyReport& report, const MemberNames& names, co
   for (const auto& row : report.rows) {
     json["members"].push_back(row_object(report.key, row, judgement, names, now));
   }
+  if (!kind.empty() && !is_partial) json["kind"] = kind;
   return dump(json);
 }
 

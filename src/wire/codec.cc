@@ -33,6 +33,10 @@ static_assert(are_equal(schema::Question::PING_REQUEST,
 static_assert(are_equal(schema::Purpose::COMPARE, reconcile::Purpose::compare));
 static_assert(are_equal(schema::Verdict::BEHIND, reconcile::Verdict::behind));
 static_assert(are_equal(schema::Want::VALUES, ports::Want::values));
+static_assert(are_equal(schema::diff::Type::ZSET, types::Type::zset));
+static_assert(are_equal(schema::diff::Kind::INVISIBLE, diff::Kind::invisible));
+static_assert(are_equal(schema::diff::Winner::MERGED, diff::Winner::merged));
+static_assert(are_equal(schema::diff::Reason::NO_MEMBER, diff::Declined::Reason::no_member));
 static_assert(are_equal(schema::Holding::BUSY, node::Holding::busy));
 static_assert(are_equal(schema::Topic::METRICS, node::Survey::Topic::metrics));
 

@@ -6,6 +6,7 @@
 #include "node/api/messages.h"
 #include "wire/common_fields.h"
 #include "wire/description.h"
+#include "wire/diff_fields.h"
 #include "wire/gossip_fields.h"
 #include "wire/hello.h"
 
@@ -38,56 +39,10 @@ void fields(auto& pass, Is<node::Frame> auto& frame) {
 
 void fields(auto& pass, Is<node::StreamBody> auto& body) {
   pass.one_of(body, FIELD(Introduction), FIELD(Rumours), FIELD(RumourAck), FIELD(FullHeartbeat),
-              FIELD(HeartbeatRequest), FIELD(HeartbeatReply), FIELD(Reconcile),
-              FIELD(CompareRequest), FIELD(CompareCancel), FIELD(CompareReply), FIELD(WhyRequest),
-              FIELD(WhyReply), FIELD(Datagram), FIELD(Publication), FIELD(PublicationAck),
-              FIELD(HasSubscribers), FIELD(Claims), FIELD(TreeUpdate), FIELD(NewHorizon),
-              FIELD(WantsLink), FIELD(Survey), FIELD(SurveyReply), FIELD(RumourEcho),
-              FIELD(Covered));
-}
-
-// ---- comparisons --------------------------------------------------------------------------------
-
-void fields(auto& pass, Is<node::CompareRequest> auto& request) {
-  pass(FIELD(Number), request.number);
-  pass(FIELD(Peer), request.peer);
-  pass(FIELD(Range), request.range);
-}
-
-void fields(auto& pass, Is<node::CompareCancel> auto& cancel) {
-  pass(FIELD(Number), cancel.number);
-}
-
-void fields(auto& pass, Is<node::CompareReply> auto& reply) {
-  pass(FIELD(Number), reply.number);
-  pass(FIELD(Entries), reply.entries, AtMost{core::limits::batch_records_max, "differences"});
-  pass.optional(FIELD(Summary), reply.summary);
-}
-
-void fields(auto& pass, Is<node::CompareEntry> auto& entry) {
-  pass(FIELD(Key), entry.key, encoded_key);
-  pass.optional(FIELD(Ours), entry.ours);
-  pass.optional(FIELD(Theirs), entry.theirs);
-  pass.require(entry.ours || entry.theirs, "a difference without any record");
-  pass(FIELD(OurBytes), entry.our_bytes);
-  pass(FIELD(TheirBytes), entry.their_bytes);
-}
-
-void fields(auto& pass, Is<node::CompareSummary> auto& summary) {
-  pass(FIELD(Trouble), summary.trouble, Text{core::limits::reason_bytes_max, "trouble"});
-  pass(FIELD(FromName), summary.from_name, node_name);
-  pass(FIELD(PeerName), summary.peer_name, node_name);
-  pass(FIELD(Peer), summary.peer, or_none);
-  pass(FIELD(Cut), summary.cut);
-  pass(FIELD(Leaves), summary.leaves);
-  pass(FIELD(RangesCompared), summary.ranges_compared);
-  pass(FIELD(LeavesDiffer), summary.leaves_differ);
-  pass(FIELD(KeysDiffer), summary.keys_differ);
-  pass(FIELD(InFlight), summary.in_flight);
-  pass(FIELD(BytesSent), summary.bytes_sent);
-  pass(FIELD(BytesReceived), summary.bytes_received);
-  pass(FIELD(RoundTrips), summary.round_trips);
-  pass(FIELD(Took), summary.took);
+              FIELD(HeartbeatRequest), FIELD(HeartbeatReply), FIELD(Reconcile), FIELD(Diff),
+              FIELD(WhyRequest), FIELD(WhyReply), FIELD(Datagram), FIELD(Publication),
+              FIELD(PublicationAck), FIELD(HasSubscribers), FIELD(Claims), FIELD(TreeUpdate),
+              FIELD(NewHorizon), FIELD(WantsLink), FIELD(Survey), FIELD(SurveyReply), FIELD(RumourEcho), FIELD(Covered));
 }
 
 // ---- key reports --------------------------------------------------------------------------------
@@ -116,6 +71,12 @@ void fields(auto& pass, Is<node::KeyFinding> auto& finding) {
   pass.negated(FIELD(Behind), finding.is_current);
   pass(FIELD(Elements), finding.elements);
   pass(FIELD(ElementsHash), finding.elements_hash);
+  pass(FIELD(FloorAt), finding.floor.hlc);
+  pass(FIELD(FloorBy), finding.floor.origin, or_none);
+  pass(FIELD(Type), finding.type, UpTo{types::Type::zset});
+  pass(FIELD(ValuesHash), finding.values_hash);
+  pass(FIELD(TtlsHash), finding.ttls_hash);
+  pass.optional(FIELD(Sum), finding.sum, Text{node::KeyFinding::sum_bytes_max, "sum"});
 }
 
 // ---- publications -------------------------------------------------------------------------------

@@ -220,30 +220,30 @@ def divergence(cluster):
         b.redis("SET", "both", "from b")
         b.redis("DEL", "gone")
         found, summary = keys_of(cli(a, "diff", "edge-b", "--json", code=NO))
-        ops = {"both": "differ", "gone": "tombstone", "only-b": "only_b", "b25seS1hOv8=": "only_a",
+        ops = {"both": "value", "gone": "deleted", "only-b": "only_b", "b25seS1hOv8=": "only_a",
                **{f"only-a:{i:02}": "only_a" for i in range(30)}}
-        equal({key: item["op"] for key, item in found.items()}, ops)
+        equal({key: item["kind"] for key, item in found.items()}, ops)
         equal((found["both"]["winner"], found["both"]["b"]["origin"]), ("b", "edge-b"))
         equal((summary["keys_differ"], summary["equal"], summary["a"], summary["b"]),
               (34, False, "edge-a", "edge-b"))
-        assert summary["oldest_age_ms"] > 0 and summary["bytes"] > 0 and summary["round_trips"] > 0, summary
+        assert summary["oldest_age_ms"] > 0 and summary["bytes"] > 0 and summary["questions"] > 0, summary
         text = cli(a, "diff", "edge-b", code=NO).decode()
-        contains(text, "edge-a … edge-b   cut ", "34 keys differ, oldest ", "round trips", "… and 14 more keys",
+        contains(text, "edge-a … edge-b   34 keys differ, oldest ", "edge-b is frozen", "… and 14 more keys",
                  "next: starling")
         text = cli(a, "diff", "edge-b", "--limit", "100", code=NO).decode()
-        contains(text, " <  only-a:07 ", " >  only-b ", " *  both ", " t  gone ", "\\xff",
-                 "deleted on edge-b", "still live on edge-a", "only on edge-a   written ")
+        contains(text, " <  only-a:07 ", " >  only-b ", " *  both ", " -  gone ", "\\xff",
+                 "deleted on edge-b", "edge-b wins, changed ", "only on edge-a")
     with checks.case("diff: --prefix, --limit, --stat, --values, --plain, --all"):
         found, _ = keys_of(cli(a, "diff", "edge-b", "--prefix", "only-a:0", "--json", code=NO))
         equal(sorted(found), [f"only-a:{i:02}" for i in range(10)])
         found, summary = keys_of(cli(a, "diff", "edge-b", "--limit", "3", "--json", code=NO))
         equal((len(found), summary["keys_differ"]), (3, 34))
-        contains(cli(a, "diff", "edge-b", "--stat", code=NO).decode(), "MEMBER", "OLDEST", "34")
+        contains(cli(a, "diff", "edge-b", "--stat", code=NO).decode(), "PREFIX", "OLDEST", "34")
         equal(len(lines(cli(a, "diff", "edge-b", "--stat", "--json", code=NO))), 1)
         contains(cli(a, "diff", "edge-b", "--prefix", "both", "--values", code=NO).decode(),
-                 "a: 6 B   from a", "on edge-b; to read it: ")
+                 'edge-a: "from a"', 'edge-b: "from b"')
         rows = [row.split("\t") for row in cli(a, "diff", "edge-b", "--plain", code=NO).decode().splitlines()]
-        equal((len(rows), {len(row) for row in rows}), (34, {9}))
+        equal((len(rows), {len(row) for row in rows}), (34, {11}))
         contains(cli(a, "diff", "--all", "--stat", code=NO).decode(), "edge-b", "edge-c")
     with checks.case("diff finds a member by name, by id and by its peer address"):
         ids = {member["name"]: member["id"] for member in json.loads(a.redis("STARLING", "MEMBERS"))["members"]}
@@ -252,7 +252,7 @@ def divergence(cluster):
     with checks.case("diff A B compares any two members, from any node"):
         found, summary = keys_of(cli(a, "diff", "edge-b", "edge-a", "--json", code=NO))
         equal((summary["a"], summary["b"], summary["keys_differ"]), ("edge-b", "edge-a", 34))
-        equal((found["only-b"]["op"], found["only-a:00"]["op"]), ("only_a", "only_b"))
+        equal((found["only-b"]["kind"], found["only-a:00"]["kind"]), ("only_a", "only_b"))
         found, summary = keys_of(cli(a, "diff", "edge-b", c.peer_address, "--json", code=NO))
         equal((summary["a"], summary["b"]), ("edge-b", "edge-c"))
         equal(sorted(found), ["both", "gone", "only-b"])

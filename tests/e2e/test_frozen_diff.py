@@ -111,7 +111,7 @@ def check_diff(cluster, a, b, copies):
     summary, entries = cluster[a].diff(b)
     assert entries.keys() == truth, (a, b, "missing", sorted(truth - entries.keys())[:5],
                                      "invented", sorted(entries.keys() - truth)[:5])
-    assert summary["keys_differ"] == len(truth), summary
+    assert sum(summary["kinds"].values()) == len(truth), summary
     for key, entry in entries.items():
         side = {"a": a, "b": b}[entry["winner"]]
         other = b if side == a else a

@@ -92,7 +92,7 @@ def member(index, name, **fields):
             "state": "alive", "linked": True, "frozen": False, "in_roster": True, "verdict": "equal", "unequal_ms": 0,
             "heard_ago_ms": 100 + 37 * index % 900, "offset_ms": index % 20 - 6, "rtt_ms": 12 + 19 * index % 90,
             "key_exchange": "X25519MLKEM768", "signature": "ML-DSA-65", "invited_by": "edge-a",
-            "difference": {"keys": 0, "leaves": 0, "oldest_ms": None, "compared_ago_ms": 2000, "cells": cells(),
+            "difference": {"keys": 0, "oldest_ms": None, "compared_ago_ms": 2000, "cells": cells(),
                            "sample": []}, **fields}
 
 
@@ -122,7 +122,7 @@ def differing():
     """The worst member first, as the daemon sends them."""
     parts = cells(p17=3, p18=31, p41=7)
     worst = member(3, "edge-d", verdict="differs", unequal_ms=12000, rtt_ms=188, difference={
-        "keys": 41, "leaves": 3, "oldest_ms": 11000, "compared_ago_ms": 2000, "cells": parts,
+        "keys": 41, "oldest_ms": 11000, "compared_ago_ms": 2000, "cells": parts,
         "sample": [{"key": "cart:8123"}, {"key": "cfg:rate-limit"}, {"key_b64": "AP8="}]})
     return monitor([worst, *(member(index, f"edge-{letter}") for index, letter in ((1, "b"), (2, "c"), (4, "e")))])
 
@@ -140,7 +140,7 @@ def large():
     for index in range(1, 41):
         parts = [dice.choice((0, 0, 0, 0, 2, 30, 450)) for _ in range(64)]
         others.append(member(index * 31, f"shop-{index * 31:04}", verdict="differs", unequal_ms=400000 - 9000 * index,
-                             difference={"keys": sum(parts), "leaves": 40, "oldest_ms": 300000, "compared_ago_ms": 900,
+                             difference={"keys": sum(parts), "oldest_ms": 300000, "compared_ago_ms": 900,
                                          "cells": parts, "sample": [{"key": f"cart:{index}"}]}))
     report = monitor(others, total=1250)
     report["members"].update(suspect=3, alive=1247)

@@ -76,16 +76,14 @@ def differences(cluster, a, b):
     time.sleep(0.01)  # The later write wins.
     run(b, "HSET c:hash f won g won", "ZADD c:board 2 m", "DEL c:gone", "SET c:count text", "HSET c:mixed f v",
         f"SADD c:long {LONG_NAME}")
-    with checks.case("diff with a prefix names elements by key, type and name, and increments by their node"):
-        *entries, summary = objects(a, "diff", b.name, "--prefix", "d:", "--values")
-        equal(names(entries), {("d:hash", "hash", "other", None), ("d:set", "set", "m", None), ("d:board", "zset", "m", None),
-                               ("d:count", "string", None, a.name), ("d:brief", None, None, None)})
+    with checks.case("diff with a prefix names keys, with their elements beneath them"):
+        *entries, _ = objects(a, "diff", b.name, "--prefix", "d:", "--values")
         by_key = {one["key"]: one for one in entries}
-        equal((summary["keys_differ"], by_key["d:hash"]["op"], by_key["d:hash"]["a"]["value"]), (5, "differ", "2"))
-        # Node a has begun a second share if the members have confirmed its start between the two increments.
-        assert by_key["d:count"]["op"] in ("differ", "only_a"), by_key["d:count"]
-        contains(says(a, "diff", b.name, code=1), "d:hash (field other)", f"d:count (increments of {a.name})",
-                 "d:brief (TTL)")
+        equal({key: one["kind"] for key, one in by_key.items()},
+              {"d:hash": "value", "d:set": "deleted", "d:board": "only_a", "d:count": "value", "d:brief": "ttl"})
+        equal([(one["element"], one["a"]["value"], one["b"]["value"]) for one in by_key["d:hash"]["elements"]],
+              [("other", "2", "1")])
+        contains(says(a, "diff", b.name, code=1), "hash, 1 of 2 fields", "\n      other\n", "only the TTL")
     with checks.case("why tells that the elements of a key differ, and which version of one wins"):
         for key in ("d:hash", "d:count"):
             contains(says(a, "why", key, code=1), "ELEMENTS", "different elements", "starling diff")

@@ -67,34 +67,22 @@ inline std::vector<reconcile::Division> divisions(std::uint64_t high) {
            .fingerprints = {high | 0xF4}}};
 }
 
-inline std::vector<node::CompareEntry> entries() {
-  const auto stored = records();
-  return {{stored[0].key, stored[0].record.head, stored[1].record.head, 47, 48},
-          {stored[1].key, stored[1].record.head, {}, 49, 0},
-          {stored[2].key, {}, stored[2].record.head, 0, 50}};
-}
-
 inline std::vector<merkle::KeyHead> heads() {
   std::vector<merkle::KeyHead> heads;
   for (const auto& [key, record] : records()) heads.push_back({key, record.head});
   return heads;
 }
 
-inline node::CompareSummary summary() {
-  return {.trouble = "part of it",
-          .from_name = "edge-b",
-          .peer_name = "edge-c",
-          .peer = {51},
-          .cut = {1'700'000'003},
-          .leaves = 52,
-          .ranges_compared = 53,
-          .leaves_differ = 54,
-          .keys_differ = 55,
-          .in_flight = 56,
-          .bytes_sent = 57,
-          .bytes_received = 58,
-          .round_trips = 59,
-          .took = core::Duration{60}};
+inline diff::Page page() {
+  const diff::State state{types::Type::hash, 47, 48, 49, "value", {{50}, {51}}};
+  const diff::Entry entry{
+      records()[0].key,      diff::Kind::ttl, diff::Winner::b, {52}, state, {}, 53,
+      {{"field", {}, state}}};
+  const diff::Group group{3, "user:", {1, 2, 3, 4, 5, 6, 7}, {54}};
+  return {{entry},
+          55,
+          56,
+          diff::Summary{"part of it", "edge-b", "edge-c", {group}, 57, 58, 59, true, true}};
 }
 
 inline node::KeyFinding finding() {
@@ -303,9 +291,20 @@ inline std::vector<NamedFrame> frames() {
   say("reconcile/abort", reconcile::Abort{session});
   say("reconcile/offer", reconcile::Offer{session, 47, heads()});
   say("reconcile/offer_reply", reconcile::OfferReply{session, 48, {0, 2, 49}, {3}});
-  add("node/compare_request", node::CompareRequest{43, {44}, range("n", "o")});
-  add("node/compare_cancel", node::CompareCancel{45});
-  add("node/compare_reply", node::CompareReply{46, entries(), summary()});
+  const auto compare = [&](const char* name, diff::Body body) {
+    add(name, diff::Message{43, {44}, {45}, {{46}, true, false}, std::move(body)});
+  };
+  compare("diff/divide", diff::Divide{47, {{range("n", "o"), 2}}, 48});
+  compare("diff/divided", diff::Divided{divisions(0)});
+  compare("diff/match", diff::Match{{range("n", "o")}, {{{1}, {2}, {3}}}, {4, 5}, 49, true});
+  compare("diff/matched",
+          diff::Matched{50, "uz", {{records()[0].key, records()[0].record, 51}}, {52}});
+  compare("diff/look", diff::Look{{{records()[0].key, {53}}}});
+  compare("diff/looked", diff::Looked{{{core::encode_record(records()[0].record), {54}}}});
+  compare("diff/run", diff::Run{55, 56, {57}, {3, {{"cache:", true}}, 58, true}});
+  compare("diff/page", page());
+  compare("diff/cancel", diff::Cancel{59});
+  compare("diff/declined", diff::Declined{diff::Declined::Reason::no_link});
   add("node/why_request", node::WhyRequest{61, records()[0].key, {63}});
   add("node/why_reply", node::WhyReply{62, finding()});
   add("node/publication", node::Publication{"news", "63", true});

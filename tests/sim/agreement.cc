@@ -66,10 +66,10 @@ Violations check_rest(const node::Status& status) {
                                 status.pending_calls, status.unsynced_bytes)}};
 }
 
-Violations check_comparison(const std::optional<node::CompareSummary>& summary) {
+Violations check_comparison(const std::optional<diff::Summary>& summary) {
   if (!summary) return {{"comparison", "no answer"}};
   if (!summary->trouble.empty()) return {{"comparison", summary->trouble}};
-  if (summary->keys_differ == 0) return {};
+  if (summary->is_equal()) return {};
   return {{"comparison", "finds differences between equal hosts"}};
 }
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/api/comparison.h"
+#include "diff/result.h"
 #include "node/api/status.h"
 #include "sim/checkers.h"
 
@@ -35,7 +35,7 @@ std::optional<std::string> what_differs(const std::vector<HostState>& all, std::
 // A host at rest has no pending call and no unsynced data.
 Violations check_rest(const node::Status& status);
 // `starling diff` between equal hosts must succeed and find no difference.
-Violations check_comparison(const std::optional<node::CompareSummary>& summary);
+Violations check_comparison(const std::optional<diff::Summary>& summary);
 // A roster is persisted before it takes effect: after a restart a host knows at least as many
 // members.
 Violations check_roster(std::size_t host, std::size_t before, std::size_t after);

@@ -91,10 +91,10 @@ TEST_CASE("pending calls and unsynced data are found") {
 }
 
 TEST_CASE("a comparison that is missing, has failed or finds differences is found") {
-  node::CompareSummary summary;
+  diff::Summary summary;
   CHECK(check_comparison(summary).empty());
   CHECK_FALSE(check_comparison(std::nullopt).empty());
-  summary.keys_differ = 1;
+  summary.groups = {{.kinds = {1}}};
   CHECK_FALSE(check_comparison(summary).empty());
   summary = {};
   summary.trouble = "no link";

@@ -110,9 +110,6 @@ constexpr Terms all_terms[] = {
     {Exemption::correction_while_joining, "correction_while_joining", 10, Basis::hosts,
      "corrections without a fault while the hosts of a large cluster join",
      "While many hosts join, the check `staleness` can fail and start its correction."},
-    {Exemption::interrupted_diff, "interrupted_diff", 1, Basis::hosts,
-     "up to four comparisons in a row that end without a result",
-     "A `diff` can end with an error if a link changes or deletes are purged meanwhile."},
 
     // Expected failures, with their causes.
     {Exemption::false_loser_of_delete, "false_loser_of_delete", 85, Basis::delete_entries,

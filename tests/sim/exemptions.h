@@ -43,7 +43,6 @@ enum class Exemption {
   repair_after_new_key,
   repair_after_delete,
   correction_while_joining,
-  interrupted_diff,
   // Expected failures: defects that are not fixed yet.
   false_loser_of_delete,
   joined_backup,

@@ -212,10 +212,9 @@ TEST_CASE("a comparison opens a link, also to a host behind a router, and closes
     for (std::size_t host = 1; host < fleet.size(); ++host) {
       if (!cluster.member(host).is_distant) continue;
       distant.push_back(host);
-      fleet.deliver(
-          0, node::LocalCompare{fleet.reply_to(0), cluster.member(host).name, core::all_keys()});
+      fleet.deliver(0, node::LocalCompare{fleet.reply_to(0), cluster.member(host).name});
       fleet.run_for(7s);
-      CHECK(std::get<node::CompareSummary>(fleet.replies.at(distant.size() - 1)).trouble == "");
+      CHECK(std::get<diff::Page>(fleet.replies.at(distant.size() - 1)).summary->trouble == "");
     }
     REQUIRE(distant.size() > 3);
     fleet.run_for(130s);
@@ -226,7 +225,7 @@ TEST_CASE("a comparison opens a link, also to a host behind a router, and closes
 TEST_CASE_FIXTURE(Founded,
                   "a member that restarts at once is not suspected by a node that it has visited") {
   const auto other = some_distant();
-  fleet.deliver(other, node::LocalCompare{fleet.reply_to(other), "n0", core::all_keys()});
+  fleet.deliver(other, node::LocalCompare{fleet.reply_to(other), "n0"});
   fleet.run_for(10s);
   REQUIRE(member(other).is_linked);
   fleet.lose_power(other);

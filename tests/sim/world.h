@@ -287,7 +287,7 @@ class World final : private Receiver, private Surroundings {
   core::Duration longest_sending_{};  // The largest time_to_send() so far.
   std::optional<std::size_t> deprived_;
   std::optional<node::Holders> holders_;  // The answer to the operator's WAIT.
-  std::optional<node::CompareSummary> comparison_;
+  std::optional<diff::Summary> comparison_;
   struct Image {
     Host::Image data;
     Holdings::Image held;

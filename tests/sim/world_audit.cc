@@ -184,14 +184,9 @@ void World::check_final_roots() {
 void World::check_comparison() {
   std::size_t peer = 1;
   while (apart_.contains({"n0", "n" + std::to_string(peer)})) ++peer;
-  // Repeated, because a moving horizon or a new link can end a comparison early.
-  for (int i = 0; i < 5; ++i) {
-    hosts_[0]->deliver(node::LocalCompare{hosts_[0]->reply_to(operator_id, ++orders_),
-                                          core::to_text(hosts_[peer]->id()), core::all_keys()});
-    timeline_.run_until(timeline_.time() + 3s);
-    if (comparison_ && comparison_->trouble.empty()) break;
-    add(with_excuse(sim::check_comparison(comparison_), Exemption::interrupted_diff));
-  }
+  hosts_[0]->deliver(node::LocalCompare{hosts_[0]->reply_to(operator_id, ++orders_),
+                                        core::to_text(hosts_[peer]->id())});
+  for (int i = 0; i < 25 && !comparison_; ++i) timeline_.run_until(timeline_.time() + 3s);
   add(sim::check_comparison(comparison_));
 }
 

@@ -113,12 +113,12 @@ class Story:
         teller.table(["", "keys"], [
             [f"only on {WEST[0]}'s side", truth.kinds["only_a"]],
             [f"only on {EAST[0]}'s side", truth.kinds["only_b"]],
-            ["deleted on one side, live on the other", truth.kinds["tombstone"]],
+            ["deleted on one side, live on the other", truth.kinds["deleted"]],
             ["other value", truth.kinds["value"]],
-            ["same value written on both sides: the larger stamp wins", truth.kinds["stamp"]]])
+            ["reads the same on both sides: the larger stamp wins", truth.kinds["invisible"]]])
         self.demand_found(summary, entries)
-        teller.fact(f"diff lists exactly these: {summary['keys_differ']:,} keys of {self.total():,}, and for each "
-                    f"the side that wins; {summary['round_trips']:,} round trips, "
+        teller.fact(f"diff lists exactly these: {len(entries):,} keys of {self.total():,}, and for each "
+                    f"the side that wins; {summary['questions']:,} questions, "
                     f"{megabytes(summary['bytes'])}, {summary['took_ms'] / 1000:.1f} s")
 
     def heal(self):
@@ -250,16 +250,15 @@ class Story:
     def demand_found(self, summary, entries):
         """`entries` are exactly the keys that differ, each of the right kind and with the right winner."""
         truth = self.truth
-        demand(summary["keys_differ"] == len(truth.keys),
-               f"diff counts {len(truth.keys):,} keys; it says {summary['keys_differ']:,}")
+        counted = sum(summary["kinds"].values())
+        demand(counted == len(truth.keys), f"diff counts {len(truth.keys):,} keys; it says {counted:,}")
         missed, invented = truth.keys - entries.keys(), entries.keys() - truth.keys
         demand(not missed and not invented, f"diff names each key that differs and no other; {len(missed)} are "
                f"missing {sorted(missed)[:3]}, {len(invented)} do not differ {sorted(invented)[:3]}")
         for key, entry in entries.items():
             ours, theirs = self.west.versions.get(key), self.east.versions.get(key)
             kind = kind_of(ours, theirs)
-            demand(entry["op"] == {"value": "differ", "stamp": "differ"}.get(kind, kind),
-                   f"{key} differs by {kind}; diff says {entry['op']}")
+            demand(entry["kind"] == kind, f"{key} differs by {kind}; diff says {entry['kind']}")
             demand(entry["winner"] == ("a" if truth.winners[key] == ours else "b"),
                    f"the last write of {key} wins; diff says {entry}")
 

@@ -92,10 +92,11 @@ def conflicts_of(a, b):
 
 
 def kind_of(ours, theirs):
-    if not theirs:
-        return "only_a"
-    if not ours:
-        return "only_b"
-    if ours.value == theirs.value:
-        return "stamp"
-    return "tombstone" if None in (ours.value, theirs.value) else "value"
+    a, b = (version and version.value for version in (ours, theirs))
+    if a == b:
+        return "invisible"
+    if None not in (a, b):
+        return "value"
+    if max(filter(None, (ours, theirs)), key=lambda version: version.written).value is None:
+        return "deleted"
+    return "only_a" if b is None else "only_b"

@@ -228,9 +228,9 @@ class Node:
         """The line with which `starling join` makes another host a member."""
         return self.cli("invite", "--uses", uses, check=True).stdout.split()[0]
 
-    def diff(self, peer, timeout=120):
+    def diff(self, peer, *options, timeout=120):
         """(summary, entries by key) of `starling diff --json`. Fails if the exit code does not match the summary."""
-        done = self.cli("diff", peer, "--json", timeout=timeout)
+        done = self.cli("diff", peer, "--json", *options, timeout=timeout)
         if done.returncode not in (0, 1):
             raise HarnessError(f"diff {peer} on {self.name}: {done.stdout[-2000:]}{done.stderr}")
         *entries, summary = map(json.loads, done.stdout.splitlines())

@@ -527,14 +527,14 @@ class CommandLine {
         "  starling diff edge-d edge-a           any two members: A, then B\n"
         "  starling diff 10.0.0.4:7381 --values  a member by its peer address\n"
         "  starling diff edge-d --prefix cfg: --json | jq -r .key\n"
-        "  starling diff --all --stat            one row of totals for each member\n"
-        "Signs: < only on A   > only on B   * differ, older → newer   t deleted on one\n"
-        "       ? same stamp, different bytes: corruption   ! could not be compared\n"
-        "Compares the records that both nodes hold at the first cut (a whole second)\n"
-        "after the call. Keys written later count as in flight, not as differences.\n"
-        "The comparison changes no data.\n"
-        "Each field or member that differs counts as one key, and so do the increments that\n"
-        "one member has made to a number.\n");
+        "  starling diff edge-d --db 3 --exclude cache:\n"
+        "  starling diff --all --stat            counts by prefix and kind, for each member\n"
+        "Signs: < only on A   > only on B   - deleted on one   * other value or type\n"
+        "       t only the TTL   = the records differ, but clients read the same\n"
+        "Each row names the side that wins after the repair, or says that both are merged.\n"
+        "Compares all databases, unless --db names one. A write that is seen to arrive within\n"
+        "10 s is in flight, and no difference. The comparison changes no data.\n"
+        "Exit 0: equal. Exit 1: something differs. Exit 2: the result is incomplete.\n");
     auto* const sides = diff->add_option("MEMBERS", diff_.sides,
                                          "Members to compare: name, id, or HOST:PORT of the "
                                          "peer port. With one, this node is A")
@@ -565,7 +565,8 @@ class CommandLine {
         "Prints one row for each member: the record that it holds durably, or why it did not\n"
         "answer (no link, no answer in time). Exit 0: all agree. Exit 1: members differ,\n"
         "or one did not answer. For a key with elements or increments, the row also has their\n"
-        "number and hash.\n");
+        "number and hash, and the sum of a counter. A key with more than 100,000 elements is\n"
+        "compared in part, and never counts as equal.\n");
     why->add_option("KEY", why_.key)->required();
     auto* const element = why->add_option("ELEMENT", why_.element, "A field or member of the key");
     why->add_option("--type", why_.type, "hash, set or zset, if this node does not hold the key")

@@ -704,7 +704,6 @@ function member_view(id) {
       !is_self && ["Heard", ago(member.heard_ago_ms)],
       !is_self && ["Unequal for", member.verdict === "equal" ? "it is equal" : age(member.unequal_ms)],
       !is_self && ["Oldest difference", member.verdict === "equal" ? "none" : age(difference.oldest_ms)],
-      !is_self && ["Leaves that differ", member.verdict === "equal" ? "0" : count(difference.leaves)],
       !is_self && ["Compared", ago(difference.compared_ago_ms)],
       !is_self && ["Round trip", age(member.rtt_ms)],
       !is_self && ["Clock offset", age_signed(member.offset_ms)],

@@ -19,8 +19,8 @@
 #include "core/range.h"
 #include "core/record.h"
 #include "core/time.h"
+#include "diff/result.h"
 #include "merkle/index.h"
-#include "node/api/comparison.h"
 #include "node/api/key_report.h"
 #include "node/api/member_metrics.h"
 #include "ports/store.h"
@@ -49,7 +49,7 @@ struct Refused {
   std::uint64_t amount = 0;
 };
 
-// ---- answers; those of a comparison are in comparison.h -----------------------------------------
+// ---- answers; those of a comparison are in diff/result.h ----------------------------------------
 struct Answer {
   core::Bytes bytes;    // The result of the body.
   core::Hlc written{};  // The newest stamp of the call; zero: it wrote nothing.
@@ -111,8 +111,8 @@ struct RescueChunk {
 };
 
 using LocalReply =
-    std::variant<Answer, Refused, Scanned, CompareEntry, CompareSummary, WhyReport, Holders, Done,
-                 AdminResult, Adopted, RescueChunk, ConflictListing, Verified, Ran, MetricsReport>;
+    std::variant<Answer, Refused, Scanned, diff::Page, WhyReport, Holders, Done, AdminResult,
+                 Adopted, RescueChunk, ConflictListing, Verified, Ran, MetricsReport>;
 
 // Takes an answer of the node. Some calls are answered several times.
 using OnReply = std::function<void(LocalReply)>;
@@ -274,13 +274,18 @@ struct LocalScan {
   std::uint64_t cursor = 0;
 };
 
-// Compares two nodes, read-only. Entries stream as CompareEntry replies; the last reply is a
-// CompareSummary.
+// Compares two nodes, read-only. Answered by diff::Page; the last page has the summary.
 struct LocalCompare {
+  enum class Pages : std::uint8_t {
+    all,    // Each as soon as it is full.
+    first,  // One, within a second. The comparison then waits for its reader.
+    next,   // Likewise, of the client's open comparison. Only `reply_to` counts.
+  };
   ReplyTo reply_to;
-  std::string peer;  // Member name, id in hex, or address.
-  core::Range range;
-  std::string from = {};  // The node to compare with `peer`, named likewise; empty: this node.
+  std::string peer{};  // Member name, id in hex, or address.
+  diff::Query query{};
+  std::string from{};  // The node to compare with `peer`, named likewise; empty: this node.
+  Pages pages = Pages::all;
 };
 
 // Waits until `peers` other members durably hold all that this process wrote at or below `written`.

@@ -11,9 +11,9 @@
 #include "core/common_clock.h"
 #include "core/range.h"
 #include "core/stamp.h"
+#include "diff/messages.h"
 #include "gossip/messages.h"
 #include "membership/messages.h"
-#include "node/api/comparison.h"
 #include "node/api/key_report.h"
 #include "node/api/member_metrics.h"
 #include "reconcile/common/messages.h"
@@ -31,30 +31,6 @@ struct Datagram {
   // The receiver has answered none of the sender's last questions by datagram.
   bool is_unanswered = false;
   friend bool operator==(const Datagram&, const Datagram&) = default;
-};
-
-// Asks the receiver to compare itself with `peer`, for an application of the sender. Answered by a
-// series of CompareReply.
-struct CompareRequest {
-  std::uint64_t number = 0;  // Identifies the comparison on this link; chosen by the sender.
-  core::NodeId peer;         // May be the sender.
-  core::Range range;
-  friend bool operator==(const CompareRequest&, const CompareRequest&) = default;
-};
-
-// Cancels a comparison. Not answered.
-struct CompareCancel {
-  std::uint64_t number = 0;
-  friend bool operator==(const CompareCancel&, const CompareCancel&) = default;
-};
-
-// The differences found since the last reply. An empty reply only says that the comparison is still
-// running. The reply with the summary is the last one.
-struct CompareReply {
-  std::uint64_t number = 0;
-  std::vector<CompareEntry> entries{};  // At most about core::limits::listing_bytes_max.
-  std::optional<CompareSummary> summary{};
-  friend bool operator==(const CompareReply&, const CompareReply&) = default;
 };
 
 // Asks which version of a key the receiver holds, or a member that only the receiver may reach.
@@ -144,10 +120,9 @@ struct SurveyReply {
 using StreamBody =
     std::variant<membership::Introduction, gossip::Rumours, gossip::RumourAck,
                  gossip::FullHeartbeat, gossip::HeartbeatRequest, gossip::HeartbeatReply,
-                 reconcile::Message, CompareRequest, CompareCancel, CompareReply, WhyRequest,
-                 WhyReply, Datagram, Publication, PublicationAck, Interest, membership::Claims,
-                 gossip::TreeUpdate, gossip::NewHorizon, LinkUse, Survey, SurveyReply,
-                 gossip::RumourEcho, gossip::Covered>;
+                 reconcile::Message, diff::Message, WhyRequest, WhyReply, Datagram, Publication,
+                 PublicationAck, Interest, membership::Claims, gossip::TreeUpdate,
+                 gossip::NewHorizon, LinkUse, Survey, SurveyReply, gossip::RumourEcho, gossip::Covered>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

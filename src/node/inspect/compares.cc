@@ -1,79 +1,96 @@
 #include "node/inspect/compares.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
+#include <vector>
 
-#include "core/assert.h"
 #include "core/limits.h"
+#include "diff/answers.h"
+#include "diff/comparison.h"
 #include "node/limits.h"
 
 namespace starling::node {
 namespace {
 
-// Size of an entry on the wire, without its key.
-constexpr std::size_t entry_bytes = 128;
-// Without a link after this time, the member is asked to dial: it may be behind a router.
-constexpr core::Duration call_after = std::chrono::seconds{2};
+diff::Page failed_page(std::string trouble) {
+  return {.summary = diff::Summary{.trouble = std::move(trouble)}};
+}
+
+constexpr auto comparison_is_gone =
+    "the comparison is not open: its reader paused for too long, or the node has restarted";
 
 }
 
-Compares::Compares(Shared& shared, const membership::Membership& members, Sessions& sessions,
-                   Neighbours& neighbours, Surveys& surveys)
-    : storage_{shared.replica.storage},
-      clock_{shared.clock},
-      out_{shared.out},
-      options_{shared.options},
-      links_{shared.links},
-      members_{members},
-      sessions_{sessions},
-      neighbours_{neighbours},
-      surveys_{surveys} {}
+// One comparison and its reader.
+struct Compares::Job {
+  DiffChannel channel;  // To B if this node is A; otherwise to A.
+  std::string a_name;
+  std::string b_name;
+  core::Instant asked_at;  // By the reader, for its last page.
+  core::Instant ready_at;  // When this node was last able to compare.
+  bool is_page_wanted = true;
+  bool has_ended = false;  // The last page was handed out.
 
-// ---- calls of applications ----------------------------------------------------------------------
+  std::optional<diff::Comparison> comparison{};  // If this node is A.
+  diff::Run run{};    // The last question to A, or the last one of a reader on another node.
+  diff::Page page{};  // Its answer.
+  bool has_page_of_a = false;
 
-void Compares::on_compare(LocalCompare call) {
-  const auto from = call.from.empty() ? self() : find(call.from);
-  const auto peer = find(call.peer);
-  CompareSummary no;
-  no.trouble = why_not_between(from, peer);
-  no.from_name = from ? from->name : call.from;
-  no.peer_name = peer ? peer->name : call.peer;
-  if (!no.trouble.empty()) return send_step(call.reply_to, std::move(no));
-  if (from->id == options_.id) return walk(call.reply_to, *peer, call.range);
-  when_linked(
-      from->id, call.reply_to.client, [this, call, from = *from, peer = *peer, no]() mutable {
-        no.trouble = why_not_reach(from);
-        no.trouble.empty() ? forward(call, from, peer) : send_step(call.reply_to, std::move(no));
-      });
-}
+  std::optional<ReplyTo> client{};  // None: the reader is `requester`.
+  bool is_paced = true;
+  Requester requester{};
 
-void Compares::when_linked(core::NodeId member, ClientId client,
-                           std::move_only_function<void()> go_on) {
-  const auto* known = members_.members().find(member);
-  if (!neighbours_.is_large() || known == nullptr || known->is_gone()) return go_on();
-  neighbours_.visit(member);
-  if (links_.is_up(member)) return go_on();
-  unlinked_.push_back({member, clock_.instant(), std::move(go_on), client});
-}
+  bool has_page() const { return comparison ? comparison->has_page() : has_page_of_a; }
+  void ask_a() {
+    channel.ask(run, [this](diff::Message answer) {
+      auto* const next = std::get_if<diff::Page>(&answer.body);
+      page = next != nullptr ? std::move(*next) : failed_page("an answer that is no page");
+      has_page_of_a = true;
+      if (!page.summary || page.summary->trouble.empty()) return;
+      page.summary->trouble.insert(0, a_name + " says: ");
+    });
+  }
+  void fail(std::string trouble) {
+    if (comparison) return comparison->fail(std::move(trouble));
+    page = failed_page(std::move(trouble));
+    has_page_of_a = true;
+  }
+  diff::Page take_page() {
+    if (comparison) return comparison->take_page();
+    if (std::exchange(has_page_of_a, false) && !page.summary) {
+      ++run.page;
+      ask_a();
+    }
+    return std::exchange(page, {.keys = page.keys, .records = page.records});
+  }
+};
 
-Compares::Side Compares::self() const {
-  return {options_.id, options_.name, members_.self().address};
-}
+Compares::Compares(Shared& shared, const membership::Membership& members, Neighbours& neighbours,
+                   Surveys& surveys, core::Prng prng)
+    : shared_{shared},
+      host_{shared},
+      prng_{prng},
+      numbers_{prng_.next() >> 32},
+      parts_{shared, host_, members, neighbours, surveys, numbers_} {}
+
+Compares::~Compares() = default;
+
+// ---- opening and closing ------------------------------------------------------------------------
 
 core::Result<Compares::Side> Compares::find(const std::string& called) const {
   const auto is_called = [&](const Side& side) {
     return called == side.name || called == side.address || called == core::to_text(side.id);
   };
-  if (is_called(self())) return self();
+  Side self{host_.id(), shared_.options.name, parts_.members.self().address};
+  if (called.empty() || is_called(self)) return self;
   std::vector<Side> found;
-  for (const auto& member : members_.members().rows()) {
+  for (const auto& member : parts_.members.members().rows()) {
     const Side side{member.id, member.name, member.address};
     if (is_called(side)) found.push_back(side);
   }
   if (found.empty()) return core::fail(core::Errc::refused, "no member is called " + called);
   // A host that was set up again has the name of its former id, which is no longer linked.
-  const auto is_linked = [&](const Side& side) { return links_.is_up(side.id); };
+  const auto is_linked = [&](const Side& side) { return shared_.links.is_up(side.id); };
   const auto linked = std::ranges::count_if(found, is_linked);
   if (linked == 1) return *std::ranges::find_if(found, is_linked);
   if (found.size() == 1) return found.front();
@@ -83,258 +100,207 @@ core::Result<Compares::Side> Compares::find(const std::string& called) const {
                     "several members are called " + called + ", say which by its id:" + ids);
 }
 
-std::string Compares::why_not_between(const core::Result<Side>& from,
-                                      const core::Result<Side>& peer) {
-  if (!from) return from.error().detail;
-  if (!peer) return peer.error().detail;
-  if (from->id == peer->id) return "both are " + from->name + ": there is nothing to compare";
-  return "";
+template <typename Predicate>
+void Compares::close_if(Predicate is_meant) {
+  jobs_.remove_if([&](Job& job) {
+    if (!is_meant(job)) return false;
+    if (!job.comparison) job.channel.tell(diff::Cancel{job.run.comparison});
+    return true;
+  });
 }
 
-std::string Compares::why_not_reach(const Side& side) const {
-  if (links_.is_up(side.id)) return "";
-  auto why = "no link to " + side.name + " at " + side.address;
-  const auto* member = members_.members().find(side.id);
-  const auto* helper = member == nullptr ? nullptr : members_.members().find(member->helper);
-  if (helper != nullptr && links_.is_up(helper->id)) {
-    why += "; a member that has one can compare: starling diff " + helper->name + " " + side.name;
+core::Result<Compares::Job*> Compares::open(const core::Result<Side>& a,
+                                            const core::Result<Side>& b, diff::Query query,
+                                            core::NodeId relay) {
+  if (!a || !b) return std::unexpected{(a ? b : a).error()};
+  if (a->id == b->id) {
+    return core::fail(core::Errc::refused, "both are " + a->name + ": there is nothing to compare");
   }
-  return why;
+  const auto now = host_.instant();
+  if (jobs_.size() == limits::compares_max) {
+    const auto& idlest = *std::ranges::min_element(jobs_, {}, &Job::asked_at);
+    if (idlest.is_page_wanted || now < idlest.asked_at + limits::compare_pause_assured) {
+      return core::fail(core::Errc::refused, std::to_string(jobs_.size()) +
+                                                 " comparisons are open already; end one of them");
+    }
+    close_if([&](const Job& job) { return &job == &idlest; });
+  }
+  const bool is_a = a->id == host_.id();
+  auto& job = jobs_.emplace_back(DiffChannel{parts_, is_a ? b->id : a->id, relay}, a->name, b->name,
+                                 now, now);
+  if (is_a) {
+    ++shared_.counters.compares;
+    job.comparison.emplace(host_, b->id, std::move(query), prng_.next(),
+                           std::bind_front(&DiffChannel::ask, &job.channel));
+  } else {
+    job.run = {.comparison = ++numbers_, .peer = b->id, .query = std::move(query)};
+    job.ask_a();
+  }
+  return &job;
+}
+
+// ---- calls of applications ----------------------------------------------------------------------
+
+void Compares::on_compare(LocalCompare call) {
+  const auto refuse = [&](std::string why) {
+    auto page = failed_page(std::move(why));
+    page.summary->a_name = call.from.empty() ? shared_.options.name : call.from;
+    page.summary->b_name = call.peer;
+    shared_.out.at_once(Reply{call.reply_to.answer, std::move(page)});
+  };
+  const auto is_paused = [&](const Job& job) {
+    return job.client && job.client->client == call.reply_to.client && !job.is_page_wanted;
+  };
+  if (call.pages == LocalCompare::Pages::next) {
+    const auto job = std::ranges::find_if(jobs_, is_paused);
+    if (job == jobs_.end()) return refuse(comparison_is_gone);
+    job->client = call.reply_to;
+    job->is_page_wanted = true;
+    job->asked_at = host_.instant();
+    return;
+  }
+  close_if(is_paused);
+  const auto job = open(find(call.from), find(call.peer), std::move(call.query), {});
+  if (!job) return refuse(job.error().detail);
+  (*job)->client = call.reply_to;
+  (*job)->is_paced = call.pages == LocalCompare::Pages::first;
 }
 
 void Compares::on_client_gone(ClientId client) {
-  std::erase_if(unlinked_, [client](const Unlinked& one) { return one.client == client; });
-  stop_walks([&](const auto& reply_to) {
-    const auto* application = std::get_if<ReplyTo>(&reply_to);
-    return application != nullptr && application->client == client;
-  });
-  forwarded_.close_if([&](std::uint64_t number, const Forwarded& forwarded) {
-    if (forwarded.reply_to.client != client) return false;
-    cancel_forwarded(number, forwarded);
-    return true;
-  });
+  close_if([client](const Job& job) { return job.client && job.client->client == client; });
 }
 
-// ---- comparisons that this node drives ----------------------------------------------------------
+// ---- messages of peers --------------------------------------------------------------------------
 
-void Compares::walk(std::variant<ReplyTo, Peer> reply_to, const Side& peer,
-                    const core::Range& range) {
-  const auto number = ++numbers_;
-  walks_.emplace(
-      number, Walk{.reply_to = std::move(reply_to), .peer = peer.id, .sent_at = clock_.instant()});
-  when_linked(peer.id, {}, [this, number, peer, range] {
-    if (walks_.contains(number)) begin_walk(number, peer, range);
-  });
-}
-
-void Compares::begin_walk(std::uint64_t number, const Side& peer, const core::Range& range) {
-  CompareSummary no;
-  no.trouble = storage_.is_loaded() ? why_not_reach(peer) : "this node is opening its store";
-  if (!no.trouble.empty()) {
-    no.from_name = options_.name;
-    no.peer_name = peer.name;
-    no.peer = peer.id;
-    return on_step(number, std::move(no));
+core::Result<void> Compares::on_message(core::NodeId link, diff::Message message) {
+  using enum diff::Declined::Reason;
+  const bool is_for_us = message.to == host_.id();
+  if (!diff::is_well_formed(message.body) || (!is_for_us && message.from != link)) {
+    return core::fail(core::Errc::malformed, "an impossible message of a comparison");
   }
-  const auto session =
-      sessions_.compare(peer.id, peer.name, range,
-                        [this, number](CompareStep step) { on_step(number, std::move(step)); });
-  if (const auto begun = walks_.find(number); begun != walks_.end()) {
-    begun->second.session = session;
-  }
-}
-
-template <typename Predicate>
-void Compares::stop_walks(Predicate is_meant) {
-  std::erase_if(walks_, [&](const auto& entry) {
-    if (!is_meant(entry.second.reply_to)) return false;
-    sessions_.cancel_compare(entry.second.session);
-    return true;
-  });
-}
-
-void Compares::on_step(std::uint64_t number, CompareStep step) {
-  const auto at = walks_.find(number);
-  STARLING_ASSERT(at != walks_.end());
-  const bool is_last = std::holds_alternative<CompareSummary>(step);
-  if (const auto* application = std::get_if<ReplyTo>(&at->second.reply_to)) {
-    send_step(*application, std::move(step));
-  } else if (is_last) {
-    send_gathered(at->second, std::get<CompareSummary>(std::move(step)));
-  } else {
-    gather(at->second, std::get<CompareEntry>(std::move(step)));
-  }
-  if (is_last) walks_.erase(at);
-}
-
-void Compares::send_step(const ReplyTo& reply_to, CompareStep step) {
-  std::visit([&](auto& one) { out_.at_once(Reply{reply_to.answer, std::move(one)}); }, step);
-}
-
-void Compares::gather(Walk& walk, CompareEntry entry) {
-  const auto bytes = entry.key.size() + entry_bytes;
-  if (walk.gathered_bytes + bytes > core::limits::listing_bytes_max) send_gathered(walk, {});
-  walk.gathered_bytes += bytes;
-  walk.gathered.push_back(std::move(entry));
-}
-
-void Compares::send_gathered(Walk& walk, std::optional<CompareSummary> summary) {
-  const auto& peer = std::get<Peer>(walk.reply_to);
-  if (summary && summary->trouble.size() > core::limits::reason_bytes_max) {
-    summary->trouble.resize(core::limits::reason_bytes_max);
-  }
-  walk.gathered_bytes = 0;
-  walk.sent_at = clock_.instant();
-  out_.at_once(SendFrame{peer.id,
-                         {clock_.hlc(), CompareReply{peer.number, std::exchange(walk.gathered, {}),
-                                                     std::move(summary)}}});
-}
-
-// ---- requests of peers --------------------------------------------------------------------------
-
-core::Result<void> Compares::on_request(core::NodeId peer, const CompareRequest& request) {
-  const Peer reply_to{peer, request.number};
-  std::size_t of_peer = 0;
-  for (const auto& [number, walk] : walks_) {
-    const auto* other = std::get_if<Peer>(&walk.reply_to);
-    if (other == nullptr || other->id != peer) continue;
-    if (*other == reply_to) {
-      return core::fail(core::Errc::unexpected, "a second comparison with the same number");
+  const auto& roster = shared_.replica.storage.stability.membership_history();
+  const bool is_of_member = roster.contains(link) && roster.contains(message.from);
+  const Requester requester{link, message.from, message.number};
+  if (!is_for_us) {
+    if (!is_of_member || !shared_.links.is_up(message.to)) {
+      if (message.is_answer()) return {};
+      message = {message.number, message.to, link, {}, diff::Declined{no_link}};
     }
-    ++of_peer;
-  }
-  const auto side = find(core::to_text(request.peer));
-  CompareSummary no;
-  if (!side) {
-    no.trouble = "no member has the id " + core::to_text(request.peer);
-  } else if (side->id == options_.id) {
-    no.trouble = "it cannot be compared with itself";
-  } else if (of_peer >= limits::compares_for_peer_max) {
-    no.trouble = "it already runs " + std::to_string(of_peer) + " comparisons for this node";
+    const auto next = message.to;
+    shared_.out.at_once(SendFrame{next, {host_.hlc(), std::move(message)}});
+  } else if (message.is_answer()) {
+    const auto job =
+        std::ranges::find_if(jobs_, [&](const Job& one) { return one.channel.has_asked(message); });
+    if (job != jobs_.end() && (is_of_member || link == message.from)) {
+      job->channel.on_answer(link, std::move(message));
+    }
+  } else if (!is_of_member) {
+    answer(requester, diff::Declined{no_member});
+  } else if (const auto* const cancel = std::get_if<diff::Cancel>(&message.body)) {
+    close_if([&](const Job& job) {
+      return job.requester.id == requester.id && job.run.comparison == cancel->comparison;
+    });
+  } else if (auto* const run = std::get_if<diff::Run>(&message.body)) {
+    on_run(requester, std::move(*run));
+  } else if (!host_.is_ready() || answering_ == limits::compare_answers_max) {
+    answer(requester, diff::Declined{not_ready});
   } else {
-    walk(reply_to, *side, request.range);
-    return {};
+    ++answering_;
+    diff::answer(host_, std::move(message.body), [this, requester](diff::Body body) {
+      --answering_;
+      answer(requester, std::move(body));
+    });
   }
-  Walk refused{.reply_to = reply_to};
-  no.from_name = options_.name;
-  no.peer = request.peer;
-  send_gathered(refused, std::move(no));
   return {};
 }
 
-void Compares::on_cancel(core::NodeId peer, const CompareCancel& cancel) {
-  stop_walks([&](const auto& reply_to) {
-    const auto* other = std::get_if<Peer>(&reply_to);
-    return other != nullptr && *other == Peer{peer, cancel.number};
+void Compares::on_run(const Requester& requester, diff::Run run) {
+  const auto job = std::ranges::find_if(jobs_, [&](const Job& one) {
+    return one.requester.id == requester.id && one.run.comparison == run.comparison;
   });
-}
-
-// ---- comparisons that another node drives -------------------------------------------------------
-
-void Compares::forward(const LocalCompare& call, const Side& from, const Side& peer) {
-  const auto number =
-      forwarded_.open({call.reply_to, from, peer, call.range}, {from.id}, clock_.instant());
-  out_.at_once(SendFrame{from.id, {clock_.hlc(), CompareRequest{number, peer.id, call.range}}});
-}
-
-core::Result<void> Compares::on_reply(core::NodeId peer, CompareReply reply) {
-  const auto purpose = forwarded_.purpose_of(reply.number, peer);
-  if (!purpose) return std::unexpected{purpose.error()};
-  if (*purpose == nullptr) return {};  // Cancelled before this reply arrived.
-  auto& forwarded = **purpose;
-  for (const auto& entry : reply.entries) {
-    if (!forwarded.range.contains(entry.key)) {
-      return core::fail(core::Errc::unexpected, "a difference outside the compared range");
-    }
+  if (job == jobs_.end()) {
+    if (run.page > 0) return answer(requester, failed_page(comparison_is_gone));
+    const auto opened = open(find({}), find(core::to_text(run.peer)), run.query, requester.link);
+    if (!opened) return answer(requester, failed_page(opened.error().detail));
+    (*opened)->requester = requester;
+    (*opened)->run = std::move(run);
+    return;
   }
+  if (run.page < job->run.page) return;  // A late repetition.
+  job->requester = requester;
+  job->asked_at = host_.instant();
+  if (std::exchange(job->run.page, run.page) < run.page) job->is_page_wanted = true;
+  if (!job->is_page_wanted) answer(requester, job->page);  // It was lost on the way.
+}
 
-  // Every check has passed. From here on nothing can fail.
-  forwarded_.on_progress(reply.number, clock_.instant());
-  forwarded.entries += reply.entries.size();
-  for (auto& entry : reply.entries) send_step(forwarded.reply_to, std::move(entry));
-  if (!reply.summary) return {};
-  auto& summary = *reply.summary;
-  if (!summary.trouble.empty()) {
-    summary.trouble = forwarded.from.name + " says: " + summary.trouble;
-  } else if (summary.keys_differ != forwarded.entries) {
-    // A link whose queue is full drops frames.
-    summary.trouble = "some differences that " + forwarded.from.name + " found did not arrive";
+void Compares::answer(const Requester& requester, diff::Body body) {
+  if (!shared_.links.is_up(requester.link)) return;
+  if (auto* const page = std::get_if<diff::Page>(&body); page != nullptr && page->summary) {
+    page->summary->trouble = page->summary->trouble.substr(0, core::limits::reason_bytes_max);
   }
-  send_step(forwarded.reply_to, std::move(summary));
-  forwarded_.on_answered(reply.number, peer);
-  return {};
-}
-
-void Compares::cancel_forwarded(std::uint64_t number, const Forwarded& forwarded) {
-  out_.at_once(SendFrame{forwarded.from.id, {clock_.hlc(), CompareCancel{number}}});
-}
-
-void Compares::abandon(const Forwarded& forwarded, std::string why) {
-  CompareSummary no;
-  no.trouble = std::move(why);
-  no.from_name = forwarded.from.name;
-  no.peer_name = forwarded.peer.name;
-  no.peer = forwarded.peer.id;
-  no.keys_differ = forwarded.entries;
-  send_step(forwarded.reply_to, std::move(no));
+  diff::Message message{requester.number, host_.id(), requester.id, host_.state(), std::move(body)};
+  shared_.out.at_once(SendFrame{requester.link, {host_.hlc(), std::move(message)}});
 }
 
 // ---- links and time -----------------------------------------------------------------------------
 
 void Compares::on_link_down(core::NodeId peer) {
-  stop_walks([&](const auto& reply_to) {
-    const auto* other = std::get_if<Peer>(&reply_to);
-    return other != nullptr && other->id == peer;
-  });
-  forwarded_.on_link_down(peer, [&](const Forwarded& forwarded) {
-    abandon(forwarded, "the link to " + forwarded.from.name + " went down");
-  });
+  for (auto& job : jobs_) job.channel.on_link_down(peer);
 }
 
-void Compares::on_time() {
-  const auto now = clock_.instant();
-  for (auto& [number, walk] : walks_) {
-    // A long comparison keeps its links.
-    if (walk.peer) neighbours_.visit(walk.peer);
-    const auto* reply_to = std::get_if<Peer>(&walk.reply_to);
-    if (reply_to == nullptr) continue;
-    neighbours_.visit(reply_to->id);
-    if (now >= walk.sent_at + limits::compare_keepalive) send_gathered(walk, {});
-  }
-  forwarded_.on_time(now, [&](std::uint64_t number, const Forwarded& forwarded, core::NodeId) {
-    cancel_forwarded(number, forwarded);
-    abandon(forwarded, forwarded.from.name + " has gone silent");
-  });
-}
-
-std::optional<core::Instant> Compares::next_deadline() const {
-  auto earliest = forwarded_.next_deadline();
-  for (const auto& [number, walk] : walks_) {
-    if (!std::holds_alternative<Peer>(walk.reply_to)) continue;
-    core::take_earlier(earliest, std::optional{walk.sent_at + limits::compare_keepalive});
-  }
-  for (const auto& waiting : unlinked_) {
-    const auto wait = waiting.has_called ? core::Duration{limits::neighbour_timeout} : call_after;
-    core::take_earlier(earliest, std::optional{waiting.since + wait});
-  }
-  return earliest;
+void Compares::on_link_moved(core::NodeId peer) {
+  for (auto& job : jobs_) job.channel.on_link_moved(peer);
 }
 
 void Compares::end_turn() {
-  const auto now = clock_.instant();
-  for (auto& waiting : std::exchange(unlinked_, {})) {
-    if (links_.is_up(waiting.member) || now >= waiting.since + limits::neighbour_timeout) {
-      waiting.go_on();
-      continue;
+  if (jobs_.empty()) return;
+  for (auto& job : jobs_) advance(job);
+  close_if([this](const Job& job) {
+    return job.client ? job.has_ended : host_.instant() >= job.asked_at + limits::compare_pause_max;
+  });
+}
+
+void Compares::advance(Job& job) {
+  const auto now = host_.instant();
+  for (;;) {
+    if (job.comparison && host_.is_ready()) {
+      job.ready_at = now;
+      job.comparison->advance();
+    } else if (job.comparison && now >= job.ready_at + limits::compare_silence_max) {
+      job.fail(job.a_name + " is starting or overloaded");
     }
-    if (now >= waiting.since + call_after && !std::exchange(waiting.has_called, true)) {
-      surveys_.call(waiting.member);
+    if (auto trouble = job.channel.advance()) job.fail(*std::move(trouble));
+    const bool is_late = job.is_paced && now >= job.asked_at + limits::compare_page_interval;
+    if (!job.is_page_wanted || !(job.has_page() || is_late)) return;
+    hand_out(job);
+  }
+}
+
+void Compares::hand_out(Job& job) {
+  auto page = job.take_page();
+  job.has_ended = page.summary.has_value();
+  job.is_page_wanted = !job.is_paced && !job.has_ended;
+  if (page.summary) {
+    page.summary->a_name = job.a_name;
+    page.summary->b_name = job.b_name;
+  }
+  if (job.client) return shared_.out.at_once(Reply{job.client->answer, std::move(page)});
+  job.page = page;
+  answer(job.requester, std::move(page));
+}
+
+std::optional<core::Instant> Compares::next_deadline() const {
+  std::optional<core::Instant> earliest;
+  for (const auto& job : jobs_) {
+    core::take_earlier(earliest, job.channel.next_deadline());
+    if (job.comparison && host_.is_ready()) {
+      core::take_earlier(earliest, job.comparison->next_deadline());
     }
-    unlinked_.push_back(std::move(waiting));
+    if (job.is_page_wanted && job.is_paced) {
+      core::take_earlier(earliest, std::optional{job.asked_at + limits::compare_page_interval});
+    }
   }
-  for (auto& [number, walk] : walks_) {
-    if (!walk.gathered.empty()) send_gathered(walk, {});
-  }
+  return earliest;
 }
 
 }

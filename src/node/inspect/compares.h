@@ -1,48 +1,40 @@
 #pragma once
-// Runs comparisons of two nodes for applications and for peers. The node `from` drives a
-// comparison: it opens a session with `peer` and walks the differences. If `from` is another node,
-// it is asked to do so.
+// Runs comparisons of two nodes (diff/README.md) for applications and for peers, and answers and
+// relays the questions of other nodes' comparisons. A reader gets a page when it asks for one.
 //
-//   application ─LocalCompare──▶ this node ═session═▶ peer
-//   application ─LocalCompare──▶ this node ─CompareRequest─▶ from ═session═▶ peer
-//               ◀─steps───────             ◀─CompareReply──
+//   application ─LocalCompare──▶ this node, A ═questions═▶ B
+//   application ─LocalCompare──▶ this node ─Run─▶ A ═questions═▶ B
+//               ◀─Page─────────            ◀─Page─
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
+#include <list>
 #include <optional>
 #include <string>
-#include <variant>
-#include <vector>
 
-#include "core/limits.h"
-#include "membership/membership.h"
-#include "node/api/event.h"
-#include "node/context/shared.h"
-#include "node/inspect/questions.h"
-#include "node/inspect/surveys.h"
-#include "node/replication/sessions.h"
+#include "core/prng.h"
+#include "node/inspect/diff_channel.h"
+#include "node/inspect/diff_host.h"
 
 namespace starling::node {
 
 class Compares {
  public:
-  // All arguments outlive this.
-  Compares(Shared& shared, const membership::Membership& members, Sessions& sessions,
-           Neighbours& neighbours, Surveys& surveys);
+  // All references outlive this.
+  Compares(Shared& shared, const membership::Membership& members, Neighbours& neighbours,
+           Surveys& surveys, core::Prng prng);
+  ~Compares();
 
   void on_compare(LocalCompare call);
   void on_client_gone(ClientId client);
 
-  // Messages of peers. On an error nothing has changed, and the caller drops the link.
-  core::Result<void> on_request(core::NodeId peer, const CompareRequest& request);
-  core::Result<void> on_reply(core::NodeId peer, CompareReply reply);
-  void on_cancel(core::NodeId peer, const CompareCancel& cancel);
+  // On an error nothing has changed, and the caller drops the link.
+  core::Result<void> on_message(core::NodeId link, diff::Message message);
   void on_link_down(core::NodeId peer);
+  void on_link_moved(core::NodeId peer);
 
-  void on_time();
   std::optional<core::Instant> next_deadline() const;
-  // Sends the differences found in this turn, in one frame for each comparison of a peer.
+  // Advances all comparisons, and hands out the pages that are due.
   void end_turn();
 
  private:
@@ -51,73 +43,33 @@ class Compares {
     std::string name;
     membership::Address address;
   };
-  struct Peer {
-    core::NodeId id;
-    std::uint64_t number;  // CompareRequest::number.
-    friend bool operator==(const Peer&, const Peer&) = default;
+  // Where the answer to a question of another node goes.
+  struct Requester {
+    core::NodeId link{};
+    core::NodeId id{};
+    std::uint64_t number = 0;
   };
+  struct Job;
 
-  // A comparison that this node drives.
-  struct Walk {
-    std::variant<ReplyTo, Peer> reply_to;
-    core::NodeId peer{};
-    std::uint64_t session = 0;             // The result of Sessions::compare.
-    std::vector<CompareEntry> gathered{};  // Not sent yet; only if a peer asked.
-    std::size_t gathered_bytes = 0;
-    core::Instant sent_at{};
-  };
-  // A comparison that waits for a link to a member that is no neighbour.
-  struct Unlinked {
-    core::NodeId member;
-    core::Instant since;
-    std::move_only_function<void()> go_on;
-    ClientId client{};  // Zero: a walk waits, which ends by itself if its asker is gone.
-    bool has_called = false;
-  };
-  // A comparison that another node drives.
-  struct Forwarded {
-    ReplyTo reply_to;
-    Side from;
-    Side peer;
-    core::Range range;
-    std::uint64_t entries = 0;
-  };
-
-  Side self() const;
   // Finds a node by name, id or address. The error text says what to type instead.
   core::Result<Side> find(const std::string& called) const;
-  static std::string why_not_between(const core::Result<Side>& from,
-                                     const core::Result<Side>& peer);
-  std::string why_not_reach(const Side& side) const;
-
-  void walk(std::variant<ReplyTo, Peer> reply_to, const Side& peer, const core::Range& range);
-  void begin_walk(std::uint64_t number, const Side& peer, const core::Range& range);
-  // Runs `go_on` when there is a link to the member, or when the wait for one has failed.
-  void when_linked(core::NodeId member, ClientId client, std::move_only_function<void()> go_on);
-  void forward(const LocalCompare& call, const Side& from, const Side& peer);
+  // `relay`: see DiffChannel.
+  core::Result<Job*> open(const core::Result<Side>& a, const core::Result<Side>& b,
+                          diff::Query query, core::NodeId relay);
   template <typename Predicate>
-  void stop_walks(Predicate is_meant);
-  void cancel_forwarded(std::uint64_t number, const Forwarded& forwarded);
-  void abandon(const Forwarded& forwarded, std::string why);
+  void close_if(Predicate is_meant);
+  void on_run(const Requester& requester, diff::Run run);
+  void answer(const Requester& requester, diff::Body body);
+  void advance(Job& job);
+  void hand_out(Job& job);
 
-  void on_step(std::uint64_t walk, CompareStep step);
-  void send_step(const ReplyTo& reply_to, CompareStep step);
-  void gather(Walk& walk, CompareEntry entry);
-  void send_gathered(Walk& walk, std::optional<CompareSummary> summary);
-
-  replica::Storage& storage_;
-  replica::Clock& clock_;
-  Outgoing& out_;
-  const NodeOptions& options_;
-  const Links& links_;
-  const membership::Membership& members_;
-  Sessions& sessions_;
-  Neighbours& neighbours_;
-  Surveys& surveys_;
-  std::vector<Unlinked> unlinked_;
-  std::uint64_t numbers_ = 0;  // The number of the newest walk.
-  std::map<std::uint64_t, Walk> walks_;
-  Questions<Forwarded> forwarded_{core::limits::session_timeout};
+  Shared& shared_;
+  DiffHost host_;
+  core::Prng prng_;
+  std::uint64_t numbers_;  // Begins at random, because a relay may deliver after a restart.
+  DiffChannel::Parts parts_;
+  std::list<Job> jobs_;
+  std::size_t answering_ = 0;  // Questions of other nodes that wait for the store.
 };
 
 }

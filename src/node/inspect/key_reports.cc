@@ -7,6 +7,8 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "diff/excerpts.h"
+#include "diff/key_reader.h"
 #include "node/limits.h"
 
 namespace starling::node {
@@ -206,6 +208,56 @@ void KeyReports::send(core::NodeId peer, StreamBody body) {
 
 // ---- looking up a key ---------------------------------------------------------------------------
 
+// Adds up the records of a key, or of one element.
+struct KeyReports::Tally {
+  Tally(core::Bytes sought, KeyFinding found, std::uint64_t at_ms, core::Hlc horizon)
+      : key{std::move(sought)}, finding{std::move(found)}, now_ms{at_ms}, reader{at_ms, horizon} {}
+
+  // The count and its hash leave out what reads as absent: nodes remove that at different times.
+  void add(const diff::Excerpt& excerpt, const merkle::DigestKey& digest_key) {
+    const auto place = core::split_element(excerpt.key);
+    const auto& head = excerpt.record.head;
+    if (place.element != element) end_element();
+    element = place.element;
+    const bool stays = reader.add(excerpt);
+    if (place.kind == core::Kind::ttl && head.is_expired(now_ms)) {
+      ended.insert(place.first_generation());
+    }
+    if (!stays || !head.is_live(now_ms) || excerpt.key == key) return;
+    if (!place.is_ttl) {
+      if (ended.contains(types::split_value(place, excerpt.record.value).generation.id)) return;
+      ++finding.elements;
+    }
+    finding.elements_hash += digest_key.item(excerpt.key, head).low;
+  }
+
+  diff::Content end_element() {
+    if (element.empty()) return {};
+    return reader.end_element(element, core::split_element(element).kind);
+  }
+
+  KeyFinding finish() {
+    auto read = end_element();
+    if (!core::is_element(key)) read = reader.content();
+    finding.type = read.state.type;
+    finding.values_hash = read.values_hash;
+    finding.ttls_hash = read.ttls_hash + read.state.expiry_ms;
+    if (finding.elements == 0) finding.elements_hash = 0;  // A TTL without data.
+    if (finding.elements > 0 && types::Decimal::parse(read.state.value)) {
+      finding.sum = read.state.value.substr(0, KeyFinding::sum_bytes_max);
+    }
+    return finding;
+  }
+
+  core::Bytes key;
+  KeyFinding finding;
+  std::uint64_t now_ms;
+  diff::KeyReader reader;
+  std::vector<core::Range> ranges;  // To be listed, the last one first.
+  std::set<core::Stamp> ended;      // Generations of the key.
+  core::Bytes element;              // The open one.
+};
+
 void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done) {
   const auto tell = [this](KeyFinding finding, auto to) {
     out_.after_synced(
@@ -214,6 +266,7 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
   if (!storage_.is_loaded()) return tell({.holding = Holding::loading}, std::move(done));
   if (storage_.pending_reads().is_full()) return tell({.holding = Holding::busy}, std::move(done));
   auto keys = std::vector{key};
+  if (core::is_element(key)) keys.emplace_back(core::key_for_users(key));
   const auto bytes = key.size();
   storage_.when_readable(
       std::move(keys), ports::Want::values, bytes,
@@ -228,46 +281,44 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
             tell(std::move(finding), std::move(done));
           });
         };
-        if (core::is_element(key) || !storage_.records.metadata_filter().may_have(key)) {
-          return then(finding_of(stored));
+        auto tally = std::make_unique<Tally>(key, finding_of(stored), clock_.expiry_now().ms(),
+                                             storage_.stability.horizon());
+        const core::Bytes base{core::is_element(key) ? core::key_for_users(key)
+                                                     : core::BytesView{key}};
+        const auto& of_base = storage_.records.pinned(base);
+        if (of_base.presence == ports::Presence::found) {
+          tally->reader.set_base(diff::excerpt_of(base, of_base.record, 0));
+          if (base != key) tally->finding.floor = of_base.record.head.stamp;
+        }
+        if (!storage_.records.metadata_filter().may_have(base)) return then(tally->finish());
+        tally->ranges = {core::range_beginning(core::begin_of_elements(base))};
+        if (base != key) {
+          tally->ranges = {types::range_of_element(key),
+                           core::range_beginning(core::begin_of_elements(base, core::Kind::ttl))};
         }
         // The listing must have all that clients have seen.
-        out_.after_written(
-            [this, key, finding = finding_of(stored), then = std::move(then)]() mutable {
-              add_elements(core::range_beginning(core::begin_of_elements(key)), finding, {},
-                           std::move(then));
-            });
+        out_.after_written([this, tally = std::move(tally), then = std::move(then)]() mutable {
+          add_elements(std::move(tally), std::move(then));
+        });
       });
 }
 
-// Leaves out what reads as absent, because nodes remove that at different times.
-// `ended`: the generations of the key that are known to have ended.
-void KeyReports::add_elements(core::Range range, KeyFinding finding, std::set<core::Stamp> ended,
+void KeyReports::add_elements(std::unique_ptr<Tally> tally,
                               std::move_only_function<void(KeyFinding)> done) {
-  auto on_listed = [this, end = range.end, finding, ended = std::move(ended),
-                    done = std::move(done)](const ports::Listing& listing) mutable {
-    const auto now_ms = clock_.expiry_now().ms();
-    const types::Floors floors{finding.head ? finding.head->stamp : core::Stamp{}};
-    for (const auto& [encoded, record, bytes] : listing.records) {
-      const auto key = core::split_element(encoded);
-      const auto& head = record.head;
-      if (key.kind == core::Kind::ttl && head.is_expired(now_ms))
-        ended.insert(key.first_generation());
-      if (!head.is_live(now_ms)) continue;
-      if (!key.is_ttl) {
-        if (floors.ends(key.is_share, head.stamp)) continue;
-        if (ended.contains(types::split_value(key, record.value).generation.id)) continue;
-        ++finding.elements;
+  if (tally->ranges.empty()) return done(tally->finish());
+  const auto range = tally->ranges.back();
+  auto on_listed = [this, tally = std::move(tally),
+                    done = std::move(done)](ports::Listing listing) mutable {
+    for (auto& [key, record, bytes] : listing.records) {
+      tally->add(diff::excerpt_of(std::move(key), std::move(record), 0),
+                 storage_.index.digest_key());
+      if (tally->finding.elements == core::limits::key_report_elements_max) {
+        return done(tally->finish());
       }
-      finding.elements_hash += storage_.index.digest_key().item(encoded, head).low;
-      if (finding.elements == core::limits::key_report_elements_max) return done(finding);
     }
-    if (listing.covered.end < end) {
-      return add_elements({listing.covered.end, std::move(end)}, finding, std::move(ended),
-                          std::move(done));
-    }
-    if (finding.elements == 0) finding.elements_hash = 0;  // A TTL without data.
-    done(finding);
+    tally->ranges.back().begin = listing.covered.end;
+    if (tally->ranges.back().is_empty()) tally->ranges.pop_back();
+    add_elements(std::move(tally), std::move(done));
   };
   storage_.list(
       range, {ports::Want::values, core::limits::scan_records_max, core::limits::listing_bytes_max},

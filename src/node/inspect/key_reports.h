@@ -13,8 +13,8 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
-#include <set>
 
 #include "membership/membership.h"
 #include "node/api/event.h"
@@ -89,9 +89,9 @@ class KeyReports {
   // Does nothing if the link of the peer has gone down since its request.
   void answer(std::uint64_t serial, const KeyFinding& finding);
   void send(core::NodeId peer, StreamBody body);
-  // Adds the elements and shares in `range` to `finding`.
-  void add_elements(core::Range range, KeyFinding finding, std::set<core::Stamp> ended,
-                    std::move_only_function<void(KeyFinding)> done);
+  struct Tally;
+  // Adds the elements and shares of its ranges to the tally.
+  void add_elements(std::unique_ptr<Tally> tally, std::move_only_function<void(KeyFinding)> done);
   KeyFinding finding_of(const ports::ReadResult& stored) const;
 
   Shared& shared_;

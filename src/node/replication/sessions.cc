@@ -133,25 +133,6 @@ void Sessions::on_time() {
   perform(std::move(effects));
 }
 
-// Compares at the first cut that contains everything written before this call.
-std::uint64_t Sessions::compare(core::NodeId peer, std::string peer_name, const core::Range& range,
-                                OnCompared told) {
-  ++counters_.compares;
-  reconcile::Effects effects;
-  const auto number =
-      reconcile_.compare(peer, range, core::cut_of(clock_.hlc()), clock_.instant(), effects);
-  comparisons_.emplace(number, OpenCompare{std::move(peer_name), std::move(told)});
-  perform(std::move(effects));
-  return number;
-}
-
-void Sessions::cancel_compare(std::uint64_t number) {
-  if (comparisons_.erase(number) == 0) return;
-  reconcile::Effects effects;
-  reconcile_.cancel_compare(number, effects);
-  perform(std::move(effects));
-}
-
 template <typename... Result>
 void Sessions::answer(const reconcile::Done<Result...>& done, Result... result) {
   reconcile::Effects effects;
@@ -244,46 +225,11 @@ void Sessions::give_up(reconcile::DropOrRescue leave) {
                          });
 }
 
-void Sessions::perform(reconcile::Found&& found) {
-  const auto asked = comparisons_.find(found.compare);
-  if (asked == comparisons_.end()) return;
-  asked->second.told(CompareEntry{std::move(found.key), found.ours, found.theirs, found.our_bytes,
-                                  found.their_bytes});
-}
+void Sessions::perform(reconcile::Found&&) {}
 
-void Sessions::perform(reconcile::Ended&& ended) {
-  if (ended.purpose == reconcile::Purpose::compare) {
-    end_comparison(ended);
-  } else {
-    end_repair(ended);
-  }
-}
+void Sessions::perform(reconcile::Ended&& ended) { end_repair(ended); }
 
 void Sessions::perform(core::Notice&& notice) { out_.at_once(std::move(notice)); }
-
-void Sessions::end_comparison(const reconcile::Ended& ended) {
-  auto asked = comparisons_.extract(ended.compare);
-  if (asked.empty()) return;
-  const auto& stats = ended.stats;
-  CompareSummary summary;
-  if (ended.outcome != Outcome::equal && ended.outcome != Outcome::compared) {
-    summary.trouble = ended.trouble.empty() ? "the comparison failed" : ended.trouble;
-  }
-  summary.from_name = options_.name;
-  summary.peer_name = std::move(asked.mapped().peer_name);
-  summary.peer = ended.peer;
-  summary.cut = stats.cut;
-  summary.leaves = storage_.index.leaves();
-  summary.ranges_compared = stats.ranges_compared;
-  summary.leaves_differ = stats.leaves_differ;
-  summary.keys_differ = stats.keys_differ;
-  summary.in_flight = storage_.index.changes_above(stats.cut);
-  summary.bytes_sent = stats.descent_sent + stats.exchange_sent;
-  summary.bytes_received = stats.descent_received + stats.exchange_received;
-  summary.round_trips = stats.round_trips;
-  summary.took = stats.took;
-  asked.mapped().told(std::move(summary));
-}
 
 void Sessions::end_repair(const reconcile::Ended& ended) {
   const auto& stats = ended.stats;

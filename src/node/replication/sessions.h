@@ -1,7 +1,6 @@
 #pragma once
 // Runs anti-entropy: connects the sessions of reconcile/ with the rest of the node. Performs their
-// listings, reads and merges on the replica, sends their messages, and passes on the results of
-// comparisons.
+// listings, reads and merges on the replica, and sends their messages.
 
 #include <cstdint>
 #include <functional>
@@ -39,14 +38,6 @@ class Sessions {
   void on_time();
   std::optional<core::Instant> next_deadline() const { return reconcile_.next_deadline(); }
 
-  using OnCompared = std::move_only_function<void(CompareStep)>;
-  // Requires a link to `peer`; its name is for the summary. Returns the number for
-  // cancel_compare(). `told` may run before this returns.
-  std::uint64_t compare(core::NodeId peer, std::string peer_name, const core::Range& range,
-                        OnCompared told);
-  // `told` does not run any more.
-  void cancel_compare(std::uint64_t number);
-
   // The rate limit of the repairs that this node has opened, in bytes a second.
   std::uint64_t rate() const { return is_slow_ ? limits::repair_rate_least : rate_.per_second(); }
   void on_load(const LoadMeasured& load);
@@ -58,11 +49,6 @@ class Sessions {
   std::size_t open() const { return reconcile_.sessions_open(); }
 
  private:
-  struct OpenCompare {
-    std::string peer_name;
-    OnCompared told;
-  };
-
   // The keys of which this node has refused an element in one session.
   struct Incomplete {
     reconcile::SessionId session{};
@@ -92,7 +78,6 @@ class Sessions {
   // Removes records from the store, or moves them to the rescue list. Notifies the session when
   // that is written.
   void give_up(reconcile::DropOrRescue leave);
-  void end_comparison(const reconcile::Ended& ended);
   void end_repair(const reconcile::Ended& ended);
   void log_repair(const reconcile::Ended& ended, bool is_warning);
   // Counts a failed repair. Returns whether so many have failed that an operator should know.
@@ -114,7 +99,6 @@ class Sessions {
   // The number of successful repairs since the last one that was logged.
   std::uint64_t repairs_unlogged_ = 0;
   std::optional<core::Instant> logged_repair_at_;
-  std::map<std::uint64_t, OpenCompare> comparisons_;
   std::map<core::NodeId, Incomplete> incomplete_;  // For the newest repair with each linked peer.
   std::map<core::NodeId, Failures> failures_;
 };

@@ -73,7 +73,7 @@ struct Choices {
   std::string library_version;
   Replies replies = Replies::on;
   node::Ack ack = node::Ack::fast;
-  bool streams = false;  // STARLING STREAM ON: DIFF answers with one reply per entry.
+  bool streams = false;  // STARLING STREAM ON: RESCUE answers with one reply per entry.
 };
 
 struct Session : Choices {
@@ -88,6 +88,8 @@ struct Session : Choices {
   bool is_authenticated = false;
   core::Instant unproven_since{};  // Since when the client has lacked a required password.
   bool is_closing = false;         // Closes after the replies so far.
+
+  bool has_compared = false;  // The node may hold an open comparison for this connection.
 
   // The newest stamp among the answered writes of this connection.
   core::Hlc written;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/limits.h"
+#include "diff/scope.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
@@ -37,81 +38,45 @@ const std::vector<Topic>& topics() {
   return all;
 }
 
-struct CompareOptions {
-  std::string from;  // Empty: this node.
-  std::string peer;
-  core::Range range = core::all_keys();  // The present one.
-  std::size_t entries_max = limits::diff_entries_default;
-};
+using ComparedPages = node::LocalCompare::Pages;
 
-void add_metrics(node::CompareSummary& sum, const node::CompareSummary& earlier) {
-  sum.ranges_compared += earlier.ranges_compared;
-  sum.leaves_differ += earlier.leaves_differ;
-  sum.keys_differ += earlier.keys_differ;
-  sum.in_flight += earlier.in_flight;
-  sum.bytes_sent += earlier.bytes_sent;
-  sum.bytes_received += earlier.bytes_received;
-  sum.round_trips += earlier.round_trips;
-  sum.took += earlier.took;
-}
-
-// When the session streams, each entry is a reply of its own. Otherwise the reply is one array with
-// at most `entries_max` entries and the summary. The elements of a range of keys lie in another
-// range, which is compared next.
+// The reply is one array: entries, and then the summary or, for a page, the progress.
 class CompareOperation final : public AskingOperation {
  public:
-  CompareOperation(Caller caller, CompareOptions options)
-      : AskingOperation{caller}, options_{std::move(options)}, streams_{caller.session.streams} {
-    names_ = views::names_of(service_.world.status());
-  }
+  CompareOperation(Caller caller, node::LocalCompare call)
+      : AskingOperation{caller},
+        call_{std::move(call)},
+        names_{views::names_of(service_.world.status())} {}
 
-  void ask() override {
-    service_.world.submit(
-        node::LocalCompare{reply_to_, options_.peer, options_.range, options_.from});
-  }
+  void ask() override { service_.world.submit(call_); }
 
   std::size_t held_bytes() const override { return bytes_; }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
-    if (const auto* entry = std::get_if<node::CompareEntry>(&answer)) {
-      if (entries_++ < options_.entries_max) keep(*entry, reply);
-      return Step::wait;
+    const auto* page = std::get_if<diff::Page>(&answer);
+    if (page == nullptr) return fail(reply, trouble_of(answer));
+    const auto at = clocks().common;
+    const bool is_whole = call_.pages == ComparedPages::all;
+    for (const auto& entry : page->entries) {
+      if (is_whole && is_too_large()) break;
+      kept_.push_back(views::diff_entry_json(entry, names_, at));
+      bytes_ += kept_.back().size() + sizeof(std::string);
     }
-    auto* summary = std::get_if<node::CompareSummary>(&answer);
-    if (summary == nullptr) return fail(reply, trouble_of(answer));
-    if (of_roots_) {
-      add_metrics(*summary, *of_roots_);
-    } else if (summary->trouble.empty() && options_.range != core::all_keys()) {
-      of_roots_ = *summary;
-      options_.range = core::elements_of(options_.range);
-      return Step::ask;
-    }
-    if (bytes_ > service_.settings.reply_bytes_max()) return fail(reply, texts::reply_too_large);
-    if (!streams_) {
-      reply.array(kept_.size() + 1);
-      for (const auto& line : kept_) reply.bulk(line);
-    }
-    reply.bulk(views::compare_summary_json(*summary));
+    if (is_whole && !page->summary) return Step::wait;
+    if (is_whole && is_too_large()) return fail(reply, texts::reply_too_large);
+    reply.array(kept_.size() + 1);
+    for (const auto& line : kept_) reply.bulk(line);
+    reply.bulk(views::diff_page_json(*page, at));
     return Step::done;
   }
 
  private:
-  void keep(const node::CompareEntry& entry, Reply& reply) {
-    auto line = views::compare_entry_json(entry, names_, clocks().common);
-    if (streams_) return reply.bulk(line);
-    // Beyond the limit the reply will be an error, so the entries are not needed.
-    if (bytes_ > service_.settings.reply_bytes_max()) return kept_.clear();
-    bytes_ += line.size() + sizeof(line);
-    kept_.push_back(std::move(line));
-  }
+  bool is_too_large() const { return bytes_ > service_.settings.reply_bytes_max(); }
 
-  CompareOptions options_;
-  std::optional<node::CompareSummary> of_roots_;
-  const bool streams_;
+  node::LocalCompare call_;
   views::MemberNames names_;
   std::vector<std::string> kept_;
   std::size_t bytes_ = 0;  // Of these.
-  std::size_t entries_ = 0;
 };
 
 class AdminOperation final : public AskingOperation {
@@ -137,45 +102,55 @@ class AdminOperation final : public AskingOperation {
   const node::LocalAdmin::Act act_;
 };
 
-// Reads one or two names of members, and options, in any order. None: an error has been written.
-std::optional<CompareOptions> parse_compare(const Caller& caller, const Arguments& words,
-                                            Reply& reply) {
-  CompareOptions options;
-  if (caller.session.streams) options.entries_max = SIZE_MAX;
+// Reads one or two names of members, and options, in any order. Returns the error; empty: none.
+core::BytesView parse_compare(const Arguments& words, node::LocalCompare& call) {
+  auto& query = call.query;
+  std::optional<std::uint64_t> limit;
   std::vector<std::string> sides;
   for (std::size_t at = 2; at < words.size(); ++at) {
+    const auto is = [&word = words[at]](core::BytesView name) {
+      return core::equals_ignoring_case(word, name);
+    };
     const bool has_value = at + 1 < words.size();
-    if (has_value && core::equals_ignoring_case(words[at], "prefix")) {
-      const auto& prefix = words[++at];
-      if (prefix.size() > core::limits::key_bytes_max) {
-        reply.error(texts::key_too_large);
-        return std::nullopt;
+    if (has_value && (is("prefix") || is("exclude"))) {
+      if (words[++at].size() > core::limits::key_bytes_max) return texts::key_too_large;
+      query.filters.push_back({words[at], is("exclude")});
+      if (!diff::is_within_limits(query)) {
+        return "ERR a comparison takes at most 64 prefixes and exclusions, with 8 KiB together";
       }
-      options.range = core::range_of_prefix(prefix, caller.session.database);
-    } else if (has_value && core::equals_ignoring_case(words[at], "limit")) {
-      const auto limit = parse_unsigned(words[++at]);
-      if (!limit) {
-        reply.error(texts::not_an_integer);
-        return std::nullopt;
-      }
-      options.entries_max =
-          caller.session.streams ? *limit : std::min<std::size_t>(*limit, limits::diff_entries_max);
-    } else if (has_value && core::equals_ignoring_case(words[at], "from")) {
-      options.from = words[++at];
+    } else if (has_value && is("limit")) {
+      limit = parse_unsigned(words[++at]);
+      if (!limit) return texts::not_an_integer;
+    } else if (has_value && is("db")) {
+      const auto database = parse_unsigned(words[++at]);
+      if (!database || *database >= core::databases) return "ERR DB index is out of range";
+      query.database = static_cast<core::Space>(*database);
+    } else if (has_value && is("from")) {
+      call.from = words[++at];
+    } else if (is("withvalues")) {
+      query.has_values = true;
+    } else if (is("paged")) {
+      call.pages = ComparedPages::first;
     } else {
       sides.push_back(words[at]);
     }
   }
-  if (options.from.empty() && sides.size() == 2) {
-    options.from = std::move(sides.front());
-    sides.erase(sides.begin());
+  query.entries_max = call.pages == ComparedPages::first
+                          ? limit.value_or(UINT64_MAX)
+                          : std::min<std::uint64_t>(limit.value_or(limits::diff_entries_default),
+                                                    limits::diff_entries_max);
+  if (call.from.empty() && sides.size() == 2) {
+    call.from = sides.front();
+  } else if (sides.size() != 1) {
+    return texts::syntax;
   }
-  if (sides.size() != 1) {
-    reply.error(texts::syntax);
-    return std::nullopt;
-  }
-  options.peer = sides.back();
-  return options;
+  call.peer = sides.back();
+  return {};
+}
+
+std::unique_ptr<Operation> starling_diffnext(Caller caller, Request&, Reply&) {
+  return std::make_unique<CompareOperation>(
+      caller, node::LocalCompare{.reply_to = caller.reply_to(), .pages = ComparedPages::next});
 }
 
 }
@@ -248,9 +223,11 @@ void starling_stream(Caller caller, const Request& request, Reply& reply) {
 }
 
 std::unique_ptr<Operation> starling_diff(Caller caller, Request& request, Reply& reply) {
-  auto options = parse_compare(caller, request.arguments, reply);
-  if (!options) return nullptr;
-  return std::make_unique<CompareOperation>(caller, *std::move(options));
+  node::LocalCompare call{.reply_to = caller.reply_to()};
+  const auto error = parse_compare(request.arguments, call);
+  if (!error.empty()) return refuse(reply, error);
+  caller.session.has_compared = true;
+  return std::make_unique<CompareOperation>(caller, std::move(call));
 }
 
 std::unique_ptr<Operation> starling_freeze(Caller caller, Request&, Reply&) {
@@ -296,11 +273,14 @@ Rows starling_rows() {
        "Sets when writes of this connection are answered: FAST or DURABLE (after a sync).",
        starling_ack},
       {"starling|stream", 3, flags_anytime | flag_no_multi, no_keys, "starling", "0.1.0",
-       "ON: DIFF and RESCUE send one reply per entry, the last of type summary. OFF: one array.",
+       "ON: RESCUE sends one reply per entry, the last of type summary. OFF: one array.",
        starling_stream},
       {"starling|diff", -3, flag_readonly | flags_steps, no_keys, "starling", "0.1.0",
-       "Compares node A (default: this one) with B: [FROM A] [PREFIX p] [LIMIT n] B.",
+       "Compares node A (default: this one) with B: [FROM A] [DB n] [PREFIX p] [EXCLUDE p] "
+       "[LIMIT n] [WITHVALUES] [PAGED] B.",
        starling_diff},
+      {"starling|diffnext", 2, flag_readonly | flags_steps, no_keys, "starling", "0.2.0",
+       "Returns the next page of this connection's DIFF PAGED.", starling_diffnext},
       {"starling|adopt", 3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
        "YES: declares the data of this node complete, when no complete member is left.",
        starling_adopt},

@@ -14,11 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-node::CompareSummary summary(std::uint64_t keys) {
-  node::CompareSummary summary;
-  summary.keys_differ = keys;
-  return summary;
-}
+diff::Page summary(std::uint64_t keys) { return {.keys = keys, .summary = diff::Summary{}}; }
 
 struct Watched {
   std::vector<node::Event> asked;
@@ -72,10 +68,9 @@ TEST_CASE("members are compared only while somebody looks") {
   CHECK(one.count<node::LocalConflicts>() == 1);
   CHECK(one.look()["members"]["worst"][0]["difference"].is_null());
 
-  node::CompareEntry entry;
-  entry.key = core::encode_key("cart:1");
-  entry.ours = core::RecordHead{.stamp = {core::Hlc::from_ms(1'799'999'995'000), {1}}};
-  one.answer(entry);
+  const diff::Entry entry{.key = core::encode_key("cart:1"),
+                          .changed = core::Hlc::from_ms(1'799'999'995'000)};
+  one.answer(diff::Page{{entry}});
   one.answer(summary(1));
   const auto found = one.look()["members"]["worst"][0]["difference"];
   CHECK(found["keys"] == 1);

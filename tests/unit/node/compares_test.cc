@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "core/limits.h"
+#include "diff/limits.h"
 #include "fake_pair.h"
 #include "fake_trio.h"
 #include "node/limits.h"
@@ -17,25 +17,22 @@ using testing::FakeHost;
 using testing::FakePair;
 using testing::FakeTrio;
 
-// What came back for one ticket.
-struct Outcome {
-  std::vector<CompareEntry> entries;
-  std::optional<CompareSummary> summary;
-};
+using enum diff::Kind;
+using Kinds = std::map<core::Bytes, diff::Kind>;
+using Pages = LocalCompare::Pages;
 
-Outcome outcome_of(const FakeHost& host, std::uint64_t ticket) {
-  Outcome outcome;
+// All pages of one ticket as one.
+diff::Page outcome_of(const FakeHost& host, std::uint64_t ticket) {
+  diff::Page all;
   for (const auto& reply : host.replies) {
-    if (reply.ticket != ticket) continue;
-    if (const auto* entry = std::get_if<CompareEntry>(&reply.reply)) {
-      outcome.entries.push_back(*entry);
-    }
-    if (const auto* summary = std::get_if<CompareSummary>(&reply.reply)) {
-      CHECK_FALSE(outcome.summary.has_value());
-      outcome.summary = *summary;
-    }
+    const auto* const page = std::get_if<diff::Page>(&reply.reply);
+    if (reply.ticket != ticket || page == nullptr) continue;
+    CHECK_FALSE(all.summary.has_value());
+    all.entries.insert(all.entries.end(), page->entries.begin(), page->entries.end());
+    all.keys = page->keys;
+    all.summary = page->summary;
   }
-  return outcome;
+  return all;
 }
 
 std::string trouble_of(const FakeHost& host, std::uint64_t ticket) {
@@ -43,12 +40,13 @@ std::string trouble_of(const FakeHost& host, std::uint64_t ticket) {
   return outcome.summary ? outcome.summary->trouble : "(no summary)";
 }
 
-std::map<core::Bytes, char> signs_of(const Outcome& outcome) {
-  std::map<core::Bytes, char> signs;
-  for (const auto& entry : outcome.entries) {
-    signs[*core::decode_key(entry.key)] = !entry.theirs ? '<' : !entry.ours ? '>' : '*';
+Kinds kinds_of(const FakeHost& host, std::uint64_t ticket) {
+  CHECK(trouble_of(host, ticket) == "");
+  Kinds kinds;
+  for (const auto& entry : outcome_of(host, ticket).entries) {
+    CHECK(kinds.emplace(*core::decode_key(entry.key), entry.kind).second);
   }
-  return signs;
+  return kinds;
 }
 
 // b and c hold what nobody else has, and one key that both have written.
@@ -64,97 +62,117 @@ void start_apart(FakeTrio& trio) {
   trio.pass(3s);
 }
 
-std::vector<CompareRequest> requests_to(FakeHost& host) {
-  std::vector<CompareRequest> requests;
-  for (const auto& sent : host.frames) {
-    if (const auto* request = std::get_if<CompareRequest>(&sent.frame.body)) {
-      requests.push_back(*request);
-    }
+const Kinds of_b_and_c{{"on-b", only_a}, {"on-c", only_b}, {"both", value}};
+
+std::size_t entries_carried(const FakeTrio& trio) {
+  std::size_t entries = 0;
+  for (const auto& sent : trio.carried) {
+    const auto* const message = std::get_if<diff::Message>(&sent.frame.body);
+    const auto* const page = message == nullptr ? nullptr : std::get_if<diff::Page>(&message->body);
+    if (page != nullptr) entries += page->entries.size();
   }
-  return requests;
+  return entries;
 }
 
-template <typename Body>
-std::size_t count_sent(const FakeHost& host) {
-  return static_cast<std::size_t>(std::ranges::count_if(host.frames, [](const SendFrame& sent) {
-    return std::holds_alternative<Body>(sent.frame.body);
-  }));
-}
+// Two hosts between which only comparisons pass at once. Rumours take a step, and repairs never
+// run.
+struct Lagging : FakePair {
+  std::vector<Frame> rumours;  // Of a.
+  core::Bytes withheld;        // This key is taken out of them.
+
+  Lagging() { start(); }
+  void step() {
+    a.pass(500ms);
+    b.pass(500ms);
+    for (auto& frame : std::exchange(rumours, {})) b.deliver(FrameReceived{{1}, std::move(frame)});
+    while (!a.frames.empty() || !b.frames.empty()) {
+      for (auto& sent : std::exchange(a.frames, {})) {
+        if (auto* const some = std::get_if<gossip::Rumours>(&sent.frame.body)) {
+          auto records = *some->records;
+          for (auto& one : records) {
+            if (one.key == withheld) one.key = core::encode_key("elsewhere", 1);
+          }
+          some->records = std::move(records);
+          rumours.push_back(sent.frame);
+        } else if (std::holds_alternative<diff::Message>(sent.frame.body)) {
+          b.deliver(FrameReceived{{1}, sent.frame});
+        }
+      }
+      for (auto& sent : std::exchange(b.frames, {})) {
+        const auto& body = sent.frame.body;
+        if (std::holds_alternative<diff::Message>(body) ||
+            std::holds_alternative<gossip::RumourAck>(body)) {
+          a.deliver(FrameReceived{{2}, sent.frame});
+        }
+      }
+    }
+  }
+  // Compares database 0 while `write` runs before each step.
+  Kinds compare_while(const std::function<void()>& write) {
+    for (int round = 0; round < 30 && !outcome_of(a, 90'001).summary; ++round) {
+      write();
+      if (round == 3) a.deliver(LocalCompare{a.make_reply_to(90'001), "n2", {.database = 0}});
+      step();
+    }
+    return kinds_of(a, 90'001);
+  }
+  void overwrite_keys() {
+    for (int i = 0; i < 10; ++i) a.set("busy" + std::to_string(i), std::to_string(a.tickets));
+  }
+};
 
 }
 
 TEST_CASE("two other nodes are compared, and the result is from the view of the first") {
   FakeTrio trio;
   start_apart(trio);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
-  trio.pass(5s);
-  const auto outcome = outcome_of(trio.a, 901);
-  REQUIRE(outcome.summary);
-  CHECK(outcome.summary->trouble.empty());
-  CHECK(outcome.summary->from_name == "n2");
-  CHECK(outcome.summary->peer_name == "n3");
-  CHECK(outcome.summary->peer == core::NodeId{3});
-  CHECK(outcome.summary->keys_differ == 3);
-  CHECK(outcome.summary->leaves == trio.b.node.status(trio.b.now).leaves);
-  CHECK(signs_of(outcome) ==
-        std::map<core::Bytes, char>{{"on-b", '<'}, {"on-c", '>'}, {"both", '*'}});
-  CHECK(trio.b.replies.size() == 3);  // To its own writes and its freeze.
-  CHECK_FALSE(trio.a.store.records.contains(core::encode_key("on-b")));
+  SUBCASE("with all links") {}
+  SUBCASE("without a link between them") { trio.partition(trio.b, trio.c); }
+  SUBCASE("without a link to the first") { trio.partition(trio.a, trio.b); }
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "host-3:1", {}, "n2"});
+  trio.carry();
+  CHECK(kinds_of(trio.a, 901) == of_b_and_c);
+  CHECK(outcome_of(trio.a, 901).summary->a_name == "n2");
+  CHECK(outcome_of(trio.a, 901).summary->is_b_frozen);
+  CHECK_FALSE(trio.b.store.records.contains(core::encode_key("on-c")));
 }
 
-TEST_CASE("another node can be compared with this one, named by id or address") {
+TEST_CASE("a third node gets no more entries than its reader takes") {
   FakeTrio trio;
   start_apart(trio);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n1", core::all_keys(),
-                              core::to_text(core::NodeId{2})});
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(902), "host-1:1", core::range_of_prefix("on-"),
-                              "host-2:1"});
-  trio.pass(5s);
-  const auto whole = outcome_of(trio.a, 901);
-  REQUIRE(whole.summary);
-  CHECK(whole.summary->from_name == "n2");
-  CHECK(whole.summary->peer_name == "n1");
-  CHECK(signs_of(whole) ==
-        std::map<core::Bytes, char>{{"on-b", '<'}, {"on-a", '>'}, {"both", '<'}});
-  CHECK(signs_of(outcome_of(trio.a, 902)) ==
-        std::map<core::Bytes, char>{{"on-b", '<'}, {"on-a", '>'}});
-}
+  for (int i = 0; i < 2500; ++i) trio.c.set("key:" + std::to_string(i), "v");
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", {.entries_max = 2}, "n2"});
+  trio.carry();
+  CHECK(outcome_of(trio.a, 901).keys == 2503);
+  CHECK(entries_carried(trio) == 2);
 
-TEST_CASE("a comparison from this node itself asks no other node to drive it") {
-  FakeTrio trio;
-  start_apart(trio);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n2", core::all_keys(), "n1"});
-  CHECK(requests_to(trio.a).empty());
-  trio.pass(5s);
-  CHECK(signs_of(outcome_of(trio.a, 901)) ==
-        std::map<core::Bytes, char>{{"on-a", '<'}, {"on-b", '>'}, {"both", '>'}});
-  CHECK(outcome_of(trio.a, 901).summary->from_name == "n1");
-}
-
-TEST_CASE("many differences are sent in frames of a bounded size") {
-  FakeTrio trio;
-  trio.start();
-  trio.freeze_all();
-  for (int i = 0; i < 2000; ++i) trio.b.set("key" + std::to_string(i), "v");
-  trio.pass(3s);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
-  trio.pass(5s);
-  CHECK(outcome_of(trio.a, 901).entries.size() == 2000);
-  CHECK(trouble_of(trio.a, 901).empty());
-  std::size_t entries = 0;
-  std::size_t replies = 0;
-  for (const auto& sent : trio.carried) {
-    const auto* reply = std::get_if<CompareReply>(&sent.frame.body);
-    if (reply == nullptr) continue;
-    ++replies;
-    entries += reply->entries.size();
-    std::size_t bytes = 0;
-    for (const auto& entry : reply->entries) bytes += entry.key.size() + 100;
-    CHECK(bytes <= core::limits::listing_bytes_max);
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(902), "n3", {}, "n2", Pages::first});
+  trio.pass(90s, 1s);
+  CHECK(entries_carried(trio) <= 2 + 2 * diff::limits::page_entries_max);
+  for (int i = 0; i < 20 && !outcome_of(trio.a, 902).summary; ++i) {
+    trio.a.deliver(LocalCompare{.reply_to = trio.a.make_reply_to(902), .pages = Pages::next});
+    trio.carry();
   }
-  CHECK(entries == 2000);
-  CHECK(replies > 3);
-  CHECK(replies < 60);  // Far fewer than keys.
+  CHECK(kinds_of(trio.a, 902).size() == 2503);
+}
+
+TEST_CASE_FIXTURE(Lagging, "keys that are overwritten without pause are in flight") {
+  CHECK(compare_while([&] { overwrite_keys(); }).empty());
+  CHECK(outcome_of(a, 90'001).summary->in_flight == 10);
+}
+
+TEST_CASE_FIXTURE(Lagging, "a busy key that does not arrive is listed, and no other") {
+  withheld = core::encode_key("busy7");
+  CHECK(compare_while([&] { overwrite_keys(); }) == Kinds{{"busy7", only_a}});
+}
+
+TEST_CASE_FIXTURE(Lagging, "a node's own later write is no sign that anything has arrived") {
+  const auto write_on_both = [&] {
+    a.set("busy", "of a");
+    b.set("busy", "of b");
+    rumours.clear();
+  };
+  CHECK(compare_while(write_on_both) == Kinds{{"busy", value}});
 }
 
 TEST_CASE("a comparison with one of two linked members of one name asks for the id") {
@@ -168,171 +186,87 @@ TEST_CASE("a comparison with one of two linked members of one name asks for the 
   };
   rename(2);
   rename(3);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "twin", core::all_keys()});
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "twin"});
   CHECK(trouble_of(trio.a, 901).contains("several members are called twin, say which by its id"));
 }
 TEST_CASE(
     "a comparison with an unknown node, with itself or without a link fails with the reason") {
   FakePair pair;
   pair.start();
-  pair.a.deliver(LocalCompare{pair.a.make_reply_to(901), "nobody", core::all_keys()});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(901), "nobody"});
   CHECK(trouble_of(pair.a, 901) == "no member is called nobody");
-  pair.a.deliver(LocalCompare{pair.a.make_reply_to(902), "n2", core::all_keys(), "nobody"});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(902), "n2", {}, "nobody"});
   CHECK(trouble_of(pair.a, 902) == "no member is called nobody");
-  pair.a.deliver(LocalCompare{pair.a.make_reply_to(903), "n2", core::all_keys(), "host-2:1"});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(903), "n2", {}, "host-2:1"});
   CHECK(trouble_of(pair.a, 903) == "both are n2: there is nothing to compare");
-  pair.a.deliver(LocalCompare{pair.a.make_reply_to(904), "n1", core::all_keys()});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(904), "n1"});
   CHECK(trouble_of(pair.a, 904) == "both are n1: there is nothing to compare");
   pair.partition();
-  pair.a.deliver(LocalCompare{pair.a.make_reply_to(905), "n2", core::all_keys()});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(905), "n2"});
   CHECK(trouble_of(pair.a, 905) == "no link to n2 at host-2:1");
-  pair.a.deliver(LocalCompare{pair.a.make_reply_to(906), "n1", core::all_keys(), "n2"});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(906), "n1", {}, "n2"});
   CHECK(trouble_of(pair.a, 906) == "no link to n2 at host-2:1");
-  CHECK(outcome_of(pair.a, 906).summary->from_name == "n2");
+  CHECK(outcome_of(pair.a, 906).summary->a_name == "n2");
 }
 
-TEST_CASE("an error of the node that drives a comparison is reported under its name") {
-  FakeTrio trio;
-  start_apart(trio);
-  trio.partition(trio.b, trio.c);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
-  trio.carry();
-  CHECK(trouble_of(trio.a, 901) == "n2 says: no link to n3 at host-3:1");
-}
-
-TEST_CASE("a link that goes down ends its comparisons on both sides") {
+TEST_CASE("a comparison outlasts a lost link and lost answers, and fails after long silence") {
   FakeTrio trio;
   start_apart(trio);
   trio.deaf.insert(&trio.c);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
-  trio.pass(2s);
-  CHECK(trio.b.node.status(trio.b.now).sessions_open == 1);
-  trio.partition(trio.a, trio.b);
-  CHECK(trouble_of(trio.a, 901) == "the link to n2 went down");
-  CHECK(trio.b.node.status(trio.b.now).sessions_open == 0);
-}
-
-TEST_CASE("a comparison is abandoned when the node that drives it is silent for too long") {
-  FakeTrio trio;
-  start_apart(trio);
-  trio.deaf.insert(&trio.b);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
-  trio.pass(core::limits::session_timeout - 250ms);
-  CHECK(trouble_of(trio.a, 901) == "(no summary)");
-  CHECK(*trio.a.node.next_deadline() <= trio.a.now.instant + 250ms);
-  trio.a.pass(250ms);
-  CHECK(trouble_of(trio.a, 901) == "n2 has gone silent");
-  CHECK(count_sent<CompareCancel>(trio.a) == 1);
-}
-
-TEST_CASE("a comparison goes on while the node that drives it sends empty replies") {
-  FakeTrio trio;
-  start_apart(trio);
-  trio.deaf.insert(&trio.b);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
-  const auto number = requests_to(trio.a).at(0).number;
-  for (int i = 0; i < 5; ++i) {
-    trio.pass(core::limits::session_timeout / 2);
-    trio.a.deliver(FrameReceived{{2}, {{}, CompareReply{number, {}, {}}}});
-  }
-  CHECK(trouble_of(trio.a, 901) == "(no summary)");
-}
-
-TEST_CASE("a node that finds no differences for long sends empty replies") {
-  FakeTrio trio;
-  start_apart(trio);
-  trio.b.frames.clear();
-  trio.deaf.insert(&trio.c);
-  trio.b.deliver(FrameReceived{{1}, {{}, CompareRequest{1, {3}, core::all_keys()}}});
-  trio.b.pass(node::limits::compare_keepalive - 1ms);
-  CHECK(count_sent<CompareReply>(trio.b) == 0);
-  CHECK(*trio.b.node.next_deadline() <= trio.b.now.instant + 1ms);
-  trio.b.pass(1ms);
-  CHECK(count_sent<CompareReply>(trio.b) == 1);
-}
-
-TEST_CASE("the comparisons of a client that has gone are cancelled on every node") {
-  FakeTrio trio;
-  start_apart(trio);
-  trio.deaf.insert(&trio.c);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901, 7), "n3", core::all_keys(), "n2"});
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(902, 7), "n2", core::all_keys()});
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(903, 8), "n3", core::all_keys(), "n2"});
-  trio.pass(500ms);
-  CHECK(trio.b.node.status(trio.b.now).sessions_open >= 2);
-  trio.a.deliver(LocalCancel{{7}});
-  trio.carry();
-  CHECK(trio.b.node.status(trio.b.now).sessions_open == 1);
-  trio.deaf.clear();
+  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", {}, "n2"});
   trio.pass(5s);
-  CHECK(trouble_of(trio.a, 901) == "(no summary)");
-  CHECK(trouble_of(trio.a, 902) == "(no summary)");
-  CHECK(trouble_of(trio.a, 903).empty());
+  SUBCASE("the member answers again") {
+    trio.partition(trio.a, trio.b);
+    trio.deaf.clear();
+    trio.pass(40s);
+    CHECK(kinds_of(trio.a, 901) == of_b_and_c);
+  }
+  SUBCASE("it stays silent") {
+    trio.pass(limits::compare_silence_max);
+    CHECK(trouble_of(trio.a, 901) == "n2 says: n3 does not answer");
+  }
 }
 
-TEST_CASE("a node runs at most three comparisons at once for one peer") {
+TEST_CASE("the number of comparisons is limited, and those of a client end with it") {
   FakeTrio trio;
   start_apart(trio);
   trio.deaf.insert(&trio.c);
-  for (std::uint64_t ticket = 901; ticket <= 904; ++ticket) {
-    trio.a.deliver(
-        LocalCompare{trio.a.make_reply_to(ticket, ticket), "n3", core::all_keys(), "n2"});
+  for (std::uint64_t client = 1; client <= limits::compares_max; ++client) {
+    trio.a.deliver(LocalCompare{trio.a.make_reply_to(901, client), "n3", {}, "n2"});
   }
   trio.carry();
-  CHECK(trouble_of(trio.a, 903) == "(no summary)");
-  CHECK(trouble_of(trio.a, 904) == "n2 says: it already runs 3 comparisons for this node");
+  trio.b.deliver(LocalCompare{trio.b.make_reply_to(902), "n1"});
+  CHECK(trouble_of(trio.b, 902).contains("comparisons are open already"));
+  trio.a.deliver(LocalCancel{{1}});
+  trio.carry();
+  trio.b.deliver(LocalCompare{trio.b.make_reply_to(903), "n1"});
+  trio.carry();
+  CHECK(trouble_of(trio.b, 903) == "");
 }
 
-TEST_CASE("a comparison notices when differences were lost on the way") {
-  FakeTrio trio;
-  start_apart(trio);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::all_keys(), "n2"});
-  const auto number = requests_to(trio.a).at(0).number;
-  CompareSummary summary;
-  summary.keys_differ = 2;
-  trio.a.deliver(FrameReceived{
-      {2}, {{}, CompareReply{number, {{core::encode_key("k"), core::RecordHead{}, {}}}, summary}}});
-  CHECK(trouble_of(trio.a, 901) == "some differences that n2 found did not arrive");
+TEST_CASE("an answer that does not fit its question ends the comparison") {
+  FakePair pair;
+  pair.start();
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(901), "n2"});
+  const auto number = std::get<diff::Message>(pair.a.frames.back().frame.body).number;
+  diff::Body answer = diff::Looked{};
+  SUBCASE("another kind") {}
+  SUBCASE("no progress") { answer = diff::Divided{}; }
+  SUBCASE("another range") { answer = diff::Divided{{{core::all_databases(), 0, {}, {0}}}}; }
+  pair.a.deliver(FrameReceived{{2}, {{}, diff::Message{number, {2}, {1}, {}, answer}}});
+  CHECK(trouble_of(pair.a, 901).contains("does not fit"));
 }
 
-TEST_CASE("invalid replies drop the link and change nothing") {
-  FakeTrio trio;
-  start_apart(trio);
-  trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "n3", core::range_of_prefix("p"), "n2"});
-  const auto number = requests_to(trio.a).at(0).number;
-  const auto hear = [&](std::uint64_t from, CompareReply reply) {
-    trio.a.dropped.clear();
-    trio.a.deliver(FrameReceived{{from}, {{}, std::move(reply)}});
-    return trio.a.dropped.size();
-  };
-  CHECK(hear(3, {number, {}, CompareSummary{}}) == 1);
-  CHECK(hear(2, {number, {{core::encode_key("q"), core::RecordHead{}, {}}}, {}}) == 1);
-  CHECK(outcome_of(trio.a, 901).entries.empty());
-  CHECK(hear(2, {number + 1, {}, CompareSummary{}}) == 0);  // Cancelled before the reply came.
-  CHECK(trouble_of(trio.a, 901) == "(no summary)");
-  CHECK(hear(2, {number, {}, CompareSummary{}}) == 0);
-  CHECK(trouble_of(trio.a, 901).empty());
-}
-
-TEST_CASE("invalid requests are refused or drop the link") {
-  FakeTrio trio;
-  start_apart(trio);
-  trio.deaf.insert(&trio.c);
-  const auto ask = [&](std::uint64_t number, std::uint64_t peer) {
-    trio.b.dropped.clear();
-    trio.b.frames.clear();
-    trio.b.deliver(FrameReceived{{1}, {{}, CompareRequest{number, {peer}, core::all_keys()}}});
-    if (!trio.b.dropped.empty()) return std::string{"dropped"};
-    for (const auto& sent : trio.b.frames) {
-      const auto* reply = std::get_if<CompareReply>(&sent.frame.body);
-      if (reply != nullptr && reply->summary) return reply->summary->trouble;
-    }
-    return std::string{"walks"};
-  };
-  CHECK(ask(1, 99) == "no member has the id " + core::to_text(core::NodeId{99}));
-  CHECK(ask(2, 2) == "it cannot be compared with itself");
-  CHECK(ask(3, 3) == "walks");
-  CHECK(ask(3, 3) == "dropped");
+TEST_CASE("only members are answered, and an impossible question drops the link") {
+  FakePair pair;
+  pair.start();
+  pair.a.deliver(
+      FrameReceived{{2}, {{}, diff::Message{1, {99}, {1}, {}, diff::Match{{core::all_keys()}}}}});
+  CHECK(std::get<diff::Message>(pair.a.frames.back().frame.body).body ==
+        diff::Body{diff::Declined{diff::Declined::Reason::no_member}});
+  CHECK(pair.a.dropped.empty());
+  pair.a.deliver(FrameReceived{{2}, {{}, diff::Message{2, {2}, {1}, {}, diff::Match{}}}});
+  CHECK(pair.a.dropped.size() == 1);
 }
 
 }

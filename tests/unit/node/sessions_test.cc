@@ -79,21 +79,11 @@ TEST_CASE("a comparison names exactly the differing keys and changes nothing, fr
   drift_apart(pair);
   pair.link();
   const auto before = pair.a.store.records;
-  pair.a.deliver(LocalCompare{pair.a.make_reply_to(901), "n2", core::all_keys()});
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(901), "n2"});
   pair.pass(5s);
-  std::set<core::Bytes> keys;
-  const CompareSummary* summary = nullptr;
-  for (const auto& reply : pair.a.replies) {
-    if (reply.ticket != 901) continue;
-    if (const auto* entry = std::get_if<CompareEntry>(&reply.reply)) keys.insert(entry->key);
-    if (const auto* last = std::get_if<CompareSummary>(&reply.reply)) summary = last;
-  }
-  REQUIRE(summary != nullptr);
-  CHECK(summary->trouble.empty());
-  // Frozen from the start, so b has no record of a.
-  CHECK(keys.size() == 302);
-  CHECK(summary->keys_differ == keys.size());
-  CHECK(keys.contains(core::encode_key("only-b")));
+  const auto page = std::get<diff::Page>(*pair.a.reply_to(901));
+  CHECK(page.summary->trouble.empty());
+  CHECK(page.entries.size() == 302);  // Frozen from the start, so b has no record of a.
   CHECK(pair.a.store.records == before);
 }
 

@@ -30,47 +30,40 @@ void give_two_members(FakeServer& server) {
 }
 
 void give_a_difference(FakeServer& server) {
-  node::CompareSummary summary;
-  summary.from_name = "edge-a";
-  summary.peer_name = "edge-b";
-  summary.keys_differ = 3;
-  summary.bytes_sent = 10;
-  summary.bytes_received = 20;
-  server.node.comparison = {
-      node::CompareEntry{core::encode_key("cfg"), head(noon_ms - 1000, 1), head(noon_ms - 500, 9),
-                         3, 4},
-      node::CompareEntry{core::encode_key("gone"), head(noon_ms, 2, true), head(noon_ms - 1, 2), 0,
-                         4},
-      node::CompareEntry{core::encode_key("\xff"), head(noon_ms, 1), std::nullopt, 5, 0}, summary};
+  const auto changed = head(noon_ms - 500, 2).stamp;
+  const diff::Entry entry{.key = core::encode_key("\xff", 3),
+                          .kind = diff::Kind::deleted,
+                          .winner = diff::Winner::b,
+                          .changed = changed.hlc,
+                          .a = {.type = types::Type::hash, .elements = 2},
+                          .b = {.changed = changed}};
+  const diff::Summary summary{
+      .a_name = "edge-a", .b_name = "edge-b", .groups = {{.kinds = {0, 0, 1}}}};
+  server.node.comparison = {diff::Page{{entry}, 1, 7}, diff::Page{{}, 1, 9, summary}};
 }
 
 const std::string differ_line =
-    R"({"type":"key","op":"differ","key":"cfg",)"
-    R"("a":{"hlc":"1799999999000+0","origin":"edge-a","age_ms":1000,"bytes":3,"tombstone":false,"expiry":0},)"
-    R"("b":{"hlc":"1799999999500+0","origin":"0000000000000009","age_ms":500,"bytes":4,"tombstone":false,"expiry":0},)"
-    R"("winner":"b"})";
+    R"({"type":"key","db":3,"key_b64":"/w==","kind":"deleted","winner":"b","age_ms":500,)"
+    R"("a":{"type":"hash","elements":2},)"
+    R"("b":{"type":"none","hlc":"1799999999500+0","origin":"edge-b"}})";
 
 TEST_CASE("DIFF replies with one array, the summary last") {
   FakeServer server;
   give_two_members(server);
   give_a_difference(server);
   const auto heard = server.ask("STARLING DIFF edge-b");
-  CHECK(heard.starts_with("*4\r\n" + bulk(differ_line)));
-  CHECK(heard.find(R"("op":"tombstone","key":"gone")") != std::string::npos);
-  CHECK(heard.find(R"("op":"only_a","key_b64":"/w==")") != std::string::npos);
-  CHECK(heard.find(R"({"type":"summary","a":"edge-a","b":"edge-b")") != std::string::npos);
-  CHECK(heard.find(R"("keys_differ":3,)") != std::string::npos);
-  CHECK(heard.find(R"("bytes":30,)") != std::string::npos);
-  CHECK(heard.find(R"("equal":false)") != std::string::npos);
-  CHECK(server.node.compared == core::all_keys());
+  CHECK(heard.starts_with("*2\r\n" + bulk(differ_line)));
+  CHECK(heard.contains(R"("a":"edge-a","b":"edge-b","equal":false,"keys_differ":1,)"));
+  CHECK(server.node.compared == diff::Query{.entries_max = 100});
 }
 
 TEST_CASE("DIFF accepts options and names in any order") {
   FakeServer server;
   give_two_members(server);
   give_a_difference(server);
-  CHECK(server.ask("STARLING DIFF PREFIX cfg LIMIT 1 edge-a edge-b").starts_with("*2\r\n"));
-  CHECK(server.node.compared == core::elements_of(core::range_of_prefix("cfg")));  // The second.
+  server.ask("STARLING DIFF PREFIX cfg LIMIT 1 edge-a DB 3 edge-b EXCLUDE cfg:x WITHVALUES");
+  CHECK(server.node.compared == diff::Query{3, {{"cfg", false}, {"cfg:x", true}}, 1, true});
+  CHECK(server.ask("STARLING DIFF edge-b DB 16") == "-ERR DB index is out of range\r\n");
   CHECK(server.ask("STARLING DIFF edge-b LIMIT x") ==
         "-ERR value is not an integer or out of range\r\n");
   CHECK(server.ask("STARLING DIFF LIMIT 1") == "-ERR syntax error\r\n");
@@ -94,28 +87,21 @@ TEST_CASE("DIFF compares from this node, from the first of two names, or from th
   CHECK(server.ask("STARLING DIFF FROM a") == "-ERR syntax error\r\n");
 }
 
-TEST_CASE("after STREAM ON each entry of DIFF is sent as a reply of its own at once") {
+TEST_CASE("DIFF PAGED replies with one page, and DIFFNEXT with the next") {
   FakeServer server;
   give_two_members(server);
   give_a_difference(server);
-  CHECK(server.ask("STARLING STREAM ON") == "+OK\r\n");
-  const auto summary = server.node.comparison.back();
+  const auto last = server.node.comparison.back();
   server.node.comparison.pop_back();
-  const auto heard = server.ask("STARLING DIFF edge-b");
-  CHECK(heard.starts_with(bulk(differ_line) + "$"));
-  CHECK(server.say(FakeServer::encode({"PING"}))
-            .empty());  // It waits until the comparison has ended.
-  server.node.answers.emplace_back(server.node.on_compared, summary);
-  const auto rest = server.hear();
-  CHECK(rest.find("\"type\":\"summary\"") != std::string::npos);
-  CHECK(rest.ends_with("+PONG\r\n"));
+  CHECK(server.ask("STARLING DIFF edge-b PAGED") ==
+        "*2\r\n" + bulk(differ_line) + bulk(R"({"type":"progress","keys":1,"records":7})"));
+  server.node.comparison = {last};
+  CHECK(server.ask("STARLING DIFFNEXT").contains(R"("type":"summary")"));
 }
 
 TEST_CASE("the summary of DIFF says why a comparison failed") {
   FakeServer server;
-  node::CompareSummary summary;
-  summary.trouble = "edge-z is not a member";
-  server.node.comparison = {summary};
+  server.node.comparison = {diff::Page{.summary = diff::Summary{"edge-z is not a member"}}};
   const auto heard = server.ask("STARLING DIFF edge-z");
   CHECK(heard.find("\"equal\":false") != std::string::npos);
   CHECK(heard.find("\"trouble\":\"edge-z is not a member\"") != std::string::npos);

@@ -179,9 +179,8 @@ void FakeNode::on_event(node::Event event) {
   if (auto* call = std::get_if<node::LocalCall>(&event)) return on_call(std::move(*call));
   if (const auto* scan = std::get_if<node::LocalScan>(&event)) return on_scan(*scan);
   if (const auto* compare = std::get_if<node::LocalCompare>(&event)) {
-    compared = compare->range;
+    compared = compare->query;
     compared_from = compare->from;
-    on_compared = compare->reply_to.answer;
     for (const auto& reply : comparison) answers.emplace_back(compare->reply_to.answer, reply);
   }
   if (const auto* forget = std::get_if<node::LocalForget>(&event)) {

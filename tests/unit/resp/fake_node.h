@@ -60,9 +60,8 @@ class FakeNode final : public node::RecordAccess {
   policy::Documents book;
   std::deque<node::LocalReply> journal;  // The reply to each LocalConflicts, in order.
   std::vector<node::LocalConflicts> asked_conflicts;
-  core::Range compared;
+  diff::Query compared;
   std::string compared_from;
-  node::OnReply on_compared;
   std::vector<node::LocalWait> waits;
   std::vector<node::Publish> published;
   node::Listen listens;

@@ -167,9 +167,6 @@ class Draw {
       *sum = merkle::Mod61::of(sum->value);
     }
   }
-  static void mend(node::CompareEntry& entry) {
-    if (!entry.ours && !entry.theirs) entry.ours = any_record().head;
-  }
   static void mend(node::Survey& survey) {
     survey.key = survey.topic == node::Survey::Topic::key ? any_key() : core::Bytes{};
   }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "core/prng.h"
+#include "diff/limits.h"
 #include "golden/messages.h"
 #include "wire/codec.h"
 #include "wire/intake.h"
@@ -272,7 +273,10 @@ TEST_CASE("many parts of minimal size take at most three times the size of the i
       reconcile::Message{reconcile::PullReply{
           session, 1, false, true, {many, record}, std::vector<std::uint64_t>(many)}},
       reconcile::Message{reconcile::Offer{session, 1, {many, {record.key, record.record.head}}}},
-      node::CompareReply{1, {many, {record.key, record.record.head, {}}}, {}}};
+      diff::Message{1, {1}, {2}, {}, diff::Matched{.records = {many, {record.key, record.record}}}},
+      diff::Message{
+          1, {1}, {2}, {}, diff::Looked{{diff::limits::looked_keys_max, diff::Looked::Version{}}}},
+      diff::Message{1, {1}, {2}, {}, diff::Page{{diff::limits::page_entries_max, {record.key}}}}};
   for (const auto& body : bodies) {
     CHECK(measured(decode_frame, encode_frame({{1}, body}, cluster)));
   }

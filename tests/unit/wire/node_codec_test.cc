@@ -166,43 +166,26 @@ TEST_CASE("a value of the maximum size is accepted, a larger one is not") {
   CHECK(decode_frame(larger, cluster).error().code == Errc::over_limit);
 }
 
-TEST_CASE("comparison entries need at least one record, carry heads only, and have bounded texts") {
-  const auto refusal_of = [](const node::StreamBody& body) {
-    const auto decoded = decode_frame(encode_frame({{1}, body}, cluster), cluster);
+TEST_CASE("a page of a comparison has valid keys, and bounded texts and lists") {
+  const auto with = [](auto change) {
+    auto page = golden::page();
+    change(page);
+    const auto decoded =
+        decode_frame(encode_frame({{1}, diff::Message{1, {1}, {2}, {}, page}}, cluster), cluster);
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
-  node::CompareReply reply{1, golden::entries(), golden::summary()};
-  CHECK_FALSE(refusal_of(reply));
-  const auto with_entry = [&](auto change) {
-    auto changed = reply;
-    change(changed.entries.front());
-    return refusal_of(changed);
-  };
-  CHECK(with_entry([](auto& entry) { entry.ours = entry.theirs = {}; }) == Errc::malformed);
-  CHECK(with_entry([](auto& entry) { entry.key = "no key"; }) == Errc::malformed);
-  CHECK(with_entry([](auto& entry) { entry.ours->stamp.origin = {}; }) == Errc::malformed);
-  CHECK(with_entry([](auto& entry) {
-          entry.theirs->expiry_ms = core::limits::expiry_ms_max + 1;
-        }) == Errc::malformed);
-  const auto with_summary = [&](auto change) {
-    auto changed = reply;
-    change(*changed.summary);
-    return refusal_of(changed);
-  };
-  CHECK(with_summary([](auto& summary) {
-          summary.trouble.assign(core::limits::reason_bytes_max + 1, 'x');
-        }) == Errc::over_limit);
-  CHECK(with_summary([](auto& summary) { summary.trouble = "\n"; }) == Errc::malformed);
-  CHECK(with_summary([](auto& summary) { summary.took = core::Duration{-1}; }) == Errc::malformed);
-  reply.entries.resize(core::limits::batch_records_max + 1, golden::entries().front());
-  CHECK(refusal_of(reply) == Errc::over_limit);
-  CHECK(refusal_of(node::CompareRequest{1, {}, core::all_keys()}) == Errc::malformed);
-  CHECK(refusal_of(node::CompareRequest{1, {2}, {}}) == Errc::malformed);
+  CHECK_FALSE(with([](auto&) {}));
+  CHECK(with([](auto& page) { page.entries[0].key = "no key"; }) == Errc::malformed);
+  CHECK(with([](auto& page) { page.entries[0].kind = diff::Kind{7}; }) == Errc::malformed);
+  CHECK(with([](auto& page) { page.entries[0].a.value.resize(1025); }) == Errc::over_limit);
+  CHECK(with([](auto& page) { page.entries.resize(513, page.entries[0]); }) == Errc::over_limit);
+  CHECK(with([](auto& page) { page.summary->trouble.assign(257, 'x'); }) == Errc::over_limit);
+  CHECK(with([](auto& page) { page.summary->trouble = "\n"; }) == Errc::malformed);
 }
 
 TEST_CASE("a head that includes its value is refused") {
-  auto bytes = encode_frame({{1}, node::CompareReply{1, {golden::entries()[1]}, {}}}, cluster);
-  const auto head = core::encode_record({.head = *golden::entries()[1].ours, .is_bare = true});
+  auto bytes = encode_frame({{1}, node::WhyReply{1, golden::finding()}}, cluster);
+  const auto head = core::encode_record({.head = *golden::finding().head, .is_bare = true});
   const auto at = bytes.find(head);
   REQUIRE(at != std::string::npos);
   CHECK(decode_frame(bytes, cluster));

@@ -1,27 +1,23 @@
-// diff: the node compares itself with a peer and streams the differences; this file formats them.
-// Only the keys that will be shown are kept in memory, however long the stream is.
+// diff of two members: the node compares and counts. This file asks for one page after the other,
+// so the comparison goes no faster than its output is read.
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/commands/outside_diff.h"
-#include "tools/starling/format/difference.h"
+#include "tools/starling/format/diff_printer.h"
+#include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
 
-using Clock = std::chrono::steady_clock;
-constexpr std::size_t keys_shown_to_people = 20;
-
 // The two members to compare.
 struct Pair {
   const Member& a;
   const Member& b;
-  Names names{escaped(a.name), escaped(b.name)};
 };
 
 Outcome<const Member*> member_called(const Roster& roster, const std::string& side) {
@@ -46,171 +42,124 @@ Outcome<Pair> resolve(const Roster& roster, const std::vector<std::string>& side
   return Pair{**a, **b};
 }
 
-class DiffRun {
- public:
-  DiffRun(const Diff& command, const Pair& pair, Context context)
-      : command_{command}, pair_{pair}, context_{context} {
-    const bool is_for_people = context_.output.shape() == Shape::people;
-    const auto usual = is_for_people ? keys_shown_to_people : SIZE_MAX;
-    keys_max_ = command.is_stat ? 0 : command.keys_max.value_or(usual);
-  }
+// ---- the node's JSON ----------------------------------------------------------------------------
 
-  Outcome<Summary> run() {
-    auto client = Client::connect(context_.access);
-    if (!client) return std::unexpected(client.error());
-    if (command_.has_values) {
-      auto second = Client::connect(context_.access);  // The first one carries the stream.
-      if (!second) return std::unexpected(second.error());
-      values_ = *std::move(second);
-    }
-    if (auto on = client->ask({"STARLING", "STREAM", "ON"}); !on) {
-      return std::unexpected(on.error());
-    }
-    std::vector<std::string> words{"STARLING", "DIFF", pair_.a.id, pair_.b.id};
-    for (const auto& prefix : command_.prefixes) {
-      words.push_back("PREFIX");
-      words.push_back(prefix);
-    }
-    if (auto sent = client->send(words); !sent) return std::unexpected(sent.error());
-    auto summary = follow(*client);
-    context_.output.end_progress();
-    return summary;
+KeyState reported_state(const Json& object, bool has_values) {
+  KeyState state{.type = text_field(object, "type"),
+                 .elements = number_field(object, "elements"),
+                 .expiry_ms = number_field(object, "expiry"),
+                 .bytes = number_field(object, "bytes"),
+                 .hlc = text_field(object, "hlc"),
+                 .origin = text_field(object, "origin")};
+  if (has_values && state.exists() && state.elements == 0) {
+    state.value = bytes_field(object, "value").value_or("");
   }
+  return state;
+}
 
-  const std::vector<Difference>& kept() const { return kept_; }
-  std::uint64_t left_out(const Summary& summary) const {
-    return summary.keys_differ - std::min<std::uint64_t>(summary.keys_differ, shown_);
+std::optional<KeyDifference> reported_difference(const Json& object, bool has_values) {
+  const auto kind = std::ranges::find(diff_kind_names, text_field(object, "kind"));
+  const auto winner = std::ranges::find(winner_names, text_field(object, "winner"));
+  auto key = key_field(object);
+  if (!key || kind == diff_kind_names.end() || winner == winner_names.end()) return std::nullopt;
+  const auto database = static_cast<unsigned>(number_field(object, "db"));
+  has_values &= database != documents_database;
+  KeyDifference difference{.database = database,
+                           .key = *std::move(key),
+                           .kind = static_cast<DiffKind>(kind - diff_kind_names.begin()),
+                           .a = reported_state(part(object, "a"), has_values),
+                           .b = reported_state(part(object, "b"), has_values),
+                           .winner = static_cast<Winner>(winner - winner_names.begin()),
+                           .age_ms = number_field(object, "age_ms"),
+                           .elements_differ = number_field(object, "elements_differ")};
+  for (const auto& element : part(object, "elements")) {
+    difference.elements.push_back({bytes_field(element, "element").value_or(""),
+                                   reported_state(part(element, "a"), has_values),
+                                   reported_state(part(element, "b"), has_values)});
   }
+  return difference;
+}
 
- private:
-  Outcome<Summary> follow(Client& client) {
-    for (;;) {
-      auto reply = client.receive([this] { show_progress(); });
-      if (!reply) return std::unexpected(reply.error());
-      if (reply->kind == Reply::Kind::error) {
-        return std::unexpected(trouble_of_error(reply->text));
+DiffEnd reported_end(const Json& summary, const Pair& pair) {
+  DiffEnd end{.in_flight = number_field(summary, "in_flight"),
+              .cost = size_text(number_field(summary, "bytes"))};
+  for (const char* const name : {"records", "questions", "bytes"}) {
+    end.figures.emplace_back(name, number_field(summary, name));
+  }
+  for (const auto& object : part(summary, "groups")) {
+    DiffGroup group{.database = static_cast<unsigned>(number_field(object, "db")),
+                    .prefix = bytes_field(object, "prefix").value_or(""),
+                    .oldest_ms = number_field(object, "oldest_age_ms")};
+    for (std::size_t at = 0; at < group.kinds.size(); ++at) {
+      group.kinds[at] =
+          number_field(part(object, "kinds"), std::string{diff_kind_names[at]}.c_str());
+    }
+    (end.groups ? *end.groups : end.groups.emplace()).push_back(std::move(group));
+  }
+  for (const auto* const member : {&pair.a, &pair.b}) {
+    if (!is_true(summary, member == &pair.a ? "a_frozen" : "b_frozen")) continue;
+    end.notes.push_back(escaped(member->name) +
+                        " is frozen and exchanges no records until `starling thaw` on it.");
+  }
+  if (const auto why = text_field(summary, "trouble"); !why.empty()) {
+    end.trouble = {escaped(pair.a.name + " … " + pair.b.name + " could not be compared: " + why),
+                   why.contains("no link") ? "starling members"
+                                           : "the same command again, then starling status"};
+  }
+  return end;
+}
+
+// ---- one comparison -----------------------------------------------------------------------------
+
+std::vector<std::string> diff_words(const Pair& pair, const DiffView& view, std::size_t rows_max) {
+  std::vector<std::string> words{"STARLING", "DIFF", pair.a.id, pair.b.id, "PAGED"};
+  const auto& [database, prefixes, excluded] = view.filter;
+  if (database) words.insert(words.end(), {"DB", std::to_string(*database)});
+  for (const auto& prefix : prefixes) words.insert(words.end(), {"PREFIX", prefix});
+  for (const auto& prefix : excluded) words.insert(words.end(), {"EXCLUDE", prefix});
+  if (rows_max != SIZE_MAX) words.insert(words.end(), {"LIMIT", std::to_string(rows_max)});
+  if (view.has_values) words.emplace_back("WITHVALUES");
+  return words;
+}
+
+Outcome<DiffEnd> read_pages(const Pair& pair, const DiffView& view, DiffPrinter& printer,
+                            const Access& access) {
+  auto client = Client::connect(access);
+  if (!client) return std::unexpected(client.error());
+  for (auto words = diff_words(pair, view, printer.rows_max());; words = {"STARLING", "DIFFNEXT"}) {
+    const auto page = client->ask(words);
+    if (!page) return std::unexpected(page.error());
+    if (page->elements.empty()) return cannot_parse("the node's reply to STARLING DIFF");
+    for (const auto& line : page->elements) {
+      const auto object = parse_json(line.text);
+      const auto type = text_field(object, "type");
+      if (type == "summary") return reported_end(object, pair);
+      if (type == "progress") {
+        printer.progress(plural(number_field(object, "records"), "record", "records") + " read, " +
+                         plural(number_field(object, "keys"), "key differs", "keys differ") +
+                         " so far");
+      } else if (auto difference = reported_difference(object, view.has_values)) {
+        printer.add(*std::move(difference));
+      } else {
+        return cannot_parse("this part of the comparison: " +
+                            shortened(line.text, key_columns_max));
       }
-      auto item = parse_item(reply->text);
-      if (!item) return std::unexpected(item.error());
-      if (item->summary) return finished(*std::move(item->summary));
-      if (auto taken = take(*std::move(item->difference)); !taken) {
-        return std::unexpected(taken.error());
-      }
     }
-  }
-
-  Outcome<void> take(Difference difference) {
-    ++found_;
-    oldest_ms_ = std::max(oldest_ms_, difference.age_ms());
-    if (shown_ >= keys_max_) return {};
-    ++shown_;
-    if (values_) {
-      if (auto asked = ask_value(difference); !asked) return asked;
-    }
-    switch (context_.output.shape()) {
-      case Shape::json:
-        context_.output.line(to_json(difference));
-        break;
-      case Shape::plain:
-        context_.output.table({}, {plain_row(difference)});
-        break;
-      case Shape::people:
-        kept_.push_back(std::move(difference));
-    }
-    return {};
-  }
-
-  // Only the connected node's own value can be read, and only if that node is A or B.
-  Outcome<void> ask_value(Difference& difference) {
-    const auto database = context_.access.database.value_or(0);
-    const auto space = database == 0 ? "" : "db" + std::to_string(database);
-    if (difference.space != space) return {};  // GET would read another key.
-    const bool is_a = pair_.a.is_self;
-    const auto& side = is_a ? difference.a : difference.b;
-    if ((!is_a && !pair_.b.is_self) || !side || side->is_tombstone) return {};
-    const auto& element = difference.element;
-    if (element.type == set_type.name) return {};
-    std::vector<std::string> words{"GET", difference.key};
-    if (element.name) {
-      words = {element.type == hash_type.name ? "HGET" : "ZSCORE", difference.key, *element.name};
-    }
-    auto replies = values_->ask_all({words});
-    if (!replies) return std::unexpected(replies.error());
-    auto& value = replies->front();
-    if (value.kind == Reply::Kind::error && !value.text.starts_with("WRONGTYPE")) {
-      return std::unexpected(trouble_of_error(value.text));
-    }
-    if (value.kind != Reply::Kind::text) return {};
-    (is_a ? difference.value_a : difference.value_b) = std::move(value.text);
-    return {};
-  }
-
-  Summary finished(Summary summary) const {
-    summary.oldest_ms = oldest_ms_;
-    return summary;
-  }
-
-  void show_progress() {
-    const auto took = std::chrono::duration_cast<Milliseconds>(Clock::now() - start_);
-    context_.output.progress(pair_.names.a + " … " + pair_.names.b + ": comparing for " +
-                             took_text(took) + ", " + plural(found_, "key differs", "keys differ") +
-                             " so far");
-  }
-
-  const Diff& command_;
-  const Pair& pair_;
-  Context context_;
-  std::size_t keys_max_ = 0;
-  std::optional<Client> values_;
-  std::vector<Difference> kept_;
-  std::uint64_t found_ = 0;
-  std::uint64_t shown_ = 0;
-  std::uint64_t oldest_ms_ = 0;
-  Clock::time_point start_ = Clock::now();
-};
-
-std::string painted(const Output& output, const std::string& line) {
-  switch (line[1]) {
-    case '?':
-    case '!':
-      return output.painted(Paint::bad, line);
-    case ' ':
-      return output.painted(Paint::dim, line);
-    default:
-      return line;
   }
 }
 
-void show(const DiffRun& comparison, const Summary& summary, const Pair& pair, Context context) {
-  auto& output = context.output;
-  if (output.is_json()) return output.line(to_json(summary));
-  if (output.is_plain()) return;
-  output.line(output.painted(Paint::strong, headline(summary)));
-  for (const auto& line : lines(comparison.kept(), pair.names)) {
-    output.line(painted(output, line));
-  }
-  if (const auto rest = comparison.left_out(summary); rest > 0) {
-    output.line("    … and " + plural(rest, "more key", "more keys") +
-                ": --limit N shows N, --json all");
-  }
-  if (!summary.is_equal()) {
-    output.next("starling check --all --within 30s        starling diff " +
-                (pair.a.is_self ? "" : pair.names.a + " ") + pair.names.b + " --values");
-  }
-}
-
-// The error of a comparison that ended early. Its partial results have been printed.
-Trouble trouble_of(const Summary& summary, const Pair& pair) {
-  const bool is_linkless = summary.trouble.starts_with("no link");
-  return {pair.names.a + " … " + pair.names.b + " could not be compared: " + summary.trouble,
-          is_linkless ? "starling members" : "the same command again, then starling status"};
-}
-
-std::vector<std::string> stat_row(const std::string& peer, const Summary& summary) {
-  if (!summary.trouble.empty()) return {peer, "?", "?", "?", escaped(summary.trouble)};
-  const auto oldest = summary.keys_differ == 0 ? "–" : age_text(Milliseconds{summary.oldest_ms});
-  return {peer, grouped(summary.leaves_differ), grouped(summary.keys_differ), oldest,
-          size_text(summary.bytes) + ", " + took_text(Milliseconds{summary.took_ms})};
+Exit compare_members(const Diff& command, const Pair& pair, Context context) {
+  const DiffView view{.names = {pair.a.name, pair.b.name},
+                      .command = "starling diff " +
+                                 (pair.a.is_self ? "" : shell_word(pair.a.name) + " ") +
+                                 shell_word(pair.b.name),
+                      .filter = {context.access.database, command.prefixes, command.excluded},
+                      .is_stat = command.is_stat,
+                      .has_values = command.has_values,
+                      .keys_max = command.keys_max};
+  DiffPrinter printer{view, context.output};
+  const auto end = read_pages(pair, view, printer, context.access);
+  return printer.finish(end ? *end : DiffEnd{.trouble = end.error()});
 }
 
 Outcome<std::vector<Pair>> pairs_of(const Diff& command, const Roster& roster) {
@@ -245,25 +194,7 @@ Outcome<Exit> run(const Diff& command, Context context) {
   if (!pairs) return std::unexpected(pairs.error());
 
   auto worst = Exit::yes;
-  std::vector<std::vector<std::string>> rows;
-  for (const auto& pair : *pairs) {
-    DiffRun comparison{command, pair, context};
-    const auto summary = comparison.run();
-    if (!summary) return std::unexpected(summary.error());
-    if (command.is_stat && !context.output.is_json()) {
-      rows.push_back(stat_row(pair.names.b, *summary));
-    } else if (summary->trouble.empty() || context.output.is_json()) {
-      show(comparison, *summary, pair, context);
-    }
-    if (!summary->trouble.empty()) {
-      context.output.flush();
-      complain(trouble_of(*summary, pair));
-      worst = Exit::trouble;
-    } else if (!summary->is_equal()) {
-      worst = std::max(worst, Exit::no);
-    }
-  }
-  if (!rows.empty()) context.output.table({"MEMBER", "LEAVES", "KEYS", "OLDEST", "COST"}, rows);
+  for (const auto& pair : *pairs) worst = std::max(worst, compare_members(command, pair, context));
   return worst;
 }
 

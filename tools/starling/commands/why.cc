@@ -57,7 +57,8 @@ void show_holders(const KeyReport& key_report, Output& output) {
     auto& row = rows.emplace_back(output.is_plain() ? plain_row(holder) : row_of(holder));
     if (!key_report.has_elements) continue;
     if (output.is_plain()) {
-      row.insert(row.end(), {std::to_string(holder.elements), escaped(holder.elements_hash)});
+      row.insert(row.end(), {std::to_string(holder.elements), escaped(holder.elements_hash),
+                             escaped(holder.type), escaped(holder.sum)});
       continue;
     }
     if (holder.verdict == "agrees") row.back().clear();  // Such a key needs no record of its own.

@@ -78,14 +78,6 @@ ElementName element_field(const Json& object) {
           text_field(object, "share_of"), text_field(object, "ttl_of")};
 }
 
-void put_element(Json& object, const ElementName& element) {
-  if (element.is_of_key()) return;
-  if (!element.ttl_of.empty()) object["ttl_of"] = element.ttl_of;
-  if (!element.type.empty()) object["key_type"] = element.type;
-  if (element.name) put_bytes(object, "element", *element.name);
-  if (!element.share_of.empty()) object["share_of"] = element.share_of;
-}
-
 std::optional<Side> side_field(const Json& object, const char* name) {
   const auto found = object.find(name);
   if (found == object.end() || !found->is_object()) return std::nullopt;

@@ -8,7 +8,9 @@
 #include <string>
 #include <string_view>
 
-#include "tools/starling/format/difference.h"
+#include "tools/starling/format/elements.h"
+#include "tools/starling/format/side.h"
+#include "tools/starling/format/trouble.h"
 
 namespace starling::cli {
 
@@ -32,8 +34,7 @@ std::optional<std::string> key_field(const Json& object);
 std::string space_field(const Json& object);
 // The element or share that a report is about.
 ElementName element_field(const Json& object);
-void put_element(Json& object, const ElementName& element);
-// One side of a difference, or one version of a rescued record.
+// One side of a conflict, or one version of a rescued record.
 std::optional<Side> side_field(const Json& object, const char* name);
 
 }

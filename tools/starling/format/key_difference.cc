@@ -46,14 +46,15 @@ std::string what_differs(const KeyDifference& difference, const SideNames& names
   const auto size = held.elements == 0 ? std::string{}
                                        : " (" + escaped(held.type) + ", " +
                                              elements_text(held.type, held.elements) + ")";
+  const auto* const ttl = held.expiry_ms == 0 ? "" : ", with a TTL";
   const auto elements =
       grouped(difference.elements_differ) + " of " +
       elements_text(a.type, std::max({a.elements, b.elements, difference.elements_differ}));
   switch (difference.kind) {
     case DiffKind::only_a:
-      return "only on " + names.a + size;
+      return "only on " + names.a + size + ttl;
     case DiffKind::only_b:
-      return "only on " + names.b + size;
+      return "only on " + names.b + size + ttl;
     case DiffKind::deleted:
       return "deleted on " + (a.exists() ? names.b : names.a) + size;
     case DiffKind::type:
@@ -215,6 +216,12 @@ std::vector<std::string> lines_of(const std::vector<KeyDifference>& differences,
                     cell(key_text(one.database, one.key), key_width) +
                     (outcome.empty() ? what : cell(what, what_width) + outcome));
     if (has_values) add_value_lines(lines, one, shown);
+    if (has_values || one.elements.empty()) continue;
+    std::string elements;
+    for (const auto& element : one.elements) {
+      elements += (elements.empty() ? "      " : ", ") + shortened(element.name, key_columns_max);
+    }
+    lines.push_back(elements + (one.elements_differ > one.elements.size() ? ", …" : ""));
   }
   return lines;
 }

@@ -104,7 +104,7 @@ std::string to_json(const KeyDifference& difference, const SideNames& names);
 // age in milliseconds. With `has_values` also the two values of a string.
 std::vector<std::string> plain_row(const KeyDifference& difference, const SideNames& names,
                                    bool has_values);
-// For people: one line for each key, and with `has_values` both sides below it.
+// For people: one line for each key, and below it its elements, or with `has_values` both sides.
 std::vector<std::string> lines_of(const std::vector<KeyDifference>& differences,
                                   const SideNames& names, bool has_values);
 // A key or prefix in full, behind its database unless that is 0. Escaped.

@@ -28,7 +28,9 @@ Holder holder_of(const Json& row) {
           .is_frozen = is_true(row, "frozen"),
           .is_behind = is_true(row, "behind"),
           .elements = number_field(row, "elements"),
-          .elements_hash = text_field(row, "elements_hash")};
+          .elements_hash = text_field(row, "elements_hash"),
+          .type = text_field(row, "reads_type"),
+          .sum = text_field(row, "sum")};
 }
 
 std::string why_unknown(const Holder& holder) {
@@ -40,11 +42,20 @@ std::string why_unknown(const Holder& holder) {
 }
 
 std::string why_it_loses(const std::string& rule) {
+  if (rule == "deleted") return "its key was deleted or replaced later";
   if (rule == "hlc") return "older";
   if (rule == "origin") return "same time, smaller node id";
   if (rule == "amended") return "older TTL";
   if (rule == "value_hash") return "same stamp, different bytes: corruption";
   return "same stamp, different flags: corruption";
+}
+
+// In the words of `starling diff`.
+std::string kind_text(const std::string& kind) {
+  if (kind == "missing") return "only on some members";
+  if (kind == "deleted") return "deleted on some members";
+  if (kind == "ttl") return "only the TTL";
+  return kind == "invisible" ? "invisible to clients" : "other " + escaped(kind);
 }
 
 std::string fate_of(const Holder& holder) {
@@ -101,6 +112,9 @@ const Holder* winner_of(const KeyReport& key_report) {
 
 std::string headline(const KeyReport& key_report) {
   const auto* winner = winner_of(key_report);
+  if (key_report.rule == "deleted") {
+    return "rule: the key was deleted or replaced later, which ends this element.";
+  }
   if (key_report.has_elements && (winner == nullptr || winner->is_tombstone)) {
     return winner == nullptr
                ? "rule: the key consists of its elements and increments."
@@ -154,7 +168,9 @@ Outcome<KeyReport> parse_key_report(const std::string& json) {
       .has_elements = object.contains("elements_equal"),
       .are_elements_equal = !object.contains("elements_equal") || is_true(object, "elements_equal"),
       .are_elements_partial = is_true(object, "elements_partial"),
-      .is_element = object.contains("key_type")};
+      .is_element = object.contains("key_type"),
+      .kind = text_field(object, "kind"),
+      .space = space_field(object)};
   for (const auto& row : object["members"]) {
     if (row.is_object()) key_report.holders.push_back(holder_of(row));
   }
@@ -163,7 +179,9 @@ Outcome<KeyReport> parse_key_report(const std::string& json) {
 
 std::vector<std::string> row_of(const Holder& holder) {
   const bool has_record = !holder.hlc.empty();
-  const auto bytes = holder.is_tombstone ? "deleted" : grouped(holder.bytes);
+  const auto bytes = !holder.is_tombstone  ? grouped(holder.bytes)
+                     : holder.type.empty() ? "deleted"
+                                           : "replaced";
   return {escaped(holder.name),
           has_record ? stamp_text(holder.hlc, Milliseconds{holder.age_ms}) : "–",
           has_record ? shortened(holder.origin, origin_columns_max) : "–",
@@ -190,7 +208,8 @@ std::vector<std::string> plain_row(const Holder& holder) {
 std::string elements_cell(const Holder& holder) {
   if (holder.elements == 0) return "–";
   return grouped(holder.elements) + "  " +
-         escaped(holder.elements_hash.substr(0, hash_digits_shown)) + "…";
+         escaped(holder.elements_hash.substr(0, hash_digits_shown)) + "…  " +
+         escaped(holder.sum.empty() ? holder.type : "sum " + holder.sum);
 }
 
 std::vector<std::string> verdict_lines(const KeyReport& key_report) {
@@ -202,7 +221,7 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
   const auto unknown =
       those(key_report, [](const Holder& one) { return one.verdict == "unknown"; });
   const auto rescued = those(key_report, [](const Holder& one) { return one.is_rescued; });
-  const bool has_winner = winner_of(key_report) != nullptr;
+  const bool has_winner = winner_of(key_report) != nullptr || key_report.rule == "deleted";
   if (is_stuck_below_horizon(key_report) && !key_report.is_equal) {
     lines.push_back(
         "It is below the horizon, and all members that hold it are behind: they do not send it.");
@@ -217,11 +236,13 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
   if (key_report.has_elements) {
     lines.push_back(
         !key_report.are_elements_equal
-            ? "The members hold different elements or increments. Each of these merges by itself."
+            ? "The members hold different elements or increments. These are merged one by one."
         : key_report.are_elements_partial
-            ? "The first elements are equal. The key has more, which starling diff compares."
+            ? "Only the first elements were compared. The key has more, which starling diff "
+              "compares."
             : "All members that answered hold the same elements and increments.");
   }
+  if (!key_report.kind.empty()) lines.push_back("difference: " + kind_text(key_report.kind) + ".");
   if (!unknown.empty()) {
     lines.push_back(
         s_of(unknown, " is not known to agree: ", " are not known to agree; the first: ") +
@@ -242,12 +263,15 @@ std::string next_step(const KeyReport& key_report) {
     return nullptr;
   }();
   if (key_report.is_equal) return "";
-  if (!key_report.are_elements_equal) {
-    return "starling diff --all --prefix " + shell_word(key_report.key);
+  const auto& space = key_report.space;
+  const auto database = space.starts_with("db") ? " --db " + shell_word(space.substr(2)) : "";
+  if (!key_report.are_elements_equal || key_report.are_elements_partial) {
+    return "starling diff --all" + database + " --prefix " + shell_word(key_report.key);
   }
   if (differs == nullptr) return "starling check --all --within 30s";  // This node differs.
   if (differs->verdict == "unknown") return "starling members";
-  return "starling check --all --within 30s        starling diff " + escaped(differs->name);
+  return "starling check --all --within 30s        starling diff " + shell_word(differs->name) +
+         database;
 }
 
 }

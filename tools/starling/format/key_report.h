@@ -30,6 +30,8 @@ struct Holder {
   // The live elements and shares of the key.
   std::uint64_t elements = 0;
   std::string elements_hash{};
+  std::string type{};  // That clients read; empty: none.
+  std::string sum{};   // The number that they read, if it has increments.
 };
 
 struct KeyReport {
@@ -37,6 +39,7 @@ struct KeyReport {
   bool is_equal = false;
   // The field that decided between the records: hlc, origin, amended, value_hash or flags. It is
   // "only" if there is one version, and "nobody" if no member has a record.
+  // "deleted": a later SET or DEL of the key has ended the element.
   std::string rule;
   bool is_below_horizon = false;
   std::string horizon;
@@ -45,6 +48,8 @@ struct KeyReport {
   bool are_elements_equal = true;
   bool are_elements_partial = false;  // There are too many, and only the first were compared.
   bool is_element = false;            // The report is about one element.
+  std::string kind{};   // missing deleted type value ttl invisible; empty: no known difference.
+  std::string space{};  // See space_field.
 };
 
 Outcome<KeyReport> parse_key_report(const std::string& json);

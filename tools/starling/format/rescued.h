@@ -6,7 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "tools/starling/format/difference.h"
+#include "tools/starling/format/elements.h"
+#include "tools/starling/format/side.h"
 #include "tools/starling/format/trouble.h"
 
 namespace starling::cli {

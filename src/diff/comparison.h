@@ -1,0 +1,77 @@
+#pragma once
+// One comparison, on node A. It goes through the keys in order, and stops while a full page waits
+// for its reader. It holds no snapshot and no cut, so it can wait for any time.
+//
+//   deltas of base records ─┐
+//   deltas of siblings ─────┼─▶ the next key ─▶ KeyJudge ─▶ page, overview
+//   deltas of elements ─────┘                      ▲
+//                   the key's other records, which A reads from its own store
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "diff/conversation.h"
+#include "diff/delta_stream.h"
+#include "diff/key_judge.h"
+#include "diff/scope.h"
+
+namespace starling::diff {
+
+class Comparison {
+ public:
+  // `host` outlives the comparison. `query` is within the limits.
+  Comparison(Host& host, core::NodeId peer, Query query, std::uint64_t salt, Ask ask);
+
+  // Does all that can be done now. Call it in each turn in which `host` is ready.
+  void advance();
+  std::optional<core::Instant> next_deadline() const;
+
+  // The page is full, or is the last one.
+  bool has_page() const;
+  // The entries so far. The summary of the last page lacks the names.
+  Page take_page();
+  // Ends the comparison early.
+  void fail(std::string trouble);
+
+ private:
+  // One of the three key spaces that hold the records of a key.
+  struct Lane {
+    DeltaStream deltas;
+    core::Bytes prefix;  // Stands before the key of the base record.
+    Chunk own{};         // Records of A, read ahead.
+    std::size_t next_own = 0;
+    std::uint64_t read_after = 0;  // Conversation::records when they were read.
+  };
+
+  Lane make_lane(const core::Bytes& prefix);
+  // These return false if they must wait.
+  bool begin_key();
+  bool feed_judge(Lane& lane);
+  bool seek_own(Lane& lane);
+  void end_key();
+  void show(Entry entry);
+
+  Query query_;
+  Conversation conversation_;
+  std::array<Lane, 3> lanes_;
+  std::optional<KeyJudge> judge_;
+  std::size_t lane_ = 0;  // The lane that the judge is at,
+  core::Range unread_;    // and the rest of the key's records there.
+  bool is_reading_ = false;
+  std::optional<core::Hlc> frozen_since_;  // Later records of A cannot have reached B.
+  core::Bytes last_in_flight_;
+  std::uint64_t in_flight_ = 0;
+  std::uint64_t keys_ = 0;
+  std::uint64_t shown_ = 0;
+  std::vector<Entry> page_;
+  std::size_t page_bytes_ = 0;
+  std::vector<Entry> invisible_;  // Shown at the end, if a short list has room for them.
+  Overview overview_;
+  bool has_ended_ = false;
+  std::string trouble_;
+};
+
+}

@@ -1,0 +1,74 @@
+#pragma once
+// What the parts of one comparison share on node A: its host, and the way to ask node B.
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "diff/excerpts.h"
+#include "diff/host.h"
+#include "diff/limits.h"
+#include "reconcile/common/effects.h"
+
+namespace starling::diff {
+
+// Sends a question to B. The callback runs at most once, in a later turn, and never with Declined.
+using Ask = std::function<void(Body question, std::move_only_function<void(Message)> on_answer)>;
+
+// A record in which the two nodes differ. At least one of them has it.
+struct Delta {
+  std::optional<Excerpt> a{};
+  std::optional<Excerpt> b{};
+  bool has_arrived = false;  // It was in flight.
+
+  const core::Bytes& key() const { return a ? a->key : b->key; }
+  bool is_a_ahead() const { return a && (!b || a->record.head > b->record.head); }
+  const core::RecordHead& newer() const { return (is_a_ahead() ? a : b)->record.head; }
+};
+
+struct Conversation {
+  Host& host;
+  core::NodeId peer;
+  Ask send;
+  std::uint64_t salt;
+  bool has_values;  // False again when no more entries will be shown.
+
+  NodeState theirs{};      // As of the last answer.
+  bool is_broken = false;  // An answer did not fit its question.
+  std::uint32_t answer_bytes = limits::answer_bytes_least;
+  std::size_t waits_in_vain = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t questions = 0;
+  std::uint64_t records = 0;
+  reconcile::Lifetime lifetime{};  // Of all parts of the comparison.
+
+  bool is_either_frozen() const { return theirs.is_frozen || host.state().is_frozen; }
+
+  // `take` returns whether the answer fits the question.
+  template <typename Answer>
+  void ask(Body question, std::function<bool(Answer)> take) {
+    const auto sent = size_of(question);
+    ++questions;
+    send(std::move(question),
+         lifetime.guard([this, take, sent, at = host.instant()](Message message) {
+           theirs = message.state;
+           on_carried(sent + size_of(message.body), host.instant() - at);
+           auto* const answer = std::get_if<Answer>(&message.body);
+           if (answer == nullptr || !take(std::move(*answer))) is_broken = true;
+         }));
+  }
+
+  // Rumours share the link, so an answer should not hold it for more than a few seconds.
+  void on_carried(std::size_t carried, core::Duration took) {
+    bytes += carried;
+    if (took > std::chrono::seconds{4}) answer_bytes /= 2;
+    if (took < std::chrono::seconds{1} && carried > answer_bytes / 2) answer_bytes *= 2;
+    answer_bytes = std::clamp<std::uint32_t>(answer_bytes, limits::answer_bytes_least,
+                                             limits::answer_bytes_max);
+  }
+};
+
+}

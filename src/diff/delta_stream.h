@@ -1,0 +1,59 @@
+#pragma once
+// The records in which A and B differ within some ranges, in key order. It holds one chunk, and
+// finds the next one only when that is used up.
+//
+//   pieces of the tree ──Divide──▶ smaller pieces ──▶ … ──▶ leaves that differ
+//   ──▶ read a chunk of them ──Match──▶ deltas ──Arrivals──▶ front(), pop()
+//
+// Each piece continues at a lower level, and each chunk ends behind the one before. So the stream
+// ends, and it needs neither a cut nor equal roots.
+
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "diff/arrivals.h"
+#include "diff/conversation.h"
+#include "reconcile/common/division.h"
+
+namespace starling::diff {
+
+class DeltaStream {
+ public:
+  // `scope` is in key order.
+  DeltaStream(Conversation& conversation, std::vector<core::Range> scope);
+
+  // Does the next step, if one is due. Returns whether front() is known.
+  bool advance();
+  // Null: the stream has ended.
+  const Delta* front() const { return deltas_.empty() ? nullptr : &deltas_.front(); }
+  void pop() { deltas_.pop_front(); }
+  std::optional<core::Instant> next_deadline() const {
+    return arrivals_ ? arrivals_->next_deadline() : std::nullopt;
+  }
+
+ private:
+  // Appends the piece, as far as it is in the scope.
+  void keep(reconcile::Piece piece);
+  // False: the next pieces are all to be listed.
+  bool divide();
+  bool on_divided(const Divided& divided);
+  void read();
+  void match(std::size_t cells);
+  bool on_matched(Matched matched, std::size_t cells);
+  bool fits(const Matched& matched) const;
+  void pair_up(Matched matched);
+
+  Conversation& conversation_;
+  std::vector<core::Range> scope_;
+  std::deque<reconcile::Piece> pieces_;  // Not compared yet, in key order.
+  bool is_waiting_ = false;              // For the store or for B.
+  std::vector<core::Range> ranges_;      // Of the chunk.
+  std::vector<Excerpt> ours_;
+  std::size_t expected_ = 0;  // Differences in the next chunk, if the last one used a sketch.
+  core::Hlc read_at_;
+  std::deque<Delta> deltas_;
+  std::optional<Arrivals> arrivals_;
+};
+
+}

@@ -1,0 +1,53 @@
+#pragma once
+// Reads records as excerpts, which have just enough of each value to tell what clients read.
+// Numbers stay whole, because increments add to them. So do values under a conflict rule.
+//
+//   another string        its beginning  '#'            the head has the hash of the value
+//   another field value   its beginning  '#'  its hash
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <vector>
+
+#include "diff/host.h"
+#include "diff/messages.h"
+#include "types/share.h"
+
+namespace starling::diff {
+
+// Keeps at least the first `kept_bytes` of the value.
+Excerpt excerpt_of(core::Bytes key, core::Record record, std::size_t kept_bytes);
+// The hash of the whole value of a field. `payload` is that of its excerpt.
+std::uint64_t hash_of_field(core::BytesView payload, std::uint32_t bytes);
+// None if the record is no share, or has no valid value.
+std::optional<types::Share> share_of(core::BytesView key, const core::Record& record);
+
+// The estimated size on the wire.
+std::size_t size_of(const Excerpt& excerpt);
+std::size_t size_of(const Entry& entry);
+std::size_t size_of(const Body& body);
+
+struct ChunkOptions {
+  std::size_t records_max;
+  std::size_t bytes_max;       // Of the excerpts. One listing may exceed it.
+  std::size_t read_bytes_max;  // Of the records.
+  bool has_values;
+};
+struct Chunk {
+  std::vector<Excerpt> records{};
+  core::Bytes end{};  // The chunk has all records of the ranges before this key.
+};
+// Reads the beginning of `ranges`, which are in key order and not empty. `done` runs in a later
+// turn.
+void read_chunk(Host& host, std::vector<core::Range> ranges, ChunkOptions options,
+                std::move_only_function<void(Chunk)> done);
+
+// The number of a key in a sketch.
+std::uint64_t sketched_key(const merkle::DigestKey& digest_key, core::BytesView key);
+// Unlike the sketch that the index keeps, this one has the digests of the records. So it tells any
+// two versions apart, and its result needs no further check.
+merkle::Sketch sketch_of(const merkle::DigestKey& digest_key, std::span<const Excerpt> records,
+                         std::size_t cells);
+
+}

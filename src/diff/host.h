@@ -1,0 +1,41 @@
+#pragma once
+// The view that comparisons have of the node on which they run. It allows no write.
+
+#include <cstdint>
+#include <functional>
+
+#include "core/conflict_rules.h"
+#include "core/time.h"
+#include "diff/messages.h"
+#include "merkle/index.h"
+#include "ports/store.h"
+#include "stability/repair_terms.h"
+
+namespace starling::diff {
+
+class Host {
+ public:
+  virtual ~Host() = default;
+
+  virtual core::NodeId id() const = 0;
+  virtual core::Instant instant() const = 0;  // The time of the event that is being handled.
+  virtual core::Hlc hlc() const = 0;
+  virtual std::uint64_t expiry_now_ms() const = 0;
+
+  // The tree matches the store, and the store takes more reads.
+  virtual bool is_ready() const = 0;
+  virtual NodeState state() const = 0;
+  virtual const merkle::Index& index() const = 0;
+  virtual const core::ConflictRules& conflict_rules() const = 0;
+  virtual stability::RepairTerms terms_with(core::NodeId peer, bool is_peer_current) const = 0;
+  // Under a max_ttl, dead records of this key may be purged up to here without the horizon.
+  virtual core::Hlc aged_up_to(core::BytesView key) const = 0;
+
+  // `done` runs in a later turn.
+  virtual void list(const core::Range& range, ports::ListOptions options,
+                    std::move_only_function<void(ports::Listing)> done) = 0;
+  // `done` may run at once.
+  virtual void look_up(Look look, std::move_only_function<void(Looked)> done) = 0;
+};
+
+}

@@ -1,0 +1,65 @@
+#pragma once
+// Says how one key differs. It reads the key three times in one pass: from the records of A, from
+// those of B, and from their merge. The first two give the kind, and the third gives the winner.
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "diff/key_reader.h"
+#include "stability/repair_terms.h"
+
+namespace starling::diff {
+
+struct JudgeOptions {
+  std::uint64_t now_ms;
+  core::Hlc horizon;  // The later one of the two nodes.
+  core::Hlc purged;   // Either node may have purged what was dead by then.
+  stability::RepairTerms terms;
+  bool has_values;
+};
+
+class KeyJudge {
+ public:
+  KeyJudge(core::Bytes key, const JudgeOptions& options);
+
+  const core::Bytes& key() const { return entry_.key; }
+  // Takes each record of the key, in key order. Null: that side lacks it. A record that both sides
+  // hold is passed twice as the same pointer.
+  void add(const Excerpt* a, const Excerpt* b);
+  // None: the nodes differ only in records that each of them removes by itself.
+  std::optional<Entry> finish(const core::ConflictRules& rules);
+
+ private:
+  // The indexes of the three readings.
+  static constexpr std::size_t of_a = 0;
+  static constexpr std::size_t of_b = 1;
+  static constexpr std::size_t of_merge = 2;
+
+  struct ElementDifferences {
+    std::uint64_t count = 0;
+    std::vector<ElementEntry> first{};
+  };
+
+  // `joined` takes a result that is neither of the two. Null: the record will be set aside.
+  const Excerpt* merge(const Excerpt* a, const Excerpt* b, Excerpt& joined) const;
+  // Returns whether the record is there, and stays until it is replaced or purged.
+  bool read(std::size_t side, const Excerpt* excerpt);
+  void end_element();
+  void combine_writes(const core::ConflictRules& rules);
+  Kind kind_of(const Content& a, const Content& b, const Content& merged) const;
+  Winner winner_of(const Content& a, const Content& b, const Content& merged) const;
+  State shown(State state) const;
+
+  JudgeOptions options_;
+  Entry entry_;
+  std::array<KeyReader, 3> readers_;
+  std::array<std::vector<Excerpt>, 3> writes_;  // The base record, and its siblings.
+  std::array<bool, 2> gives_{};                 // The side has a record that the other will take,
+  std::array<bool, 2> deletes_{};               // and one of these ends something.
+  core::Bytes element_;                         // The key of the open element; empty: none.
+  std::array<ElementDifferences, 5> elements_;  // By type.
+};
+
+}

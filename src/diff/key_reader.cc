@@ -1,0 +1,158 @@
+#include "diff/key_reader.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "core/prng.h"
+#include "core/siblings.h"
+#include "diff/excerpts.h"
+#include "diff/limits.h"
+#include "merkle/hash.h"
+
+namespace starling::diff {
+namespace {
+
+using types::Type;
+
+Content content_of_text(core::Bytes text) {
+  const auto hash = merkle::value_hash(text);
+  return {{.bytes = static_cast<std::uint32_t>(text.size()), .value = std::move(text)}, hash};
+}
+
+void prolong(std::optional<std::uint64_t>& end_ms, std::uint64_t other_ms) {
+  end_ms = types::later_end(end_ms.value_or(other_ms), other_ms);
+}
+
+}
+
+void KeyReader::set_base(const Excerpt& base) {
+  base_ = base.record.head;
+  changed_ = base_.made();
+  if (base_.is_live(now_ms_)) string_ = base;
+}
+
+void KeyReader::combine(const core::ConflictRules& rules, const core::ConflictRule& rule,
+                        const std::vector<Excerpt>& writes) {
+  std::vector<const core::Record*> records;
+  for (const auto& write : writes) records.push_back(&write.record);
+  auto read = rules.read(rule, core::survivors(records), now_ms_);
+  string_.reset();
+  if (!read) return;
+  // A rule that has chosen one of the writes may have chosen a shortened value.
+  const auto chosen = std::ranges::find_if(writes, [&](const Excerpt& write) {
+    return write.record.head.stamp == read->head.stamp && write.record.value == read->value;
+  });
+  const bool is_new = chosen == writes.end();
+  read->head.value_hash = is_new ? merkle::value_hash(read->value) : chosen->record.head.value_hash;
+  const auto bytes = is_new ? static_cast<std::uint32_t>(read->value.size()) : chosen->bytes;
+  string_ = Excerpt{{}, *std::move(read), bytes};
+}
+
+void KeyReader::add_ttl(const core::Stamp& generation, const types::End& end) {
+  ends_[generation] = end;
+  if (ends_.size() <= limits::generations_max) return;
+  const auto oldest = ends_.extract(ends_.begin());
+  if (oldest.mapped().has_come(now_ms_, horizon_)) ended_up_to_ = oldest.key();
+}
+
+types::End KeyReader::end_of(const core::Stamp& generation) const {
+  if (!base_.tombstone && generation == base_.stamp) return types::End::of(base_);
+  if (const auto found = ends_.find(generation); found != ends_.end()) return found->second;
+  if (generation <= ended_up_to_) return {now_ms_, {UINT64_MAX}};
+  return {};
+}
+
+bool KeyReader::admit(const types::Part& part) {
+  const auto& [id, deadline_ms] = part.generation;
+  const auto end = end_of(id);
+  if (end.has_come(now_ms_, horizon_) || types::is_over(deadline_ms, now_ms_)) return false;
+  if (!types::is_over(part.end_ms, now_ms_)) {
+    prolong(any_end_ms_, types::earlier_end(end.ms, deadline_ms));
+    if (!id.origin) prolong(collection_end_ms_, types::earlier_end(end.ms, deadline_ms));
+  }
+  return true;
+}
+
+bool KeyReader::add(const Excerpt& excerpt) {
+  const auto& head = excerpt.record.head;
+  changed_ = std::max(changed_, head.made());
+  if (head.tombstone) return true;
+  const auto key = core::split_element(excerpt.key);
+  if (key.kind == core::Kind::ttl) {
+    add_ttl(key.first_generation(), types::End::of(head));
+    return true;
+  }
+  core::BytesView value = excerpt.record.value;
+  if (key.suffix.empty()) {
+    if (head.stamp <= base_.stamp) return false;
+    value = own_value_ = excerpt.record.value;
+    own_bytes_ = excerpt.bytes;
+  }
+  bool is_final = false;
+  reading_.add(key, {excerpt.key, value, head.stamp, head.expiry_ms}, {base_.stamp}, now_ms_,
+               [&](const types::Part& part) {
+                 is_final = end_of(part.generation.id).is_final(horizon_) ||
+                            (part.is_share && types::is_over(part.end_ms, horizon_.ms()));
+                 return admit(part);
+               });
+  return !is_final;
+}
+
+Content KeyReader::end_element(core::BytesView element, core::Kind kind) {
+  const auto reading = std::exchange(reading_, {});
+  if (!reading.is_live) return {};
+  Content read;
+  if (kind == core::Kind::number) {
+    gain_ = gain_.value_or(types::Decimal{}) + reading.gain.value_or(types::Decimal{});
+  } else if (kind == core::Kind::scored) {
+    std::array<char, 32> text{};
+    read =
+        content_of_text({text.data(), std::to_chars(text.begin(), text.end(), reading.score).ptr});
+  } else if (auto sum =
+                 reading.gain ? types::sum_of(reading.payload, *reading.gain) : std::nullopt) {
+    read = content_of_text(*std::move(sum));
+  } else if (reading.payload) {
+    read = {{.bytes = own_bytes_, .value = core::Bytes{*reading.payload}},
+            hash_of_field(*reading.payload, own_bytes_)};
+  }
+  read.state.type = types::type_of(kind);
+  read.state.expiry_ms = reading.expiry_ms;
+  auto& [count, newest, values_hash, ttls_hash] = types_[std::to_underlying(read.state.type)];
+  const auto name_hash = core::mix(merkle::value_hash(element));
+  ++count;
+  newest = std::max(newest, reading.newest);
+  values_hash += core::mix(name_hash + read.values_hash);
+  ttls_hash += core::mix(name_hash + reading.expiry_ms);
+  return read;
+}
+
+Content KeyReader::string_content() const {
+  const auto text = string_ ? std::optional<core::BytesView>{string_->record.value} : std::nullopt;
+  auto sum = gain_ ? types::sum_of(text, *gain_) : std::nullopt;
+  auto read = sum ? content_of_text(*std::move(sum))
+                  : Content{{.bytes = string_->bytes, .value = string_->record.value},
+                            string_->record.head.value_hash};
+  auto end_ms = any_end_ms_;
+  if (string_) prolong(end_ms, string_->record.head.expiry_ms);
+  read.state.type = Type::string;
+  read.state.expiry_ms = end_ms.value_or(0);
+  return read;
+}
+
+// Of several types, clients see the one that was written last.
+Content KeyReader::content() const {
+  const auto* const last = std::ranges::max_element(types_, {}, &OfType::newest);
+  const auto type = static_cast<Type>(last - types_.data());
+  Content read;
+  if (type != Type::none && type != Type::string) {
+    read = {
+        {type, last->count, collection_end_ms_.value_or(0)}, last->values_hash, last->ttls_hash};
+  } else if (string_ || gain_) {
+    read = string_content();
+  }
+  read.state.changed = changed_;
+  return read;
+}
+
+}

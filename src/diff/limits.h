@@ -1,0 +1,54 @@
+#pragma once
+// The limits of comparisons, each with its reason. Shared limits: core/limits.h.
+
+#include <chrono>
+#include <cstddef>
+
+namespace starling::diff::limits {
+
+using namespace std::chrono_literals;
+
+// ---- what a client may ask, and what it is shown ------------------------------------------------
+// Prefixes and exclusions, together. Each becomes up to 48 ranges: 16 databases, 3 spaces.
+inline constexpr std::size_t filters_max = 64;
+inline constexpr std::size_t filter_bytes_max = 8 * 1024;
+// Enough to recognise a value. The whole of it can be read on its node.
+inline constexpr std::size_t shown_value_bytes = 1024;
+inline constexpr std::size_t shown_elements = 10;
+inline constexpr std::size_t shown_groups = 12;
+inline constexpr std::size_t group_prefix_bytes_max = 128;
+// The JSON of a page takes the event loop some milliseconds.
+inline constexpr std::size_t page_entries_max = 512;
+inline constexpr std::size_t page_bytes_max = 128 * 1024;
+
+// ---- questions ----------------------------------------------------------------------------------
+// Answers grow between these sizes while the link is fast. The first takes 2 s at 64 kbit/s.
+inline constexpr std::size_t answer_bytes_least = 16 * 1024;
+inline constexpr std::size_t answer_bytes_max = 128 * 1024;
+// Dividing a piece takes the event loop up to a millisecond.
+inline constexpr std::size_t pieces_max = 32;
+// One chunk of records. Each range costs a listing. The answering node reads up to twice as much.
+inline constexpr std::size_t chunk_ranges_max = 128;
+inline constexpr std::size_t chunk_records_max = 2048;
+inline constexpr std::size_t chunk_bytes_max = 384 * 1024;            // Held in memory.
+inline constexpr std::size_t chunk_read_bytes_max = 8 * 1024 * 1024;  // Read from the store.
+// More cells would cost as much as the records of the chunk.
+inline constexpr std::size_t cells_max = 2048;
+// Calls of clients on these keys wait until all of them are read.
+inline constexpr std::size_t looked_keys_max = 512;
+// The longest context, and a share with a shortened name.
+inline constexpr std::size_t looked_record_bytes_max = 8 * 1024;
+// A conflict rule combines no larger values (views/combine.h).
+inline constexpr std::size_t ruled_value_bytes_max = 256 * 1024;
+
+// ---- judging ------------------------------------------------------------------------------------
+// A version is in flight if the other side is seen to receive it within this time.
+inline constexpr auto arrival_timeout = 10s;
+// After this many timeouts, the two nodes evidently do not replicate. Nothing is awaited any more.
+inline constexpr std::size_t waits_in_vain_max = 3;
+// TTL records of one key that are held in memory. Only generations that have ended are so many.
+inline constexpr std::size_t generations_max = 4096;
+// The siblings of one key that are combined: one for each writer.
+inline constexpr std::size_t siblings_max = 255;
+
+}

@@ -1,0 +1,115 @@
+#pragma once
+// The request for a comparison, and its result. Node A compares itself with node B.
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/key.h"
+#include "core/stamp.h"
+#include "types/element.h"
+
+namespace starling::diff {
+
+struct Filter {
+  core::Bytes prefix;  // Of users' keys.
+  bool excludes = false;
+  friend bool operator==(const Filter&, const Filter&) = default;
+};
+
+struct Query {
+  static constexpr core::Space any_database = 255;
+
+  core::Space database = any_database;
+  // Without a database and without a prefix to include, the cluster's documents are compared, too.
+  std::vector<Filter> filters{};
+  std::uint64_t entries_max = UINT64_MAX;  // Further keys are only counted.
+  bool has_values = false;
+  friend bool operator==(const Query&, const Query&) = default;
+};
+
+// The first of these that applies to a key is its kind.
+enum class Kind : std::uint8_t {
+  only_a,
+  only_b,
+  deleted,  // Clients read the key on one side. A delete or expiry on the other side will reach it.
+  type,
+  value,
+  ttl,
+  invisible,  // The records differ, but clients read the same.
+};
+inline constexpr std::size_t kind_count = 7;
+
+// The side whose key clients read after the repair; `merged`: neither.
+enum class Winner : std::uint8_t { a, b, merged };
+
+// What clients read of a key, or of one element, on one node.
+struct State {
+  types::Type type = types::Type::none;
+  std::uint64_t elements = 0;
+  std::uint64_t expiry_ms = 0;  // Since 1970; 0: never.
+  std::uint32_t bytes = 0;      // The length of a string, field value or score.
+  core::Bytes value{};          // Its beginning, if the query asks for values.
+  core::Stamp changed{};        // Of a key: the last change among its records; zero: it has none.
+
+  bool exists() const { return type != types::Type::none; }
+  friend bool operator==(const State&, const State&) = default;
+};
+
+struct ElementEntry {
+  core::Bytes name;
+  State a{};
+  State b{};
+  friend bool operator==(const ElementEntry&, const ElementEntry&) = default;
+};
+
+// One key that differs.
+struct Entry {
+  core::Bytes key;  // Encoded: that of its base record.
+  Kind kind = Kind::value;
+  Winner winner = Winner::merged;
+  core::Hlc changed{};  // The last change that one side lacks.
+  State a{};
+  State b{};
+  std::uint64_t elements_differ = 0;
+  std::vector<ElementEntry> elements{};  // The first of these.
+  friend bool operator==(const Entry&, const Entry&) = default;
+};
+
+// The keys that differ under one prefix. An empty prefix stands for all keys of no other group.
+struct Group {
+  core::Space database = 0;
+  core::Bytes prefix{};
+  std::array<std::uint64_t, kind_count> kinds{};
+  core::Hlc oldest{};  // The least Entry::changed.
+  friend bool operator==(const Group&, const Group&) = default;
+};
+
+struct Summary {
+  std::string trouble{};  // Why the comparison ended early; the rest is then partial.
+  std::string a_name{};
+  std::string b_name{};
+  std::vector<Group> groups{};  // Together they count each key once.
+  std::uint64_t in_flight = 0;  // Keys that differed until a write arrived.
+  std::uint64_t bytes = 0;      // Between A and B, both ways; estimated.
+  std::uint64_t questions = 0;
+  bool is_a_frozen = false;
+  bool is_b_frozen = false;
+
+  bool is_equal() const { return trouble.empty() && groups.empty(); }
+  friend bool operator==(const Summary&, const Summary&) = default;
+};
+
+// The next part of the result. It may have no entries.
+struct Page {
+  std::vector<Entry> entries{};
+  std::uint64_t keys = 0;            // That differ, so far; invisible ones included.
+  std::uint64_t records = 0;         // That were compared one by one, so far.
+  std::optional<Summary> summary{};  // In the last page.
+  friend bool operator==(const Page&, const Page&) = default;
+};
+
+}

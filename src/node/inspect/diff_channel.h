@@ -1,0 +1,79 @@
+#pragma once
+// Carries the questions of comparisons to a member: over the link to it, or through a member that
+// has links to both. A question is repeated until it is answered, also over a new link.
+//
+//   due ──sent──▶ awaited ──▶ answered
+//    ▲──declined, link lost──┘     either ──no way, or silence──▶ failed
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "diff/host.h"
+#include "membership/membership.h"
+#include "node/context/shared.h"
+#include "node/inspect/surveys.h"
+
+namespace starling::node {
+
+class DiffChannel {
+ public:
+  // The parts of the node that a channel uses. All outlive it.
+  struct Parts {
+    Shared& shared;
+    const diff::Host& host;
+    const membership::Membership& members;
+    Neighbours& neighbours;
+    Surveys& surveys;
+    std::uint64_t& numbers;  // Of the last question of any channel.
+  };
+  using OnAnswer = std::move_only_function<void(diff::Message)>;
+
+  // `relay` is tried first if there is no link to `member`; it may be zero.
+  DiffChannel(Parts parts, core::NodeId member, core::NodeId relay);
+
+  core::NodeId member() const { return member_; }
+  void ask(diff::Body question, OnAnswer on_answer);
+  // Sends a message that has no answer, if there is a way now.
+  void tell(diff::Body body);
+  bool has_asked(const diff::Message& answer) const;
+  // Requires has_asked(). `link`: the peer that has delivered the answer.
+  void on_answer(core::NodeId link, diff::Message answer);
+  void on_link_down(core::NodeId peer);
+  void on_link_moved(core::NodeId peer);
+
+  // Sends the questions that are due. Returns why the member cannot be asked, if that is so.
+  std::optional<std::string> advance();
+  std::optional<core::Instant> next_deadline() const;
+
+ private:
+  struct Question {
+    diff::Body body;
+    OnAnswer on_answer;
+    core::Instant asked_at;
+    core::Instant due_at;
+    core::NodeId link{};  // Over which it was sent; zero: no answer is on its way.
+  };
+
+  // Zero: there is no way.
+  core::NodeId next_hop() const;
+  void send(core::NodeId link, std::uint64_t number, diff::Body body);
+  bool may_get_link() const;
+  std::string failure() const;
+
+  Parts parts_;
+  core::NodeId member_;
+  core::NodeId relay_;
+  std::set<core::NodeId> dead_ends_;  // Peers that have no link to the member.
+  std::map<std::uint64_t, Question> questions_;
+  core::Instant opened_at_;
+  core::Instant heard_at_;  // The last sign of progress, or the first question since.
+  std::optional<diff::Declined::Reason> declined_;
+  bool has_answered_ = false;
+  bool has_called_ = false;
+};
+
+}
