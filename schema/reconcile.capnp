@@ -37,38 +37,31 @@ $Cxx.namespace("starling::schema");
 
 using Common = import "common.capnp";
 
-enum Purpose {
-  repair @0;
-  # Makes both nodes equal. Needs the same horizon and roster. Above the horizon records move both
-  # ways. At or below it they move only from a node that is current, which means that it holds every
-  # record there. If only one of the two is behind, that one opens the session.
-  compare @1;
-  # Read-only, for a diff. A frozen node serves it too.
-}
-
 struct Probe {
   # Opens a session and closes it. Answered by ProbeReply.
+  # A session needs the same horizon and roster. Above the horizon records move both
+  # ways. At or below it they move only from a node that is current, which means that it holds every
+  # record there. If only one of the two is behind, that one opens the session.
   session @0 :UInt64;
   # Drawn by the initiator at random; stands in every message of the session.
-  purpose @1 :Purpose;
-  cut @2 :UInt64;
-  salt @3 :UInt64;
+  cut @1 :UInt64;
+  salt @2 :UInt64;
   # Salts every fingerprint of the session. Drawn at random, so that no one can prepare a collision.
   root :group {
     # As in Heartbeat.
-    count @4 :UInt64;
-    low @5 :UInt64;
-    high @6 :UInt64;
+    count @3 :UInt64;
+    low @4 :UInt64;
+    high @5 :UInt64;
   }
-  horizon @7 :UInt64;
-  rosterHash @8 :UInt64;
-  digestVersion @9 :UInt16;
-  current @10 :Bool;
+  horizon @6 :UInt64;
+  rosterHash @7 :UInt64;
+  digestVersion @8 :UInt16;
+  current @9 :Bool;
   # The sender is current.
-  tallies @11 :List(UInt8);
+  tallies @10 :List(UInt8);
   # Offers to use sketches: the 128 tallies of the sketch of keys at the cut, from which the responder
-  # estimates the number of differences. Only in a repair, and only from a node that is current.
-  sketchCells @12 :UInt32;
+  # estimates the number of differences. Only from a node that is current.
+  sketchCells @11 :UInt32;
   # With tallies: the number of cells that the sender keeps.
 }
 

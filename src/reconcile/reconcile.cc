@@ -52,7 +52,6 @@ void Reconcile::set_local_state(const LocalState& local_state, core::Instant now
   local_state_ = local_state;
   if (!ends) return;
   for (auto& [id, session] : sessions_) {
-    if (session->options().purpose != Purpose::repair) continue;
     session->give_up("the roster, horizon, currency or readiness of this node has changed", now,
                      effects);
   }
@@ -69,15 +68,13 @@ void Reconcile::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Su
 
 bool Reconcile::has_repair_with(core::NodeId peer) const {
   return responder_.has_repair_from(peer) || std::ranges::any_of(sessions_, [&](const auto& one) {
-           return one.second->options().peer == peer &&
-                  one.second->options().purpose == Purpose::repair;
+           return one.second->options().peer == peer;
          });
 }
 
 std::size_t Reconcile::repairs_out() const {
-  return static_cast<std::size_t>(std::ranges::count_if(sessions_, [](const auto& one) {
-    return one.second->options().purpose == Purpose::repair && !one.second->is_paused();
-  }));
+  return static_cast<std::size_t>(
+      std::ranges::count_if(sessions_, [](const auto& one) { return !one.second->is_paused(); }));
 }
 
 bool Reconcile::may_open(core::NodeId peer) const {
@@ -106,41 +103,15 @@ Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& eff
   const auto id = options.id;
   const auto in_vain = sessions_in_vain_.find(options.peer);
   options.offers_sketch =
-      options.purpose == Purpose::repair &&
       (in_vain == sessions_in_vain_.end() || in_vain->second < sessions_in_vain_max);
-  if (options.purpose == Purpose::repair) {
-    const auto walks = walks_until_.extract(options.peer);
-    options.offers_sketch &= walks.empty() || now >= walks.mapped();
-    options.shares_link = full_links_.erase(options.peer) > 0;
-  }
+  const auto walks = walks_until_.extract(options.peer);
+  options.offers_sketch &= walks.empty() || now >= walks.mapped();
+  options.shares_link = full_links_.erase(options.peer) > 0;
   const SessionContext context{index_, local_state_, present_cut_, pace_ ? &*pace_ : nullptr};
   auto& session = sessions_[id];
   session = std::make_unique<Session>(std::move(options), context, prng_.fork("session"));
   session->start(now, effects);
   return *session;
-}
-
-std::uint64_t Reconcile::compare(core::NodeId peer, const core::Range& range, core::Cut cut,
-                                 core::Instant now, Effects& effects) {
-  const auto number = ++compares_;
-  open({.id = {prng_.next()},
-        .peer = peer,
-        .purpose = Purpose::compare,
-        .range = range,
-        .cut = cut,
-        .compare = number},
-       now, effects);
-  reap(now);
-  return number;
-}
-
-void Reconcile::cancel_compare(std::uint64_t compare, Effects& effects) {
-  std::erase_if(sessions_, [&](const auto& one) {
-    const auto& options = one.second->options();
-    const bool is_it = options.purpose == Purpose::compare && options.compare == compare;
-    if (is_it) effects.push_back(Send{options.peer, Abort{options.id}});
-    return is_it;
-  });
 }
 
 // ---- messages ---------------------------------------------------------------------------------
@@ -183,10 +154,8 @@ bool Reconcile::has_bulk(SessionId except) const {
 }
 
 Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& probe) const {
-  if (probe.purpose == Purpose::compare) return Responder::Objection::none;
-  const bool has_own = std::ranges::any_of(sessions_, [&](const auto& one) {
-    return one.second->options().peer == from && one.second->options().purpose == Purpose::repair;
-  });
+  const bool has_own = std::ranges::any_of(
+      sessions_, [&](const auto& one) { return one.second->options().peer == from; });
   // When only one side is behind, the session of that side continues.
   const bool is_its_turn = local_state_.is_current && !probe.is_current;
   if (has_own && options_.self < from && !is_its_turn) return Responder::Objection::crossed;
@@ -207,17 +176,11 @@ void Reconcile::on_link_down(core::NodeId peer, core::Instant now, Effects& effe
   reap(now);
 }
 
-void Reconcile::on_link_paused(core::NodeId peer, core::Instant now, Effects& effects) {
+void Reconcile::on_link_paused(core::NodeId peer) {
   responder_.on_link_paused(peer);
   for (auto& [id, session] : sessions_) {
-    if (session->options().peer != peer) continue;
-    if (session->options().purpose == Purpose::repair) {
-      session->pause();
-    } else {
-      session->on_link_down(now, effects);
-    }
+    if (session->options().peer == peer) session->pause();
   }
-  reap(now);
 }
 
 void Reconcile::on_link_up(core::NodeId peer, core::Instant now) {
@@ -257,7 +220,6 @@ void Reconcile::reap(core::Instant now) {
     const auto& session = *one.second;
     if (session.state() != Session::State::finished) return false;
     const auto& options = session.options();
-    if (options.purpose == Purpose::compare) return true;
     const bool is_done =
         session.outcome() != Outcome::refused && session.outcome() != Outcome::failed;
     if (session.were_cells_in_vain()) ++sessions_in_vain_[options.peer];

@@ -4,7 +4,6 @@
 // and decides when to open one.
 //
 //   root received ──▶ RepairScheduler ──jitter──▶ Session ◀──messages──▶ Responder (at the peer)
-//   compare() ─────────cut applied──────────────▶ Session
 //
 // It never reads or writes the store: effects ask the node to. When on_message fails, the peer has
 // violated the protocol and nothing has changed. The caller then drops the link, which ends all
@@ -63,19 +62,12 @@ class Reconcile {
   // Any packet from `peer` arrived, so it can be reached again.
   void on_heard(core::NodeId peer) { scheduler_.on_heard(peer); }
 
-  // Compares `range` with `peer` at `cut` or a later cut; waits some seconds for the cut. Returns
-  // the number that Found and Ended carry.
-  std::uint64_t compare(core::NodeId peer, const core::Range& range, core::Cut cut,
-                        core::Instant now, Effects& effects);
-  // Ends the comparison without any further effects about it, except for an Abort to the peer.
-  void cancel_compare(std::uint64_t compare, Effects& effects);
-
   core::Result<void> on_message(core::NodeId from, Message message, core::Instant now,
                                 Effects& effects);
   void on_link_down(core::NodeId peer, core::Instant now, Effects& effects);
   // The link is down, but no message is lost if it returns. Repairs wait for it, and do not keep
-  // this node from repairs with others meanwhile. A comparison ends, since a client waits for it.
-  void on_link_paused(core::NodeId peer, core::Instant now, Effects& effects);
+  // this node from repairs with others meanwhile.
+  void on_link_paused(core::NodeId peer);
   void on_link_up(core::NodeId peer, core::Instant now);
   // The link carries data, so the peer is not silent.
   void on_link_moved(core::NodeId peer, core::Instant now);
@@ -128,7 +120,6 @@ class Reconcile {
   // at once, because it would walk after the cells anyway.
   std::map<core::NodeId, core::Instant> walks_until_;
   std::set<core::NodeId> full_links_;
-  std::uint64_t compares_ = 0;
 };
 
 }

@@ -1,7 +1,6 @@
 #pragma once
 // The terms of one repair, as seen by one of its two sides: the horizon, which side is current, and
-// since when each side is a member. The rules that follow from them are in stability/rules.h. A
-// comparison moves no records, so its terms forbid nothing.
+// since when each side is a member. The rules that follow from them are in stability/rules.h.
 
 #include "core/record.h"
 #include "core/stamp.h"

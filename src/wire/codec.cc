@@ -30,7 +30,6 @@ constexpr bool are_equal(auto last_of_schema, auto last) {
 static_assert(are_equal(schema::MemberState::LEFT, membership::MemberState::left));
 static_assert(are_equal(schema::Question::PING_REQUEST,
                         std::variant_size_v<membership::Question> - 1));
-static_assert(are_equal(schema::Purpose::COMPARE, reconcile::Purpose::compare));
 static_assert(are_equal(schema::Verdict::BEHIND, reconcile::Verdict::behind));
 static_assert(are_equal(schema::Want::VALUES, ports::Want::values));
 static_assert(are_equal(schema::diff::Type::ZSET, types::Type::zset));

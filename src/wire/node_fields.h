@@ -42,7 +42,8 @@ void fields(auto& pass, Is<node::StreamBody> auto& body) {
               FIELD(HeartbeatRequest), FIELD(HeartbeatReply), FIELD(Reconcile), FIELD(Diff),
               FIELD(WhyRequest), FIELD(WhyReply), FIELD(Datagram), FIELD(Publication),
               FIELD(PublicationAck), FIELD(HasSubscribers), FIELD(Claims), FIELD(TreeUpdate),
-              FIELD(NewHorizon), FIELD(WantsLink), FIELD(Survey), FIELD(SurveyReply), FIELD(RumourEcho), FIELD(Covered));
+              FIELD(NewHorizon), FIELD(WantsLink), FIELD(Survey), FIELD(SurveyReply),
+              FIELD(RumourEcho), FIELD(Covered));
 }
 
 // ---- key reports --------------------------------------------------------------------------------

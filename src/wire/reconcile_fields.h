@@ -104,7 +104,6 @@ void fields(auto& pass, Is<reconcile::CellSpan> auto& span) {
 
 void fields(auto& pass, Is<reconcile::Probe> auto& probe) {
   pass(FIELD(Session), probe.session);
-  pass(FIELD(Purpose), probe.purpose, UpTo{reconcile::Purpose::compare});
   fields(pass, probe.basis);
   pass(FIELD(Root), probe.root);
   pass(FIELD(Horizon), probe.horizon);

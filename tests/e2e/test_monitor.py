@@ -104,7 +104,7 @@ def look_at_page(cluster, a, c):
             a.redis("MSET", *(word for i in range(40) for word in (f"later:{i}", i)))
             page.wait("/edge-c differs in \\d+ keys/.test(document.body.innerText)", timeout=60)
             shown = int(page.evaluate("/edge-c differs in (\\d+) keys/.exec(document.body.innerText)[1]"))
-            equal(shown, a.diff("edge-c")[0]["keys_differ"], "keys on the page")
+            equal(shown, len(a.diff("edge-c")[1]), "keys on the page")
             contains(page.text(), "starling diff edge-c")
         with checks.case("after thaw the page says that all members are equal; nothing was blocked or broke"):
             c.cli("thaw", check=True)

@@ -232,7 +232,6 @@ inline std::vector<NamedFrame> frames() {
   add("gossip/heartbeat_request", gossip::HeartbeatRequest{{{70}, {71}}, {1'700'000'004}});
   add("gossip/heartbeat_reply", gossip::HeartbeatReply{{{{72}, *datagram.heartbeat}}});
   say("reconcile/probe", reconcile::Probe{.session = session,
-                                          .purpose = reconcile::Purpose::compare,
                                           .basis = basis,
                                           .root = {19, {20, 21}},
                                           .horizon = {22},

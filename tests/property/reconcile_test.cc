@@ -84,25 +84,6 @@ Stores draw_stores(core::Prng& prng) {
   return stores;
 }
 
-// Finds the differences by brute force: each key with the heads on both sides.
-using Difference =
-    std::tuple<core::Bytes, std::optional<core::RecordHead>, std::optional<core::RecordHead>>;
-
-std::set<Difference> differences(const Records& ours, const Records& theirs) {
-  std::set<Difference> different;
-  const auto head_in = [](const Records& records, const core::Bytes& key) {
-    const auto found = records.find(key);
-    return found == records.end() ? std::nullopt : std::optional{found->second.head};
-  };
-  for (const auto* side : {&ours, &theirs}) {
-    for (const auto& [key, record] : *side) {
-      const Difference one{key, head_in(ours, key), head_in(theirs, key)};
-      if (std::get<1>(one) != std::get<2>(one)) different.insert(one);
-    }
-  }
-  return different;
-}
-
 Records joined(const Stores& stores) {
   auto all = stores.a;
   for (const auto& [key, record] : stores.b) {
@@ -110,20 +91,6 @@ Records joined(const Stores& stores) {
     if (!is_new && core::wins_over(record, held->second)) held->second = record;
   }
   return all;
-}
-
-void check_comparison(Pair& pair, const Stores& stores) {
-  pair.compare(pair.a);
-  REQUIRE(pair.run());
-  REQUIRE(pair.a.ended.size() == 1);
-  std::multiset<Difference> found;
-  for (const auto& one : pair.a.found) found.insert({one.key, one.ours, one.theirs});
-  const auto planted = differences(stores.a, stores.b);
-  CHECK(found == std::multiset<Difference>{planted.begin(), planted.end()});
-  CHECK(pair.a.ended[0].outcome == (planted.empty() ? Outcome::equal : Outcome::compared));
-  CHECK(pair.a.ended[0].stats.keys_differ == planted.size());
-  CHECK(pair.a.store == stores.a);
-  CHECK(pair.b.store == stores.b);
 }
 
 void check_repair(Pair& pair, const Stores& stores) {
@@ -156,7 +123,6 @@ TEST_CASE("in a thousand pairs all differences are found and repaired, and stay 
         stores.a,
         stores.b,
         {.seed = seed, .store_delay_us_max = prng.below(3) * 1000, .sketch_cells = seed % 3 * 64}};
-    check_comparison(pair, stores);
     check_repair(pair, stores);
     check_quiet(pair);
     REQUIRE(pair.errors.empty());

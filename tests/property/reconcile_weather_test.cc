@@ -66,58 +66,6 @@ TEST_CASE("cuts that go in mid-walk cost time, but all differences are still rep
   CHECK(outlived > 10);  // Sessions that lasted longer than any cut is kept.
 }
 
-TEST_CASE("a comparison that outlives its cut still finds exactly the differing keys, each once") {
-  for (std::uint64_t seed = 1; seed <= 60; ++seed) {
-    CAPTURE(seed);
-    core::Prng prng{seed};
-    const auto stores = draw_stores(prng, 2000);
-    Pair pair{stores.a, stores.b, {.seed = seed, .store_delay_us_max = 3'000'000}};
-    pair.compare(pair.b);
-    REQUIRE(pair.run());
-    REQUIRE(pair.b.ended.size() == 1);
-    CAPTURE(pair.b.ended[0].trouble);
-    CHECK(pair.b.ended[0].outcome == Outcome::compared);
-    std::map<core::Bytes, int> found;
-    for (const auto& one : pair.b.found) ++found[one.key];
-    std::map<core::Bytes, int> wanted;
-    for (const auto* side : {&stores.a, &stores.b}) {
-      for (const auto& [key, record] : *side) {
-        const auto in_a = stores.a.find(key);
-        const auto in_b = stores.b.find(key);
-        const bool is_equal =
-            in_a != stores.a.end() && in_b != stores.b.end() && in_a->second == in_b->second;
-        if (!is_equal) wanted[key] = 1;
-      }
-    }
-    CHECK(found == wanted);
-  }
-}
-
-TEST_CASE("a comparison of a range finds exactly the differing keys of that range") {
-  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
-    CAPTURE(seed);
-    core::Prng prng{seed};
-    const auto stores = draw_stores(prng, 3000);
-    const auto prefix = "k/1" + std::to_string(prng.below(100));
-    const auto range = core::range_of_prefix(prefix);
-    Pair pair{stores.a, stores.b, {.seed = seed}};
-    pair.compare(pair.a, range);
-    REQUIRE(pair.run());
-    std::size_t wanted = 0;
-    for (const auto& [key, record] : stores.a) {
-      const auto other = stores.b.find(key);
-      const bool is_equal = other != stores.b.end() && other->second == record;
-      if (range.contains(key) && !is_equal) ++wanted;
-    }
-    for (const auto& [key, record] : stores.b) {
-      if (range.contains(key) && !stores.a.contains(key)) ++wanted;
-    }
-    CHECK(pair.a.found.size() == wanted);
-    CHECK(pair.a.ended.at(0).stats.keys_differ == wanted);
-    for (const auto& one : pair.a.found) CHECK(range.contains(one.key));
-  }
-}
-
 TEST_CASE("two replicas become equal although both write and the link breaks now and then") {
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     CAPTURE(seed);
@@ -331,7 +279,6 @@ TEST_CASE("whatever a peer says, sessions end, and no record appears that was ne
     };
     for (int turn = 0; turn < 3; ++turn) {
       pair.heartbeat(turn == 1 ? pair.b : pair.a);
-      pair.compare(turn == 1 ? pair.b : pair.a);
       REQUIRE(pair.run(40min));
     }
     refused += pair.errors.size();
@@ -376,7 +323,7 @@ TEST_CASE("a walk ends at the leaves even if the peer always reports deeper diff
     }
     return true;
   };
-  pair.compare(pair.a);
+  pair.heartbeat(pair.a);
   REQUIRE(pair.run(40min));
   CHECK(questions < 50);
 }

@@ -154,7 +154,6 @@ class Side {
   Records rescued;
   std::uint64_t gains = 0;  // Records below the horizon that a current side received.
   std::uint64_t records_listed = 0;
-  std::vector<reconcile::Found> found;
   std::vector<reconcile::Ended> ended;
 };
 
@@ -219,13 +218,6 @@ class Pair {
     if (side.index.root(cut) != other.index.root(cut)) {
       side.reconcile.on_root_heard(other.id, cut, other.index.root(cut), now_);
     }
-  }
-  std::uint64_t compare(Side& side, const core::Range& range = core::all_keys()) {
-    reconcile::Effects effects;
-    const auto id =
-        side.reconcile.compare(peer_of(side).id, range, side.index.newest_cut(), now_, effects);
-    perform(side, std::move(effects));
-    return id;
   }
   void cut_line() {
     for (auto* side : {&a, &b}) {
@@ -355,7 +347,6 @@ class Pair {
       perform(side, std::move(effects));
     });
   }
-  void act(Side& side, reconcile::Found&& found) { side.found.push_back(std::move(found)); }
   void act(Side& side, reconcile::Ended&& ended) { side.ended.push_back(std::move(ended)); }
   void act(Side&, core::Notice&&) {}
 

@@ -122,7 +122,8 @@ using StreamBody =
                  gossip::FullHeartbeat, gossip::HeartbeatRequest, gossip::HeartbeatReply,
                  reconcile::Message, diff::Message, WhyRequest, WhyReply, Datagram, Publication,
                  PublicationAck, Interest, membership::Claims, gossip::TreeUpdate,
-                 gossip::NewHorizon, LinkUse, Survey, SurveyReply, gossip::RumourEcho, gossip::Covered>;
+                 gossip::NewHorizon, LinkUse, Survey, SurveyReply, gossip::RumourEcho,
+                 gossip::Covered>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

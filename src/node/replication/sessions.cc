@@ -95,12 +95,11 @@ void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe) {
 
 core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message message) {
   const auto* probe = std::get_if<reconcile::Probe>(&message);
-  const bool is_repair = probe != nullptr && probe->purpose == reconcile::Purpose::repair;
-  if (is_repair && !may_meet(from)) {
+  if (probe != nullptr && !may_meet(from)) {
     refuse(from, *probe);
     return {};
   }
-  if (is_repair) proofs_.on_probe(from, CoverageProofs::Role::responder, *probe);
+  if (probe != nullptr) proofs_.on_probe(from, CoverageProofs::Role::responder, *probe);
   reconcile::Effects effects;
   reconcile_.set_present_cut(core::cut_of(clock_.hlc()));
   auto result = reconcile_.on_message(from, std::move(message), clock_.instant(), effects);
@@ -113,11 +112,7 @@ void Sessions::on_link_up(core::NodeId peer) {
   reconcile_.on_giving(shared_.rumours.backlog_of(peer), clock_.instant());
 }
 
-void Sessions::on_link_paused(core::NodeId peer) {
-  reconcile::Effects effects;
-  reconcile_.on_link_paused(peer, clock_.instant(), effects);
-  perform(std::move(effects));
-}
+void Sessions::on_link_paused(core::NodeId peer) { reconcile_.on_link_paused(peer); }
 
 void Sessions::on_link_down(core::NodeId peer) {
   incomplete_.erase(peer);
@@ -149,7 +144,7 @@ void Sessions::perform(reconcile::Effects effects) {
 
 void Sessions::perform(reconcile::Send&& send) {
   const auto* const probe = std::get_if<reconcile::Probe>(&send.message);
-  if (probe != nullptr && probe->purpose == reconcile::Purpose::repair) {
+  if (probe != nullptr) {
     proofs_.on_probe(send.peer, CoverageProofs::Role::initiator, *probe);
   }
   out_.at_once(SendFrame{send.peer, {clock_.hlc(), StreamBody{std::move(send.message)}}});
@@ -224,8 +219,6 @@ void Sessions::give_up(reconcile::DropOrRescue leave) {
                            give_up(std::move(leave));
                          });
 }
-
-void Sessions::perform(reconcile::Found&&) {}
 
 void Sessions::perform(reconcile::Ended&& ended) { end_repair(ended); }
 

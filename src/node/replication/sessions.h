@@ -72,7 +72,6 @@ class Sessions {
   void perform(reconcile::Fetch&& fetch);
   void perform(reconcile::Merge&& merge);
   void perform(reconcile::DropOrRescue&& leave);
-  void perform(reconcile::Found&& found);
   void perform(reconcile::Ended&& ended);
   void perform(core::Notice&& notice);
   // Removes records from the store, or moves them to the rescue list. Notifies the session when

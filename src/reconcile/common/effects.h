@@ -23,7 +23,7 @@
 namespace starling::reconcile {
 
 using Effect = std::variant<struct Send, struct List, struct Fetch, struct Merge,
-                            struct DropOrRescue, struct Found, struct Ended, core::Notice>;
+                            struct DropOrRescue, struct Ended, core::Notice>;
 using Effects = std::vector<Effect>;
 
 // Takes the answer to a request, once.
@@ -91,21 +91,10 @@ struct DropOrRescue {
   Done<> done;
 };
 
-// One key that differs, reported as soon as it is found. Keys come in no particular order.
-struct Found {
-  std::uint64_t compare;
-  core::Bytes key{};
-  std::optional<core::RecordHead> ours{};  // As of the cut; none: absent.
-  std::optional<core::RecordHead> theirs{};
-  std::uint64_t our_bytes = 0;  // Lengths of the newest values.
-  std::uint64_t their_bytes = 0;
-};
-
 enum class Outcome : std::uint8_t {
   equal,       // No difference was found, or none was left when we looked again.
   repaired,    // Records moved, and the roots are equal now.
   incomplete,  // Every difference found was repaired, yet the roots differ: writes continued.
-  compared,    // A comparison that found differences; `Found` reported the keys.
   refused,     // Not possible at the moment: see `trouble`. Empty: normal, not worth a warning.
   failed,      // See `trouble`.
 };
@@ -126,11 +115,9 @@ struct SessionStats {
   core::Duration took{};
 };
 
-// Reported exactly once for every session, except for cancelled comparisons.
+// Reported exactly once for every session.
 struct Ended {
   core::NodeId peer{};
-  Purpose purpose = Purpose::repair;
-  std::uint64_t compare = 0;  // The number of the comparison.
   Outcome outcome = Outcome::failed;
   std::string trouble{};  // The reason, for logs and clients; may be empty.
   SessionStats stats{};

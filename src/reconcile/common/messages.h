@@ -33,11 +33,6 @@ struct SessionId {
   friend auto operator<=>(const SessionId&, const SessionId&) = default;
 };
 
-enum class Purpose : std::uint8_t {
-  repair,   // Makes both sides equal.
-  compare,  // Read-only, for `diff`. A frozen node answers it too.
-};
-
 // The cut and salt of a comparison: fingerprints can be compared only under the same basis.
 struct Basis {
   core::Cut cut{};
@@ -47,7 +42,6 @@ struct Basis {
 
 struct Probe {
   SessionId session{};
-  Purpose purpose = Purpose::repair;
   Basis basis{};
   merkle::Summary root{};
   core::Hlc horizon{};

@@ -72,8 +72,8 @@ std::optional<SketchOpening> plan_for(const RepairSize& size) {
 std::optional<std::uint64_t> differences_from(const merkle::Index& index,
                                               const LocalState& local_state, const Probe& probe) {
   const auto cut = probe.basis.cut;
-  const bool is_offered = probe.purpose == Purpose::repair && probe.is_current &&
-                          probe.tallies.size() == merkle::SketchTallies{}.size();
+  const bool is_offered =
+      probe.is_current && probe.tallies.size() == merkle::SketchTallies{}.size();
   if (!is_offered || !may_use_sketch(index, local_state, cut)) return std::nullopt;
   auto ours = index.sketch_part(0, 0, cut);
   if (!ours) return std::nullopt;

@@ -30,7 +30,7 @@ std::vector<OurRecord> Leaves::ours_of(ports::Listing listing, core::Cut cut) co
     const auto hash = short_hash(index_.digest_key().key_hash(key));
     ours.push_back({std::move(key), head, is_listed ? listed->value_bytes : 0, hash});
   }
-  if (purpose_ == Purpose::repair) add_passed(listing, ours);
+  add_passed(listing, ours);
   return ours;
 }
 
@@ -53,15 +53,14 @@ std::optional<Leaves::ComparedChunk> Leaves::take_step() {
   auto chunk = listings_.take();
   if (!chunk) return std::nullopt;
   auto& leaf = open_.front();
-  ComparedChunk step{
-      .range = leaf.range, .round = leaf.round, .is_first = !std::exchange(leaf.is_begun, true)};
+  ComparedChunk step{.range = leaf.range, .round = leaf.round};
   if (!index_.is_kept(leaf.cut)) {
     step.is_lost = true;
     // Our records before this chunk have been compared, which may have been millions if the peer is
     // nearly empty. Of the peer's items there, we want those that we lack. Some of the keys may lie
     // behind this part: the peer sends no record from there.
     const auto& done_to = chunk->listing.covered.begin;
-    if (leaf.range.begin < done_to && purpose_ == Purpose::repair) {
+    if (leaf.range.begin < done_to) {
       step.wish = {{{leaf.range.begin, done_to}, leaf.pairing.theirs_differing(false, terms_)},
                    {},
                    leaf.round};
@@ -73,19 +72,12 @@ std::optional<Leaves::ComparedChunk> Leaves::take_step() {
   }
   step.differing = leaf.pairing.take(ours_of(std::move(chunk->listing), leaf.cut));
   leaf.has_difference |= !step.differing.empty();
-  if (purpose_ == Purpose::compare) {
-    for (const auto& [ours, ahead] : step.differing) {
-      if (ahead != Ahead::only_ours) leaf.ours.push_back(ours);
-    }
-  }
   if (!chunk->is_whole) return step;
   step.only_theirs = leaf.pairing.only_theirs();
   step.kept_back = leaf.pairing.theirs_kept_back(terms_);
   step.has_difference = leaf.has_difference || step.only_theirs > 0;
   step.wish = {
-      {std::move(leaf.range), leaf.pairing.theirs_differing(purpose_ == Purpose::compare, terms_)},
-      std::move(leaf.ours),
-      leaf.round};
+      {std::move(leaf.range), leaf.pairing.theirs_differing(false, terms_)}, {}, leaf.round};
   open_.pop_front();
   return step;
 }

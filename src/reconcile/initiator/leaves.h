@@ -18,9 +18,9 @@ namespace starling::reconcile {
 
 class Leaves {
  public:
-  Leaves(const merkle::Index& index, Purpose purpose) : index_{index}, purpose_{purpose} {}
+  explicit Leaves(const merkle::Index& index) : index_{index} {}
 
-  // The terms of a repair, known once the peer has answered. A comparison has none.
+  // The terms of a repair, known once the peer has answered.
   void set_terms(const stability::RepairTerms& terms) { terms_ = terms; }
 
   void add(Leaf leaf);
@@ -32,9 +32,7 @@ class Leaves {
     std::uint64_t round = 0;
     std::vector<Differing> differing{};  // Those of our records in this chunk that differ.
     bool is_lost = false;                // The cut is no longer kept: list the range again.
-    bool is_first = true;                // The first step of the leaf.
-    // Set in the last step of a leaf, lost or not: the records to fetch from the peer. In a
-    // comparison these are all of its keys that differ.
+    // Set in the last step of a leaf, lost or not: the records to fetch from the peer.
     std::optional<Pulls::Wish> wish{};
     std::size_t only_theirs = 0;
     std::size_t kept_back = 0;  // Records of the peer that differ and that we may not take.
@@ -52,16 +50,13 @@ class Leaves {
     core::Cut cut;
     std::uint64_t round;
     Pairing pairing;
-    std::vector<OurRecord> ours{};  // In a comparison: those that differ from a peer's.
     bool has_difference = false;
-    bool is_begun = false;
   };
 
   std::vector<OurRecord> ours_of(ports::Listing listing, core::Cut cut) const;
   void add_passed(const ports::Listing& listing, std::vector<OurRecord>& ours) const;
 
   const merkle::Index& index_;
-  Purpose purpose_;
   stability::RepairTerms terms_{.are_we_current = true, .is_peer_current = true};
   Listings listings_;
   std::deque<Open> open_;  // One for each range of listings_.

@@ -21,9 +21,6 @@ constexpr auto cut_retry = 300ms;  // Between two probes for a cut that the peer
 // A cut is applied at most 2.5 s after any moment before it, and core::limits::sync_delay_max later
 // if a member syncs late.
 constexpr auto cut_timeout = 4s;
-// While the horizon moves, roots cannot be compared. A client that waits for a comparison prefers a
-// delay to a refusal.
-constexpr auto horizon_timeout = 15s;
 constexpr std::size_t probes_max = 128;  // A long session loses its cut every few seconds.
 
 const char* text_of(Verdict verdict) {
@@ -57,7 +54,7 @@ Session::Session(SessionOptions options, SessionContext context, core::Prng prng
       context_{context},
       prng_{prng},
       descent_{context.index, options_.range},
-      leaves_{context.index, options_.purpose},
+      leaves_{context.index},
       pulls_{context.index.digest_key()} {}
 
 void Session::start(core::Instant now, Effects& effects) {
@@ -73,8 +70,7 @@ bool Session::is_bulk() const {
   const auto found = stats_.records_received + pulls_.keys_waiting() +
                      (key_lookup_ ? key_lookup_->keys_waiting() : 0);
   const auto estimated = heard_at_ < started_at_ + estimate_counts_for ? estimated_ : 0;
-  return options_.purpose == Purpose::repair &&
-         std::max({found, lacking_, estimated, decoding_ ? coming_ : 0}) > bulk_records;
+  return std::max({found, lacking_, estimated, decoding_ ? coming_ : 0}) > bulk_records;
 }
 
 // ---- the probes -------------------------------------------------------------------------------
@@ -94,13 +90,11 @@ void Session::probe(State next, core::Instant now, Effects& effects) {
     return;
   }
   basis_ = {.cut = cut_to_probe(next), .salt = prng_.next()};
-  probed_horizon_ = context_.local_state.horizon;
   state_ = next;
   Probe probe{.session = options_.id,
-              .purpose = options_.purpose,
               .basis = basis_,
               .root = context_.index.root(basis_.cut),
-              .horizon = probed_horizon_,
+              .horizon = context_.local_state.horizon,
               .roster_hash = context_.local_state.roster_hash,
               .digest_version = merkle::digest_version,
               .is_current = context_.local_state.is_current};
@@ -132,7 +126,7 @@ void Session::on_wait_over(core::Instant now, Effects& effects) {
   if (context_.local_state.is_ready && context_.index.newest_cut() >= options_.cut) {
     if (probes_ == 0) wait_ends_at_ = now + cut_timeout;  // The peer gets the full time as well.
     probe(after_wait_, now, effects);
-  } else if (context_.local_state.is_ready ? now >= wait_ends_at_ : !awaits_horizon(now)) {
+  } else if (now >= wait_ends_at_) {
     const auto* why = context_.local_state.is_ready ? "this node did not reach the cut in time"
                                                     : "this node has no root to compare yet";
     end(Outcome::refused, why, SendAbort::no, now, effects);
@@ -149,9 +143,7 @@ core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& eff
     case Verdict::equal: {
       on_answer(now);
       const auto outcome = was_equal() ? Outcome::equal : Outcome::repaired;
-      // A comparison that took a newer cut keeps the differences found before.
-      const bool has_found = options_.purpose == Purpose::compare && stats_.keys_differ > 0;
-      end(has_found ? Outcome::compared : outcome, {}, SendAbort::no, now, effects);
+      end(outcome, {}, SendAbort::no, now, effects);
       return {};
     }
     case Verdict::differ:
@@ -165,17 +157,11 @@ core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& eff
       on_answer(now);
       on_no_such_cut(reply, now, effects);
       return {};
-    case Verdict::starting:
-    case Verdict::foreign:
-      on_answer(now);
-      on_not_comparable(reply, now, effects);
-      return {};
     default: {
       on_answer(now);
       // Both are normal for a repair: this node asks again later.
       const bool must_wait = reply.verdict == Verdict::busy || reply.verdict == Verdict::crossed;
-      const bool is_normal = options_.purpose == Purpose::repair && must_wait;
-      end(Outcome::refused, is_normal ? "" : text_of(reply.verdict), SendAbort::no, now, effects);
+      end(Outcome::refused, must_wait ? "" : text_of(reply.verdict), SendAbort::no, now, effects);
       return {};
     }
   }
@@ -183,7 +169,6 @@ core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& eff
 
 std::optional<std::string> Session::trouble_with(const ProbeReply& reply) const {
   const auto& local_state = context_.local_state;
-  if (options_.purpose == Purpose::compare) return std::nullopt;
   const bool is_same =
       reply.horizon == local_state.horizon && reply.roster_hash == local_state.roster_hash;
   if (!core::meets(core::Guard::session_horizon, is_same)) return "horizon or roster differs";
@@ -237,21 +222,18 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
                            : descent_.on_opening_division(reply.opening_division, basis_, rounds());
   if (!good) return good;
   method_ = reply.sketch ? Method::sketch : Method::walk;
-  if (options_.purpose == Purpose::repair) {
-    options_.cut = std::max(options_.cut, basis_.cut);
-    has_walked_all_ |=
-        !reply.sketch && replacements_.state() == HeldReplacements::State::collecting;
-    terms_ = context_.local_state.terms_with(options_.peer, reply.is_current);
-    fetches_only_ = reply.gives_only;
-    gives_deletes_only_ = reply.takes_deletes_only;
-    if (fetches_only_) replacements_.give_up(HeldReplacements::Side::ours);
-    leaves_.set_terms(terms_);
-    const auto ours = context_.index.root(basis_.cut).count;
-    lacking_ = reply.count - std::min(ours, reply.count);
-    estimated_ = records_to_get(ours, reply.count, reply.differences);
-    gives_bulk_ = context_.local_state.is_large && !reply.gives_only &&
-                  records_to_get(reply.count, ours, reply.differences) > bulk_records;
-  }
+  options_.cut = std::max(options_.cut, basis_.cut);
+  has_walked_all_ |= !reply.sketch && replacements_.state() == HeldReplacements::State::collecting;
+  terms_ = context_.local_state.terms_with(options_.peer, reply.is_current);
+  fetches_only_ = reply.gives_only;
+  gives_deletes_only_ = reply.takes_deletes_only;
+  if (fetches_only_) replacements_.give_up(HeldReplacements::Side::ours);
+  leaves_.set_terms(terms_);
+  const auto ours = context_.index.root(basis_.cut).count;
+  lacking_ = reply.count - std::min(ours, reply.count);
+  estimated_ = records_to_get(ours, reply.count, reply.differences);
+  gives_bulk_ = context_.local_state.is_large && !reply.gives_only &&
+                records_to_get(reply.count, ours, reply.differences) > bulk_records;
   return {};
 }
 
@@ -264,23 +246,6 @@ void Session::on_no_such_cut(const ProbeReply& reply, core::Instant now, Effects
     probe(next, now, effects);
   } else {
     wait(next, now);
-  }
-}
-
-// A horizon moves in steps, and every member learns of a step within a second or two. A repair
-// simply ends and is opened again later. For a comparison a client is waiting, so it continues.
-bool Session::awaits_horizon(core::Instant now) const {
-  if (options_.purpose == Purpose::compare) return now < started_at_ + horizon_timeout;
-  return now < wait_ends_at_;
-}
-
-void Session::on_not_comparable(const ProbeReply& reply, core::Instant now, Effects& effects) {
-  // Our horizon may have reached the peer's while the answer was on its way.
-  const bool may_pass = reply.verdict == Verdict::starting || reply.horizon != probed_horizon_;
-  if (options_.purpose == Purpose::compare && may_pass && awaits_horizon(now)) {
-    wait(state_, now);
-  } else {
-    end(Outcome::refused, text_of(reply.verdict), SendAbort::no, now, effects);
   }
 }
 
@@ -307,9 +272,9 @@ std::uint64_t Session::rounds() const {
 }
 
 void Session::count_received(const Message& message) {
-  const bool are_values =
-      std::holds_alternative<PushReply>(message) || std::holds_alternative<SeekReply>(message) ||
-      (std::holds_alternative<PullReply>(message) && options_.purpose == Purpose::repair);
+  const bool are_values = std::holds_alternative<PushReply>(message) ||
+                          std::holds_alternative<SeekReply>(message) ||
+                          std::holds_alternative<PullReply>(message);
   (are_values ? stats_.exchange_received : stats_.descent_received) += size_of(message);
 }
 
@@ -379,8 +344,6 @@ void Session::end(Outcome outcome, std::string trouble, SendAbort send_abort, co
   stats_.round_trips = rounds() + std::max(probes_, std::size_t{1}) - 1;
   stats_.took = now - started_at_;
   effects.push_back(Ended{.peer = options_.peer,
-                          .purpose = options_.purpose,
-                          .compare = options_.compare,
                           .outcome = outcome,
                           .trouble = std::move(trouble),
                           .stats = stats_,

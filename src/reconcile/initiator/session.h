@@ -8,7 +8,7 @@
 //                               └──equal, refused─────────── any: silence, deadline ──────┘
 //
 // When either side drops a cut during the walk, the session probes again and walks the remaining
-// pieces at the newer cut. A comparison ends after its walk and moves no records. A repair that is
+// pieces at the newer cut. A repair that is
 // answered with cells decodes them instead of walking; it walks if that does not make the roots
 // equal. A repair that has found replacements waits and walks once more: held_replacements.h.
 
@@ -43,11 +43,9 @@ namespace starling::reconcile {
 struct SessionOptions {
   SessionId id;
   core::NodeId peer;
-  Purpose purpose = Purpose::repair;
-  core::Range range;           // The keys to compare; for a repair, everything.
-  core::Cut cut;               // The session uses this cut or a later one.
-  std::uint64_t compare = 0;   // The number of the comparison.
-  bool offers_sketch = false;  // Only for a repair.
+  core::Range range;  // The keys to compare.
+  core::Cut cut;      // The session uses this cut or a later one.
+  bool offers_sketch = false;
   // Rumours fill the link. The session then keeps one short answer at a time in its queue.
   bool shares_link = false;
 };
@@ -117,14 +115,12 @@ class Session {
   core::Cut cut_to_probe(State next) const;
   void wait(State next, core::Instant now);
   void on_wait_over(core::Instant now, Effects& effects);
-  bool awaits_horizon(core::Instant now) const;
   core::Result<void> on(ProbeReply reply, core::Instant now, Effects& effects);
   core::Result<void> on_differ(const ProbeReply& reply, core::Instant now, Effects& effects);
   core::Result<void> begin(const ProbeReply& reply);
   // Why the two nodes cannot repair now, as in Ended::trouble; none: they can.
   std::optional<std::string> trouble_with(const ProbeReply& reply) const;
   void on_no_such_cut(const ProbeReply& reply, core::Instant now, Effects& effects);
-  void on_not_comparable(const ProbeReply& reply, core::Instant now, Effects& effects);
 
   // ---- the sketch -----------------------------------------------------------------------------
   void offer_sketch(Probe& probe);
@@ -138,9 +134,8 @@ class Session {
   // ---- the walk -------------------------------------------------------------------------------
   core::Result<void> on(DescendReply reply, core::Instant now, Effects& effects);
   void on_listed(core::Instant now, Effects& effects);
-  void take(Leaves::ComparedChunk step, core::Instant now, Effects& effects);
+  void take(Leaves::ComparedChunk step);
   void take(Differing differing, std::uint64_t round);
-  void find(Found found, Effects& effects);
 
   // ---- the exchange ---------------------------------------------------------------------------
   core::Result<void> on(PullReply reply, core::Instant now, Effects& effects);
@@ -196,7 +191,6 @@ class Session {
   State state_ = State::waiting;
   State after_wait_ = State::probing;
   Basis basis_;
-  core::Hlc probed_horizon_;               // Our horizon when the last probe was sent.
   std::optional<core::Cut> peers_newest_;  // Set when the peer lacked a cut of ours.
   Method method_ = Method::none;
   bool has_offered_sketch_ = false;  // In the last probe.

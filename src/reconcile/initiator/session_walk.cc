@@ -7,7 +7,6 @@
 #include "core/key.h"
 #include "reconcile/common/division.h"
 #include "reconcile/common/size.h"
-#include "reconcile/initiator/comparison.h"
 #include "reconcile/initiator/session.h"
 #include "reconcile/limits.h"
 
@@ -35,8 +34,7 @@ core::Result<void> Session::on(DescendReply reply, core::Instant now, Effects& e
   list_size_.on_done(options_.shares_link ? size_of(Message{reply}) : 0, now);
   // On a slow link every answer may outlast its cut. At a later cut of ours some more keys differ,
   // which does no harm to a repair.
-  const bool may_use_later =
-      options_.purpose == Purpose::repair && index.is_kept(index.newest_cut());
+  const bool may_use_later = index.is_kept(index.newest_cut());
   if (!reply.gone && !index.is_kept(*cut) && may_use_later) {
     descent_.set_cut(reply.request, index.newest_cut());
   } else if (reply.gone || !index.is_kept(*cut)) {
@@ -57,33 +55,20 @@ void Session::on_listed(core::Instant now, Effects& effects) {
   while (state_ != State::finished) {
     auto step = leaves_.take_step();
     if (!step) return pump(now, effects);
-    take(std::move(*step), now, effects);
+    take(std::move(*step));
   }
 }
 
-void Session::take(Leaves::ComparedChunk step, core::Instant now, Effects& effects) {
-  const bool is_compare = options_.purpose == Purpose::compare;
+void Session::take(Leaves::ComparedChunk step) {
   if (step.is_lost) {
-    // A comparison has already reported differences of this leaf and cannot take them back. In a
-    // repair it is harmless to move records twice.
-    if (is_compare && !step.is_first) {
-      end(Outcome::failed, "a range took longer to read than its cut was kept", SendAbort::yes, now,
-          effects);
-    } else {
-      if (step.wish) pulls_.want(std::move(*step.wish));
-      descent_.list_again(std::move(step.range), step.round);
-    }
+    if (step.wish) pulls_.want(std::move(*step.wish));
+    descent_.list_again(std::move(step.range), step.round);
     return;
   }
   for (auto& differing : step.differing) {
-    if (!is_compare) {
-      take(std::move(differing), step.round);
-    } else if (auto& ours = differing.ours; differing.ahead == Ahead::only_ours) {
-      // The other keys are reported when the peer's record has arrived.
-      find({options_.compare, std::move(ours.key), ours.head, {}, ours.value_bytes, 0}, effects);
-    }
+    take(std::move(differing), step.round);
   }
-  if (!is_compare) stats_.keys_differ += step.only_theirs;
+  stats_.keys_differ += step.only_theirs;
   kept_back_ += step.kept_back;
   if (step.has_difference) ++stats_.leaves_differ;
   if (step.wish) pulls_.want(std::move(*step.wish));
@@ -109,12 +94,6 @@ void Session::take(Differing differing, std::uint64_t round) {
   }
 }
 
-void Session::find(Found found, Effects& effects) {
-  if (!options_.range.contains(found.key)) return;
-  ++stats_.keys_differ;
-  effects.push_back(std::move(found));
-}
-
 // ---- the exchange -----------------------------------------------------------------------------
 
 core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effects) {
@@ -132,13 +111,8 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
   on_answer(now);
   pull_size_.on_done(size_of(Message{reply}), now);
   pulls_.set_batch_bytes(pull_size_.bytes());
-  if (options_.purpose == Purpose::compare) {
-    auto differing = compare_records(options_.compare, options_.range, std::move(*ours), reply);
-    for (auto& found : differing) find(std::move(found), effects);
-  } else {
-    is_withheld_ |= reply.withholds;
-    merge(std::move(reply.records), now, effects);
-  }
+  is_withheld_ |= reply.withholds;
+  merge(std::move(reply.records), now, effects);
   pump(now, effects);
   return {};
 }
@@ -260,14 +234,12 @@ void Session::pump(core::Instant now, Effects& effects) {
   if (key_lookup_ && !has_enough_waiting()) {
     key_lookup_->ask(effects, std::bind_front(&Session::on_searched, this));
   }
-  const bool needs_cut =
-      descent_.has_pieces() || (options_.purpose == Purpose::compare && pulls_.keys_waiting() > 0);
-  if (state_ == State::walking && needs_cut && !context_.index.is_kept(basis_.cut)) {
+  if (state_ == State::walking && descent_.has_pieces() && !context_.index.is_kept(basis_.cut)) {
     look_again(State::probing, now, effects);
   }
   if (state_ == State::finished) return;
   if (state_ == State::walking) ask_divisions(now, effects);
-  if (options_.purpose == Purpose::repair || state_ == State::walking) ask_records(now, effects);
+  ask_records(now, effects);
   if (key_lookup_) ask_sought(now, effects);
   fetch_offers(now, effects);
   ask_what_leaves(now, effects);
@@ -279,11 +251,8 @@ void Session::pump(core::Instant now, Effects& effects) {
   }
   if (!replacements_.is_empty()) {
     move_replacements(now, effects);
-  } else if (options_.purpose == Purpose::repair) {
-    look_again(State::verifying, now, effects);
   } else {
-    end(stats_.keys_differ == 0 ? Outcome::equal : Outcome::compared, {}, SendAbort::yes, now,
-        effects);
+    look_again(State::verifying, now, effects);
   }
 }
 
@@ -325,19 +294,17 @@ void Session::ask_divisions(core::Instant now, Effects& effects) {
 }
 
 void Session::ask_records(core::Instant now, Effects& effects) {
-  const bool is_repair = options_.purpose == Purpose::repair;
   // Small batches would use up the credit while leaves that are still being read bring more keys.
   while (pulls_.keys_waiting() > 0 && (!is_reading() || pulls_.has_full_batch()) &&
          pulls_.in_flight() + merging_ < credit()) {
-    const bool deletes_only = is_repair && !has_room_for_what_waits();
-    if (is_repair && !may_spend(pulls_.expected_bytes(), now)) return;
-    auto question = pulls_.take_question(basis_, ++requests_,
-                                         is_repair ? ports::Want::values : ports::Want::heads);
+    const bool deletes_only = !has_room_for_what_waits();
+    if (!may_spend(pulls_.expected_bytes(), now)) return;
+    auto question = pulls_.take_question(basis_, ++requests_, ports::Want::values);
     question->session = options_.id;
     question->deletes_only = deletes_only;
     if (deletes_only) replacements_.give_up(HeldSide::theirs);
     // The node may take none of these records.
-    if (is_repair && !context_.local_state.has_room) ++kept_back_;
+    if (!context_.local_state.has_room) ++kept_back_;
     pull_size_.on_begun(now);
     say(std::move(*question), now, effects);
   }

@@ -50,25 +50,23 @@ bool goes_on(const SeekJob& work) { return work.goes_on(); }
 // ---- admission --------------------------------------------------------------------------------
 
 Verdict Responder::judge(const Probe& probe) const {
-  const bool is_repair = probe.purpose == Purpose::repair;
-  const bool is_same = probe.horizon == local_state_.horizon &&
-                       (!is_repair || probe.roster_hash == local_state_.roster_hash);
+  const bool is_same =
+      probe.horizon == local_state_.horizon && probe.roster_hash == local_state_.roster_hash;
   if (probe.digest_version != merkle::digest_version) return Verdict::foreign;
   if (!core::meets(core::Guard::session_horizon, is_same)) return Verdict::foreign;
   if (!local_state_.is_ready) return Verdict::starting;
-  if (is_repair && local_state_.is_frozen) return Verdict::frozen;
+  if (local_state_.is_frozen) return Verdict::frozen;
   if (probe.basis.cut > index_.newest_cut()) return Verdict::not_yet;
   if (!index_.is_kept(probe.basis.cut)) return Verdict::gone;
   const bool may_be_equal = core::meets(core::Guard::same_horizon, is_same);
   if (may_be_equal && probe.root == index_.root(probe.basis.cut)) return Verdict::equal;
   // When only one side is behind, that side opens the repair.
-  if (is_repair && probe.is_current && !local_state_.is_current) return Verdict::behind;
+  if (probe.is_current && !local_state_.is_current) return Verdict::behind;
   return Verdict::differ;
 }
 
 stability::RepairTerms Responder::terms_of(core::NodeId from, const Probe& probe) const {
-  if (probe.purpose == Purpose::repair) return local_state_.terms_with(from, probe.is_current);
-  return {.are_we_current = true, .is_peer_current = true};
+  return local_state_.terms_with(from, probe.is_current);
 }
 
 Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection objection,
@@ -130,24 +128,19 @@ bool Responder::lacks_many(const Probe& probe) const {
 bool Responder::admit(core::NodeId from, const Probe& probe, const ProbeReply& reply,
                       core::Instant now) {
   // A peer opens one repair with us at a time. A new one shows that the peer has ended the old one.
-  if (probe.purpose == Purpose::repair) {
-    const auto old = std::ranges::find_if(askers_, [&](const PeerSession& one) {
-      return one.peer == from && one.purpose == Purpose::repair;
-    });
-    if (old != askers_.end()) remove(from, old->session);
-  }
-  const auto same = std::ranges::count_if(askers_, [&](const PeerSession& one) {
-    return one.purpose == probe.purpose && !one.is_paused;
-  });
+  const auto old =
+      std::ranges::find_if(askers_, [&](const PeerSession& one) { return one.peer == from; });
+  if (old != askers_.end()) remove(from, old->session);
+  const auto same =
+      std::ranges::count_if(askers_, [&](const PeerSession& one) { return !one.is_paused; });
   if (static_cast<std::size_t>(same) >= limits::sessions_in_max) return false;
   const auto ours = index_.root(probe.basis.cut).count;
   const auto theirs = probe.root.count;
-  const bool gives_bulk = probe.purpose == Purpose::repair && local_state_.is_large &&
-                          records_to_get(theirs, ours, reply.differences) > bulk_records;
+  const bool gives_bulk =
+      local_state_.is_large && records_to_get(theirs, ours, reply.differences) > bulk_records;
   if (gives_bulk && !bulk_throttle_.begin_copy(now)) return false;
   askers_.push_back({.peer = from,
                      .session = probe.session,
-                     .purpose = probe.purpose,
                      .heard_at = now,
                      .terms = terms_of(from, probe),
                      .gives_only = reply.gives_only,
@@ -183,10 +176,6 @@ void Responder::on_link_down(core::NodeId peer) {
 }
 
 void Responder::on_link_paused(core::NodeId peer) {
-  const auto askers = askers_;
-  for (const auto& one : askers) {
-    if (one.peer == peer && one.purpose == Purpose::compare) remove(peer, one.session);
-  }
   for (auto& one : askers_) one.is_paused |= one.peer == peer;
 }
 
@@ -207,7 +196,6 @@ void Responder::on_link_moved(core::NodeId peer, core::Instant now) {
 void Responder::close_repairs(Effects& effects) {
   const auto askers = askers_;
   for (const auto& one : askers) {
-    if (one.purpose != Purpose::repair) continue;
     remove(one.peer, one.session);
     effects.push_back(Send{one.peer, Abort{one.session}});
   }
@@ -232,15 +220,13 @@ std::optional<core::Instant> Responder::next_deadline() const {
 }
 
 bool Responder::has_repair_from(core::NodeId peer) const {
-  return std::ranges::any_of(askers_, [&](const PeerSession& one) {
-    return one.peer == peer && one.purpose == Purpose::repair;
-  });
+  return std::ranges::any_of(askers_, [&](const PeerSession& one) { return one.peer == peer; });
 }
 
 bool Responder::has_bulk() const {
   return std::ranges::any_of(askers_, [](const PeerSession& one) {
     const bool is_bulk = one.records > bulk_records || one.heard_at < one.bulk_until;
-    return one.purpose == Purpose::repair && is_bulk && !one.is_paused;
+    return is_bulk && !one.is_paused;
   });
 }
 
@@ -296,9 +282,6 @@ core::Result<void> Responder::on(const PeerSession& asker, const Descend& descen
 core::Result<void> Responder::on(const PeerSession& asker, Pull pull, core::Instant now,
                                  Effects& effects) {
   if (auto good = PullJob::check(pull); !good) return good;
-  if (pull.want == ports::Want::values && asker.purpose == Purpose::compare) {
-    return fail(Errc::unexpected, "a comparison must not ask for values");
-  }
   if (pull.want == ports::Want::heads && !index_.is_kept(pull.basis.cut)) {
     effects.push_back(Send{
         asker.peer, PullReply{.session = pull.session, .request = pull.request, .gone = true}});
@@ -309,7 +292,6 @@ core::Result<void> Responder::on(const PeerSession& asker, Pull pull, core::Inst
 }
 
 core::Result<void> Responder::on(PeerSession& asker, Push push, Effects& effects) {
-  if (asker.purpose == Purpose::compare) return fail(Errc::unexpected, "a push in a comparison");
   for (const auto& [key, record] : push.records) {
     if (!core::is_encoded_key(key)) {
       return fail(Errc::malformed, "a record with a malformed key");
@@ -322,8 +304,7 @@ core::Result<void> Responder::on(PeerSession& asker, Push push, Effects& effects
 
 core::Result<void> Responder::on(const PeerSession& asker, Offer offer, Effects& effects) {
   if (auto good = OfferJob::check(offer); !good) return good;
-  if (asker.purpose == Purpose::compare || !asker.terms.are_we_current ||
-      asker.terms.is_peer_current) {
+  if (!asker.terms.are_we_current || asker.terms.is_peer_current) {
     return fail(Errc::unexpected, "an offer must go from a node that is behind to a current one");
   }
   begin<OfferJob>(asker, effects, index_, std::move(offer), asker.terms);
@@ -356,7 +337,7 @@ core::Result<void> Responder::on(const PeerSession& asker, const MoreCells& more
 
 core::Result<void> Responder::on(const PeerSession& asker, Seek seek, core::Instant now,
                                  Effects& effects) {
-  if (!asker.has_sketch || asker.purpose == Purpose::compare) {
+  if (!asker.has_sketch) {
     return fail(Errc::unexpected, "a search in a session without a sketch");
   }
   if (auto good = SeekJob::check(seek); !good) return good;

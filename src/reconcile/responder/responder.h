@@ -65,7 +65,6 @@ class Responder {
   struct PeerSession {
     core::NodeId peer;
     SessionId session;
-    Purpose purpose;
     core::Instant heard_at;
     stability::RepairTerms terms{};
     bool gives_only = false;     // As in ProbeReply.

@@ -87,26 +87,21 @@ TEST_CASE("a comparison names exactly the differing keys and changes nothing, fr
   CHECK(pair.a.store.records == before);
 }
 
-TEST_CASE("only members repair each other, but any node may compare") {
+TEST_CASE("only members repair each other") {
   testing::FakeHost host{1};
   host.start();
-  const auto verdict_for = [&](reconcile::Purpose purpose) {
-    const auto status = host.node.status(host.now);
-    reconcile::Probe probe;
-    probe.session = {purpose == reconcile::Purpose::repair ? 1U : 2U};
-    probe.purpose = purpose;
-    probe.basis.cut = status.cut;
-    probe.roster_hash = status.roster_hash;
-    probe.horizon = status.horizon;
-    probe.digest_version = merkle::digest_version;
-    host.frames.clear();
-    host.deliver(FrameReceived{{5}, {{}, reconcile::Message{probe}}});
-    REQUIRE(host.frames.size() == 1);
-    const auto& message = std::get<reconcile::Message>(host.frames[0].frame.body);
-    return std::get<reconcile::ProbeReply>(message).verdict;
-  };
-  CHECK(verdict_for(reconcile::Purpose::repair) == reconcile::Verdict::foreign);
-  CHECK(verdict_for(reconcile::Purpose::compare) != reconcile::Verdict::foreign);
+  const auto status = host.node.status(host.now);
+  reconcile::Probe probe;
+  probe.session = {1};
+  probe.basis.cut = status.cut;
+  probe.roster_hash = status.roster_hash;
+  probe.horizon = status.horizon;
+  probe.digest_version = merkle::digest_version;
+  host.frames.clear();
+  host.deliver(FrameReceived{{5}, {{}, reconcile::Message{probe}}});
+  REQUIRE(host.frames.size() == 1);
+  const auto& message = std::get<reconcile::Message>(host.frames[0].frame.body);
+  CHECK(std::get<reconcile::ProbeReply>(message).verdict == reconcile::Verdict::foreign);
 }
 
 TEST_CASE("a repair brings a nearly full disk no more than it has room for") {

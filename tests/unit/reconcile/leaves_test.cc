@@ -27,7 +27,7 @@ std::optional<Leaves::ComparedChunk> first_step(Leaves& leaves, const Filled& ou
 
 TEST_CASE("a leaf yields the records that the peer lacks and those that we want from it") {
   const Filled ours{3};
-  Leaves leaves{ours.index(), Purpose::repair};
+  Leaves leaves{ours.index()};
   auto newer = ours.item(numbered_key(1));
   newer.hlc.value += 1;
   const Item unknown{12345, {1}, 0};
@@ -47,35 +47,21 @@ TEST_CASE("a leaf yields the records that the peer lacks and those that we want 
   CHECK(leaves.is_empty());
 }
 
-TEST_CASE("a comparison keeps our differing records, and wants all differing records of the peer") {
-  const Filled ours{3};
-  Leaves leaves{ours.index(), Purpose::compare};
-  auto older = ours.item(numbered_key(1));
-  older.hlc.value -= 1;
-  leaves.add({{whole(), {ours.item(numbered_key(0)), older}}, ours.basis().cut, 2});
-  const auto step = first_step(leaves, ours);
-  CHECK(step->wish->wanted.keys == std::vector{older.key});
-  REQUIRE(step->wish->ours.size() == 1);
-  CHECK(step->wish->ours[0].key == numbered_key(1));
-}
-
 TEST_CASE("a long leaf is compared chunk by chunk, and asks for records only at its end") {
   const Filled ours{3};
-  Leaves leaves{ours.index(), Purpose::repair};
+  Leaves leaves{ours.index()};
   leaves.add({{whole(), {}}, ours.basis().cut, 2});
   const auto first = first_step(leaves, ours, 2);
   CHECK(first->differing.size() == 2);
-  CHECK(first->is_first);
   CHECK_FALSE(first->wish.has_value());
   const auto last = first_step(leaves, ours, 2);
   CHECK(last->differing.size() == 1);
-  CHECK_FALSE(last->is_first);
   CHECK(last->wish.has_value());
 }
 
 TEST_CASE("a leaf whose cut was dropped must be listed again as a whole") {
   Filled ours{3};
-  Leaves leaves{ours.index(), Purpose::repair};
+  Leaves leaves{ours.index()};
   leaves.add({{whole(), {}}, ours.basis().cut, 2});
   ours.age();
   const auto step = first_step(leaves, ours, 2);
@@ -86,7 +72,7 @@ TEST_CASE("a leaf whose cut was dropped must be listed again as a whole") {
 
 TEST_CASE("if the cut is dropped in the middle of a leaf, only the rest is listed again") {
   Filled ours{3};
-  Leaves leaves{ours.index(), Purpose::repair};
+  Leaves leaves{ours.index()};
   leaves.add({{whole(), {{12345, {1}, 0}}}, ours.basis().cut, 2});
   CHECK(first_step(leaves, ours, 2)->differing.size() == 2);
   ours.age();
@@ -105,7 +91,7 @@ TEST_CASE("records newer than the cut are ignored") {
   Filled ours{3};
   ours.side.put(numbered_key(9), testing::value_record(
                                      core::Hlc::from_ms(testing::loaded_until_ms).value, 1, "new"));
-  Leaves leaves{ours.index(), Purpose::repair};
+  Leaves leaves{ours.index()};
   leaves.add({{whole(), {}}, ours.basis().cut, 2});
   CHECK(first_step(leaves, ours)->differing.size() == 3);
 }

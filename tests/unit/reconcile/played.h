@@ -14,15 +14,9 @@ namespace starling::testing {
 inline constexpr core::NodeId peer{9};
 
 struct Played {
-  explicit Played(reconcile::Purpose purpose = reconcile::Purpose::repair,
-                  std::uint64_t records = 3)
+  explicit Played(std::uint64_t records = 3)
       : ours{records},
-        session{{.id = {5},
-                 .peer = peer,
-                 .purpose = purpose,
-                 .range = core::all_keys(),
-                 .cut = ours.basis().cut,
-                 .compare = 11},
+        session{{.id = {5}, .peer = peer, .range = core::all_keys(), .cut = ours.basis().cut},
                 {ours.index(), local_state, present_cut, nullptr},
                 core::Prng{3}} {}
 

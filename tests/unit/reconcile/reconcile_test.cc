@@ -57,7 +57,7 @@ TEST_CASE("when two nodes probe each other at once, the session of the smaller i
   CHECK(pair.a.store == pair.b.store);
 }
 
-TEST_CASE("a frozen node takes part in no repair, but can be compared") {
+TEST_CASE("a frozen node takes part in no repair") {
   auto pair = unequal_pair();
   Effects effects;
   pair.b.reconcile.set_local_state({.is_ready = true, .is_frozen = true}, pair.now(), effects);
@@ -67,9 +67,6 @@ TEST_CASE("a frozen node takes part in no repair, but can be compared") {
   CHECK(pair.b.ended.empty());
   CHECK(pair.a.ended.at(0).outcome == Outcome::refused);
   CHECK(pair.a.store != pair.b.store);
-  pair.compare(pair.b);
-  REQUIRE(pair.run());
-  CHECK(pair.b.found.size() == 1);
 }
 
 TEST_CASE("freezing a node ends its open repairs on both sides") {
@@ -189,17 +186,6 @@ TEST_CASE(
   CHECK(pair.a.store == pair.b.store);
 }
 
-TEST_CASE("a cancelled comparison sends an abort to the peer and reports nothing more") {
-  auto pair = unequal_pair();
-  const auto number = pair.compare(pair.a);
-  Effects effects;
-  pair.a.reconcile.cancel_compare(number, effects);
-  CHECK(sent<Abort>(effects).size() == 1);
-  CHECK(pair.a.reconcile.sessions_open() == 0);
-  REQUIRE(pair.run());
-  CHECK(pair.a.ended.empty());
-}
-
 TEST_CASE("after a session, roots of its cut lead to no further session") {
   auto pair = unequal_pair();
   pair.heartbeat(pair.a);
@@ -211,19 +197,19 @@ TEST_CASE("after a session, roots of its cut lead to no further session") {
 
 TEST_CASE("a malformed message is an error, but ends no session by itself") {
   auto pair = unequal_pair();
-  pair.compare(pair.a);
+  pair.heartbeat(pair.a);
   SessionId id;
   pair.on_the_way = [&](testing::Side&, Message& message) {
     id = std::visit([](const auto& one) { return one.session; }, message);
     return true;
   };
-  pair.run_for(30ms);
+  while (id == SessionId{}) pair.run_for(1ms);
   Effects effects;
   CHECK_FALSE(
       pair.a.reconcile.on_message(pair.b.id, PullReply{.session = id}, pair.now(), effects));
   CHECK(pair.a.reconcile.on_message({99}, PullReply{.session = id}, pair.now(), effects));
   REQUIRE(pair.run());
-  CHECK(pair.a.ended.at(0).outcome == Outcome::compared);
+  CHECK(pair.a.ended.at(0).outcome == Outcome::repaired);
 }
 
 }

@@ -20,9 +20,8 @@ constexpr core::NodeId peer{9};
 constexpr SessionId session{77};
 
 struct Host {
-  Probe probe(SessionId id = session, Purpose purpose = Purpose::repair) const {
+  Probe probe(SessionId id = session) const {
     return {.session = id,
-            .purpose = purpose,
             .basis = filled.basis(),
             .root = {3000, {1, 2}},
             .digest_version = merkle::digest_version};
@@ -142,14 +141,6 @@ TEST_CASE("an estimate makes a repair count as bulk only until its records can t
   CHECK_FALSE(host.responder.has_bulk());
 }
 
-TEST_CASE("a comparison works with another roster and on a frozen node") {
-  Host host;
-  host.local_state.is_frozen = true;
-  auto probe = host.probe(session, Purpose::compare);
-  probe.roster_hash = 5;
-  CHECK(host.ask(probe).verdict == Verdict::differ);
-}
-
 TEST_CASE("a probe with a different root is admitted and answered with the upper fingerprints") {
   Host host;
   const auto first = host.ask(host.probe());
@@ -166,8 +157,7 @@ TEST_CASE("a probe with a different root is admitted and answered with the upper
   CHECK(host.responder.sessions() == 0);
 }
 
-TEST_CASE(
-    "three sessions of a purpose are admitted, and a peer's new repair replaces its old one") {
+TEST_CASE("three sessions are admitted, and a peer's new repair replaces its old one") {
   Host host;
   for (std::uint64_t i = 1; i <= 3; ++i) {
     CHECK(host.ask(host.probe({i}), {i}).verdict == Verdict::differ);
@@ -175,7 +165,6 @@ TEST_CASE(
   CHECK(host.ask(host.probe({4}), {4}).verdict == Verdict::busy);
   CHECK(host.ask(host.probe({5}), {1}).verdict == Verdict::differ);
   CHECK(host.responder.sessions() == 3);
-  CHECK(host.ask(host.probe({6}, Purpose::compare), {6}).verdict == Verdict::differ);
 }
 
 TEST_CASE("questions of an unknown session are answered with an abort") {
@@ -264,10 +253,6 @@ TEST_CASE("when only one side is behind, that side has to open the session") {
   CHECK(host.responder.sessions() == 0);
   probe.root = host.filled.index().root(probe.basis.cut);
   CHECK(host.ask(probe).verdict == Verdict::equal);
-  probe = host.probe();
-  probe.purpose = Purpose::compare;
-  probe.is_current = true;
-  CHECK(host.ask(probe).verdict == Verdict::differ);
   host.local_state.is_current = true;
   CHECK(host.ask(host.probe({78})).is_current);
   CHECK(host.responder.has_repair_from(peer));
@@ -315,19 +300,18 @@ TEST_CASE(
   const Offer offer{.session = session,
                     .request = 3,
                     .heads = {{numbered_key(5000), testing::tombstone(9, 1).head}}};
-  const auto ask = [&](bool are_we_current, bool is_peer_current, Purpose purpose) {
+  const auto ask = [&](bool are_we_current, bool is_peer_current) {
     host.local_state = {.is_ready = true, .horizon = {1000}, .is_current = are_we_current};
-    auto probe = host.probe(session, purpose);
+    auto probe = host.probe(session);
     probe.horizon = {1000};
     probe.is_current = is_peer_current;
     host.ask(probe);
     return host.say(offer);
   };
-  SUBCASE("both behind") { CHECK_FALSE(ask(false, false, Purpose::repair)); }
-  SUBCASE("both current") { CHECK_FALSE(ask(true, true, Purpose::repair)); }
-  SUBCASE("a comparison") { CHECK_FALSE(ask(true, false, Purpose::compare)); }
+  SUBCASE("both behind") { CHECK_FALSE(ask(false, false)); }
+  SUBCASE("both current") { CHECK_FALSE(ask(true, true)); }
   SUBCASE("we are current, the peer is behind") {
-    REQUIRE(ask(true, false, Purpose::repair));
+    REQUIRE(ask(true, false));
     const auto list = only<List>(host.effects).at(0);
     auto listing = host.filled.side.list(list.range, list.options);
     host.effects.clear();
@@ -368,17 +352,12 @@ TEST_CASE("forbidden questions are refused, and the session stays open") {
   Host host;
   const ports::KeyedRecord good{numbered_key(1), testing::value_record(1, 1, "v")};
   host.ask(host.probe());
-  host.ask(host.probe({78}, Purpose::compare));
   SUBCASE("a record with a malformed key") {
     CHECK_FALSE(host.say(Push{.session = session, .records = {good, {"u", good.record}}}));
   }
   SUBCASE("a record of the system's key space") {
     CHECK_FALSE(host.say(Push{.session = session, .records = {{"s" + good.key, good.record}}}));
   }
-  SUBCASE("a push in a comparison") {
-    CHECK_FALSE(host.say(Push{.session = {78}, .records = {good}}));
-  }
-  SUBCASE("a comparison that asks for values") { CHECK_FALSE(host.say(Pull{.session = {78}})); }
   SUBCASE("an answer") { CHECK_FALSE(host.say(PushReply{.session = session})); }
   SUBCASE("a range of the system's key space") {
     CHECK_FALSE(host.say(
@@ -389,7 +368,7 @@ TEST_CASE("forbidden questions are refused, and the session stays open") {
     CHECK_FALSE(host.say(Push{.session = session, .records = {good}}));
   }
   CHECK(only<Merge>(host.effects).empty());
-  CHECK(host.responder.sessions() == 2);
+  CHECK(host.responder.sessions() == 1);
 }
 
 TEST_CASE("a question about a dropped cut is answered at once") {

@@ -74,19 +74,18 @@ TEST_CASE("very different record counts make a session a bulk repair before any 
 }
 
 TEST_CASE("a refusal ends the session with its reason, unless repairs only take turns") {
-  const auto trouble_of = [](Purpose purpose, Verdict verdict) {
-    Played one{purpose};
+  const auto trouble_of = [](Verdict verdict) {
+    Played one;
     one.start();
     one.answer_probe(verdict);
     CHECK(one.ended().outcome == Outcome::refused);
     return one.ended().trouble;
   };
   for (const auto verdict : {Verdict::frozen, Verdict::starting, Verdict::foreign}) {
-    CHECK_FALSE(trouble_of(Purpose::repair, verdict).empty());
+    CHECK_FALSE(trouble_of(verdict).empty());
   }
   for (const auto verdict : {Verdict::busy, Verdict::crossed}) {
-    CHECK(trouble_of(Purpose::repair, verdict).empty());
-    CHECK_FALSE(trouble_of(Purpose::compare, verdict).empty());
+    CHECK(trouble_of(verdict).empty());
   }
 }
 
@@ -109,62 +108,6 @@ TEST_CASE("a cut that the peer has not reached is asked for again, for up to fou
   }
   CHECK(probes == 15);
   CHECK(one.ended().outcome == Outcome::refused);
-}
-
-TEST_CASE("a comparison waits for a limited time until both sides have the same horizon") {
-  Played one{Purpose::compare};
-  one.local_state.horizon = horizon;
-  one.start();
-  auto now = noon;
-  while (one.session.state() != Session::State::finished) {
-    REQUIRE(now < noon + 16s);
-    REQUIRE(one.hear(ProbeReply{.session = {5}, .verdict = Verdict::foreign}, now));
-    if (one.session.state() == Session::State::finished) break;
-    now += 300ms;
-    one.effects.clear();
-    one.session.on_time(now, one.effects);
-    CHECK(sent<Probe>(one.effects).size() == 1);
-  }
-  CHECK(now >= noon + 15s);
-  CHECK(one.ended().outcome == Outcome::refused);
-}
-
-TEST_CASE("a comparison continues when this node reaches the peer's horizon before the answer") {
-  Played one{Purpose::compare};
-  one.start();
-  one.local_state.horizon = horizon;
-  REQUIRE(one.hear(ProbeReply{.session = {5}, .verdict = Verdict::foreign, .horizon = horizon}));
-  REQUIRE(one.session.state() != Session::State::finished);
-  one.session.on_time(noon + 300ms, one.effects);
-  REQUIRE(sent<Probe>(one.effects).size() == 1);
-  SUBCASE("the same horizon, and still not comparable") {
-    REQUIRE(
-        one.hear({ProbeReply{.session = {5}, .verdict = Verdict::foreign, .horizon = horizon}}));
-    CHECK(one.ended().outcome == Outcome::refused);
-  }
-  SUBCASE("equal") {
-    one.answer_probe(Verdict::equal);
-    CHECK(one.ended().outcome == Outcome::equal);
-  }
-}
-
-TEST_CASE("a comparison waits for a limited time until this node has a cut to compare") {
-  Played one{Purpose::compare};
-  one.local_state.is_ready = false;
-  one.start();
-  CHECK(one.effects.empty());
-  CHECK(one.session.next_deadline() == noon + 50ms);
-  SUBCASE("in time") {
-    one.local_state.is_ready = true;
-    one.session.on_time(noon + 50ms, one.effects);
-    CHECK(sent<Probe>(one.effects).size() == 1);
-  }
-  SUBCASE("too late") {
-    one.session.on_time(noon + 15s - 1ns, one.effects);
-    CHECK(one.effects.empty());
-    one.session.on_time(noon + 15s + 50ms, one.effects);
-    CHECK(one.ended().outcome == Outcome::refused);
-  }
 }
 
 TEST_CASE("a silent peer is abandoned at its deadline and not a tick before") {
@@ -195,7 +138,7 @@ TEST_CASE(
 }
 
 TEST_CASE("if our cut was dropped before the opening division arrived, the session probes again") {
-  Played one{Purpose::repair, 3000};
+  Played one{3000};
   one.start();
   const auto opening = *opening_division(one.ours.index(), one.ours.basis());
   one.ours.age();

@@ -164,32 +164,9 @@ TEST_CASE(
   CHECK(sent<Abort>(one.effects).size() == 1);
 }
 
-TEST_CASE("a comparison asks for heads, reports the differences, and moves no records") {
-  Played one{Purpose::compare};
-  one.start();
-  one.answer_probe(Verdict::differ);
-  auto other = one.ours.item(numbered_key(1));
-  other.hlc.value -= 1;
-  one.answer_list({one.ours.item(numbered_key(0)), other});
-  const auto alone = only<Found>(one.effects).at(0);
-  CHECK(alone.key == numbered_key(2));
-  CHECK(alone.compare == 11);
-  const auto pull = sent<Pull>(one.effects).at(0);
-  CHECK(pull.want == ports::Want::heads);
-  auto record = testing::value_record(other.hlc.value, 1, "");
-  REQUIRE(one.hear(PullReply{
-      .request = pull.request, .records = {{numbered_key(1), record}}, .value_bytes = {99}}));
-  const auto both = only<Found>(one.effects).at(0);
-  CHECK(both.key == numbered_key(1));
-  CHECK(both.their_bytes == 99);
-  CHECK(only<Merge>(one.effects).empty());
-  CHECK(one.ended().outcome == Outcome::compared);
-  CHECK(one.ended().stats.keys_differ == 2);
-}
-
 TEST_CASE("of the records that an empty peer lacks, only some wait to be sent at a time") {
   constexpr std::size_t records = 100'000;
-  Played one{Purpose::repair, records};
+  Played one{records};
   one.start();
   one.answer_probe(Verdict::differ);
   one.answer_list({});
@@ -208,7 +185,7 @@ TEST_CASE("of the records that an empty peer lacks, only some wait to be sent at
 
 TEST_CASE("a node without room asks for deletes only, and gets nothing else") {
   constexpr std::size_t records = 600;
-  Played one{Purpose::repair, 1};
+  Played one{1};
   one.local_state.has_room = false;
   one.start();
   one.answer_probe(Verdict::differ);
@@ -218,7 +195,7 @@ TEST_CASE("a node without room asks for deletes only, and gets nothing else") {
   const auto pull = sent<Pull>(one.effects).at(0);
   CHECK(pull.deletes_only);
 
-  Played few{Purpose::repair, 1};
+  Played few{1};
   few.local_state.has_room = false;
   few.start();
   few.answer_probe(Verdict::differ);

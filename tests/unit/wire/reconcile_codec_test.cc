@@ -41,12 +41,7 @@ reconcile::ProbeReply reply_with(std::vector<Division> opening_division) {
 
 }
 
-TEST_CASE("unknown purposes, verdicts and wants are malformed") {
-  CHECK(refusal_of(reconcile::Probe{.session = {},
-                                    .purpose = static_cast<reconcile::Purpose>(2),
-                                    .basis = {},
-                                    .root = {},
-                                    .horizon = {}}) == Errc::malformed);
+TEST_CASE("unknown verdicts and wants are malformed") {
   auto reply = reply_with({});
   reply.verdict = static_cast<reconcile::Verdict>(10);
   CHECK(refusal_of(reply) == Errc::malformed);
