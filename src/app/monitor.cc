@@ -89,11 +89,12 @@ void Monitor::on_compared(const node::LocalReply& reply) {
 
 void Monitor::take(const diff::Entry& entry) {
   auto& found = comparison_->found;
+  if (entry.kind == diff::Kind::invisible) return;
   ++found.keys;
   const bool has_elements = entry.a.elements + entry.b.elements > 0;
   const auto place = has_elements ? core::begin_of_elements(entry.key) : entry.key;
   ++found.by_place[callbacks_.place_of(place, views::cells)];
-  if (found.sample.size() < sample_max) found.sample.push_back(entry.key);
+  if (found.sample.size() < sample_max) found.sample.emplace_back(entry).elements.clear();
   if (found.oldest == core::Hlc{} || entry.changed < found.oldest) found.oldest = entry.changed;
 }
 
@@ -103,8 +104,10 @@ void Monitor::end(const diff::Page& last, core::Now now) {
   const std::chrono::seconds paid_after{summary.bytes / bytes_per_second};
   next_comparison_at_ = now.instant + std::clamp<core::Duration>(paid_after, pause_min, pause_max);
   if (!summary.trouble.empty()) return;
-  found.is_partial = last.keys > found.keys;
-  found.keys = last.keys;
+  for (const auto& group : summary.groups)
+    found.invisible += group.kinds[std::to_underlying(diff::Kind::invisible)];
+  found.is_partial = last.keys - found.invisible > found.keys;
+  found.keys = last.keys - found.invisible;
   found.compared_at = now.instant;
   sights_.differences.insert_or_assign(peer, std::move(found));
 }

@@ -202,7 +202,10 @@ void data(const Facts& facts, const Sights& sights, Findings& findings) {
     auto text = called(member, status) + " differs";
     const auto difference = sights.differences.find(member.id);
     if (difference != sights.differences.end()) {
-      text += " in " + plural(difference->second.keys, "key", "keys");
+      const auto& found = difference->second;
+      text += " in " + (found.keys == 0 && found.invisible > 0
+                            ? plural(found.invisible, "key", "keys") + ", invisible to clients"
+                            : plural(found.keys, "key", "keys"));
     }
     if (member.equal_at) {
       text += ", last equal " + span_text(judge(Check::staleness, facts, member).value) + " ago";

@@ -38,17 +38,49 @@ auto urgency(const MemberStatus& member) {
   return std::tuple{rank, member.equal_at.value_or(core::Cut{}), member.name};
 }
 
-Json difference_object(const Difference& difference, core::Now now) {
+// In the words of `starling diff`. `a` and `b` are the names of the two sides.
+std::string kind_text(const diff::Entry& entry, const std::string& a, const std::string& b) {
+  const std::string type{types::name_of(entry.a.type)};
+  switch (entry.kind) {
+    case diff::Kind::only_a:
+      return "only on " + a;
+    case diff::Kind::only_b:
+      return "only on " + b;
+    case diff::Kind::deleted:
+      return "deleted on " + (entry.a.exists() ? b : a);
+    case diff::Kind::type:
+      return type + " on " + a + ", " + std::string{types::name_of(entry.b.type)} + " on " + b;
+    case diff::Kind::ttl:
+      return "only the TTL";
+    case diff::Kind::invisible:
+      return "invisible to clients";
+    case diff::Kind::value:
+      break;
+  }
+  if (entry.elements_differ == 0) return "other value";
+  const auto all = std::max({entry.a.elements, entry.b.elements, entry.elements_differ});
+  return type + ", " + std::to_string(entry.elements_differ) + " of " + std::to_string(all) +
+         (entry.a.type == types::Type::hash ? " field" : " member") + (all == 1 ? "" : "s");
+}
+
+Json difference_object(const Difference& difference, const std::string& a, const std::string& b,
+                       core::Now now) {
   auto sample = Json::array();
-  for (const auto& key : difference.sample) {
+  for (const auto& entry : difference.sample) {
     Json one = Json::object();
-    put_key(one, key);
+    put_key(one, entry.key);
+    const auto& winner = entry.winner == diff::Winner::a ? a : b;
+    one["what"] = kind_text(entry, a, b) + "; " +
+                  (entry.winner == diff::Winner::merged ? "both are merged" : winner + " wins");
     sample.push_back(std::move(one));
   }
   const auto wall_ms = core::hlc_of(now.wall).ms();
-  Json json{{"keys", difference.keys}, {"partial", difference.is_partial}};
-  json["oldest_ms"] =
-      difference.keys == 0 ? Json() : Json(wall_ms - std::min(wall_ms, difference.oldest.ms()));
+  Json json{{"keys", difference.keys},
+            {"invisible", difference.invisible},
+            {"partial", difference.is_partial}};
+  json["oldest_ms"] = difference.sample.empty()
+                          ? Json()
+                          : Json(wall_ms - std::min(wall_ms, difference.oldest.ms()));
   json["compared_ago_ms"] = ms_of(now.instant - difference.compared_at);
   json["cells"] = difference.by_place;
   json["sample"] = std::move(sample);
@@ -70,7 +102,9 @@ Json member_row(const MemberStatus& member, const Measurements& from, const Sigh
                        : Json(std::max<std::int64_t>(ms_of(round_trip->second), 1));
   const auto difference = sights.differences.find(member.id);
   json["difference"] =
-      difference == sights.differences.end() ? Json() : difference_object(difference->second, now);
+      difference == sights.differences.end()
+          ? Json()
+          : difference_object(difference->second, from.node.name, member.name, now);
   return json;
 }
 

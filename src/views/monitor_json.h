@@ -13,6 +13,7 @@
 #include "core/bytes.h"
 #include "core/ids.h"
 #include "core/time.h"
+#include "diff/result.h"
 #include "policy/enforcer.h"
 #include "ports/store.h"
 #include "views/measurements.h"
@@ -25,10 +26,11 @@ using Cells = std::array<std::uint32_t, cells>;
 
 // The last comparison of this node with a member.
 struct Difference {
-  std::uint64_t keys = 0;
-  core::Hlc oldest{};  // The oldest stamp among the newer records of the keys that differ.
+  std::uint64_t keys = 0;       // That clients read differently.
+  std::uint64_t invisible = 0;  // Further keys, of which only the records differ.
+  core::Hlc oldest{};           // The oldest stamp among the newer records of the keys that differ.
   Cells by_place{};
-  std::vector<core::Bytes> sample;  // A few of the keys, encoded.
+  std::vector<diff::Entry> sample;  // A few of `keys`, without their elements.
   bool is_partial = false;          // More keys differ than were listed.
   core::Instant compared_at{};
 };

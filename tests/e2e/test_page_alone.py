@@ -123,7 +123,7 @@ def differing():
     parts = cells(p17=3, p18=31, p41=7)
     worst = member(3, "edge-d", verdict="differs", unequal_ms=12000, rtt_ms=188, difference={
         "keys": 41, "oldest_ms": 11000, "compared_ago_ms": 2000, "cells": parts,
-        "sample": [{"key": "cart:8123"}, {"key": "cfg:rate-limit"}, {"key_b64": "AP8="}]})
+        "sample": [{"key": "cart:8123", "what": "only the TTL; edge-a wins"}, {"key": "cfg:rate-limit"}, {"key_b64": "AP8="}]})
     return monitor([worst, *(member(index, f"edge-{letter}") for index, letter in ((1, "b"), (2, "c"), (4, "e")))])
 
 
@@ -281,7 +281,7 @@ def states(browser, server):
                 break
         page.press("Enter")
         page.wait("document.querySelector('#member h1') === document.activeElement")
-        contains(page.text(), "X25519MLKEM768", "ML-DSA-65", "10.0.0.4:7381",
+        contains(page.text(), "X25519MLKEM768", "ML-DSA-65", "10.0.0.4:7381", "only the TTL; edge-a wins",
                  "Keys differ in parts 17 to 18 and 41 of 64.")
         page.press("Tab")
         page.evaluate("document.querySelector('.back').focus()")

@@ -298,6 +298,8 @@ const differs = member => member.verdict === "differs" || member.differs === tru
 
 function keys_that_differ(member) {
   const keys = number(object(member.difference).keys);
+  const invisible = number(object(member.difference).invisible);
+  if (keys === 0 && invisible > 0) return `${plural(invisible, "key", "keys")}, invisible to clients`;
   return keys === null ? "an unknown number of keys" : plural(keys, "key", "keys");
 }
 
@@ -695,8 +697,9 @@ function member_view(id) {
                  make("p", {class: "quiet"}, sentence(strip_text(values)))],
     sample.length > 0 && [
       make("h2", null, "Keys that differ"),
-      table("Keys that differ", [["Key", "key"], ["Command", "wide"]], sample.map(entry =>
-        ({row: [make("bdi", {class: "key whole"}, key_text(entry)), command_or_reason(about_key("why", entry))]}))),
+      table("Keys that differ", [["Key", "key"], ["Difference", "wide"], ["Command", "wide"]], sample.map(entry =>
+        ({row: [make("bdi", {class: "key whole"}, key_text(entry)), shown(entry.what),
+                command_or_reason(about_key("why", entry))]}))),
       rest > 0 && make("p", {class: "quiet"}, `and ${count(rest)} more`)],
     make("h2", null, "State"),
     facts([
@@ -704,6 +707,7 @@ function member_view(id) {
       !is_self && ["Heard", ago(member.heard_ago_ms)],
       !is_self && ["Unequal for", member.verdict === "equal" ? "it is equal" : age(member.unequal_ms)],
       !is_self && ["Oldest difference", member.verdict === "equal" ? "none" : age(difference.oldest_ms)],
+      difference.invisible > 0 && ["Invisible to clients", plural(number(difference.invisible), "key", "keys")],
       !is_self && ["Compared", ago(difference.compared_ago_ms)],
       !is_self && ["Round trip", age(member.rtt_ms)],
       !is_self && ["Clock offset", age_signed(member.offset_ms)],

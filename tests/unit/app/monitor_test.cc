@@ -86,6 +86,21 @@ TEST_CASE("members are compared only while somebody looks") {
   CHECK(one.count<node::LocalCompare>() == 2);
 }
 
+TEST_CASE("differences have the words of diff, and invisible ones are counted apart") {
+  Watched one;
+  one.look();
+  one.pass(1s);
+  auto page = summary(2);
+  page.entries = {{.key = core::encode_key("same"), .kind = diff::Kind::invisible},
+                  {.key = core::encode_key("brief"), .kind = diff::Kind::ttl}};
+  page.summary->groups.emplace_back().kinds.back() = 1;
+  one.answer(page);
+  const auto found = one.look()["members"]["worst"][0]["difference"];
+  CHECK(found["keys"] == 1);
+  CHECK(found["invisible"] == 1);
+  CHECK(found["sample"][0]["what"] == "only the TTL; both are merged");
+}
+
 TEST_CASE("a comparison that takes too long is cancelled, and its late answers are ignored") {
   Watched one;
   one.look();

@@ -19,7 +19,8 @@ Json reply() {
       {"name":"edge-d","address":"10.0.0.4:7381","state":"alive","linked":true,"verdict":"differs",
        "unequal_ms":12000,"heard_ago_ms":900,"offset_ms":14,"rtt_ms":188,
        "key_exchange":"X25519MLKEM768",
-       "difference":{"keys":41,"oldest_ms":11000,"cells":[0,5,50,500],"sample":[{"key":"cart:1"}]}},
+       "difference":{"keys":41,"oldest_ms":11000,"cells":[0,5,50,500],"sample":[{"key":"cart:1"},
+                     {"key":"k","space":"db3","what":"only the TTL"}]}},
       {"name":"edge-b","state":"alive","linked":false,"verdict":"equal"}]},
     "difference":{"keys":41,"cells":[0,5,50,500]},"conflicts":[]})");
   return json;
@@ -63,6 +64,7 @@ TEST_CASE("keys open details") {
   View view{.reply = reply()};
   view.panel = Panel::difference;
   CHECK(has(plain_frame(view, 100, false), "starling why cart:1"));
+  CHECK(has(plain_frame(view, 100, false), "starling why --db 3 k   # only the TTL"));
   view.selected = 7;
   CHECK(has(plain_frame(view, 100, false), "no member is selected"));
   view.panel = Panel::conflicts;

@@ -187,11 +187,11 @@ Element key_space(const Json& reply) {
 
 std::string verdict_of(const Json& member) {
   const auto verdict = words_in(member, "verdict");
-  const auto& keys = part(part(member, "difference"), "keys");
-  if (verdict == "differs")
-    return keys.is_number()
-               ? plural(number_field(part(member, "difference"), "keys"), "key", "keys")
-               : "differs";
+  const auto& found = part(member, "difference");
+  if (verdict == "differs") {
+    if (const auto keys = number_field(found, "keys"); keys > 0) return plural(keys, "key", "keys");
+    return number_field(found, "invisible") > 0 ? "invisible" : "differs";
+  }
   return verdict == "equal" ? "equal" : "?";
 }
 
@@ -258,7 +258,9 @@ std::string about_key(const std::string& command, const Json& object) {
   const auto key = key_field(object);
   if (!key) return "?";
   if (key->contains('\0')) return escaped(*key) + "  (contains a zero byte: see --json)";
-  return command + " " + shell_word(*key);
+  const auto space = space_field(object);
+  const auto database = space.starts_with("db") ? " --db " + escaped(space.substr(2)) : "";
+  return command + database + (key->starts_with('-') ? " -- " : " ") + shell_word(*key);
 }
 
 Element difference(const View& view) {
@@ -273,7 +275,8 @@ Element difference(const View& view) {
                   ", oldest difference " + age(part(found, "oldest_ms"))),
       ftxui::text("  " + strip(part(found, "cells")))};
   for (const auto& key : part(found, "sample")) {
-    lines.push_back(ftxui::text("  " + about_key("starling why", key)));
+    lines.push_back(
+        ftxui::text("  " + about_key("starling why", key) + "   # " + words_in(key, "what")));
   }
   lines.push_back(ftxui::text("  all keys: starling diff " + name) | ftxui::dim);
   return ftxui::vbox(std::move(lines));
