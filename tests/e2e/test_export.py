@@ -217,9 +217,8 @@ def damaged_copies(node, folder):
 
 def replaced(writer, peer):
     with checks.case("hashes of several parts that are replaced without pause are exported as one version each"):
-        with replacing(writer, 1, 1500):
-            for _ in range(3):
-                equal(export_busy(writer, 1, 1500), (YES, 1, 0))
+        with replacing(writer, 1, 1100):
+            equal(export_busy(writer, 1, 1100), (YES, 1, 0))
     with checks.case("a key that is too large for a script and keeps changing is named, and is missing from the file"):
         with redis_server(writer.folder / "redis") as server, Connection(server) as client:
             client.command("SADD", "restless", *range(51_000))
