@@ -238,6 +238,14 @@ def replaced(writer, peer):
         with replacing(writer, 1, 400, then=[("WAIT", 1, 0)]):
             for _ in range(15):
                 equal(export_busy(peer, 1, 400), (YES, 1, 0))
+    with checks.case("a peer's new field may begin a replacement, until the members have compared"):
+        def is_arriving():
+            writer.redis("HSET", "busy:0", "added", "v")
+            return peer.redis("STARLING", "ARRIVING", "busy:0")
+
+        wait_until(is_arriving, 30, "a sign of the field")
+        equal(writer.redis("STARLING", "ARRIVING", "busy:0"), [])
+        wait_until(lambda: not peer.redis("STARLING", "ARRIVING", "busy:0"), 30, "the end of the doubt")
 
 
 def bounded_memory(new):
