@@ -241,13 +241,6 @@ struct DescendReply {
   # most 1024 divisions and 1024 lists, at most 65,536 fingerprints and 65,536 items.
 }
 
-enum Want {
-  heads @0;
-  # Records without their values, as of the cut.
-  values @1;
-  # Whole records, in their newest version.
-}
-
 struct Wanted {
   # The records of `range` whose key hash ends in one of `keys`.
   range @0 :Common.Range;
@@ -256,16 +249,13 @@ struct Wanted {
 }
 
 struct Pull {
-  # Answered by PullReply. At most 1024 ranges and 65,536 keys.
+  # Answered by PullReply, with the newest versions. At most 1024 ranges and 65,536 keys.
   session @0 :UInt64;
-  cut @1 :UInt64;
-  salt @2 :UInt64;
-  request @3 :UInt32;
-  want @4 :Want;
-  wanted @5 :List(Wanted);
-  deletesOnly @6 :Bool;
+  request @1 :UInt32;
+  wanted @2 :List(Wanted);
+  deletesOnly @3 :Bool;
   # Leave out all records but tombstones: the disk of the initiator is nearly full.
-  bytesMax @7 :UInt32;
+  bytesMax @4 :UInt32;
   # Limits the answer to the bytes that the link carries in a second, unless a single record is
   # larger. 0: 256 KiB.
 }
@@ -273,16 +263,12 @@ struct Pull {
 struct PullReply {
   session @0 :UInt64;
   request @1 :UInt32;
-  gone @2 :Bool;
-  # As in DescendReply; only where heads were wanted.
-  isComplete @3 :Bool = true;
+  isComplete @2 :Bool = true;
   # False: a limit was reached; ask again for the missing records. Incomplete and empty means that
   # no more will come.
-  records @4 :List(Common.KeyedRecord);
+  records @3 :List(Common.KeyedRecord);
   # In key order, about 256 KiB, at most 4096; at least one if any matches.
-  valueBytes @5 :List(UInt64);
-  # Where heads were wanted: the length of each value. Else empty.
-  withholds @6 :Bool;
+  withholds @4 :Bool;
   # A wanted record may be stored, and will not be sent. Otherwise the missing ones have been removed.
 }
 

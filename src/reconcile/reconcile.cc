@@ -84,8 +84,7 @@ bool Reconcile::may_open(core::NodeId peer) const {
 
 void Reconcile::repair_now(core::NodeId peer, core::Instant now, Effects& effects) {
   if (!may_open(peer)) return;
-  open({.id = {prng_.next()}, .peer = peer, .range = core::all_keys(), .cut = index_.newest_cut()},
-       now, effects);
+  open({.id = {prng_.next()}, .peer = peer, .cut = index_.newest_cut()}, now, effects);
   reap(now);
 }
 
@@ -95,7 +94,7 @@ void Reconcile::open_due(core::Instant now, Effects& effects) {
   for (const auto& [peer, cut, root] : scheduler_.take_due(now)) {
     const bool is_stale = !index_.is_kept(cut) || index_.root(cut) == root;
     if (is_stale || !may_open(peer)) continue;
-    open({.id = {prng_.next()}, .peer = peer, .range = core::all_keys(), .cut = cut}, now, effects);
+    open({.id = {prng_.next()}, .peer = peer, .cut = cut}, now, effects);
   }
 }
 

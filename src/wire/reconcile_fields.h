@@ -187,9 +187,7 @@ void fields(auto& pass, Is<reconcile::DescendReply> auto& reply) {
 
 void fields(auto& pass, Is<reconcile::Pull> auto& pull) {
   pass(FIELD(Session), pull.session);
-  fields(pass, pull.basis);
   pass(FIELD(Request), pull.request);
-  pass(FIELD(Want), pull.want, UpTo{ports::Want::values});
   pass(FIELD(DeletesOnly), pull.deletes_only);
   pass(FIELD(BytesMax), pull.bytes_max);
   pass(FIELD(Wanted), pull.wanted, AtMost{core::limits::ranges_per_message_max, "wanted ranges"});
@@ -199,13 +197,9 @@ void fields(auto& pass, Is<reconcile::Pull> auto& pull) {
 void fields(auto& pass, Is<reconcile::PullReply> auto& reply) {
   pass(FIELD(Session), reply.session);
   pass(FIELD(Request), reply.request);
-  pass(FIELD(Gone), reply.gone);
   pass(FIELD(IsComplete), reply.is_complete);
   pass(FIELD(Records), reply.records, batch_of_records);
-  pass(FIELD(ValueBytes), reply.value_bytes, batch_of_records);
   pass(FIELD(Withholds), reply.withholds);
-  pass.require(reply.value_bytes.empty() || reply.value_bytes.size() == reply.records.size(),
-               "not one value length for each record");
 }
 
 void fields(auto& pass, Is<reconcile::Push> auto& push) {

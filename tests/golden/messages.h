@@ -273,18 +273,13 @@ inline std::vector<NamedFrame> frames() {
           .divisions = divisions(high),
           .lists = {{range("n", "o"), {{28, {29}, 30}, {31, {32}, 33}}}, {range("p", "q"), {}}}});
   say("reconcile/pull", reconcile::Pull{.session = session,
-                                        .basis = basis,
                                         .request = 34,
-                                        .want = ports::Want::values,
                                         .deletes_only = true,
                                         .wanted = {{range("n", "o"), {35, 36, 37}}},
                                         .bytes_max = 52});
-  say("reconcile/pull_reply", reconcile::PullReply{.session = session,
-                                                   .request = 38,
-                                                   .gone = true,
-                                                   .is_complete = false,
-                                                   .records = records(),
-                                                   .value_bytes = {12, 39, 0}});
+  say("reconcile/pull_reply",
+      reconcile::PullReply{
+          .session = session, .request = 38, .is_complete = false, .records = records()});
   say("reconcile/push", reconcile::Push{session, 40, records()});
   say("reconcile/push_reply", reconcile::PushReply{session, 41, 42});
   say("reconcile/abort", reconcile::Abort{session});

@@ -242,9 +242,7 @@ struct Spoil {
   }
   void operator()(reconcile::PullReply& reply) {
     shuffle_size(prng, reply.records);
-    if (prng.chance(1, 2)) reply.value_bytes.resize(reply.records.size());
     reply.is_complete = prng.chance(1, 2);
-    if (prng.chance(1, 8)) reply.gone = true;
   }
   void operator()(reconcile::Push& push) {
     shuffle_size(prng, push.records);

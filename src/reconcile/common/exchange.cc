@@ -32,11 +32,10 @@ void Pulls::wait_first(Wish wish) {
   wishes_.push_front(std::move(wish));
 }
 
-std::optional<Pull> Pulls::take_question(const Basis& basis, std::uint32_t request,
-                                         ports::Want want) {
+std::optional<Pull> Pulls::take_question(std::uint32_t request) {
   if (wishes_.empty()) return std::nullopt;
-  Question question{.want = want};
-  auto room = want == ports::Want::heads ? core::limits::batch_records_max : keys_per_question();
+  Question question;
+  auto room = keys_per_question();
   std::size_t bytes = 0;
   while (room > 0 && !wishes_.empty() && bytes < core::limits::batch_bytes_max &&
          question.wishes.size() < core::limits::ranges_per_message_max) {
@@ -52,8 +51,8 @@ std::optional<Pull> Pulls::take_question(const Basis& basis, std::uint32_t reque
     question.wishes.push_back(std::move(part));
   }
   std::ranges::sort(question.wishes, {}, [](const Wish& wish) { return wish.wanted.range.begin; });
-  Pull pull{.basis = basis, .request = request, .want = want};
-  if (want == ports::Want::values && batch_bytes_ < core::limits::batch_bytes_max) {
+  Pull pull{.request = request};
+  if (batch_bytes_ < core::limits::batch_bytes_max) {
     pull.bytes_max = static_cast<std::uint32_t>(batch_bytes_);
   }
   for (const auto& wish : question.wishes) pull.wanted.push_back(wish.wanted);
@@ -70,9 +69,6 @@ std::uint64_t Pulls::expected_bytes() const {
 }
 
 core::Result<Pulls::Position> Pulls::check(const Question& question, const PullReply& reply) const {
-  if (question.want == ports::Want::heads && reply.value_bytes.size() != reply.records.size()) {
-    return fail(Errc::malformed, "the numbers of records and value lengths differ");
-  }
   if (!reply.is_complete && reply.records.empty()) {
     return fail(Errc::malformed, "an incomplete answer without records");
   }
@@ -98,7 +94,7 @@ core::Result<Pulls::Position> Pulls::check(const Question& question, const PullR
   return at;
 }
 
-core::Result<std::vector<OurRecord>> Pulls::on_reply(const PullReply& reply) {
+core::Result<void> Pulls::on_reply(const PullReply& reply) {
   const auto found = questions_.find(reply.request);
   if (found == questions_.end()) return fail(Errc::unexpected, "unrequested records");
   auto at = check(found->second, reply);
@@ -112,37 +108,20 @@ core::Result<std::vector<OurRecord>> Pulls::on_reply(const PullReply& reply) {
   for (const auto& record : reply.records) bytes += size_of(record);
   if (bytes > 0) record_bytes_ = bytes / reply.records.size();
   auto& wishes = question.wishes;
-  std::vector<OurRecord> answered;
   if (!reply.is_complete) {
     while (wishes.size() > at->wish + 1) {
       wishes.back().round = question.round;
       wait_first(std::move(wishes.back()));
       wishes.pop_back();
     }
-    auto& cut_off = wishes.back();
-    const auto& last = reply.records.back().key;
-    auto rest = cut_off;
+    auto rest = std::move(wishes.back());
     rest.round = question.round;
-    rest.wanted.range.begin = last + '\0';
+    rest.wanted.range.begin = reply.records.back().key + '\0';
     rest.wanted.keys.erase(rest.wanted.keys.begin(),
                            rest.wanted.keys.begin() + static_cast<std::ptrdiff_t>(at->key));
-    if (!rest.wanted.keys.empty()) {
-      std::erase_if(rest.ours, [&](const OurRecord& record) { return record.key <= last; });
-      std::erase_if(cut_off.ours, [&](const OurRecord& record) { return record.key > last; });
-      wait_first(std::move(rest));
-    }
+    if (!rest.wanted.keys.empty()) wait_first(std::move(rest));
   }
-  for (auto& wish : wishes) std::ranges::move(wish.ours, std::back_inserter(answered));
-  return answered;
-}
-
-void Pulls::put_back(std::uint32_t request) {
-  auto question = questions_.extract(request);
-  if (question.empty()) return;
-  for (auto& wish : question.mapped().wishes) {
-    wish.round = question.mapped().round;
-    wait_first(std::move(wish));
-  }
+  return {};
 }
 
 std::vector<Pushes::Offer> Pushes::take_batch() {

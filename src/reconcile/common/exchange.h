@@ -1,6 +1,6 @@
 #pragma once
-// The records that a session still has to move, and the requests that are open: records (or heads)
-// to fetch from the peer, and records to push to it. This is the initiator's half of the exchange.
+// The records that a session still has to move, and the requests that are open: records to fetch
+// from the peer, and records to push to it. This is the initiator's half of the exchange.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,7 +13,6 @@
 #include "core/result.h"
 #include "merkle/hash.h"
 #include "reconcile/common/messages.h"
-#include "reconcile/common/pairing.h"
 
 namespace starling::reconcile {
 
@@ -22,23 +21,19 @@ bool is_removable(core::BytesView key);
 
 class Pulls {
  public:
-  // Keys to fetch from one listed range. A comparison adds our records of the keys that differ.
+  // Keys to fetch from one listed range.
   struct Wish {
     Wanted wanted;
-    std::vector<OurRecord> ours{};  // In key order.
     std::uint64_t round = 0;
   };
 
   explicit Pulls(const merkle::DigestKey& key) : key_{key} {}
 
   void want(Wish wish);
-  std::optional<Pull> take_question(const Basis& basis, std::uint32_t request, ports::Want want);
-  bool has_asked(std::uint32_t request) const { return questions_.contains(request); }
+  std::optional<Pull> take_question(std::uint32_t request);
 
-  // Returns our records of the keys that the reply covers, in key order like the reply's records.
   // The rest of an incomplete answer is asked for again. An error changes nothing.
-  core::Result<std::vector<OurRecord>> on_reply(const PullReply& reply);
-  void put_back(std::uint32_t request);
+  core::Result<void> on_reply(const PullReply& reply);
 
   bool has_full_batch() const { return keys_waiting_ >= keys_per_question(); }
   // The estimated size of the next answer, based on the last one.
@@ -52,7 +47,6 @@ class Pulls {
 
  private:
   struct Question {
-    ports::Want want;
     std::vector<Wish> wishes{};  // In key order.
     std::uint64_t round = 0;
   };

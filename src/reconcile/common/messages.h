@@ -6,7 +6,7 @@
 //   MoreCells ─▶ ◀─ CellsReply  after cells: until they can be decoded
 //   Seek ─▶ ◀─ SeekReply        after cells: records of which the initiator knows only a hash
 //   Descend ─▶ ◀─ DescendReply  repeated; each message lists one level deeper than the last
-//   Pull ─▶ ◀─ PullReply        records (or heads) that the initiator lacks
+//   Pull ─▶ ◀─ PullReply        records that the initiator lacks
 //   Push ─▶ ◀─ PushReply        records that the responder lacks
 //   Offer ─▶ ◀─ OfferReply      heads of records that an initiator which is behind may not push
 //   Probe ─▶ ◀─ ProbeReply      compares the roots once more
@@ -207,10 +207,8 @@ struct Wanted {
 
 struct Pull {
   SessionId session{};
-  Basis basis{};
   std::uint32_t request = 0;
-  ports::Want want = ports::Want::values;  // Heads as of the cut, or the newest values.
-  bool deletes_only = false;               // Leaves out all records but tombstones.
+  bool deletes_only = false;  // Leaves out all records but tombstones.
   std::vector<Wanted> wanted{};
   std::uint32_t bytes_max = 0;  // Limits the answer, unless one record is larger; 0: a full batch.
   friend bool operator==(const Pull&, const Pull&) = default;
@@ -219,11 +217,9 @@ struct Pull {
 struct PullReply {
   SessionId session{};
   std::uint32_t request = 0;
-  bool gone = false;
   bool is_complete = true;  // False: a limit was reached; ask again for the missing records.
   std::vector<ports::KeyedRecord> records{};
-  std::vector<std::uint64_t> value_bytes{};  // With heads: the length of each record's value.
-  bool withholds = false;                    // A wanted record may be stored, and will not be sent.
+  bool withholds = false;  // A wanted record may be stored, and will not be sent.
   friend bool operator==(const PullReply&, const PullReply&) = default;
 };
 

@@ -60,12 +60,11 @@ std::vector<Differing> Pairing::take(std::vector<OurRecord> ours) {
   return differing;
 }
 
-std::vector<std::uint32_t> Pairing::theirs_differing(bool ahead_here,
-                                                     const stability::RepairTerms& terms) const {
+std::vector<std::uint32_t> Pairing::theirs_differing(const stability::RepairTerms& terms) const {
   std::vector<std::uint32_t> keys;
   for (std::size_t place = 0; place < theirs_.size(); ++place) {
     const auto mark = marks_[place];
-    if (mark == Mark::equal || (mark == Mark::ours_ahead && !ahead_here)) continue;
+    if (mark == Mark::equal || mark == Mark::ours_ahead) continue;
     if (terms.may_ask_for(theirs_[place].hlc)) keys.push_back(theirs_[place].key);
   }
   return keys;

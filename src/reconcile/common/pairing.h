@@ -47,10 +47,8 @@ class Pairing {
   std::vector<Differing> take(std::vector<OurRecord> ours);
 
   // Call these after the last of our records. Returns, in key order, the keys of the peer's items
-  // that we lack or hold in an older version, as far as the terms let us take them. With
-  // `ahead_here` it also returns those of which our version is newer.
-  std::vector<std::uint32_t> theirs_differing(bool ahead_here,
-                                              const stability::RepairTerms& terms) const;
+  // that we lack or hold in an older version, as far as the terms let us take them.
+  std::vector<std::uint32_t> theirs_differing(const stability::RepairTerms& terms) const;
   // The number of items that we lack or hold in an older version, and may not take.
   std::size_t theirs_kept_back(const stability::RepairTerms& terms) const;
   // The number of items that we lack.

@@ -39,12 +39,8 @@ struct Weigh {
   std::size_t operator()(const DescendReply& reply) const {
     return framing + sum(reply.divisions) + sum(reply.lists);
   }
-  std::size_t operator()(const Pull& pull) const {
-    return framing + basis_bytes + sum(pull.wanted);
-  }
-  std::size_t operator()(const PullReply& reply) const {
-    return framing + sum(reply.records) + list_overhead + 8 * reply.value_bytes.size();
-  }
+  std::size_t operator()(const Pull& pull) const { return framing + sum(pull.wanted); }
+  std::size_t operator()(const PullReply& reply) const { return framing + sum(reply.records); }
   std::size_t operator()(const Push& push) const { return framing + sum(push.records); }
   std::size_t operator()(const PushReply&) const { return framing + 8; }
   std::size_t operator()(const Offer& offer) const { return framing + sum(offer.heads); }

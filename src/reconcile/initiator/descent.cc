@@ -22,10 +22,6 @@ bool overlap(const core::Range& a, const core::Range& b) {
   return a.begin < b.end && b.begin < a.end;
 }
 
-core::Range common_part(const core::Range& a, const core::Range& b) {
-  return {std::max(a.begin, b.begin), std::min(a.end, b.end)};
-}
-
 bool holds(const core::Range& outer, const core::Range& inner) {
   return outer.begin <= inner.begin && inner.end <= outer.end;
 }
@@ -81,12 +77,8 @@ void Descent::begin_at(std::vector<core::Range> ranges, int level, std::uint64_t
 
 void Descent::wait_for(std::vector<Piece> pieces, std::uint64_t round) {
   for (auto& piece : pieces) {
-    if (!overlap(piece.range, within_)) continue;
-    if (piece.level == list_level) {
-      to_list_.push_back({{common_part(piece.range, within_), list_level}, round});
-    } else {
-      to_cut_.push_back({std::move(piece), round});
-    }
+    auto& waiting = piece.level == list_level ? to_list_ : to_cut_;
+    waiting.push_back({std::move(piece), round});
   }
 }
 
@@ -111,8 +103,7 @@ std::optional<Descend> Descent::take_question(const Basis& basis, std::uint32_t 
       question.cut.push_back(to_cut_.back().piece);
       descend.divisions.push_back(std::move(*division));
     } else {
-      to_list_.push_back(
-          {{common_part(to_cut_.back().piece.range, within_), list_level}, to_cut_.back().round});
+      to_list_.push_back({{to_cut_.back().piece.range, list_level}, to_cut_.back().round});
     }
     to_cut_.pop_back();
   }

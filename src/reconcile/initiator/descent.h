@@ -33,8 +33,8 @@ struct Leaf {
 
 class Descent {
  public:
-  // Walks only what overlaps `within`. `index` must outlive the descent.
-  Descent(const merkle::Index& index, core::Range within) : index_{index}, within_{within} {}
+  // `index` must outlive the descent.
+  explicit Descent(const merkle::Index& index) : index_{index} {}
 
   // Takes the peer's opening division; an empty one means: list everything. The index must keep the
   // cut of `basis`, here and below.
@@ -92,7 +92,6 @@ class Descent {
                                                      const std::vector<ItemList>& lists) const;
 
   const merkle::Index& index_;
-  core::Range within_;
   std::vector<Waiting> to_cut_;
   std::vector<Waiting> to_list_;
   std::map<std::uint32_t, Question> questions_;

@@ -61,8 +61,7 @@ std::optional<Leaves::ComparedChunk> Leaves::take_step() {
     // behind this part: the peer sends no record from there.
     const auto& done_to = chunk->listing.covered.begin;
     if (leaf.range.begin < done_to) {
-      step.wish = {{{leaf.range.begin, done_to}, leaf.pairing.theirs_differing(false, terms_)},
-                   {},
+      step.wish = {{{leaf.range.begin, done_to}, leaf.pairing.theirs_differing(terms_)},
                    leaf.round};
       step.range.begin = done_to;
     }
@@ -76,8 +75,7 @@ std::optional<Leaves::ComparedChunk> Leaves::take_step() {
   step.only_theirs = leaf.pairing.only_theirs();
   step.kept_back = leaf.pairing.theirs_kept_back(terms_);
   step.has_difference = leaf.has_difference || step.only_theirs > 0;
-  step.wish = {
-      {std::move(leaf.range), leaf.pairing.theirs_differing(false, terms_)}, {}, leaf.round};
+  step.wish = {{std::move(leaf.range), leaf.pairing.theirs_differing(terms_)}, leaf.round};
   open_.pop_front();
   return step;
 }

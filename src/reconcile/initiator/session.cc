@@ -41,10 +41,8 @@ const char* text_of(Verdict verdict) {
 }
 
 bool is_exchange(const Message& message) {
-  const auto* pull = std::get_if<Pull>(&message);
   return std::holds_alternative<Push>(message) || std::holds_alternative<PushReply>(message) ||
-         std::holds_alternative<Seek>(message) ||
-         (pull != nullptr && pull->want == ports::Want::values);
+         std::holds_alternative<Seek>(message) || std::holds_alternative<Pull>(message);
 }
 
 }
@@ -53,7 +51,7 @@ Session::Session(SessionOptions options, SessionContext context, core::Prng prng
     : options_{std::move(options)},
       context_{context},
       prng_{prng},
-      descent_{context.index, options_.range},
+      descent_{context.index},
       leaves_{context.index},
       pulls_{context.index.digest_key()} {}
 

@@ -43,8 +43,7 @@ namespace starling::reconcile {
 struct SessionOptions {
   SessionId id;
   core::NodeId peer;
-  core::Range range;  // The keys to compare.
-  core::Cut cut;      // The session uses this cut or a later one.
+  core::Cut cut;  // The session uses this cut or a later one.
   bool offers_sketch = false;
   // Rumours fill the link. The session then keeps one short answer at a time in its queue.
   bool shares_link = false;

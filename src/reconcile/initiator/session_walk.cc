@@ -97,17 +97,7 @@ void Session::take(Differing differing, std::uint64_t round) {
 // ---- the exchange -----------------------------------------------------------------------------
 
 core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effects) {
-  if (!pulls_.has_asked(reply.request)) {
-    return fail(Errc::unexpected, "unrequested records");
-  }
-  if (reply.gone) {
-    on_answer(now);
-    pulls_.put_back(reply.request);
-    if (state_ == State::walking) look_again(State::probing, now, effects);
-    return {};
-  }
-  auto ours = pulls_.on_reply(reply);
-  if (!ours) return std::unexpected{ours.error()};
+  if (auto good = pulls_.on_reply(reply); !good) return good;
   on_answer(now);
   pull_size_.on_done(size_of(Message{reply}), now);
   pulls_.set_batch_bytes(pull_size_.bytes());
@@ -299,7 +289,7 @@ void Session::ask_records(core::Instant now, Effects& effects) {
          pulls_.in_flight() + merging_ < credit()) {
     const bool deletes_only = !has_room_for_what_waits();
     if (!may_spend(pulls_.expected_bytes(), now)) return;
-    auto question = pulls_.take_question(basis_, ++requests_, ports::Want::values);
+    auto question = pulls_.take_question(++requests_);
     question->session = options_.id;
     question->deletes_only = deletes_only;
     if (deletes_only) replacements_.give_up(HeldSide::theirs);

@@ -55,18 +55,11 @@ void PullJob::ask(Effects& effects, const Done<>& go_on) {
 }
 
 void PullJob::take_answers(core::Instant now) {
-  if (is_listed_) return;
-  if (pull_.want == ports::Want::heads && !index_.is_kept(pull_.basis.cut)) {
-    reply_ = {.session = pull_.session, .request = pull_.request, .gone = true};
-    is_listed_ = is_done_ = true;
-    return;
-  }
   while (!is_listed_) {
     auto chunk = listings_.take();
     if (!chunk) break;
     take_chunk(std::move(*chunk));
-    const bool has_some = !to_fetch_.empty() || !reply_.records.empty();
-    if (!is_listed_ && has_some && now >= late_at_) stop(false);
+    if (!is_listed_ && !to_fetch_.empty() && now >= late_at_) stop(false);
   }
 }
 
@@ -78,18 +71,9 @@ bool PullJob::is_wanted(core::BytesView key) const {
 void PullJob::take_chunk(Listings::Chunk chunk) {
   auto& listed = chunk.listing.records;
   std::erase_if(listed, [&](const ports::Listed& one) { return !is_wanted(one.key); });
-  if (pull_.want == ports::Want::heads) {
-    // A key that is not listed did not exist at the cut either.
-    for (auto& one : listed) {
-      const auto head = index_.version_at(one.key, one.record.head, pull_.basis.cut);
-      if (head) pick(std::move(one.key), *head, one.value_bytes);
-      if (is_listed_) return;
-    }
-  } else {
-    for (auto& one : listed) {
-      pick(std::move(one.key), one.record.head, one.value_bytes);
-      if (is_listed_) return;
-    }
+  for (auto& one : listed) {
+    pick(std::move(one.key), one.record.head, one.value_bytes);
+    if (is_listed_) return;
   }
   --chunks_left_;
   const bool has_all = picked_here_ >= pull_.wanted[next_].keys.size();
@@ -115,22 +99,16 @@ void PullJob::pick(core::Bytes key, const core::RecordHead& head, std::uint64_t 
     reply_.withholds = true;
     return;
   }
-  const bool is_values = pull_.want == ports::Want::values;
   ports::KeyedRecord record{std::move(key), {.head = head, .value = {}}};
-  const auto weight = size_of(record) + (is_values ? value_bytes : 0);
-  const auto picked = std::max(to_fetch_.size(), reply_.records.size());
+  const auto weight = size_of(record) + value_bytes;
+  const auto picked = to_fetch_.size();
   if (picked > 0 && (bytes_ + weight > bytes_max_ || picked >= core::limits::batch_records_max)) {
     stop(false);
     return;
   }
   bytes_ += weight;
   ++picked_here_;
-  if (is_values) {
-    to_fetch_.push_back(std::move(record.key));
-  } else {
-    reply_.records.push_back(std::move(record));
-    reply_.value_bytes.push_back(value_bytes);
-  }
+  to_fetch_.push_back(std::move(record.key));
 }
 
 void PullJob::stop(bool is_complete) {

@@ -1,6 +1,6 @@
 #pragma once
-// Answers one Pull. It lists the wanted ranges and picks the wanted keys by their hash. If values
-// are wanted it then fetches the records, as many as fit into one batch.
+// Answers one Pull. It lists the wanted ranges and picks the wanted keys by their hash. It then
+// fetches the records, as many as fit into one batch.
 
 #include <cstddef>
 #include <cstdint>
@@ -18,8 +18,7 @@ namespace starling::reconcile {
 
 class PullJob {
  public:
-  // `pull` has passed check(). If it asks for heads, its cut is kept. Records that `terms` do not
-  // let us give are left out.
+  // `pull` has passed check(). Records that `terms` do not let us give are left out.
   PullJob(const merkle::Index& index, Pull pull, const stability::RepairTerms& terms,
           core::Instant now);
   static core::Result<void> check(const Pull& pull);
@@ -43,7 +42,7 @@ class PullJob {
   std::size_t next_ = 0;
   std::size_t picked_here_ = 0;  // Records picked from the range at `next_`.
   std::size_t chunks_left_;
-  core::Instant late_at_;  // An incomplete answer is sent at this time: cuts last only seconds.
+  core::Instant late_at_;  // An incomplete answer is sent at this time.
   std::size_t bytes_ = 0;
   std::size_t bytes_max_;
   Listings listings_;

@@ -282,11 +282,6 @@ core::Result<void> Responder::on(const PeerSession& asker, const Descend& descen
 core::Result<void> Responder::on(const PeerSession& asker, Pull pull, core::Instant now,
                                  Effects& effects) {
   if (auto good = PullJob::check(pull); !good) return good;
-  if (pull.want == ports::Want::heads && !index_.is_kept(pull.basis.cut)) {
-    effects.push_back(Send{
-        asker.peer, PullReply{.session = pull.session, .request = pull.request, .gone = true}});
-    return {};
-  }
   begin<PullJob>(asker, effects, index_, std::move(pull), asker.terms, now);
   return {};
 }

@@ -31,7 +31,7 @@ struct Asked {
 
   Filled ours{70'000};
   std::optional<Filled> theirs;
-  Descent descent{ours.index(), core::all_keys()};
+  Descent descent{ours.index()};
   Descend question;
   core::Range leaf;
 };
@@ -90,7 +90,7 @@ TEST_CASE("a piece that the peer named but did not cut is listed if it cannot be
 
 TEST_CASE("after a list that ends early, the rest is asked for") {
   Filled ours{0};
-  Descent descent{ours.index(), core::all_keys()};
+  Descent descent{ours.index()};
   REQUIRE(descent.on_opening_division({}, ours.basis()).has_value());
   CHECK_FALSE(descent.take_question(ours.basis(), 1, false).has_value());
   REQUIRE(descent.take_question(ours.basis(), 1, true)->to_list.at(0) == core::all_keys());
@@ -125,25 +125,9 @@ TEST_CASE("a question whose cut was dropped is asked again, at the cost of one r
   CHECK(one.descent.rounds() == 3);
 }
 
-TEST_CASE("only ranges that overlap the wanted range are walked") {
-  auto records = numbered_records(70'000);
-  for (auto& [key, record] : records) record.head.stamp.hlc.value += 1;
-  const Filled theirs{records};
-  const Filled ours{70'000};
-  const core::Range within{numbered_key(100), numbered_key(200)};
-  Descent descent{ours.index(), within};
-  REQUIRE(
-      descent.on_opening_division({*opening_division(theirs.index(), theirs.basis())}, ours.basis())
-          .has_value());
-  const auto question = descent.take_question(ours.basis(), 1, true);
-  REQUIRE(question.has_value());
-  CHECK(question->divisions.size() + question->to_list.size() == 1);
-  CHECK_FALSE(descent.has_pieces());
-}
-
 TEST_CASE("an opening division that does not cover the whole key space is refused") {
   const Filled ours{100};
-  Descent descent{ours.index(), core::all_keys()};
+  Descent descent{ours.index()};
   CHECK_FALSE(
       descent.on_opening_division({{.range = {"u", "uz"}, .fingerprints = {1}}}, ours.basis())
           .has_value());

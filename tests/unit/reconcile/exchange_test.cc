@@ -22,7 +22,6 @@ Pulls::Wish wish_for(std::uint64_t first, std::uint64_t last) {
   Pulls::Wish wish{.wanted = {.range = {numbered_key(first), numbered_key(last)}}, .round = 2};
   for (auto i = first; i < last; ++i) {
     wish.wanted.keys.push_back(hash_of(numbered_key(i)));
-    wish.ours.push_back({.key = numbered_key(i), .head = {}, .hash = hash_of(numbered_key(i))});
   }
   return wish;
 }
@@ -31,7 +30,6 @@ PullReply reply_with(std::uint32_t request, std::vector<std::uint64_t> numbers) 
   PullReply reply{.request = request};
   for (const auto number : numbers) {
     reply.records.push_back(record_of(numbered_key(number)));
-    reply.value_bytes.push_back(5);
   }
   return reply;
 }
@@ -40,7 +38,7 @@ struct Asked {
   Asked() {
     pulls.want(wish_for(10, 13));
     pulls.want(wish_for(0, 3));
-    question = *pulls.take_question({}, 1, ports::Want::values);
+    question = *pulls.take_question(1);
   }
   Pulls pulls{pair_key()};
   Pull question;
@@ -51,9 +49,7 @@ TEST_CASE("wishes are sent together and in key order") {
   REQUIRE(one.question.wanted.size() == 2);
   CHECK(one.question.wanted[0].range.begin == numbered_key(0));
   CHECK(one.pulls.keys_waiting() == 0);
-  const auto answered = one.pulls.on_reply(reply_with(1, {0, 1, 2, 10, 11, 12}));
-  REQUIRE(answered.has_value());
-  CHECK(answered->size() == 6);
+  REQUIRE(one.pulls.on_reply(reply_with(1, {0, 1, 2, 10, 11, 12})).has_value());
   CHECK(one.pulls.is_done());
   CHECK(one.pulls.rounds() == 3);
 }
@@ -68,16 +64,14 @@ TEST_CASE("exactly the records missing from an incomplete answer are asked for a
   Asked one;
   auto reply = reply_with(1, {0, 1});
   reply.is_complete = false;
-  const auto answered = one.pulls.on_reply(reply);
-  REQUIRE(answered.has_value());
-  CHECK(answered->size() == 2);
+  REQUIRE(one.pulls.on_reply(reply).has_value());
   CHECK(one.pulls.keys_waiting() == 4);
-  const auto rest = one.pulls.take_question({}, 2, ports::Want::values);
+  const auto rest = one.pulls.take_question(2);
   REQUIRE(rest->wanted.size() == 2);
   CHECK(rest->wanted[0].keys == std::vector{hash_of(numbered_key(2))});
   CHECK(rest->wanted[0].range.begin > numbered_key(1));
   CHECK(rest->wanted[0].range.begin <= numbered_key(2));
-  CHECK(one.pulls.on_reply(reply_with(2, {2, 10, 11, 12}))->size() == 4);
+  CHECK(one.pulls.on_reply(reply_with(2, {2, 10, 11, 12})).has_value());
   CHECK(one.pulls.is_done());
 }
 
@@ -97,31 +91,15 @@ TEST_CASE("malformed and unrequested answers are refused and change nothing") {
   CHECK(one.pulls.on_reply(reply_with(1, {0})).has_value());
 }
 
-TEST_CASE("heads need the lengths of their values") {
-  Pulls pulls{pair_key()};
-  pulls.want(wish_for(0, 3));
-  pulls.take_question({}, 1, ports::Want::heads);
-  auto reply = reply_with(1, {0, 1});
-  reply.value_bytes.clear();
-  CHECK_FALSE(pulls.on_reply(reply).has_value());
-}
-
-TEST_CASE("a question that was put back is asked again") {
-  Asked one;
-  one.pulls.put_back(1);
-  CHECK(one.pulls.in_flight() == 0);
-  CHECK(one.pulls.keys_waiting() == 6);
-}
-
 TEST_CASE("the size of a question adapts to the size of the received records") {
   Pulls pulls{pair_key()};
   for (std::uint64_t i = 0; i < 1000; ++i) pulls.want(wish_for(2 * i, 2 * i + 1));
-  const auto first = pulls.take_question({}, 1, ports::Want::values);
+  const auto first = pulls.take_question(1);
   CHECK(first->wanted.size() == 256);
   auto reply = reply_with(1, {0});
   reply.records[0].record.value = core::Bytes(100'000, 'v');
   REQUIRE(pulls.on_reply(reply).has_value());
-  CHECK(pulls.take_question({}, 2, ports::Want::values)->wanted.size() == 2);
+  CHECK(pulls.take_question(2)->wanted.size() == 2);
 }
 
 TEST_CASE("a wish is never split, so the ranges of a question never overlap") {
@@ -129,9 +107,9 @@ TEST_CASE("a wish is never split, so the ranges of a question never overlap") {
   pulls.want(wish_for(0, 300));
   pulls.want(wish_for(300, 301));
   pulls.want(wish_for(301, 601));
-  CHECK(pulls.take_question({}, 1, ports::Want::values)->wanted.size() == 1);
-  CHECK(pulls.take_question({}, 2, ports::Want::values)->wanted.size() == 1);
-  CHECK(pulls.take_question({}, 3, ports::Want::values)->wanted.at(0).keys.size() == 300);
+  CHECK(pulls.take_question(1)->wanted.size() == 1);
+  CHECK(pulls.take_question(2)->wanted.size() == 1);
+  CHECK(pulls.take_question(3)->wanted.at(0).keys.size() == 300);
 }
 
 TEST_CASE("offers are batched by size, and one that is too large is sent alone") {

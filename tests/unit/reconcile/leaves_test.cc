@@ -42,7 +42,6 @@ TEST_CASE("a leaf yields the records that the peer lacks and those that we want 
   CHECK(step->differing[1].ours.value_bytes == 5);
   REQUIRE(step->wish.has_value());
   CHECK(step->wish->wanted.keys == std::vector<std::uint32_t>{newer.key, 12345});
-  CHECK(step->wish->ours.empty());
   CHECK(step->wish->round == 2);
   CHECK(leaves.is_empty());
 }

@@ -20,10 +20,10 @@ TEST_CASE("records that may not be taken are not asked for, but counted") {
   Pairing pairing{{theirs(1, 10), theirs(2, 11), theirs(3, 10), theirs(4, 9)}};
   CHECK(pairing.take({ours(3, 10), ours(4, 10)}).size() == 1);
   const stability::RepairTerms behind{.horizon = {10}};
-  CHECK(pairing.theirs_differing(false, behind) == std::vector<std::uint32_t>{2});
+  CHECK(pairing.theirs_differing(behind) == std::vector<std::uint32_t>{2});
   CHECK(pairing.theirs_kept_back(behind) == 1);
   const stability::RepairTerms current{.horizon = {10}, .is_peer_current = true};
-  CHECK(pairing.theirs_differing(false, current) == std::vector<std::uint32_t>{1, 2});
+  CHECK(pairing.theirs_differing(current) == std::vector<std::uint32_t>{1, 2});
   CHECK(pairing.theirs_kept_back(current) == 0);
 }
 
@@ -37,7 +37,7 @@ TEST_CASE("a stored record that left the tree differs only from an older version
   CHECK(differing[0].ahead == Ahead::ours);
   CHECK(differing[1].ours.hash == 3);
   CHECK(differing[1].ahead == Ahead::both);
-  CHECK(pairing.theirs_differing(false, {}) == std::vector<std::uint32_t>{2, 3});
+  CHECK(pairing.theirs_differing({}) == std::vector<std::uint32_t>{2, 3});
 }
 
 TEST_CASE("the side with the newer or the only version of a key is ahead") {
@@ -49,8 +49,7 @@ TEST_CASE("the side with the newer or the only version of a key is ahead") {
   CHECK(differing[1].ahead == Ahead::theirs);
   CHECK(differing[2].ahead == Ahead::both);
   CHECK(differing[3].ahead == Ahead::only_ours);
-  CHECK(pairing.theirs_differing(false, {}) == Keys{3, 4, 6});
-  CHECK(pairing.theirs_differing(true, {}) == Keys{2, 3, 4, 6});
+  CHECK(pairing.theirs_differing({}) == Keys{3, 4, 6});
   CHECK(pairing.only_theirs() == 1);
 }
 
@@ -59,28 +58,28 @@ TEST_CASE("comparing in chunks gives the same result as comparing at once") {
   CHECK(pairing.take({ours(9, 1)}).empty());
   CHECK(pairing.take({}).empty());
   CHECK(pairing.take({ours(5, 1)}).empty());
-  CHECK(pairing.theirs_differing(true, {}) == Keys{1});
+  CHECK(pairing.theirs_differing({}) == Keys{1});
 }
 
 TEST_CASE("records whose hashes collide are never considered equal") {
   SUBCASE("two of theirs") {
     Pairing pairing{{theirs(1, 10), theirs(1, 20)}};
     CHECK(pairing.take({ours(1, 10)}).at(0).ahead == Ahead::ambiguous);
-    CHECK(pairing.theirs_differing(false, {}) == Keys{1, 1});
+    CHECK(pairing.theirs_differing({}) == Keys{1, 1});
   }
   SUBCASE("two of ours") {
     Pairing pairing{{theirs(1, 10)}};
     const auto differing = pairing.take({ours(1, 10), ours(1, 20)});
     REQUIRE(differing.size() == 1);
     CHECK(differing[0].ahead == Ahead::ambiguous);
-    CHECK(pairing.theirs_differing(false, {}) == Keys{1});
+    CHECK(pairing.theirs_differing({}) == Keys{1});
   }
 }
 
 TEST_CASE("after an empty list all records exist only on our side") {
   Pairing pairing{{}};
   CHECK(pairing.take({ours(1, 1), ours(2, 2)}).size() == 2);
-  CHECK(pairing.theirs_differing(true, {}).empty());
+  CHECK(pairing.theirs_differing({}).empty());
 }
 
 }

@@ -16,7 +16,7 @@ inline constexpr core::NodeId peer{9};
 struct Played {
   explicit Played(std::uint64_t records = 3)
       : ours{records},
-        session{{.id = {5}, .peer = peer, .range = core::all_keys(), .cut = ours.basis().cut},
+        session{{.id = {5}, .peer = peer, .cut = ours.basis().cut},
                 {ours.index(), local_state, present_cut, nullptr},
                 core::Prng{3}} {}
 

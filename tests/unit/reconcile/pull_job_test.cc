@@ -16,8 +16,8 @@ using testing::serve;
 constexpr stability::RepairTerms free_terms{
     .horizon = {}, .are_we_current = true, .is_peer_current = true};
 
-Pull pull_of(const Filled& side, ports::Want want, std::vector<std::uint64_t> numbers) {
-  Pull pull{.basis = side.basis(), .request = 8, .want = want, .wanted = {{core::all_keys(), {}}}};
+Pull pull_of(const Filled& side, std::vector<std::uint64_t> numbers) {
+  Pull pull{.request = 8, .wanted = {{core::all_keys(), {}}}};
   for (const auto number : numbers) {
     pull.wanted[0].keys.push_back(side.hash(numbered_key(number)));
   }
@@ -44,7 +44,7 @@ TEST_CASE("records that the terms forbid are never sent, whether found by listin
   Filled ours{10};
   const auto horizon = ours.side.store.at(numbered_key(5)).head.stamp.hlc;
   PullJob job{
-      ours.index(), pull_of(ours, ports::Want::values, {4, 5, 6, 7}),
+      ours.index(), pull_of(ours, {4, 5, 6, 7}),
       stability::RepairTerms{.horizon = horizon, .are_we_current = false, .is_peer_current = true},
       noon};
   const auto effects = serve(job, ours.side, noon);
@@ -62,7 +62,7 @@ TEST_CASE("values are the newest versions, whatever the cut") {
   Filled ours{5000};
   ours.side.put(numbered_key(7), testing::value_record(
                                      core::Hlc::from_ms(testing::loaded_until_ms).value, 1, "new"));
-  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {3, 7, 4000}), free_terms, noon};
+  PullJob job{ours.index(), pull_of(ours, {3, 7, 4000}), free_terms, noon};
   serve_all(job, ours.side);
   REQUIRE(job.is_done());
   const auto reply = job.take_reply();
@@ -71,20 +71,6 @@ TEST_CASE("values are the newest versions, whatever the cut") {
   REQUIRE(reply.records.size() == 3);
   CHECK(reply.records[1].record.value == "new");
   CHECK(reply.records[2].key == numbered_key(4000));
-  CHECK(reply.value_bytes.empty());
-}
-
-TEST_CASE("heads are those as of the cut, without values") {
-  Filled ours{100};
-  ours.side.put(numbered_key(7), testing::value_record(
-                                     core::Hlc::from_ms(testing::loaded_until_ms).value, 1, "new"));
-  PullJob job{ours.index(), pull_of(ours, ports::Want::heads, {7, 8}), free_terms, noon};
-  serve(job, ours.side, noon);
-  REQUIRE(job.is_done());
-  const auto reply = job.take_reply();
-  REQUIRE(reply.records.size() == 2);
-  CHECK(reply.records[0].record.head.stamp.hlc == core::Hlc::from_ms(8));
-  CHECK(reply.records[0].record.value.empty());
 }
 
 TEST_CASE("an answer ends at the batch limit, but holds at least one record") {
@@ -94,7 +80,7 @@ TEST_CASE("an answer ends at the batch limit, but holds at least one record") {
   }
   records[numbered_key(0)] = testing::value_record(1, 1, core::Bytes(1'000'000, 'v'));
   const Filled ours{records};
-  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {0, 1, 2}), free_terms, noon};
+  PullJob job{ours.index(), pull_of(ours, {0, 1, 2}), free_terms, noon};
   serve_all(job, ours.side);
   const auto reply = job.take_reply();
   CHECK_FALSE(reply.is_complete);
@@ -107,7 +93,7 @@ TEST_CASE("corrupt records are left out, and an answer that becomes empty counts
     records[numbered_key(i)] = testing::value_record(i + 1, 1, core::Bytes(100'000, 'v'));
   }
   const Filled ours{records};
-  PullJob job{ours.index(), pull_of(ours, ports::Want::values, {0, 1, 2}), free_terms, noon};
+  PullJob job{ours.index(), pull_of(ours, {0, 1, 2}), free_terms, noon};
   const auto effects = serve(job, ours.side, noon);
   std::vector<std::optional<core::Record>> none(2);
   testing::answer(only<Fetch>(effects).at(0), none);
@@ -118,7 +104,7 @@ TEST_CASE("corrupt records are left out, and an answer that becomes empty counts
 
 TEST_CASE("reading stops when every wanted key has been found") {
   const Filled ours{5000};
-  PullJob job{ours.index(), pull_of(ours, ports::Want::heads, {0}), free_terms, noon};
+  PullJob job{ours.index(), pull_of(ours, {0}), free_terms, noon};
   Effects effects;
   job.ask(effects, testing::no_next_step);
   const auto list = only<List>(effects).at(0);
@@ -126,16 +112,10 @@ TEST_CASE("reading stops when every wanted key has been found") {
   REQUIRE(listing.covered.end < list.range.end);
   testing::answer(list, listing);
   job.take_answers(noon);
-  CHECK(job.is_done());
-}
-
-TEST_CASE("the answer is `gone` if the cut of the wanted heads is dropped meanwhile") {
-  Filled ours{100};
-  PullJob job{ours.index(), pull_of(ours, ports::Want::heads, {0}), free_terms, noon};
-  ours.age();
-  serve(job, ours.side, noon);
-  REQUIRE(job.is_done());
-  CHECK(job.take_reply().gone);
+  effects.clear();
+  job.ask(effects, testing::no_next_step);
+  CHECK(only<List>(effects).empty());
+  CHECK(only<Fetch>(effects).size() == 1);
 }
 
 }

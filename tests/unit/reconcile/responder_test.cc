@@ -201,7 +201,6 @@ TEST_CASE("values are fetched once their keys have been listed") {
   host.ask(host.probe());
   const auto key = numbered_key(4);
   REQUIRE(host.say(Pull{.session = session,
-                        .basis = host.filled.basis(),
                         .request = 6,
                         .wanted = {{{key, key + "x"}, {host.filled.hash(key)}}}})
               .has_value());
@@ -378,9 +377,6 @@ TEST_CASE("a question about a dropped cut is answered at once") {
   host.filled.age();
   REQUIRE(host.say(Descend{.session = session, .basis = basis, .request = 1}).has_value());
   CHECK(sent<DescendReply>(host.effects).at(0).gone);
-  REQUIRE(
-      host.say(Pull{.session = session, .basis = basis, .want = ports::Want::heads}).has_value());
-  CHECK(sent<PullReply>(host.effects).at(0).gone);
 }
 
 TEST_CASE(

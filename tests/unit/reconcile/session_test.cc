@@ -166,8 +166,7 @@ TEST_CASE("malformed and unrequested messages are refused and change nothing") {
   one.answer_list({{.key = 1, .hlc = {9}}});
   const auto pull = sent<Pull>(one.effects).at(0);
   CHECK_FALSE(one.hear(PullReply{.request = pull.request,
-                                 .records = {{numbered_key(0), testing::value_record(1, 1, "")}},
-                                 .value_bytes = {0}}));
+                                 .records = {{numbered_key(0), testing::value_record(1, 1, "")}}}));
   CHECK(one.effects.empty());
 }
 

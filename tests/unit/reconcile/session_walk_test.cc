@@ -27,7 +27,6 @@ TEST_CASE("a repair fetches newer records, pushes newer records, and compares th
   one.answer_list({one.ours.item(numbered_key(0)), newer});
 
   const auto pull = sent<Pull>(one.effects).at(0);
-  CHECK(pull.want == ports::Want::values);
   CHECK(pull.wanted.at(0).keys == std::vector{newer.key});
   const auto fetch = only<Fetch>(one.effects).at(0);
   CHECK(fetch.keys == std::vector{numbered_key(2)});
@@ -40,8 +39,7 @@ TEST_CASE("a repair fetches newer records, pushes newer records, and compares th
   REQUIRE(one.hear(PushReply{.request = push.request, .taken = 1}));
 
   auto record = testing::value_record(newer.hlc.value, 1, "newer");
-  REQUIRE(one.hear(PullReply{
-      .request = pull.request, .records = {{numbered_key(1), record}}, .value_bytes = {5}}));
+  REQUIRE(one.hear(PullReply{.request = pull.request, .records = {{numbered_key(1), record}}}));
   const auto merge = only<Merge>(one.effects).at(0);
   CHECK(sent<Probe>(one.effects).empty());  // The record is not in the store yet.
   one.effects.clear();
@@ -85,8 +83,7 @@ TEST_CASE("a node that is behind pushes records above the horizon and offers tho
   const auto pull = sent<Pull>(one.effects).at(0);
   CHECK(pull.wanted.at(0).keys == std::vector{one.ours.hash(numbered_key(0))});
   REQUIRE(one.hear(PullReply{.request = pull.request,
-                             .records = {{numbered_key(0), testing::value_record(1, 1, "old")}},
-                             .value_bytes = {3}}));
+                             .records = {{numbered_key(0), testing::value_record(1, 1, "old")}}}));
   const auto merge = only<Merge>(one.effects).at(0);
   CHECK(merge.terms.is_peer_current);
   one.effects.clear();
@@ -146,8 +143,7 @@ TEST_CASE("records below the horizon from a peer that is behind are ignored") {
   const auto pull = sent<Pull>(one.effects).at(0);
   REQUIRE(one.hear(
       PullReply{.request = pull.request,
-                .records = {{numbered_key(1), testing::value_record(horizon.value, 1, "v")}},
-                .value_bytes = {1}}));
+                .records = {{numbered_key(1), testing::value_record(horizon.value, 1, "v")}}}));
   CHECK(only<Merge>(one.effects).empty());
 }
 

@@ -161,7 +161,6 @@ class Draw {
   }
   static void mend(membership::Claims& claims) { mend(claims.parts); }
   static void mend(membership::Introduction& introduction) { mend(introduction.parts); }
-  static void mend(reconcile::PullReply& reply) { reply.value_bytes.resize(reply.records.size()); }
   static void mend(merkle::SketchCell& cell) {
     for (auto* sum : {&cell.clocks, &cell.by_key, &cell.by_square}) {
       *sum = merkle::Mod61::of(sum->value);

@@ -268,10 +268,8 @@ TEST_CASE("many parts of minimal size take at most three times the size of the i
       reconcile::Message{reconcile::Descend{session, {}, 1, {many, division}, {many, smallest}}},
       reconcile::Message{
           reconcile::DescendReply{session, 1, false, {}, {many, {smallest, {reconcile::Item{}}}}}},
-      reconcile::Message{
-          reconcile::Pull{session, {}, 1, ports::Want::heads, false, {many, {smallest, {}}}}},
-      reconcile::Message{reconcile::PullReply{
-          session, 1, false, true, {many, record}, std::vector<std::uint64_t>(many)}},
+      reconcile::Message{reconcile::Pull{session, 1, false, {many, {smallest, {}}}}},
+      reconcile::Message{reconcile::PullReply{session, 1, true, {many, record}}},
       reconcile::Message{reconcile::Offer{session, 1, {many, {record.key, record.record.head}}}},
       diff::Message{1, {1}, {2}, {}, diff::Matched{.records = {many, {record.key, record.record}}}},
       diff::Message{

@@ -41,13 +41,10 @@ reconcile::ProbeReply reply_with(std::vector<Division> opening_division) {
 
 }
 
-TEST_CASE("unknown verdicts and wants are malformed") {
+TEST_CASE("unknown verdicts are malformed") {
   auto reply = reply_with({});
   reply.verdict = static_cast<reconcile::Verdict>(10);
   CHECK(refusal_of(reply) == Errc::malformed);
-  CHECK(refusal_of(reconcile::Pull{
-            .session = {}, .basis = {}, .want = static_cast<ports::Want>(2), .wanted = {}}) ==
-        Errc::malformed);
 }
 
 TEST_CASE("a descent whose cut is out of range is malformed") {
@@ -129,7 +126,7 @@ TEST_CASE("a pull may reach its limit of keys, not exceed it") {
                     std::vector<std::uint32_t>(core::limits::entries_per_message_max)};
   const Wanted one{core::all_keys(), {1}};
   const auto pull = [](std::vector<Wanted> wanted) {
-    return reconcile::Pull{.session = {}, .basis = {}, .wanted = std::move(wanted)};
+    return reconcile::Pull{.session = {}, .wanted = std::move(wanted)};
   };
   CHECK_FALSE(refusal_of(pull({full})));
   CHECK(refusal_of(pull({full, one})) == Errc::over_limit);
@@ -146,15 +143,6 @@ TEST_CASE("the sums of a cell lie below the prime, and cells and tallies have th
   CHECK(refusal_of(reply) == Errc::over_limit);
   CHECK(refusal_of(reconcile::Probe{.tallies = std::vector<std::uint8_t>(129)}) ==
         Errc::over_limit);
-}
-
-TEST_CASE("pulled records need one value length each, or none at all") {
-  reconcile::PullReply reply{.session = {}, .records = golden::records(), .value_bytes = {1, 2, 3}};
-  CHECK_FALSE(refusal_of(reply));
-  reply.value_bytes.pop_back();
-  CHECK(refusal_of(reply) == Errc::malformed);
-  reply.value_bytes.clear();
-  CHECK_FALSE(refusal_of(reply));
 }
 
 TEST_CASE("a batch may reach its limit of records, not exceed it") {
