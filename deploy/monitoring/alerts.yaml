@@ -81,8 +81,8 @@ groups:
           description: In the last hour this node found an id or a stamp that was used twice.
           runbook: |
             Probably the data directory of a node was copied, and both copies run.
-            The nodes notice that and take new ids by themselves. The log names the address of the other node:
-            journalctl -u starlingd | grep "under its id"
+            The nodes notice that and take new ids by themselves. The log says when and why:
+            journalctl -u starlingd | grep "under a new id"
             To see the ids of all members, type: starling members
             Worry if it happens again. Never start a host from the disk image of another one that has run starlingd.
 

@@ -41,7 +41,7 @@ SELECTION = ("append", "command", "del", "exists", "get", "getset", "mget", "mse
 # They end the node or the connection, change the cluster, or wait: once each is enough, elsewhere.
 LEFT_OUT = {"quit", "reset", "wait", "multi", "exec", "discard", "client|reply", "flushall", "flushdb", "hello", "auth",
             "starling|freeze", "starling|thaw", "starling|forget", "starling|join", "starling|adopt", "starling|backup",
-            "starling|rescue", "starling|verify", "starling|diff", "starling|stream"}
+            "starling|rescue", "starling|verify", "starling|diff", "starling|diffnext", "starling|stream"}
 # Arguments after the name where keys and values alone make no sense.
 SEVEN_VALUES = [b"local all = {} for i, key in ipairs(KEYS) do all[i] = redis.call('get', key) end return all", b"7", *KEYS[:7]]
 ARGUMENTS = {

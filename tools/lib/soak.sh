@@ -22,6 +22,7 @@ walk       chaos      30  random faults on 12 nodes, in compose
 clients    daemons     3  client libraries and the schemas of Kubernetes, from PyPI
 valkey     daemons     5  the test suite of Valkey
 crash      daemons    10  200 kills under load
+diff       daemons     3  starling diff against what clients read, after 100,000 random commands
 memory     daemons    40  the peak of memory for every command, from 1 and from 100 clients
 e2e-asan   daemons    50  the end-to-end tests under ASan and UBSan
 timed      alone      30  the end-to-end tests one at a time, with their bars in wall time
@@ -57,6 +58,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     clients) echo "tools/dev test manifests && tools/dev test clients" ;;
     valkey) echo "tools/dev test valkey" ;;
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
+    diff) echo "tools/dev test e2e diff --commands 100000 --seed $seed" ;;
     memory)
       for clients in 1 100; do
         seq 20 | sed "s|.*|tools/dev test e2e memory_by_command --all --clients $clients --shard & 20|"
