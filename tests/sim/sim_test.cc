@@ -108,6 +108,28 @@ TEST_CASE("140 clusters of four hosts keep all promises and reach every rare pat
 
 TEST_CASE("60 clusters of two hosts keep all promises") { expect_all_kept(run_seeds(141, 200, 2)); }
 
+TEST_CASE("one missing record shows among 1,000 busy keys, one and two hops from their writer") {
+  using namespace std::chrono_literals;
+  Plan plan;
+  plan.hosts = 3;
+  plan.trouble = 10s;
+  plan.knobs = {.delay_min = 20ms,
+                .link_queue_bytes_max = 1 << 20,
+                .work_spread = 1ms,
+                .think_time = 1s,
+                .clients_per_host = 1,
+                .keys = 10,
+                .erases_per_100 = 30,
+                .horizon_step_seconds = 1};
+  plan.shut = {{1, 2}, {2, 1}};
+  for (const std::size_t deprived : {0, 2}) {
+    plan.steady = {.writer = 1, .keys = 1'000, .pause = 4ms, .deprived = deprived};
+    const auto outcome = World{plan, false}.run();
+    INFO(outcome.text());
+    CHECK(outcome.violations.empty());
+  }
+}
+
 TEST_CASE("30 clusters make progress although their writers never pause") {
   const auto sum = run_seeds(201, 230, 3, true);
   expect_all_kept(sum);

@@ -891,7 +891,10 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
     if (client == TypedClients::id) return typed_.on_reply(host, ticket, reply);
     return clients_.on_reply(host, ticket, reply, hosts_[host]->batches_written());
   }
-  if (auto* page = std::get_if<diff::Page>(&reply)) comparison_ = page->summary;
+  if (auto* page = std::get_if<diff::Page>(&reply)) {
+    comparison_ = page->summary;
+    for (const auto& entry : page->entries) listed_.insert(entry.key);
+  }
   if (const auto* holders = std::get_if<node::Holders>(&reply)) holders_ = *holders;
   // Not within the host's own turn: it must not be taken down while it runs.
   if (stopping_.contains(host) && ticket == ticket_of(node::LocalAdmin::Act::stop)) {

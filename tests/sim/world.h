@@ -288,6 +288,7 @@ class World final : private Receiver, private Surroundings {
   std::optional<std::size_t> deprived_;
   std::optional<node::Holders> holders_;  // The answer to the operator's WAIT.
   std::optional<diff::Summary> comparison_;
+  std::set<core::Bytes> listed_;  // By comparisons.
   struct Image {
     Host::Image data;
     Holdings::Image held;

@@ -122,6 +122,10 @@ void World::check_deprived(std::size_t host) {
   const auto cut = core::cut_of(rank->stamp.hlc);
   writer.deliver(
       node::LocalWait{writer.reply_to(operator_id, ++orders_), rank->stamp.hlc, members_ - 1});
+  if (!is_large()) {
+    writer.deliver(node::LocalCompare{writer.reply_to(operator_id, ++orders_),
+                                      core::to_text(hosts_[host]->id())});
+  }
   // `starling check` has two rounds. The second one begins when the first has succeeded.
   std::map<std::string, core::Cut> second_rounds;
   for (auto left = deprived_for; left > 0s; left -= 1s) {
@@ -139,6 +143,11 @@ void World::check_deprived(std::size_t host) {
     add({{"a missing record shows", status.name + " says equal"}});
   }
   if (holders_ && !is_large()) add({{"a missing record shows", "WAIT has counted all members"}});
+  await("a missing record shows", 2 * proven_within, [this]() -> std::optional<std::string> {
+    if (is_large() || (comparison_ && listed_.contains(withheld_key))) return std::nullopt;
+    return comparison_ ? "diff does not list it. " + comparison_->trouble : "diff does not end";
+  });
+  comparison_.reset();
   deprived_.reset();
   await("WAIT returns", proven_within + 4 * longest_sending_,
         [this]() -> std::optional<std::string> {
