@@ -30,9 +30,12 @@ constexpr std::size_t unanswered_keys_max = 2000;
 constexpr std::size_t unanswered_bytes_max = 4 << 20;
 constexpr std::size_t left_out_shown_max = 20;  // For people; --json and --plain show all.
 
-// Runs commands unless the key exists. Each command in ARGV follows the number of its words.
+// A script is one transaction. It has one of these beginnings, or none, and then runs the commands
+// in ARGV. Each of them follows the number of its words.
 constexpr const char* unless_it_exists =
-    "if redis.call('EXISTS', KEYS[1]) == 1 then return false end "
+    "if redis.call('EXISTS', KEYS[1]) == 1 then return false end ";
+constexpr const char* delete_it_first = "redis.call('DEL', KEYS[1]) ";
+constexpr const char* run_commands =
     "local at = 1 "
     "while at <= #ARGV do "
     "local last = at + tonumber(ARGV[at]) "
@@ -40,6 +43,19 @@ constexpr const char* unless_it_exists =
     "at = last + 1 "
     "end "
     "return 1";
+
+// One command, so that no client sees half of the part, and no kill leaves half of it.
+std::vector<std::string> command_of(const KeyPart& part, TtlForm ttl_form,
+                                    const std::string& beginning) {
+  auto commands = commands_of(part, ttl_form);
+  if (beginning.empty() && commands.size() == 1) return std::move(commands.front());
+  std::vector<std::string> words{"EVAL", beginning + run_commands, "1", part.key};
+  for (auto& command : commands) {
+    words.push_back(std::to_string(command.size()));
+    std::ranges::move(command, std::back_inserter(words));
+  }
+  return words;
+}
 
 // Redis keeps a HyperLogLog as a string with a header of 16 bytes.
 bool is_hyperloglog(std::string_view value) {
@@ -54,6 +70,8 @@ void defer_signals(unsigned flags) {
   once.sa_handler = [](int) { is_told_to_end = 1; };
   once.sa_flags = static_cast<int>(flags | SA_RESETHAND);
   for (const int signal : {SIGINT, SIGTERM}) sigaction(signal, &once, nullptr);
+  // Under nohup, a lost terminal must not end the import.
+  if (std::signal(SIGHUP, SIG_IGN) != SIG_IGN) sigaction(SIGHUP, &once, nullptr);
 }
 
 // Passes on the bytes of a pipe only after the checksum that follows them has been verified.
@@ -168,21 +186,16 @@ class Importer {
     }
     if (large_key_.is_expired) return {};
     if (overwrites_) return write_part(part, TtlForm::absolute, part.is_first);
-    large_key_.elements += part.elements.size();
+    for (const auto& element : part.elements) {
+      large_key_.elements += !element.ttl || *element.ttl > unix_time_ms();
+    }
     return part.is_first ? create(part) : extend(part);
   }
 
   // `replaces`: the key is deleted first.
   Outcome<void> write_part(const KeyPart& part, TtlForm ttl_form, bool replaces) {
-    if (replaces) {
-      if (auto sent = send({"DEL", part.key}, {part.key, 0, Counts::nothing}); !sent) return sent;
-    }
-    Sent sent{part.key, part.bytes(), part.is_first ? Counts::key : Counts::bytes};
-    for (const auto& words : commands_of(part, ttl_form)) {
-      if (auto done = send(words, sent); !done) return done;
-      sent = {part.key, 0, Counts::nothing};
-    }
-    return {};
+    return send(command_of(part, ttl_form, replaces ? delete_it_first : ""),
+                {part.key, part.bytes(), part.is_first ? Counts::key : Counts::bytes});
   }
 
   // The clocks of two hosts may differ, so this names no end, but a duration.
@@ -233,7 +246,7 @@ class Importer {
              "it is copied as a string, but Starling refuses PFADD and PFCOUNT");
   }
 
-  enum class Counts : std::uint8_t { key, bytes, deletion, nothing };
+  enum class Counts : std::uint8_t { key, bytes, deletion };
   struct Sent {
     std::string key;
     std::size_t bytes = 0;
@@ -242,18 +255,13 @@ class Importer {
   // The key of a file whose parts are being read.
   struct LargeKey {
     bool is_expired = false;
-    std::uint64_t elements = 0;        // In its parts so far.
+    std::uint64_t elements = 0;        // Not expired, in its parts so far.
     bool is_answered = false;          // Its first part.
     std::optional<Reply> kept_size{};  // The key existed; the node's reply on its size.
   };
 
   Outcome<void> create(const KeyPart& first) {
-    std::vector<std::string> words{"EVAL", unless_it_exists, "1", first.key};
-    for (auto& command : commands_of(first, TtlForm::absolute)) {
-      words.push_back(std::to_string(command.size()));
-      std::ranges::move(command, std::back_inserter(words));
-    }
-    return send(words, {first.key, first.bytes()});
+    return send(command_of(first, TtlForm::absolute, unless_it_exists), {first.key, first.bytes()});
   }
 
   // Writes a further part, unless the key has existed before the first one.
