@@ -1,4 +1,5 @@
 """`starling export` and `starling import` move data between clusters, and from and to Redis."""
+import concurrent.futures
 import contextlib
 import hashlib
 import json
@@ -257,6 +258,19 @@ def bounded_memory(new):
         equal((said["written"], said["kept"]), (1, 199))
 
 
+def overwritten(node, folder):
+    with checks.case("no reader misses a small collection that import --overwrite replaces"):
+        clear(node)
+        keys = [f"h{number}" for number in range(3000)]
+        with node.connect() as connection, concurrent.futures.ThreadPoolExecutor() as pool:
+            connection.pipeline([("HSET", key, "a", 1, "b", 2) for key in keys])
+            cli(node.socket_path, "export", folder / "hashes")
+            importing = pool.submit(cli, node.socket_path, "import", folder / "hashes", "--overwrite")
+            while not importing.done():
+                equal(connection.command("EXISTS", *keys), len(keys))
+            importing.result()
+
+
 def interrupted(new):
     with checks.case("the node is killed during an import: what was counted is there, and a repetition adds the rest"):
         clear(new)
@@ -391,6 +405,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as name:
         bad_files(b)
         damaged_copies(a, place)
         bounded_memory(b)
+        overwritten(b, place)
         interrupted(b)
         busy(a, b, place)
         from_redis(b, place)
