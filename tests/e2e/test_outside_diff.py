@@ -113,6 +113,7 @@ def passwords(node, server, url, folder):
         secret = "redis://:open 'sesame@127.0.0.1:1"
         lines = [(command, secret) for command in commands]
         lines += [(secret,), ("diff", "edge-b", secret), ("diff", ":sesame@host"), ("import", "valkey://u:sesame@host"),
+                  ("diff", "u:sesame@host"), ("import", "u:sesame@host"),
                   ("diff", "redis://host?password=sesame"), ("status", "--password=sesame"), ("redis", "AUHT", "sesame")]
         for done in [node.cli(*words) for words in lines] + [shell(node, "STARLING_ADDR=redis://:sesame@host starling doctor")]:
             assert "sesame" not in done.stderr + (done.stdout if done.returncode == 2 else ""), done

@@ -55,13 +55,15 @@ Member member_of(const Json& row) {
 // Why `member` does not count as equal at `cut`; empty if it does.
 std::string why_not_equal(const Member& member, std::uint64_t cut) {
   const auto frozen = member.is_frozen ? "; it is frozen" : "";
+  const bool is_proven = member.equal_at && *member.equal_at >= cut;
+  // Probes get lost on a full link.
+  if (is_proven && (member.state == "alive" || member.state == "suspect")) return "";
   if (member.state != "alive") {
     const auto heard = member.heard_ago_ms
                            ? "last heard " + age_text(Milliseconds{*member.heard_ago_ms}) + " ago"
                            : std::string{"never heard"};
     return (member.state == "left" ? "it is stopped" : member.state) + ": " + heard;
   }
-  if (member.equal_at && *member.equal_at >= cut) return "";
   if (!member.equal_at) {
     return (member.differs ? "differs, never seen equal" : "not compared yet") +
            std::string{frozen};

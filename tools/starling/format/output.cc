@@ -110,6 +110,13 @@ bool wants_color(std::string_view choice) {
 }
 
 void hide_passwords_in(std::vector<std::string> arguments) {
+  // Without a scheme, "user:password@host" could be a key. These commands take none.
+  for (std::size_t at = 1; at < arguments.size(); ++at) {
+    if (arguments[at - 1] == "diff" || arguments[at - 1] == "import") {
+      if (arguments[at].contains(':') && !arguments[at].contains('/'))
+        arguments[at].insert(0, "//");
+    }
+  }
   arguments_typed = std::move(arguments);
 }
 
