@@ -39,6 +39,13 @@ def status(host):
     return json.loads(host.redis("STARLING", "STATUS"))
 
 
+def check_messages(north, south):
+    with Connection(south.folder / "s", 60) as subscriber:
+        subscriber.command("SUBSCRIBE", "news")
+        north.redis("PUBLISH", "news", "hello")
+        assert subscriber.receive() == [b"message", b"news", b"hello"]
+
+
 def check_progress(hosts, keys, options):
     office, north, south = hosts
     assert north.redis("DEL", "old") == 1
@@ -84,6 +91,7 @@ def main():
             shop.join(office)
         wait_until(lambda: all(len(host.others()) == 2 for host in hosts), 60, "three members")
         assert holders_of_a_write(north, "old", 100) == 2
+        check_messages(north, south)
         north.router.run("tc", "qdisc", "add", "dev", "wan", "root", "tbf", "rate", f"{options.kbit}kbit", "burst", "4k", "latency", "300ms")
         stopping = threading.Event()
         writer = threading.Thread(target=overwrite, args=(north, keys, options.rate, stopping))

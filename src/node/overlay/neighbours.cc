@@ -261,6 +261,15 @@ void Neighbours::dial(core::NodeId id) {
   links_.keep(id, has_told ? member->address : roster_->find(id)->address);
 }
 
+bool Neighbours::needs_forwarding() const {
+  if (is_large_) return true;
+  const auto& stability = shared_.replica.storage.stability;
+  if (links_.up().size() + 1 >= stability.member_count()) return false;
+  return std::ranges::any_of(stability.membership_history().members(), [this](core::NodeId id) {
+    return id != shared_.options.id && !links_.is_up(id) && !is_gone(id);
+  });
+}
+
 bool Neighbours::may_forward_to(core::NodeId id) const {
   if (!is_large_) return links_.is_up(id);
   const auto peer = peers_.find(id);

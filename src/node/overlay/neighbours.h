@@ -55,6 +55,8 @@ class Neighbours {
   void send_claims();
 
   bool is_large() const { return is_large_; }
+  // Whether other members must forward what this node sends to all.
+  bool needs_forwarding() const;
   // The members to which there is a link, in order of ids. Only in a large cluster.
   const std::vector<core::NodeId>& linked() const { return linked_; }
   // False if neither side has ever wanted this link. Many such links appear when addresses change,

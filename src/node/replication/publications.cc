@@ -18,7 +18,9 @@ std::uint64_t bytes_of(const Publication& message) {
 }
 
 void Publications::publish(Publish message) {
-  const auto has_subscribers = [](const auto& peer) { return peer.second.is_interested; };
+  const auto has_subscribers = [this](const auto& peer) {
+    return forwards_ || peer.second.is_interested;
+  };
   if (std::ranges::none_of(peers_, has_subscribers)) return;
   Publication publication{std::move(message.channel), std::move(message.text), message.is_sharded};
   const auto bytes = bytes_of(publication);
@@ -37,8 +39,8 @@ void Publications::publish(Publish message) {
 }
 
 void Publications::end_turn() {
-  if (forwards_ != neighbours_.is_large()) {
-    forwards_ = neighbours_.is_large();
+  if (forwards_ != neighbours_.needs_forwarding()) {
+    forwards_ = !forwards_;
     for (const auto& [id, peer] : peers_) send_interest(id);
   }
   for (auto& queued : std::exchange(due_, {})) {
@@ -54,8 +56,10 @@ void Publications::end_turn() {
 
 void Publications::enqueue(const Queued& queued, core::NodeId to) {
   const auto found = peers_.find(to);
-  if (found == peers_.end() || !found->second.is_interested || !shared_.links.is_up(to)) return;
+  if (found == peers_.end() || !shared_.links.is_up(to)) return;
   auto& peer = found->second;
+  // A peer with links to all members does not know that this node needs it to forward.
+  if (!peer.is_interested && !forwards_) return;
   const auto bytes = bytes_of(queued.message);
   const auto waiting = peer.bytes_queued + peer.bytes_sent - peer.bytes_taken;
   if (waiting >= untold_max && waiting + bytes > limits::publications_waiting_bytes_max) {

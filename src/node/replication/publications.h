@@ -2,7 +2,7 @@
 // Pub/Sub between members. A message is not stored: it reaches the members that are linked now and
 // have subscribers, at most once, and in the order of its publisher. An application often writes a
 // key and then announces the write. So a message waits until its link has taken all earlier
-// writes. In a large cluster it travels to all members, along the tree of its publisher's writes.
+// writes. If its publisher lacks a link, it travels to all members, along the tree of the writes.
 //
 //   application ─Publish─▶ this node ── sync ──▶ rumours, Publication ──▶ linked members with
 //                                                                         subscribers
