@@ -255,7 +255,13 @@ void Node::on(LinkDrained&& event) {
 
 void Node::on(AwaitEquality&&) {
   if (!neighbours_.is_large()) exchange_.on_someone_waits();
-  const bool needs_survey = neighbours_.is_large() || exchange_.has_unproven_member();
+  // All peers of a host on a full link repair with it. The first proof can serve them all.
+  const auto needs_repairs = [this](core::NodeId peer) {
+    const auto* const known = heartbeats_.peer(peer);
+    return known != nullptr && known->covered_at != core::Cut{};
+  };
+  const bool needs_survey = neighbours_.is_large() || exchange_.has_unproven_member() ||
+                            std::ranges::any_of(shared_.links.up(), needs_repairs);
   if (needs_survey && exchange_.may_send_roots())
     surveys_.ask_for_root(exchange_.recent_heartbeat());
 }
