@@ -74,20 +74,20 @@ struct Checked {
 
 // The moment from which members must be equal. By the node's clock, not by ours: the two may
 // differ.
-struct Round {
+struct CheckRound {
   std::uint64_t cut;
   std::uint64_t records_taken;  // From peers, since the node's start.
 };
 
-Outcome<Round> round_from(const Json& status) {
+Outcome<CheckRound> round_from(const Json& status) {
   const auto now = milliseconds_of_stamp(text_field(status, "hlc"));
   if (!now) {
     return trouble("the node's reply to STARLING STATUS has no clock reading",
                    "starling version   (the daemon must have the same version)");
   }
   const auto& counters = part(status, "counters");
-  return Round{cut_after(*now),
-               number_field(counters, "rumours_taken") + number_field(counters, "exchanged_in")};
+  return CheckRound{cut_after(*now), number_field(counters, "rumours_taken") +
+                                         number_field(counters, "exchanged_in")};
 }
 
 // Members are compared one by one. This node may have been equal to one of them, and then have got
