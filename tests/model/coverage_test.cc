@@ -81,8 +81,10 @@ class Chain {
   }
   void deliver(std::size_t write, std::size_t host) {
     const bool had_field = shown(host, field, now_) != 0;
+    const auto before = last_gap(host);
     hosts_[host].met |= only(write);
-    if (had_field && shown(host, field, now_) == 0) hosts_[host].removed_at = now_;
+    if ((had_field && shown(host, field, now_) == 0) || last_gap(host) > before)
+      hosts_[host].removed_at = now_;
   }
 
   void compare_roots(std::size_t host, std::size_t peer, Cut cut) {
@@ -159,6 +161,17 @@ class Chain {
   std::size_t shown(std::size_t host, Key key, Cut cut) const {
     const auto write = met(host, key, cut);
     return key == field && write < met(host, base, cut) ? 0 : write;
+  }
+
+  // The last cut that lacks the field although the cut before has it. In the index, only a removal
+  // makes such a cut.
+  Cut last_gap(std::size_t host) const {
+    for (auto write = writes_.size() - 1; write > 0; --write) {
+      const auto& [writer, key, cut] = writes_[write];
+      if (key == base && shown(host, field, cut) == 0 && shown(host, field, {cut.second - 1}) != 0)
+        return cut;
+    }
+    return {};
   }
 
   void finish(std::size_t left, const Repair& repair) {
