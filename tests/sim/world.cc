@@ -153,7 +153,10 @@ void World::run_calm() {
     add({{"no call is refused without a fault", std::format("{} were", all - refused)}});
   }
   const auto busy = statuses();
-  const auto refused_by = [](const node::Status& one) { return one.counters.rumours_refused; };
+  // The repair that follows an interrupted one may bring a record before its rumour does.
+  const auto refused_by = [](const node::Status& one) {
+    return one.counters.rumours_refused + one.counters.sessions_failed;
+  };
   const bool were_refused = !std::ranges::equal(settled, busy, {}, refused_by, refused_by);
   for (std::size_t i = 0; i < busy.size(); ++i) {
     add(with_excuse(check_no_repair(settled[i], busy[i]),
