@@ -278,7 +278,7 @@ def divergence(cluster):
         equal(lines(cli(a, "why", b"only-a:\xff", "--json", code=NO))[0]["key_b64"], "b25seS1hOv8=")
         equal(json.loads(b.redis("STARLING", "WHY", "fresh"))["equal"], True)
     with checks.case("check names the members that differ, and why: exit 1"):
-        wait_until(lambda: any(row.get("differs") for row in a.status()["members"] if row["name"] == "edge-b"), 60, "a root that differs")
+        wait_until(lambda: b"edge-b   differs" in cli(a, "check", "--all", "--within", "1s", code=NO), 60, "a root that differs")
         text = cli(a, "check", "--all", "--within", "1s", code=NO).decode()
         contains(text, "not equal: ", " !  edge-b   differs", "frozen", "next: starling diff edge-b")
     with checks.case("diff changes no node's data"):
