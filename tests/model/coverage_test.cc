@@ -44,6 +44,7 @@ struct Host {
   stability::Stability stability;
   Writes met = 0;
   Cut removed_at{};
+  std::array<std::optional<Cut>, writes_max + 1> ended{};  // Of the fields that it has removed.
   std::array<stability::Coverage, host_count> coverage{};
 };
 
@@ -80,11 +81,15 @@ class Chain {
     return writes_.size() - 1;
   }
   void deliver(std::size_t write, std::size_t host) {
-    const bool had_field = shown(host, field, now_) != 0;
-    const auto before = last_gap(host);
-    hosts_[host].met |= only(write);
-    if ((had_field && shown(host, field, now_) == 0) || last_gap(host) > before)
-      hosts_[host].removed_at = now_;
+    auto& here = hosts_[host];
+    here.met |= only(write);
+    const auto deleted_by = met(host, base, now_);
+    if (met(host, field, now_) > deleted_by) return;
+    for (std::size_t old = 1; old < deleted_by; ++old) {
+      if (writes_[old].key != field || (here.met & only(old)) == 0 || here.ended[old]) continue;
+      here.ended[old] = writes_[deleted_by].cut;
+      here.removed_at = now_;
+    }
   }
 
   void compare_roots(std::size_t host, std::size_t peer, Cut cut) {
@@ -157,21 +162,12 @@ class Chain {
     }
     return 0;
   }
-  // A field leaves the store with its delete, and no tombstone stays.
+  // A field leaves the store with its delete, and no tombstone stays. As in the index, only that
+  // removal takes it out of cuts: a delete that arrives after a later version changes none.
   std::size_t shown(std::size_t host, Key key, Cut cut) const {
     const auto write = met(host, key, cut);
-    return key == field && write < met(host, base, cut) ? 0 : write;
-  }
-
-  // The last cut that lacks the field although the cut before has it. In the index, only a removal
-  // makes such a cut.
-  Cut last_gap(std::size_t host) const {
-    for (auto write = writes_.size() - 1; write > 0; --write) {
-      const auto& [writer, key, cut] = writes_[write];
-      if (key == base && shown(host, field, cut) == 0 && shown(host, field, {cut.second - 1}) != 0)
-        return cut;
-    }
-    return {};
+    const auto ended = hosts_[host].ended[write];
+    return ended && *ended <= cut ? 0 : write;
   }
 
   void finish(std::size_t left, const Repair& repair) {
