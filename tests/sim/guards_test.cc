@@ -186,15 +186,16 @@ TEST_CASE("if a node with a new id does not know who was forgotten, a promise is
 }
 
 // With seed 1670, an expelled host takes a new id at a member that has not heard of the expulsion.
-// Open: in the run with that very seed, the checker also objects with the guard. The expelled host
-// reads writes of its own copy there, which is expelled too.
+// It is kept apart from its copy: the checker would take that copy's writes for those of a member.
 Plan of_eight(std::uint64_t seed) {
   auto plan = make_plan({.seed = 1670, .hosts = 8});
   plan.seed = seed;
+  plan.shut.emplace(2, 8);
+  plan.shut.emplace(8, 2);
   return plan;
 }
 TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
-  CHECK(found_without(core::Guard::expelled_invitees, of_eight, 1671) != "");
+  CHECK(found_without(core::Guard::expelled_invitees, of_eight, 1670) != "");
 }
 
 // The two copies never meet, so only other members can notice them.
