@@ -195,14 +195,14 @@ TEST_CASE("random bytes are refused") {
 
 // The layout of a rumours frame, in words: 0 table, 1 root pointer, 2 to 5 head, 6 pointer to the
 // body, 7 first sequence, 8 flag and route, 9 origin, 10 follows, 11 pointer to the records,
-// 12 tag of the list, then two pointers for each.
+// 12 pointer to Thinned, 13 tag of the list, then two pointers for each.
 TEST_CASE("malicious pointers are refused without large allocations") {
   const auto refused = [](const Bytes& bytes) {
     const auto decoded = measured(decode_frame, bytes);
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
   constexpr std::size_t records_at = 11;
-  constexpr std::size_t first_record_at = 13;
+  constexpr std::size_t first_record_at = 14;
   const auto honest = encode_frame({{1}, gossip::Rumours{1, golden::records()}}, cluster);
   REQUIRE_FALSE(refused(honest));
 
@@ -213,7 +213,7 @@ TEST_CASE("malicious pointers are refused without large allocations") {
   }
   SUBCASE("a list that claims 2^29 - 1 elements of the expected type") {
     auto bytes = honest;
-    set_word(bytes, records_at + 1, word_at(bytes, records_at + 1) | 0x7FFF'FFFC);
+    set_word(bytes, records_at + 2, word_at(bytes, records_at + 2) | 0x7FFF'FFFC);
     CHECK(refused(bytes));
   }
   SUBCASE("a far pointer to itself") {
