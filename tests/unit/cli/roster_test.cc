@@ -27,9 +27,11 @@ TEST_CASE("a member is equal if its root matched at the requested cut or later")
   CHECK_FALSE(verdict_on({other("edge-b", std::nullopt)}).is_equal());
 }
 
-TEST_CASE("a member that was equal and differs now is not equal") {
+TEST_CASE("a member that differs now is equal only with a proof for the requested cut") {
   auto member = other("edge-b", cut + 1);
   member.differs = true;
+  CHECK(verdict_on({member}).is_equal());
+  member.equal_at = cut - 1;
   const auto verdict = verdict_on({member});
   CHECK_FALSE(verdict.is_equal());
   CHECK(verdict.doubts.at(0).why.contains("differs"));
