@@ -182,10 +182,6 @@ class Index {
   // come from any snapshot taken since that cut was applied.
   std::vector<KeyHead> as_of(const core::Range& range, std::vector<KeyHead> newest,
                              core::Cut cut) const;
-  // The version of `key` as of `cut`, given the newest stored one.
-  std::optional<core::RecordHead> version_at(core::BytesView key,
-                                             const std::optional<core::RecordHead>& newest,
-                                             core::Cut cut) const;
 
   // ---- the kept sketch --------------------------------------------------------------------------
   // Cells [from, to) of the sketch of the set as of `cut`, which must be kept. None if there are

@@ -169,19 +169,6 @@ std::vector<KeyHead> Index::as_of(const Range& range, std::vector<KeyHead> newes
   return result;
 }
 
-std::optional<RecordHead> Index::version_at(BytesView key, const std::optional<RecordHead>& newest,
-                                            Cut cut) const {
-  const auto& tree = inside_->tree;
-  Shown shown{cut, inside_->settling};
-  shown.on_version(newest);
-  tree.changes().visit_chain(tree.latest_beside(key), ChangeLog::nowhere,
-                             [&](const auto& change, auto) {
-                               if (change.key == key) shown.on_change(change);
-                             });
-  const auto head = shown.head();
-  return head && !has_passed(key, *head) ? head : std::nullopt;
-}
-
 // ---- the kept sketch ----------------------------------------------------------------------------
 
 std::optional<Sketch> Index::sketch_part(std::size_t from, std::size_t to, Cut cut) const {

@@ -261,14 +261,6 @@ void check_sums(const Replica& replica, Cut cut, const Set& expected) {
       }
     }
   }
-  for (const auto& key : all_keys()) {
-    const auto at = expected.find(key);
-    const auto stored = replica.newest.find(key);
-    const auto newest =
-        stored == replica.newest.end() ? std::nullopt : std::optional{stored->second};
-    RC_ASSERT(replica.index.version_at(key, newest, cut) ==
-              (at == expected.end() ? std::nullopt : std::optional{at->second}));
-  }
 }
 
 // Checks a random part of the sketch.

@@ -84,9 +84,6 @@ TEST_CASE("a listing of the newest records is converted to the set as of a cut")
       {plain[0], head_at(99'000)}, {plain[1], head_at(97'500)}, {fresh, head_at(99'000)}};
   CHECK(index.as_of(core::all_keys(), listed, newest) ==
         std::vector<KeyHead>{{plain[0], head_at(1'000)}, {plain[1], head_at(97'500)}});
-  CHECK(index.version_at(plain[0], head_at(99'000), newest) == head_at(1'000));
-  CHECK_FALSE(index.version_at(fresh, head_at(99'000), newest).has_value());
-  CHECK(index.version_at(plain[2], head_at(1'000), newest) == head_at(1'000));
 }
 
 TEST_CASE("a listing from before a later write still gives the set as of the cut") {

@@ -21,6 +21,14 @@ using testing::now_ms;
 using testing::plain;
 using testing::roomy;
 
+std::optional<core::RecordHead> version_at(const Index& index, const core::Bytes& key,
+                                           std::optional<core::RecordHead> stored, core::Cut cut) {
+  std::vector<KeyHead> listed;
+  if (stored) listed.push_back({key, *stored});
+  listed = index.as_of({key, key + '\0'}, listed, cut);
+  return listed.empty() ? std::nullopt : std::optional{listed.front().head};
+}
+
 }
 
 TEST_CASE("a cut is applied a second and a half after its second ended") {
@@ -73,8 +81,8 @@ TEST_CASE("a version that beats an amended older one is shown from its own cut o
   index.on_change(plain[0], old, amended);
   index.on_change(plain[0], amended, late);
   index.advance(core::Hlc::from_ms(101'500));
-  CHECK(index.version_at(plain[0], late, {97}) == old);
-  CHECK(index.version_at(plain[0], late, {98}) == late);
+  CHECK(version_at(index, plain[0], late, {97}) == old);
+  CHECK(version_at(index, plain[0], late, {98}) == late);
   CHECK(index.root({98}) == index.root({100}));
   CHECK(index.root({98}) == index.newest());
   CHECK(index.root({97}) != index.newest());
@@ -98,7 +106,7 @@ TEST_CASE("a removed record is in no cut, also while its old change waits behind
   REQUIRE(index.oldest_cut() == core::Cut{94});
   index.on_removed(key, late);
   const auto before = index.root({94});
-  CHECK_FALSE(index.version_at(key, std::nullopt, {94}));
+  CHECK_FALSE(version_at(index, key, std::nullopt, {94}));
   CHECK(index.as_of({key, key + '\0'}, {}, {94}).empty());
   index.on_change(key, std::nullopt, head_at(100'000));
   index.on_loser(key, head_at(100'000), head_at(97'000));
@@ -154,7 +162,7 @@ TEST_CASE("a passed record leaves every cut, and its boundary disappears") {
   CHECK(index.newest().count == 6);
   CHECK(index.leaves() == leaves - 1);
   CHECK(index.has_passed(low[1], deleted));
-  CHECK(index.version_at(low[1], deleted, {99}) == std::nullopt);
+  CHECK(version_at(index, low[1], deleted, {99}) == std::nullopt);
   CHECK(index.as_of(core::all_keys(), {{low[1], deleted}}, {99}).empty());
 
   // Removing the passed record, or receiving an older version late, does not change the tree.
