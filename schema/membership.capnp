@@ -60,14 +60,14 @@ struct Claims {
 
 enum Question {
   # What a datagram asks or answers (node.capnp). Its `sequence` is drawn by the node that asks first,
-  # which forgets it at the end of its period.
+  # which forgets it after eight periods.
   none @0;
   ping @1;
   # Answered by an ack with the same sequence.
   ack @2;
   pingRequest @3;
   # "Ping the target for me, and send me an ack with this sequence when it answers." Otherwise there is
-  # no answer.
+  # no answer. A helper that reaches the target only through another one passes the request on.
 }
 
 struct RosterEntry {

@@ -47,6 +47,8 @@ struct Datagram {
   isUnanswered @13 :Bool;
   # The receiver has answered none of the sender's last questions by datagram. So it should send over
   # the link, as the sender does.
+  hops @14 :UInt8;
+  # In a ping request only: how many helpers have passed it on.
 }
 
 struct Frame {

@@ -322,9 +322,14 @@ void Membership::on_ack(const Ack& ack, core::NodeId sender, core::Instant now, 
     // normal period.
     next_period_ = std::min(next_period_, now + options_.period);
   } else if (const auto relay = relays_.take(ack.sequence)) {
+    if (now >= relay->until) return;
+    if (relay->asker == self_.id) {
+      table_.reached_through(relay->target, sender == relay->target ? core::NodeId{} : sender);
+      return table_.heard(relay->target, now);
+    }
     answer(relay->asker, relay->address, Ack{relay->sequence}, effects);
     // With it, the member refutes what the asker may believe.
-    if (const auto* target = table_.find(sender)) add_claim(target->claim(), effects);
+    if (const auto* target = table_.find(relay->target)) add_claim(target->claim(), effects);
   }
 }
 
@@ -332,14 +337,19 @@ void Membership::on_ping_request(const Address& from, core::NodeId sender,
                                  const PingRequest& request, core::Instant now, Effects& effects) {
   relays_.expire(now);
   const auto sequence = next_sequence();
-  const auto until = now + options_.period * health_multiplier_max;
-  if (!relays_.add(sequence, {sender, from, request.sequence, until})) return;
+  const auto until = now + round_trip_max();
+  if (!relays_.add(sequence, {sender, from, request.sequence, until, request.target})) return;
   const auto* known = table_.find(request.target);
   const auto& address = known != nullptr ? known->address : request.target_address;
   // The asker's datagram has not arrived there, so the link is the better way.
   send(request.target, address, Ping{sequence, request.target}, effects, true);
   // The target may hold an old claim about the asker, and have no other way to hear the new one.
   if (const auto* asker = table_.find(sender)) add_claim(asker->claim(), effects);
+  const auto* const next = known != nullptr ? helper_of(*known) : nullptr;
+  if (next != nullptr && next->id != sender &&
+      request.hops < core::limits::small_cluster_peers_max) {
+    ask_helper(*next, *known, sequence, static_cast<std::uint8_t>(request.hops + 1), effects);
+  }
 }
 
 // ---- probing ------------------------------------------------------------------------------------
@@ -379,7 +389,8 @@ void Membership::begin_period(core::Instant now, Effects& effects) {
   next_period_ = now + pause;
   const auto target = neighbours_ ? next_neighbour(now) : next_target(now);
   if (!target && !neighbours_ && table_.alive_count() > 0) {
-    next_period_ = table_.heard_longest_ago() + silence_allowed() - (period - pause);
+    const auto due = table_.heard_longest_ago() + silence_allowed() - (period - pause);
+    if (due > now) next_period_ = due;
   }
   if (target) {
     probe_.begin({*target, next_sequence(), stretched(options_.ack_timeout)}, now);
@@ -389,7 +400,11 @@ void Membership::begin_period(core::Instant now, Effects& effects) {
   // Also ping one dead or left member. No answer is awaited: an answer would refute the claim.
   if (const auto gone = table_.next_gone(gone_probed_)) {
     gone_probed_ = *gone;
-    send(*gone, table_.find(*gone)->address, Ping{next_sequence(), *gone}, effects);
+    const auto& member = *table_.find(*gone);
+    send(*gone, member.address, Ping{next_sequence(), *gone}, effects);
+    // Seldom, because a member may be gone for months.
+    const auto* const helper = helper_of(member);
+    if (helper != nullptr && prng_.chance(1, 4)) ask_helper(*helper, member, sequence_, 0, effects);
   }
 }
 
@@ -414,7 +429,10 @@ std::optional<core::NodeId> Membership::next_target(core::Instant now) {
 }
 
 bool Membership::needs_probe(const Member& member, core::Instant now) const {
-  const bool was_just_heard = now < member.heard_at + silence_allowed() * 3 / 4;
+  // Its helper probes it, too. Each probe of ours puts two more messages on the line of that hub.
+  const auto* const helper = helper_of(member);
+  const bool is_watched = helper != nullptr && helper->state == MemberState::alive;
+  const bool was_just_heard = now < member.heard_at + silence_allowed() * 3 / (is_watched ? 1 : 4);
   return !member.is_gone() && (member.state != MemberState::alive || !was_just_heard);
 }
 
@@ -440,20 +458,28 @@ void Membership::ask_helpers(core::Instant now, Effects& effects) {
   // The datagram was lost, and others may be, too.
   send(target->id, target->address, Ping{probe_.sequence(), target->id}, effects, true);
   for (const auto helper : helpers) {
-    const PingRequest request{probe_.sequence(), target->id, target->address};
-    send(helper, table_.find(helper)->address, request, effects, true);
-    if (target->state != MemberState::alive) add_claim(target->claim(), effects);
+    ask_helper(*table_.find(helper), *target, probe_.sequence(), 0, effects);
   }
+}
+
+void Membership::ask_helper(const Member& helper, const Member& target, std::uint32_t sequence,
+                            std::uint8_t hops, Effects& effects) {
+  send(helper.id, helper.address, PingRequest{sequence, target.id, target.address, hops}, effects,
+       true);
+  if (target.state != MemberState::alive) add_claim(target.claim(), effects);
+}
+
+const Member* Membership::helper_of(const Member& target) const {
+  const auto* const helper = neighbours_ ? nullptr : table_.find(target.helper);
+  return helper != nullptr && !helper->is_gone() ? helper : nullptr;
 }
 
 // Random members, and the one that has reached the target before: perhaps no other can.
 std::vector<core::NodeId> Membership::pick_helpers(const Member& target) {
   if (neighbours_) return {};
   auto helpers = order_.pick(table_, options_.helpers, target.id);
-  const auto* proven = table_.find(target.helper);
-  if (proven == nullptr || proven->is_gone() || std::ranges::contains(helpers, proven->id)) {
-    return helpers;
-  }
+  const auto* const proven = helper_of(target);
+  if (proven == nullptr || std::ranges::contains(helpers, proven->id)) return helpers;
   if (helpers.size() == options_.helpers) helpers.pop_back();
   helpers.push_back(proven->id);
   return helpers;
@@ -465,6 +491,17 @@ void Membership::conclude_probe(core::Instant now, Effects& effects) {
   probe_.end();
   const auto* target = table_.find(probe_.target());
   if (target == nullptr || target->is_gone() || target->heard_at >= probe_.begun_at()) return;
+  relays_.expire(now);
+  relays_.add(probe_.sequence(),
+              {self_.id, {}, 0, probe_.begun_at() + round_trip_max(), target->id});
+  // An answer over several links is often late. If the member is dead, its helper notices that.
+  const auto* const helper = helper_of(*target);
+  const auto round = options_.period * static_cast<std::int64_t>(group_size());
+  if (helper != nullptr && helper->state == MemberState::alive &&
+      target->state == MemberState::alive &&
+      now < target->heard_at + 2 * round + round_trip_max()) {
+    return;
+  }
   // Without helpers, one lost packet on the link would be enough. So a neighbour is asked twice.
   if (neighbours_ && target->state == MemberState::alive &&
       std::exchange(doubted_, target->id) != target->id) {

@@ -60,6 +60,11 @@ class Membership {
   // Any other packet from a member also shows that it is alive, and so does one that other members
   // received at that time.
   void on_heard(core::NodeId id, core::Instant at) { table_.heard(id, at); }
+  // The member's own link carries data, so it needs no helper.
+  void on_frame(core::NodeId id, core::Instant now) {
+    table_.heard(id, now);
+    table_.reached_through(id, {});
+  }
   // Applies the claims of a peer's Introduction. An error changes nothing.
   core::Result<void> add(std::span<const MemberUpdate> updates, core::Instant now,
                          Effects& effects);
@@ -125,6 +130,10 @@ class Membership {
   std::optional<core::NodeId> next_neighbour(core::Instant now);
   bool needs_probe(const Member& member, core::Instant now) const;
   void ask_helpers(core::Instant now, Effects& effects);
+  void ask_helper(const Member& helper, const Member& target, std::uint32_t sequence,
+                  std::uint8_t hops, Effects& effects);
+  // The living member through which the last answer of `target` came; null: none.
+  const Member* helper_of(const Member& target) const;
   void conclude_probe(core::Instant now, Effects& effects);
   std::vector<core::NodeId> pick_helpers(const Member& target);
   bool were_helpers_silent() const;
@@ -137,6 +146,8 @@ class Membership {
             bool by_link = false);
   std::uint32_t next_sequence();
   std::size_t transmissions_max() const;
+  // Beyond this, nobody waits for the answer to a ping.
+  core::Duration round_trip_max() const { return options_.period * health_multiplier_max; }
   std::size_t group_size() const { return table_.alive_count() + 1; }
   core::Duration stretched(core::Duration duration) const { return duration * (poor_health_ + 1); }
   void change_health(std::int64_t worse);

@@ -86,6 +86,7 @@ struct PingRequest {
   std::uint32_t sequence = 0;
   core::NodeId target;
   Address target_address;
+  std::uint8_t hops = 0;  // How many helpers have passed it on.
   friend bool operator==(const PingRequest&, const PingRequest&) = default;
 };
 

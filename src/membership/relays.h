@@ -1,5 +1,6 @@
 #pragma once
-// Pings that this node sent on behalf of other members, until they are answered or expire.
+// Pings that this node sent on behalf of other members, and its own that are overdue, until they
+// are answered or expire.
 
 #include <cstdint>
 #include <map>
@@ -18,6 +19,7 @@ class Relays {
     Address address;             // The asker's address.
     std::uint32_t sequence = 0;  // From the PingRequest; the Ack to the asker carries it.
     core::Instant until;
+    core::NodeId target{};
   };
 
   // `sequence` is that of our own ping. Returns false and stores nothing when too many are open.

@@ -52,6 +52,7 @@ void fields(auto& pass, Is<membership::PingRequest> auto& request) {
   pass(FIELD(Sequence), request.sequence);
   pass(FIELD(Target), request.target);
   pass(FIELD(TargetAddress), request.target_address, address);
+  pass(FIELD(Hops), request.hops);
 }
 
 void fields(auto& pass, Is<membership::RosterEntry> auto& entry) {

@@ -135,6 +135,29 @@ TEST_CASE("a node that was isolated for long is alive to all again within second
   }
 }
 
+TEST_CASE("members of a slow chain stay alive for each other, and learn of a crash and a return") {
+  for (std::uint64_t seed = 0; seed < 10; ++seed) {
+    CAPTURE(seed);
+    Group group{5, seed};
+    group.passes = [](std::size_t from, std::size_t to) {
+      return from == to + 1 || to == from + 1;
+    };
+    group.delay_min = 150ms;
+    group.run(2min);
+    group.changes.clear();
+    group.run(5min);
+    CHECK(group.changes.empty());
+    for (std::size_t i = 0; i < 5; ++i) CHECK(group.all_see(i, MemberState::alive));
+    group.crash(4);
+    group.run(1min);
+    CHECK(group.all_see(4, MemberState::dead));
+    group.start(4, 1000);
+    group.introduce(4);
+    group.run(2min);
+    for (std::size_t i = 0; i < 5; ++i) CHECK(group.all_see(i, MemberState::alive));
+  }
+}
+
 TEST_CASE("a healthy group sends two datagrams a second for each node") {
   Group group{5, 8};
   group.run(20s);

@@ -87,6 +87,7 @@ class Group {
   // Decides whether a datagram from the first node to the second is delivered.
   std::function<bool(std::size_t, std::size_t)> passes = [](auto, auto) { return true; };
   std::uint64_t loss_percent = 0;
+  core::Duration delay_min = 1ms;
   std::vector<StateChange> changes;
   std::vector<std::pair<std::size_t, std::uint64_t>> persisted;
   std::size_t datagrams = 0;
@@ -154,7 +155,8 @@ class Group {
     for (const auto& [to, node] : nodes_) {
       if (address_of(to) != send.to || !passes(from, to)) continue;
       if (prng_.chance(loss_percent, 100)) continue;
-      const auto delay = 1ms + core::Duration{static_cast<std::int64_t>(prng_.below(20'000'000))};
+      const auto delay =
+          delay_min + core::Duration{static_cast<std::int64_t>(prng_.below(20'000'000))};
       in_flight_.emplace(std::pair{now_ + delay, ++sent_}, Arrival{from, to, send.part});
     }
   }
