@@ -56,6 +56,7 @@ class CommandsOfScript final : public ScriptCommands {
       reply.error(complaint);
       return std::nullopt;
     }
+    if (auto limit = limit_reached_by(request); !limit.empty()) return limit;
     if (command->name == "wait") {  // No peer can have what a script writes before it has ended.
       reply.integer(0);
       return std::nullopt;
@@ -116,11 +117,19 @@ class CommandsOfScript final : public ScriptCommands {
     if (!is_callable || command->has(flag_script)) {
       return "ERR This Redis command is not allowed from script";
     }
-    if (auto too_large = size_complaint(request); !too_large.empty()) return too_large;
     if (command->has(flag_readonly) || immediate != nullptr) return {};
     if (!may_write_) return "ERR Write commands are not allowed from read-only scripts.";
     if (!command->has(flag_write)) return {};  // PUBLISH.
-    const auto refused = call_.records.refusal(command->needs_room());
+    const auto refused = call_.records.refusal(false);
+    return refused ? text_of(*refused) : std::string{};
+  }
+
+  // Such a command stops the script as a whole. Otherwise a full disk would take the DEL of a key,
+  // and refuse the write that fills it again.
+  std::string limit_reached_by(const Request& request) const {
+    if (auto too_large = size_complaint(request); !too_large.empty()) return too_large;
+    if (!request.command->has(flag_write)) return {};
+    const auto refused = call_.records.refusal(request.command->needs_room());
     return refused ? text_of(*refused) : std::string{};
   }
 

@@ -340,7 +340,17 @@ TEST_CASE("while writes are refused, scripts can read, and delete if deletes are
   server.node.refuses = node::Refusal::disk_full;
   server.node.refuses_only_growth = true;
   CHECK(eval(server, "return redis.call('set', 'a', 1)").contains("disk is"));
+  CHECK(
+      eval(server, "redis.call('del', 'lock') redis.pcall('sadd', 'lock', 1)").contains("disk is"));
   CHECK(eval(server, release_lock, {"lock"}, {"mine"}) == ":1\r\n");
+}
+
+TEST_CASE("a script whose write is too large does not keep its delete") {
+  FakeServer server;
+  server.ask("SET old v");
+  CHECK(eval(server, "redis.call('del', 'old') redis.call('set', string.rep('k', 70000), 1)")
+            .starts_with("-"));
+  CHECK(server.ask("GET old") == bulk("v"));
 }
 
 TEST_CASE("a read-only script cannot write") {
