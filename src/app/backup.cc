@@ -8,11 +8,14 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <set>
 #include <sstream>
 #include <utility>
 #include <vector>
 
 #include "app/identity.h"
+#include "core/little_endian.h"
+#include "merkle/hash.h"
 #include "store/durable_files.h"
 
 namespace starling::app {
@@ -29,6 +32,7 @@ constexpr auto mark_name = "RESTORING";
 constexpr auto for_client_name = "backup-for-client";
 constexpr auto current_name = "CURRENT";  // Each store of RocksDB has this file.
 constexpr std::size_t manifest_bytes_max = 4096;
+constexpr std::size_t checksum_block_bytes = 64 * 1024;  // Part of the format.
 
 std::unexpected<core::Error> failure(const std::string& what, const std::error_code& error) {
   return core::fail(core::Errc::io, what + ": " + error.message());
@@ -66,12 +70,46 @@ core::Result<void> give_to_owner(const fs::path& data_dir) {
   return {};
 }
 
+// RocksDB takes a damaged log for one that a crash has cut off, and silently drops the rest of it.
+core::Result<std::string> checksum_of(const fs::path& folder) {
+  std::error_code error;
+  std::set<fs::path> files;
+  for (const auto& entry : fs::directory_iterator{folder, error}) files.insert(entry.path());
+  if (error) return failure(folder, error);
+  std::uint64_t sum = 0;
+  const auto add = [&sum](core::BytesView bytes) {
+    sum = merkle::value_hash(core::little_endian(sum) +
+                             core::little_endian(merkle::value_hash(bytes)));
+  };
+  std::string block(checksum_block_bytes, '\0');
+  for (const auto& path : files) {
+    add(path.filename().string());
+    std::ifstream file{path, std::ios::binary};
+    while (file) {
+      file.read(block.data(), static_cast<std::streamsize>(block.size()));
+      add({block.data(), static_cast<std::size_t>(file.gcount())});
+    }
+    if (!file.eof()) return failure(path, last_error());
+  }
+  return core::to_hex(sum);
+}
+
+// Also verifies the checksum.
 core::Result<Manifest> read_manifest(const fs::path& path) {
   std::ifstream file{path / manifest_name, std::ios::binary};
   std::string text(manifest_bytes_max, '\0');
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<std::size_t>(file.gcount()));
-  return parse_manifest(text);
+  auto manifest = parse_manifest(text);
+  if (!manifest || manifest->checksum.empty()) return manifest;
+  const auto found = checksum_of(path / store_name);
+  if (!found) return std::unexpected(found.error());
+  if (*found == manifest->checksum) return manifest;
+  return core::fail(
+      core::Errc::corrupt,
+      "it is damaged: a file in store/ was changed, added or lost. Use another backup. If there is "
+      "none, remove "
+      "the line \"checksum\" from its manifest: writes and deletes may then be missing");
 }
 
 bool is_backup(const fs::path& folder) {
@@ -121,10 +159,10 @@ core::Result<void> prepare(const fs::path& data_dir, bool holds_backup) {
 
 std::string to_text(const Manifest& manifest) {
   std::ostringstream text;
-  text << "format " << format << "\ncluster " << core::to_hex(manifest.cluster.value) << "\nnode "
-       << core::to_text(manifest.node) << "\nname " << manifest.name << "\ncut "
-       << manifest.cut.second << "\ntime " << manifest.time.ms << "\nversion " << manifest.version
-       << "\n";
+  text << "format " << format << "\nchecksum " << manifest.checksum << "\ncluster "
+       << core::to_hex(manifest.cluster.value) << "\nnode " << core::to_text(manifest.node)
+       << "\nname " << manifest.name << "\ncut " << manifest.cut.second << "\ntime "
+       << manifest.time.ms << "\nversion " << manifest.version << "\n";
   return text.str();
 }
 
@@ -154,11 +192,12 @@ core::Result<Manifest> parse_manifest(const std::string& text) {
                   .name = words["name"],
                   .cut = {number("cut")},
                   .time = {static_cast<std::int64_t>(number("time"))},
-                  .version = words["version"]};
+                  .version = words["version"],
+                  .checksum = words["checksum"]};
 }
 
 core::Result<void> back_up(const store::RocksStore& store, const std::string& folder,
-                           const Manifest& manifest) {
+                           Manifest manifest) {
   const fs::path path{folder};
   std::error_code error;
   if (!fs::create_directory(path, error)) {
@@ -168,6 +207,9 @@ core::Result<void> back_up(const store::RocksStore& store, const std::string& fo
   fs::permissions(path, fs::perms::owner_all, error);
   if (error) return failure(folder, error);
   if (auto made = store.checkpoint((path / store_name).string()); !made) return made;
+  const auto checksum = checksum_of(path / store_name);
+  if (!checksum) return std::unexpected(checksum.error());
+  manifest.checksum = *checksum;
   if (auto written = write_file(path / manifest_name, to_text(manifest)); !written) return written;
   if (auto durable = make_durable(path); !durable) return durable;
   return make_durable(path / "..");  // Holds the entry of the new directory.

@@ -2,8 +2,8 @@
 // Backup and restore. A backup is a directory with a checkpoint of the store and a manifest that
 // says which node it comes from.
 //
-//   DIR/manifest      lines "word value": format 1, cluster, node, name, cut, time, version
-//   DIR/store/        a checkpoint of RocksDB; immutable files may be hard links
+//   DIR/manifest      lines "word value": format 1, checksum, cluster, node, name, cut, time,
+//   version DIR/store/        a checkpoint of RocksDB; immutable files may be hard links
 //
 // The daemon may write to its own directories only. So `starling backup` lets it make the backup
 // inside the data directory, and copies it to its place with the rights of its user.
@@ -29,6 +29,8 @@ struct Manifest {
   core::Cut cut;  // The newest applied cut: the backup holds all writes stamped up to it.
   core::WallTime time;
   std::string version;  // The daemon's version.
+  // Of the names and contents of the store's files; back_up() sets it. Empty: not verified.
+  std::string checksum{};
 };
 
 std::string to_text(const Manifest& manifest);
@@ -37,7 +39,7 @@ core::Result<Manifest> parse_manifest(const std::string& text);
 // Blocks, so it runs on a worker thread. `folder` must not exist yet. An error is text for the
 // user.
 core::Result<void> back_up(const store::RocksStore& store, const std::string& folder,
-                           const Manifest& manifest);
+                           Manifest manifest);
 
 // Blocks. Makes a backup inside `data_dir`, for a client that copies it to another place and then
 // removes it. Replaces one that a client has left behind. Returns its path.
@@ -49,7 +51,7 @@ void remove_backup_for_client(const std::string& data_dir);
 
 // Blocks. Copies the backup into `data_dir`, which must be empty or not exist, or be the folder of
 // the backup itself. At its next start the node takes a new id. All files get the owner of
-// `data_dir`. Returns the manifest of the backup.
+// `data_dir`. Returns the manifest of the backup. A damaged one is refused before the first write.
 core::Result<Manifest> restore(const std::string& folder, const std::string& data_dir);
 
 // Blocks. Makes a store with the backup's data in the empty directory `data_dir`, for a node that

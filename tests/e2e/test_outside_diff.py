@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -89,6 +90,14 @@ def copies(node, stranger, server, url, folder):
                 wait_until(lambda: '"GET"' in monitor.receive(), 30, "the first look", interval=0)
                 server.command("SET", "cfg:value", "b")
                 contains(comparing.communicate()[0], " 0 keys differ; 1 in flight")
+    with checks.case("a backup whose log is cut off is restored only without its checksum"):
+        torn = shutil.copytree(backup, folder / "torn")
+        os.truncate(max(torn.rglob("*.log"), key=os.path.getsize), 1)
+        restore = ("restore", torn, "--data-dir", folder / "restored")
+        for words in ("diff", torn), restore:
+            contains(node.cli(*words).stderr, "damaged", 'remove the line "checksum"')
+        (torn / "manifest").write_text(re.sub("checksum .*\n", "", (torn / "manifest").read_text()))
+        node.cli(*restore, check=True)
     with checks.case("a damaged file or backup gives an error, never a result"):
         file.write_bytes(file.read_bytes().replace(b"xxa", b"xxc"))
         for table in backup.rglob("*.sst"):

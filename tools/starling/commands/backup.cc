@@ -58,8 +58,9 @@ Outcome<Exit> run(const Restore& command, Context context) {
   if (!command.config.empty()) words.insert(words.end(), {"--config", command.config});
   context.output.flush();
   if (exit_code_of(words) != 0) {
-    return trouble("nothing was restored",
-                   "starling restore DIR --data-dir D, with an empty directory D");
+    return trouble(
+        "nothing was restored",
+        "starling restore DIR --data-dir D, with a whole backup DIR and an empty directory D");
   }
   return Exit::yes;
 }
