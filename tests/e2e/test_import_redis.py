@@ -141,6 +141,13 @@ def run(node, port, server, keys, folder):
     with checks.case("a key that the node refuses is named, and stops no other"):
         server.pipeline([("SELECT", 8), ("SET", "ageless", "v", "EX", 10**15), ("SET", "plain", "v")])
         contains(node.cli("import", f"{url}/8").stdout, "left out ageless", "1 key written")
+    with checks.case("the first Ctrl-C waits for the end of a large key"), node.connect(60) as client:
+        server.pipeline([("SELECT", 12), ("SADD", "large", *range(60_000))])
+        client.command("SELECT", 12)
+        with subprocess.Popen([node.cluster.binary("starling"), "--addr", node.socket_path, "import", f"{url}/12"]) as importing:
+            wait_until(lambda: client.command("EXISTS", "large"), 60, "the first part", interval=0.001)
+            importing.send_signal(signal.SIGINT)
+        equal(client.command("SCARD", "large"), 60_000)
     with checks.case("a HyperLogLog is named"):
         server.pipeline([("SELECT", 10), ("PFADD", "visitors", "ada"), ("SET", "text", "HYLL is only how this begins")])
         contains(node.cli("import", f"{url}/10", check=True).stdout, "HyperLogLog visitors", "PFCOUNT", "; 1 HyperLogLog ")

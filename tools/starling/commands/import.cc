@@ -418,7 +418,6 @@ Outcome<void> catch_up(RedisSource& source, const RedisSource::Take& take) {
 
 Outcome<void> follow(RedisSource& source, const RedisSource::Take& take, Importer& importer,
                      Output& output) {
-  defer_signals(SA_RESTART);
   output.end_progress();
   output.note(
       "all keys are read, and changes follow: stop the writers of the server, then press Ctrl-C");
@@ -441,12 +440,17 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
   for (const auto database : source->databases()) {
     if (auto done = mirror.enter(database); !done) return done;
   }
-  const auto take = std::bind_front(&Mirror::take, &mirror);
-  if (auto done = source->read_all(take); !done) return done;
+  const RedisSource::Take take = std::bind_front(&Mirror::take, &mirror);
+  const RedisSource::Take take_until_signal = [&](SourceKey found) -> Outcome<void> {
+    if (is_told_to_end == 0 || (found.part && !found.part->is_first)) return take(std::move(found));
+    return trouble("it was interrupted", "the same command with --overwrite");
+  };
+  defer_signals(SA_RESTART);
+  if (auto done = source->read_all(take_until_signal); !done) return done;
   if (command.follows) {
     if (auto done = follow(*source, take, importer, context.output); !done) return done;
   }
-  if (auto done = catch_up(*source, take); !done) return done;
+  if (auto done = catch_up(*source, command.follows ? take : take_until_signal); !done) return done;
   context.output.end_progress();
   if (!command.follows)
     context.output.note("what the server gets from now on is not imported; --follow would go on");
