@@ -135,11 +135,11 @@ std::optional<Collection::Arrival> Collection::arrival() {
   // frontier has passed its first look. Most keys are never replaced, and must not depend on that.
   constexpr std::chrono::seconds lag_usual{1};
   constexpr std::chrono::seconds lag_max{10};
-  if (base_ && stability::is_replacement(key_, *base_)) {
-    return Arrival{entry_.floor.hlc, age_of(held) + lag_usual};
-  }
-  if (age_of(newest.hlc) > lag_max) return std::nullopt;
-  return Arrival{entry_.floor.hlc, lag_usual};
+  // The frontier of a writer that is down stands still, and nothing more will arrive.
+  constexpr std::chrono::seconds lag_max_if_replaced{60};
+  const bool was_replaced = base_ && stability::is_replacement(key_, *base_);
+  if (age_of(newest.hlc) > (was_replaced ? lag_max_if_replaced : lag_max)) return std::nullopt;
+  return Arrival{entry_.floor.hlc, was_replaced ? age_of(held) + lag_usual : lag_usual};
 }
 
 // Zero: the element has none.

@@ -117,6 +117,26 @@ void check_needs(Guard rule, const std::function<void(Hosts&)>& story) {
   }
 }
 
+TEST_CASE("a reader does not wait for ever for the rest of a replacement whose writer is gone") {
+  Hosts hosts;
+  const auto is_arriving = [&] {
+    return run(hosts.b, false, [](RecordAccess& records) {
+             return core::Bytes{records.collection(list).arrival() ? "yes" : "no"};
+           }) == "yes";
+  };
+  replace(hosts.a, "new");
+  run(hosts.a, true, [](RecordAccess& records) {
+    records.collection(list).put(Type::set, {.name = "added"});
+    return core::Bytes{};
+  });
+  hosts.watch(300ms);
+  hosts.partition();
+  hosts.pass(20s);
+  CHECK(is_arriving());
+  hosts.pass(45s);
+  CHECK_FALSE(is_arriving());
+}
+
 TEST_CASE("the rumour of a replacement follows its elements, and needs no repair") {
   auto route = gossip::Route::own;
   SUBCASE("from its writer") {}

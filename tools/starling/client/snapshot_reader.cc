@@ -20,8 +20,8 @@ constexpr std::size_t asked_bytes_max = 16 << 10;
 constexpr const char* script_elements_usual = "1000";
 constexpr const char* script_elements_max = "50000";
 constexpr std::size_t postponed_keys_max = 5'000;
-// Without any key read. Longer than STARLING ARRIVING lets a reader wait in a healthy cluster.
-constexpr std::chrono::seconds retry_timeout{30};
+// Without any key read. Longer than STARLING ARRIVING lets a reader wait for a writer that is down.
+constexpr std::chrono::seconds retry_timeout{70};
 constexpr int retries_min = 3;
 constexpr int torn_reads_max = 10;
 constexpr Milliseconds retry_pause{50};
