@@ -16,6 +16,7 @@ constexpr std::uint64_t short_list_max = 100;
 
 Comparison::Comparison(Host& host, core::NodeId peer, Query query, std::uint64_t salt, Ask ask)
     : query_{std::move(query)},
+      began_{host.hlc()},
       conversation_{host, peer, std::move(ask), salt, query_.has_values && query_.entries_max > 0},
       lanes_{make_lane({}), make_lane(core::siblings_of({}).begin),
              make_lane(core::elements_of({}).begin)} {}
@@ -80,6 +81,7 @@ bool Comparison::begin_key() {
       JudgeOptions{.now_ms = host.expiry_now_ms(),
                    .horizon = horizon,
                    .purged = std::max(horizon, host.aged_up_to(key)),
+                   .began = began_,
                    .terms = host.terms_with(conversation_.peer, conversation_.theirs.is_current),
                    .has_values = conversation_.has_values});
   lane_ = 0;

@@ -55,6 +55,7 @@ class Comparison {
   void show(Entry entry);
 
   Query query_;
+  core::Hlc began_;
   Conversation conversation_;
   std::array<Lane, 3> lanes_;
   std::optional<KeyJudge> judge_;

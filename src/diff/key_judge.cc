@@ -6,6 +6,7 @@
 #include "core/siblings.h"
 #include "diff/excerpts.h"
 #include "diff/limits.h"
+#include "stability/replacement.h"
 
 namespace starling::diff {
 
@@ -49,12 +50,34 @@ bool KeyJudge::read(std::size_t side, const Excerpt* excerpt) {
   return !purgeable || *purgeable > options_.purged;
 }
 
+// The elements may have been read before the replacement. Together with it they would read as an
+// absent key, which no client has seen. So they stand for the elements that have replaced them.
+const Excerpt* KeyJudge::lift(std::size_t side, const Excerpt* element, Excerpt& lifted) const {
+  if (element == nullptr || element->record.head.stamp > late_floors_[side] ||
+      !core::split_element(element->key).suffix.empty()) {
+    return element;
+  }
+  lifted = *element;
+  lifted.record.head.stamp.hlc = {late_floors_[side].hlc.value + 1};
+  return &lifted;
+}
+
 void KeyJudge::add(const Excerpt* a, const Excerpt* b) {
   const auto& place = (a != nullptr ? a : b)->key;
+  std::array<Excerpt, 2> lifted;
   if (core::is_element(place)) {
     const auto element = core::split_element(place).element;
     if (element != element_) end_element();
     element_ = element;
+    a = lift(of_a, a, lifted[of_a]);
+    b = lift(of_b, b, lifted[of_b]);
+  } else if (a != b) {
+    for (const auto& [side, base] : {std::pair{of_a, a}, {of_b, b}}) {
+      if (base != nullptr && base->record.head.made().hlc > options_.began &&
+          stability::is_replacement(place, base->record.head)) {
+        late_floors_[side] = base->record.head.stamp;
+      }
+    }
   }
   Excerpt joined;
   const auto* const merged = merge(a, b, joined);

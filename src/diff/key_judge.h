@@ -16,6 +16,7 @@ struct JudgeOptions {
   std::uint64_t now_ms;
   core::Hlc horizon;  // The later one of the two nodes.
   core::Hlc purged;   // Either node may have purged what was dead by then.
+  core::Hlc began;    // No record was read before.
   stability::RepairTerms terms;
   bool has_values;
 };
@@ -42,6 +43,8 @@ class KeyJudge {
     std::vector<ElementEntry> first{};
   };
 
+  // Returns `element`, or its copy in `lifted` with a stamp above the side's late replacement.
+  const Excerpt* lift(std::size_t side, const Excerpt* element, Excerpt& lifted) const;
   // `joined` takes a result that is neither of the two. Null: the record will be set aside.
   const Excerpt* merge(const Excerpt* a, const Excerpt* b, Excerpt& joined) const;
   // Returns whether the record is there, and stays until it is replaced or purged.
@@ -58,6 +61,7 @@ class KeyJudge {
   std::array<std::vector<Excerpt>, 3> writes_;  // The base record, and its siblings.
   std::array<bool, 2> gives_{};                 // The side has a record that the other will take,
   std::array<bool, 2> deletes_{};               // and one of these ends something.
+  std::array<core::Stamp, 2> late_floors_{};    // Of replacements during the comparison.
   core::Bytes element_;                         // The key of the open element; empty: none.
   std::array<ElementDifferences, 5> elements_;  // By type.
 };

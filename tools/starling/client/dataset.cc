@@ -1,6 +1,7 @@
 #include "tools/starling/client/dataset.h"
 
 #include <algorithm>
+#include <chrono>
 #include <deque>
 #include <mutex>
 #include <optional>
@@ -173,19 +174,27 @@ class ServerDataset final : public Dataset {
     if (!connection) return std::unexpected(connection.error());
     auto done = connection->read(keys, batch);
     const std::lock_guard lock{mutex_};
-    if (done) idle_.push_back(*std::move(connection));
+    if (done) idle_.push_back({*std::move(connection), std::chrono::steady_clock::now()});
     return done;
   }
 
  private:
+  struct Idle {
+    ServerConnection connection;
+    std::chrono::steady_clock::time_point since;
+  };
+
   Outcome<ServerConnection> take_connection() {
     const std::lock_guard lock{mutex_};
+    // The reader of the output may have paused, and the least `timeout` of Redis is one second.
+    const auto oldest = std::chrono::steady_clock::now() - Milliseconds{900};
+    while (!idle_.empty() && idle_.front().since < oldest) idle_.pop_front();
     if (idle_.empty()) {
       auto client = connect_();
       if (!client) return std::unexpected(client.error());
       return ServerConnection{*std::move(client), ttl_form_};
     }
-    auto connection = std::move(idle_.front());
+    auto connection = std::move(idle_.front().connection);
     idle_.pop_front();
     return connection;
   }
@@ -193,7 +202,7 @@ class ServerDataset final : public Dataset {
   const Connect connect_;
   const TtlForm ttl_form_;
   std::mutex mutex_;
-  std::deque<ServerConnection> idle_;
+  std::deque<Idle> idle_;
 };
 
 // The place of a key is the offset of its first byte, followed by that of its end.

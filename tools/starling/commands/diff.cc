@@ -103,8 +103,9 @@ DiffEnd reported_end(const Json& summary, const Pair& pair) {
   }
   if (const auto why = text_field(summary, "trouble"); !why.empty()) {
     end.trouble = {escaped(pair.a.name + " … " + pair.b.name + " could not be compared: " + why),
-                   why.contains("no link") ? "starling members"
-                                           : "the same command again, then starling status"};
+                   why.contains("no link")
+                       ? "starling members   (diff spans two links at most: compare hop by hop)"
+                       : "the same command again, then starling status"};
   }
   return end;
 }
