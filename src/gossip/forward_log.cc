@@ -52,6 +52,7 @@ void ForwardLog::release(std::uint64_t number, core::NodeId peer) {
   auto& waiting = waiting_.at(number);
   auto& link = links_.at(peer);
   link.queue.erase(number);
+  if (link.queue.empty()) link.thinned_from.clear();
   link.run.left.erase({waiting.origin, number});
   std::erase(waiting.receivers, peer);
   bytes_ -= bytes_per_receiver;
@@ -67,8 +68,12 @@ void ForwardLog::drop(std::uint64_t number) {
 void ForwardLog::compact() {
   const auto newest =
       std::ranges::max(waiting_ | std::views::values | std::views::transform(&Waiting::newest));
-  std::vector run_ends{last_cut_end(newest)};
-  for (const auto& [peer, link] : links_) run_ends.push_back(link.run.end);
+  std::vector run_ends{last_cut_end(newest), last_cut_end(newest, limits::long_run_cuts)};
+  for (auto& [peer, link] : links_) {
+    run_ends.push_back(link.run.end);
+    if (link.queue.empty()) continue;
+    link.thinned_from.try_emplace(core::end_of(core::cut_of(newest)), *link.queue.begin());
+  }
   std::ranges::sort(run_ends);
   std::map<core::NodeId, std::vector<std::uint64_t>> by_origin;
   for (const auto& [number, waiting] : waiting_ | std::views::reverse) {
@@ -101,21 +106,31 @@ std::optional<Rumours> ForwardLog::take(core::NodeId peer, core::Instant now,
   const auto found = links_.find(peer);
   if (found == links_.end() || is_window_full(peer)) return std::nullopt;
   auto& link = found->second;
-  if (run_end && link.run.left.empty()) begin_run(link, *run_end);
+  if (run_end && link.run.left.empty()) begin_run(peer, link, *run_end);
   while (!link.run.left.empty() || (!run_end && !link.queue.empty())) {
     if (auto message = pack(peer, link, now)) return message;
   }
   return std::nullopt;
 }
 
-void ForwardLog::begin_run(Link& link, core::Hlc end) {
+void ForwardLog::begin_run(core::NodeId peer, Link& link, core::Hlc end) {
   // Messages that the last run has left to a later cut need no second look before that cut.
   auto number = link.run.end == end ? link.queue.upper_bound(link.run.seen) : link.queue.begin();
   auto& run = link.run = {.end = end, .first = numbers_, .seen = numbers_, .oldest = end};
+  if (auto& thinned = link.thinned_from; !thinned.empty()) {
+    run.first = thinned.begin()->second;
+    thinned.erase(thinned.begin(), thinned.upper_bound(end));
+  }
   while (number != link.queue.end()) {
     const auto& waiting = waiting_.at(*number);
     if (waiting.oldest > end) {
       ++number;
+      continue;
+    }
+    // Records that a repair has brought are forwarded just in case. A full link has no room for
+    // that.
+    if (waiting.route == Route::repair) {
+      release(*number++, peer);
       continue;
     }
     run.first = std::min(run.first, *number);
@@ -125,7 +140,7 @@ void ForwardLog::begin_run(Link& link, core::Hlc end) {
   }
   std::map<core::NodeId, SuccessorSearch> searches;
   for (const auto& [origin, of_run] : run.left | std::views::reverse) {
-    if (origin) searches[origin].visit(waiting_.at(of_run));
+    searches[origin].visit(waiting_.at(of_run));
   }
 }
 
@@ -137,7 +152,7 @@ std::optional<Rumours> ForwardLog::pack(core::NodeId peer, Link& link, core::Ins
   packer.add(first);
   for (const auto& [origin, number] : left | std::views::drop(1)) {
     const auto& next = waiting_.at(number);
-    if (!origin || origin != first.origin || next.route != first.route || !packer.add(next)) break;
+    if (origin != first.origin || next.route != first.route || !packer.add(next)) break;
     numbers.push_back(number);
   }
   std::optional<Rumours> message;
@@ -162,6 +177,16 @@ void ForwardLog::on_ack(core::NodeId peer, std::uint64_t through, core::Instant 
   while (!link.on_its_way.empty() && link.on_its_way.front().number <= through) {
     link.bytes_on_its_way -= link.on_its_way.front().bytes;
     link.on_its_way.pop_front();
+  }
+}
+
+void ForwardLog::on_complete(core::NodeId peer, core::Hlc bound) {
+  const auto found = links_.find(peer);
+  if (found == links_.end() || bound <= found->second.run.oldest) return;
+  auto& run = found->second.run;
+  run.oldest = bound;
+  for (const auto& [origin, number] : std::set{run.left}) {
+    if (waiting_.at(number).newest <= bound) release(number, peer);
   }
 }
 
@@ -199,6 +224,7 @@ bool ForwardLog::has_unsent(core::NodeId peer, std::uint64_t number) const {
   if (found == links_.end()) return false;
   const auto& link = found->second;
   return (!link.run.left.empty() && link.run.first <= number) ||
+         (!link.thinned_from.empty() && link.thinned_from.begin()->second <= number) ||
          (!link.queue.empty() && *link.queue.begin() <= number);
 }
 

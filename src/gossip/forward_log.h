@@ -32,6 +32,8 @@ class ForwardLog {
                               std::optional<core::Hlc> run_end = std::nullopt);
   // The peer has handled all messages up to this number.
   void on_ack(core::NodeId peer, std::uint64_t through, core::Instant now);
+  // The peer holds the writes of all members up to this reading, so a run need not send them.
+  void on_complete(core::NodeId peer, core::Hlc bound);
   // The link carries data.
   void on_link_moved(core::NodeId peer, core::Instant now);
   void on_link_ended(core::NodeId peer);
@@ -70,12 +72,15 @@ class ForwardLog {
   struct Link {
     Run run;
     std::set<std::uint64_t> queue;  // The numbers of the messages that wait beside the run.
+    // A compaction has removed records from this number on. Their successors are in the queue
+    // until a run reaches the reading.
+    std::map<core::Hlc, std::uint64_t> thinned_from;
     std::deque<OnItsWay> on_its_way;
     std::size_t bytes_on_its_way = 0;
     core::Instant moved_at;
   };
 
-  void begin_run(Link& link, core::Hlc end);
+  void begin_run(core::NodeId peer, Link& link, core::Hlc end);
   // Takes the next messages out of the run, or one out of the queue. None: all were skipped.
   std::optional<Rumours> pack(core::NodeId peer, Link& link, core::Instant now);
   void release(std::uint64_t number, core::NodeId peer);

@@ -97,7 +97,9 @@ class CompactionSchedule {
 // The approximate size of records on the wire, in bytes.
 std::size_t size_of(const ports::KeyedRecord& record);
 std::size_t size_of(const SharedRecords& records);
-// The end of the newest cut that has passed at this reading.
-constexpr core::Hlc last_cut_end(core::Hlc now) { return core::end_of({now.ms() / 1000}); }
+// The end of the newest cut that has passed at this reading, and is a multiple of `cuts`.
+constexpr core::Hlc last_cut_end(core::Hlc now, std::uint64_t cuts = 1) {
+  return core::end_of({now.ms() / 1000 / cuts * cuts});
+}
 
 }

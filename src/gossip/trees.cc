@@ -107,6 +107,11 @@ void Trees::on_update(core::NodeId peer, const TreeUpdate& update) {
   }
 }
 
+bool Trees::has_pruned(core::NodeId peer, core::NodeId origin) const {
+  const auto link = links_.find(peer);
+  return link != links_.end() && std::ranges::binary_search(link->second.pruned, origin);
+}
+
 std::map<core::NodeId, TreeUpdate> Trees::take_updates() {
   std::map<core::NodeId, TreeUpdate> all;
   for (const auto& [peer, origins] : std::exchange(updates_, {})) {

@@ -56,6 +56,9 @@ class Trees {
   void on_frozen();
   void on_update(core::NodeId peer, const TreeUpdate& update);
 
+  // The peer has said that it gets the messages of this origin in another way.
+  bool has_pruned(core::NodeId peer, core::NodeId origin) const;
+
   // The updates to send now. The caller must keep them in order with the messages of each link.
   std::map<core::NodeId, TreeUpdate> take_updates();
 

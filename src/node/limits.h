@@ -101,6 +101,10 @@ inline constexpr std::uint64_t publication_overhead_bytes = 64;
 // If a peer acknowledges no rumour for this long, and the link carries no data either, the rumours
 // are lost although the link is up. The link is closed and opened again.
 inline constexpr auto rumour_answer_timeout = 25s;
+// A node warns when writes have waited this long for a link that skips versions already, and again
+// at this interval.
+inline constexpr std::chrono::milliseconds backlog_warned_after = 60s;
+inline constexpr auto backlog_warned_every = 10min;
 // What a message of rumours takes on a link beside its records: the heads of frame, TLS and TCP.
 inline constexpr std::size_t rumour_frame_bytes = 128;
 // WAIT commands at the same time: one per connection.

@@ -34,14 +34,19 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
            .measure = [this] { return own_metrics(); },
            .on_frontiers_wanted =
                [this] { frontier_gossip_.on_surveyed(storage_.index.newest_cut()); },
-           .on_covered_by = [this](auto member, auto cut) { rumours_.on_equal(member, cut); }}},
+           .on_covered_by = [this](auto member, auto cut) { rumours_.on_equal(member, cut); },
+           .may_spare =
+               [this](auto peer, auto requester) {
+                 return rumours_.is_link_full(peer) &&
+                        forwarding_.trees().has_pruned(peer, requester);
+               }}},
       heartbeats_{prng.fork("heartbeats")},
       router_{shared_, members_, paths_},
       tracker_{shared_},
       rumours_{shared_, neighbours_, forwarding_, heartbeats_},
       proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
       joining_{shared_, tracker_, members_, neighbours_, persisted, prng.fork("joining")},
-      sessions_{shared_, heartbeats_, forwarding_, proofs_, prng.fork("sessions")},
+      sessions_{shared_, heartbeats_, rumours_, forwarding_, proofs_, prng.fork("sessions")},
       exchange_{shared_,
                 {members_, neighbours_, heartbeats_, router_, frontier_gossip_},
                 {tracker_, rumours_, sessions_, joining_},
@@ -208,7 +213,7 @@ void Node::on(LinkUp&& event) {
   event.continues ? publications_.on_link_drained(event.peer)
                   : publications_.on_link_up(event.peer);
   heartbeats_.on_link_up(event.peer);
-  sessions_.on_link_up(event.peer);
+  sessions_.on_link_up(event.peer, event.continues);
   shared_.links.on_up(event);
   paths_.on_link_up(event.peer);
   joining_.on_link_up(event);
@@ -251,16 +256,17 @@ void Node::on(LinkDrained&& event) {
   publications_.on_link_drained(event.peer);
   neighbours_.on_link_drained(event.peer);
   forwarding_.trees().on_frames_dropped(event.peer);
+  sessions_.on_frames_dropped(event.peer);
 }
 
 void Node::on(AwaitEquality&&) {
   if (!neighbours_.is_large()) exchange_.on_someone_waits();
-  // All peers of a host on a full link repair with it. The first proof can serve them all.
+  // The proof of one repair with a host on a full link can serve all its peers.
   const auto needs_repairs = [this](core::NodeId peer) {
     const auto* const known = heartbeats_.peer(peer);
     return known != nullptr && known->covered_at != core::Cut{};
   };
-  const bool needs_survey = neighbours_.is_large() || exchange_.has_unproven_member() ||
+  const bool needs_survey = neighbours_.is_large() || exchange_.has_unproven_member(true) ||
                             std::ranges::any_of(shared_.links.up(), needs_repairs);
   if (needs_survey && exchange_.may_send_roots())
     surveys_.ask_for_root(exchange_.recent_heartbeat());
@@ -283,7 +289,7 @@ void Node::on(FrameReceived&& event) {
   paths_.on_heard_by_link(event.peer);
   clock_guard_.on_heard(event.peer, event.frame.hlc, event.frame.lead, true);
   sessions_.on_heard(event.peer);
-  members_.on_heard(event.peer, clock_.instant());
+  members_.on_frame(event.peer, clock_.instant());
   const auto result = std::visit([&](auto& body) { return on_body(event.peer, std::move(body)); },
                                  event.frame.body);
   if (result) return;
@@ -462,7 +468,7 @@ void Node::survey_unproven() {
   const bool is_due =
       rumours_.has_waits() || (is_busy && newest % limits::survey_interval_cuts ==
                                               options_.id.value % limits::survey_interval_cuts);
-  if (is_due && !shared_.is_frozen() && exchange_.has_unproven_member()) {
+  if (is_due && !shared_.is_frozen() && exchange_.has_unproven_member(rumours_.has_waits())) {
     surveys_.ask_for_root(exchange_.recent_heartbeat());
   }
 }

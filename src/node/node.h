@@ -148,7 +148,7 @@ class Node {
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, gossip::Covered&& covered) {
-    proofs_.on_covered(peer, covered);
+    sessions_.on_covered(peer, covered);
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, reconcile::Message&& message);

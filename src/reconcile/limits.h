@@ -27,6 +27,12 @@ inline constexpr std::size_t held_replacement_bytes_max = 2 * 1024 * 1024;
 
 inline constexpr std::size_t sessions_out_max = 3;
 inline constexpr std::size_t sessions_in_max = 3;
+
+// A frontier makes its sender a proxy for this long: a few of its full heartbeats.
+inline constexpr auto proxy_counts_for = 30s;
+// Without progress through a proxy, a node repairs with the peer itself. A proof may need two slow
+// repairs.
+inline constexpr auto proxy_timeout = 150s;
 inline constexpr std::size_t session_credit = 4;  // Batches in flight each way.
 // Scattered keys cost the answering node one listing each. 512 listings fit well into
 // core::limits::session_timeout.

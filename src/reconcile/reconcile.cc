@@ -175,6 +175,23 @@ void Reconcile::on_link_down(core::NodeId peer, core::Instant now, Effects& effe
   reap(now);
 }
 
+void Reconcile::on_messages_lost(core::NodeId peer, core::Instant now, Effects& effects) {
+  responder_.close_repairs(effects, peer);
+  for (auto& [id, session] : sessions_) {
+    if (session->options().peer == peer)
+      session->give_up("the link has dropped messages", now, effects);
+  }
+  reap(now);
+}
+
+void Reconcile::leave_to_others(core::NodeId peer, core::Instant now, Effects& effects) {
+  responder_.on_link_down(peer);
+  for (auto& [id, session] : sessions_) {
+    if (session->options().peer == peer) session->leave_to_others(now, effects);
+  }
+  reap(now);
+}
+
 void Reconcile::on_link_paused(core::NodeId peer) {
   responder_.on_link_paused(peer);
   for (auto& [id, session] : sessions_) {
@@ -225,7 +242,8 @@ void Reconcile::reap(core::Instant now) {
     if (session.outcome() == Outcome::incomplete) walks_until_[options.peer] = now + walks_for;
     if (is_done) {
       sessions_in_vain_.erase(options.peer);
-      scheduler_.on_done(options.peer, session.cut());
+      // A partial proof needs a second repair that begins after the first has ended.
+      scheduler_.on_done(options.peer, options.shares_link ? present_cut_ : session.cut());
     } else if (session.outcome() == Outcome::refused && !session.is_for_others()) {
       scheduler_.on_refused(options.peer, now);
     } else {  // Also when only a current member can repair the rest: retry less and less often.

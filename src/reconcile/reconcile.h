@@ -53,6 +53,12 @@ class Reconcile {
                      core::Instant now);
   // Rumours fill the link to `peer`. The next repair leaves them room.
   void on_link_full(core::NodeId peer) { full_links_.insert(peer); }
+  // Roots of this peer up to this cut lead to no repair.
+  void on_repaired_up_to(core::NodeId peer, core::Cut cut) { scheduler_.on_done(peer, cut); }
+  // Messages to `peer` were lost. Ends the repairs with it: no timeout would, on a busy link.
+  void on_messages_lost(core::NodeId peer, core::Instant now, Effects& effects);
+  // Ends the repairs with `peer` in both roles: one with another member does their work.
+  void leave_to_others(core::NodeId peer, core::Instant now, Effects& effects);
   // Opens a repair without waiting for a root, unless one is running or none may run now.
   void repair_now(core::NodeId peer, core::Instant now, Effects& effects);
   // This node is about to send a peer this many records as rumours.

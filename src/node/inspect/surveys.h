@@ -31,6 +31,8 @@ class Surveys {
     std::function<void()> on_frontiers_wanted;
     // This member holds durably all that this node held at the cut, or successors.
     std::function<void(core::NodeId, core::Cut)> on_covered_by;
+    // The link to the peer is full, and the peer hears the requester in another way.
+    std::function<bool(core::NodeId peer, core::NodeId requester)> may_spare;
   };
   // Takes the roster at the time of the question, and the answers. It is called once: when all
   // members that are alive have answered, or after limits::survey_timeout.

@@ -117,8 +117,11 @@ void Forwarding::send_tree_updates() {
   if (std::exchange(must_prune_, false) && !neighbours_.is_large()) {
     for (const auto peer : shared_.links.up()) {
       const auto* const member = members_.members().find(peer);
-      if (member == nullptr || member->state == membership::MemberState::alive)
+      if (member != nullptr && member->helper) {
+        trees_.on_peer_silent(peer);  // The link is cut, and needs half a minute to notice.
+      } else if (member == nullptr || member->state == membership::MemberState::alive) {
         trees_.on_direct(peer);
+      }
     }
   }
   for (auto& [peer, update] : trees_.take_updates()) {

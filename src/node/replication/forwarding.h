@@ -46,6 +46,7 @@ class Forwarding {
   // The records of a forwarded message with this number and size have been merged or refused.
   void on_handled(core::NodeId from, std::uint64_t number, std::size_t bytes);
   void on_ack(core::NodeId peer, std::uint64_t through) { log_.on_ack(peer, through, instant()); }
+  void on_complete(core::NodeId peer, core::Hlc bound) { log_.on_complete(peer, bound); }
   // Picks the records of a repair that are recent, so that neighbours may have missed them, too.
   gossip::SharedRecords recent_of(const std::vector<ports::KeyedRecord>& repaired);
   // This node had missed some of these records.

@@ -158,6 +158,8 @@ void HeartbeatExchange::send_root(core::Cut cut) {
     for (const auto peer : heartbeats_.partners(*heartbeat, peers, is_large)) {
       const auto* member = members_.members().find(peer);
       if (member == nullptr) continue;
+      // No long run ends at an odd cut.
+      if (cut.second % 2 != 0 && rumours_.is_saturated(peer)) continue;
       ++shared_.counters.heartbeats_sent;
       heartbeat->catching_up = rumours_.is_catching_up_with(peer);
       router_.send(peer, member->address, {.heartbeat = heartbeat});
@@ -231,8 +233,11 @@ void HeartbeatExchange::send_frontiers(core::Cut newest) {
 
 void HeartbeatExchange::send_frontiers_to_all() {
   with_full_heartbeat(cut_reached_by_all(), [this](const gossip::FullHeartbeat& full) {
+    // Without an equal root, the frontier only serves to choose proxies.
+    const bool is_for_all = full.heartbeat.cut.second % core::limits::cuts_kept < 2;
     for (const auto peer : shared_.links.up()) {
-      if (joining_.roster().contains(peer)) send_full(peer, full);
+      if (joining_.roster().contains(peer) && (is_for_all || !rumours_.is_saturated(peer)))
+        send_full(peer, full);
     }
   });
 }

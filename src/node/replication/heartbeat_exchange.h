@@ -75,8 +75,10 @@ class HeartbeatExchange {
   // ---- for operators and surveys ----------------------------------------------------------------
   // A client waits for equality, so relayed heartbeats are requested at every cut for a while.
   void on_someone_waits() { relay_.on_someone_waits(clock_.instant()); }
-  // Whether a member of a small cluster is alive, has no link, and has not had our root lately.
-  bool has_unproven_member() const;
+  // Whether a member of a small cluster is alive and has not had our root lately, and the proof may
+  // have to come through others: it has no link, or a full one.
+  // `is_awaited`: by `check` or WAIT.
+  bool has_unproven_member(bool is_awaited) const;
   // False while the index is loading or between two horizons: its roots then prove nothing.
   bool may_send_roots() const;
   // This node's heartbeat at a cut that all members have reached. Its root may not be durable yet.

@@ -24,6 +24,10 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   } else if (heartbeat.keys_hash != joining_.hash_of_keys()) {
     joining_.on_other_roster(peer);
   }
+  if (heartbeat.roster_hash == storage_.stability.roster_hash() && !heartbeat.frozen) {
+    rumours_.on_complete(peer, heartbeat.acknowledgement);
+    if (!frontier.empty()) sessions_.on_frontier(peer, frontier);
+  }
   if (comparison == gossip::RootVerdict::equal) {
     // A node sends only durable roots, so the peer holds these records durably.
     tracker_.on_equal(peer, heartbeat.cut, std::move(frontier));
@@ -36,7 +40,6 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   // cuts at once. So roots differ until it has reached both nodes; the next root will tell.
   if (was_equal && !storage_.conflict_rules().by_prefix.empty()) return;
   if (heartbeat.cut < covered_at || !may_repair_now(peer, heartbeat.catching_up)) return;
-  if (rumours_.is_link_full(peer)) sessions_.on_link_full(peer);
   sessions_.on_root_heard(peer, heartbeat.cut, heartbeat.root);
 }
 
@@ -52,11 +55,13 @@ void HeartbeatExchange::compare_again() {
   }
 }
 
-bool HeartbeatExchange::has_unproven_member() const {
-  constexpr std::uint64_t relayed_within = 20;  // Cuts: see heartbeat_relay.cc.
+bool HeartbeatExchange::has_unproven_member(bool is_awaited) const {
+  // In cuts: see heartbeat_relay.cc, which hurries only over two hops.
+  const std::uint64_t relayed_within = is_awaited ? 4 : 20;
   return !neighbours_.is_large() &&
-         std::ranges::any_of(members_.alive_peers(), [this](core::NodeId id) {
-           if (shared_.links.is_up(id) || !joining_.roster().contains(id)) return false;
+         std::ranges::any_of(members_.alive_peers(), [&](core::NodeId id) {
+           if (!joining_.roster().contains(id)) return false;
+           if (shared_.links.is_up(id)) return rumours_.is_saturated(id);
            const auto* const known = heartbeats_.peer(id);
            if (known == nullptr) return true;
            const auto equal_at = known->equal_at.value_or(core::Cut{});

@@ -40,6 +40,7 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
     intake_.on_link_up(peer);
     replica_.writer.on_rumours_missed(peer);
   }
+  links_[peer].may_warn_at = clock_.instant() + limits::backlog_warned_after;
   catch_up_.on_sign(clock_.instant());
 }
 
@@ -111,6 +112,7 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
   if (has_late) catch_up_.on_sign(now);
   std::optional<gossip::SharedRecords> if_missed;
   if (!shared_.is_frozen()) if_missed = forwarding_.on_rumours(peer, rumours);
+  if (is_link_full(peer)) if_missed.reset();
   if (refuses()) {
     counters_.rumours_refused += count;
     return done(count);
@@ -235,6 +237,15 @@ void RumourTraffic::on_equal(core::NodeId peer, core::Cut cut) {
 void RumourTraffic::on_differs(core::NodeId peer) {
   const auto newest = core::end_of(storage_.index.newest_cut());
   if (log_.is_behind(peer, newest)) catch_up_.on_sign(clock_.instant());
+  if (is_saturated(peer)) {
+    links_.at(peer).has_long_runs_until = clock_.instant() + gossip::limits::thinning_most;
+  }
+}
+
+bool RumourTraffic::is_saturated(core::NodeId peer) const {
+  const auto* const known = heartbeats_.peer(peer);
+  return known != nullptr && known->unmatched.size() == core::limits::cuts_kept &&
+         is_link_full(peer);
 }
 
 bool RumourTraffic::needs_repair(core::NodeId peer, bool is_peer_catching_up) const {
@@ -270,8 +281,22 @@ void RumourTraffic::poll() {
     out_.at_once(DropLink{*peer, "the peer has not acknowledged any rumour for too long"});
   }
   for (auto& [peer, link] : links_) {
-    if (shared_.links.is_up(peer)) send(peer, link.window.poll(clock_.instant()));
+    if (!shared_.links.is_up(peer)) continue;
+    send(peer, link.window.poll(clock_.instant()));
+    warn_of_backlog(peer, link);
   }
+}
+
+void RumourTraffic::warn_of_backlog(core::NodeId peer, Link& link) {
+  const auto now = clock_.instant();
+  if (shared_.is_frozen()) link.may_warn_at = now + limits::backlog_warned_after;
+  if (now < link.may_warn_at || !link.window.is_thinning(now)) return;
+  const auto old = core::Hlc::from_ms(clock_.hlc().ms() - limits::backlog_warned_after.count());
+  if (!log_.is_behind(peer, old) && !forwarding_.log().is_behind(peer, old)) return;
+  link.may_warn_at = now + limits::backlog_warned_every;
+  out_.notice(core::Severity::warning, "rumours",
+              "writes have waited for more than a minute for the link to " + core::to_text(peer) +
+                  ": it carries less than is written, even without overwritten versions");
 }
 
 std::optional<core::Instant> RumourTraffic::next_deadline() const {
@@ -358,7 +383,10 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
 std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& link) {
   const auto now = clock_.instant();
   std::optional<core::Hlc> run_end;
-  if (link.window.is_thinning(now)) run_end = gossip::last_cut_end(clock_.hlc());
+  if (link.window.is_thinning(now)) {
+    const bool is_long = now < link.has_long_runs_until;
+    run_end = gossip::last_cut_end(clock_.hlc(), is_long ? gossip::limits::long_run_cuts : 1);
+  }
   if (link.own_lead > 0) {
     if (auto forwarded = forwarding_.take(peer, run_end)) return forwarded;
     link.own_lead = 0;

@@ -57,6 +57,10 @@ class RumourTraffic {
   // A datagram came from a member to which there is no link.
   void on_heard_unlinked() { catch_up_.on_sign(clock_.instant()); }
 
+  // The peer holds the writes of all members up to this reading.
+  void on_complete(core::NodeId peer, core::Hlc bound) { forwarding_.on_complete(peer, bound); }
+  // The link is full, and for some cuts no root of the peer has become ours, not even late.
+  bool is_saturated(core::NodeId peer) const;
   // The peer's root differs from ours.
   void on_differs(core::NodeId peer);
   // Whether only a repair can make the two equal again, because no rumours on their way will. Both
@@ -89,11 +93,14 @@ class RumourTraffic {
     gossip::SendWindow window;
     std::int64_t own_lead = 0;  // Bytes of own rumours minus forwarded ones, while both wait.
     core::Instant heard_thinned_until{};
+    core::Instant may_warn_at{};
+    core::Instant has_long_runs_until{};
   };
 
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it
   // carries nothing, RumourLog::silent_since() ends that.
   bool is_bringing(core::NodeId peer) const;
+  void warn_of_backlog(core::NodeId peer, Link& link);
   core::Result<void> on_forwarded(core::NodeId peer, gossip::Rumours rumours);
   // `done` gets the number of records that were refused.
   void take(core::NodeId peer, gossip::Rumours rumours,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ranges>
 #include <utility>
 #include <variant>
 
@@ -19,8 +20,8 @@ constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
 
 }
 
-Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& forwarding,
-                   CoverageProofs& proofs, core::Prng prng)
+Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, const RumourTraffic& rumours,
+                   Forwarding& forwarding, CoverageProofs& proofs, core::Prng prng)
     : shared_{shared},
       replica_{shared.replica},
       storage_{shared.replica.storage},
@@ -29,6 +30,7 @@ Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& f
       counters_{shared.counters},
       options_{shared.options},
       heartbeats_{heartbeats},
+      rumours_{rumours},
       forwarding_{forwarding},
       proofs_{proofs},
       reconcile_{{options_.id, options_.repair_bytes_per_second}, storage_.index, prng},
@@ -47,7 +49,7 @@ void Sessions::slow_down(bool is_slow) {
 }
 
 void Sessions::repair_now(core::NodeId peer) {
-  if (!may_meet(peer)) return;
+  if (!may_meet(peer) || leave_to_proxy(peer)) return;
   reconcile::Effects effects;
   reconcile_.repair_now(peer, clock_.instant(), effects);
   perform(std::move(effects));
@@ -73,8 +75,36 @@ void Sessions::update_local_state(bool is_ready) {
 }
 
 void Sessions::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root) {
-  if (!may_meet(peer)) return;
+  if (!may_meet(peer) || leave_to_proxy(peer)) return;
+  if (rumours_.is_link_full(peer)) reconcile_.on_link_full(peer);
   reconcile_.on_root_heard(peer, cut, root, clock_.instant());
+}
+
+void Sessions::on_covered(core::NodeId peer, const gossip::Covered& word) {
+  proofs_.on_covered(peer, word);
+  if (rumours_.is_link_full(peer)) {
+    reconcile_.on_repaired_up_to(peer, {core::cut_of(clock_.hlc()).second - 1});
+  }
+}
+
+void Sessions::on_frontier(core::NodeId peer, std::span<const core::Cut> frontier) {
+  if (!rumours_.is_link_full(peer)) return;
+  const auto members = storage_.stability.membership_history().members();
+  const auto own = storage_.stability.frontier();
+  for (const auto [id, theirs, ours] : std::views::zip(members, frontier, own)) {
+    if (shared_.links.is_up(id)) proxies_.on_frontier(peer, id, {theirs, ours}, clock_.instant());
+  }
+}
+
+bool Sessions::leave_to_proxy(core::NodeId peer) {
+  if (!rumours_.is_link_full(peer)) return false;
+  const auto ours = storage_.stability.frontier_of(peer).value_or(core::Cut{});
+  const auto proxy = proxies_.proxy_of(peer, ours, clock_.instant());
+  if (!proxy || !shared_.links.is_up(*proxy)) return false;
+  reconcile::Effects effects;
+  reconcile_.leave_to_others(peer, clock_.instant(), effects);
+  perform(std::move(effects));
+  return true;
 }
 
 bool Sessions::may_meet(core::NodeId peer) const {
@@ -82,11 +112,11 @@ bool Sessions::may_meet(core::NodeId peer) const {
                      storage_.stability.membership_history().contains(peer));
 }
 
-// A peer can know the hash of our roster without being a member of it.
-void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe) {
+void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe,
+                      reconcile::Verdict verdict) {
   const auto& stability = storage_.stability;
   perform(reconcile::Send{peer, reconcile::ProbeReply{.session = probe.session,
-                                                      .verdict = reconcile::Verdict::foreign,
+                                                      .verdict = verdict,
                                                       .newest_cut = storage_.index.newest_cut(),
                                                       .horizon = stability.horizon(),
                                                       .roster_hash = stability.roster_hash(),
@@ -95,8 +125,9 @@ void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe) {
 
 core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message message) {
   const auto* probe = std::get_if<reconcile::Probe>(&message);
-  if (probe != nullptr && !may_meet(from)) {
-    refuse(from, *probe);
+  // A peer can know the hash of our roster without being a member of it.
+  if (probe != nullptr && (!may_meet(from) || leave_to_proxy(from))) {
+    refuse(from, *probe, may_meet(from) ? reconcile::Verdict::busy : reconcile::Verdict::foreign);
     return {};
   }
   if (probe != nullptr) proofs_.on_probe(from, CoverageProofs::Role::responder, *probe);
@@ -107,15 +138,24 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
   return result;
 }
 
-void Sessions::on_link_up(core::NodeId peer) {
+void Sessions::on_link_up(core::NodeId peer, bool continues) {
+  // A repair may have come due while there was no link. Its probe is lost.
+  if (!continues) on_link_down(peer);
   reconcile_.on_link_up(peer, clock_.instant());
   reconcile_.on_giving(shared_.rumours.backlog_of(peer), clock_.instant());
+}
+
+void Sessions::on_frames_dropped(core::NodeId peer) {
+  reconcile::Effects effects;
+  reconcile_.on_messages_lost(peer, clock_.instant(), effects);
+  perform(std::move(effects));
 }
 
 void Sessions::on_link_paused(core::NodeId peer) { reconcile_.on_link_paused(peer); }
 
 void Sessions::on_link_down(core::NodeId peer) {
   incomplete_.erase(peer);
+  proxies_.on_link_down(peer);
   proofs_.on_link_ended(peer);
   reconcile::Effects effects;
   reconcile_.on_link_down(peer, clock_.instant(), effects);
@@ -179,7 +219,9 @@ void Sessions::perform(reconcile::Merge&& merge) {
   std::erase_if(merge.records, [&](const ports::KeyedRecord& one) {
     return stability::is_replacement(one.key, one.record.head) && incomplete.keys.may_have(one.key);
   });
-  auto recent = forwarding_.recent_of(merge.records);
+  // On a full link, rumours are late and not lost. A search for new parents would flood it.
+  auto recent = rumours_.is_link_full(merge.peer) ? gossip::SharedRecords{}
+                                                  : forwarding_.recent_of(merge.records);
   replica_.merger.merge(std::move(merge.records), merge.terms,
                         [this, recent, peer = merge.peer, session = merge.session,
                          done = std::move(merge.done)](replica::Merger::Merged merged) {
@@ -252,7 +294,8 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
 bool Sessions::keeps_failing(core::NodeId peer) {
   constexpr std::size_t usual_failures_max = 3;
   const auto* const known = heartbeats_.peer(peer);
-  const auto equal_at = known == nullptr ? std::nullopt : known->equal_at;
+  const auto equal_at = std::max(known == nullptr ? std::nullopt : known->equal_at,
+                                 storage_.stability.frontier_of(peer));
   auto& failures = failures_[peer];
   if (failures.equal_at != equal_at) failures = {equal_at};
   return ++failures.count > usual_failures_max;

@@ -15,24 +15,28 @@
 #include "node/replication/coverage_proofs.h"
 #include "node/replication/forwarding.h"
 #include "pacing/auto_rate.h"
+#include "reconcile/initiator/proxies.h"
 #include "reconcile/reconcile.h"
 
 namespace starling::node {
 
 class Sessions {
  public:
-  Sessions(Shared& shared, gossip::Heartbeats& heartbeats, Forwarding& forwarding,
-           CoverageProofs& proofs, core::Prng prng);
+  Sessions(Shared& shared, gossip::Heartbeats& heartbeats, const RumourTraffic& rumours,
+           Forwarding& forwarding, CoverageProofs& proofs, core::Prng prng);
 
   // Ends all open repairs if the roster, the horizon or the readiness of this node has changed.
   // `is_ready`: its roots may be compared.
   void update_local_state(bool is_ready);
   void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root);
   core::Result<void> on_message(core::NodeId from, reconcile::Message message);
+  void on_covered(core::NodeId peer, const gossip::Covered& word);
+  // The peer's frontier for each member of our roster.
+  void on_frontier(core::NodeId peer, std::span<const core::Cut> frontier);
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
-  void on_link_up(core::NodeId peer);
+  void on_link_up(core::NodeId peer, bool continues);
+  void on_frames_dropped(core::NodeId peer);
   void on_link_moved(core::NodeId peer) { reconcile_.on_link_moved(peer, clock_.instant()); }
-  void on_link_full(core::NodeId peer) { reconcile_.on_link_full(peer); }
   void on_link_paused(core::NodeId peer);
   void on_link_down(core::NodeId peer);
   void on_time();
@@ -63,7 +67,9 @@ class Sessions {
 
   // Repairs are allowed only between members of the roster in force.
   bool may_meet(core::NodeId peer) const;
-  void refuse(core::NodeId peer, const reconcile::Probe& probe);
+  // Ends the repairs with this peer if it has a proxy, and returns whether it has.
+  bool leave_to_proxy(core::NodeId peer);
+  void refuse(core::NodeId peer, const reconcile::Probe& probe, reconcile::Verdict verdict);
   template <typename... Result>
   void answer(const reconcile::Done<Result...>& done, Result... result);
   void perform(reconcile::Effects effects);
@@ -90,9 +96,11 @@ class Sessions {
   Counters& counters_;
   const NodeOptions& options_;
   gossip::Heartbeats& heartbeats_;
+  const RumourTraffic& rumours_;
   Forwarding& forwarding_;
   CoverageProofs& proofs_;
   reconcile::Reconcile reconcile_;
+  reconcile::Proxies proxies_;
   pacing::AutoRate rate_;
   bool is_slow_ = false;
   // The number of successful repairs since the last one that was logged.

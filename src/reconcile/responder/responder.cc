@@ -193,9 +193,10 @@ void Responder::on_link_moved(core::NodeId peer, core::Instant now) {
   }
 }
 
-void Responder::close_repairs(Effects& effects) {
+void Responder::close_repairs(Effects& effects, core::NodeId peer) {
   const auto askers = askers_;
   for (const auto& one : askers) {
+    if (peer && one.peer != peer) continue;
     remove(one.peer, one.session);
     effects.push_back(Send{one.peer, Abort{one.session}});
   }

@@ -54,7 +54,8 @@ class Responder {
   void on_time(core::Instant now);
   std::optional<core::Instant> next_deadline() const;
   // Ends all repairs, because the local state under which they were admitted has changed.
-  void close_repairs(Effects& effects);
+  // With `peer`: only the repair of that peer, for any reason.
+  void close_repairs(Effects& effects, core::NodeId peer = {});
 
   bool has_repair_from(core::NodeId peer) const;
   // Whether some session is a bulk repair: a second one would bring the same records again.

@@ -132,6 +132,26 @@ TEST_CASE("a neighbour that acknowledges nothing costs no more than the log hold
   CHECK(log.bytes() == 0);
 }
 
+TEST_CASE("a write that a full log has removed counts as unsent until its successor is sent") {
+  ForwardLog log;
+  auto overwrite = [&, ms = std::uint64_t{1'000}]() mutable {
+    for (int i = 0; i < 100; ++i) {
+      auto message = of_size(100'000, ms + 10);
+      message.follows = core::Hlc::from_ms(std::exchange(ms, ms + 10));
+      CHECK(log.add(message, {a}) == 0);
+    }
+  };
+  overwrite();
+  CHECK(log.has_unsent(a, 1));
+  overwrite();
+  CHECK(log.has_unsent(a, 1));
+  while (const auto sent = log.take(a, noon, core::end_of({3}))) {
+    log.on_ack(a, sent->first_sequence, noon);
+    overwrite();
+  }
+  CHECK_FALSE(log.has_unsent(a, 1));
+}
+
 // ---- sets of members ---------------------------------------------------------------------------
 
 TEST_CASE("levels round down to steps, and keep the least cut") {

@@ -70,6 +70,18 @@ TEST_CASE("a repair waits for a link that is away for a minute, and goes on wher
   CHECK(pair.a.store.records == pair.b.store.records);
 }
 
+TEST_CASE("a repair whose probe was lost does not keep the next one from beginning") {
+  FakePair pair;
+  pair.start();
+  pair.pass(5s);
+  pair.a.deliver(RepairNow{{2}});
+  pair.a.frames.clear();
+  CHECK(pair.a.node.status(pair.a.now).sessions_open == 1);
+  SUBCASE("before a new link") { pair.link(); }
+  SUBCASE("in a full queue") { pair.a.deliver(LinkDrained{{2}}); }
+  CHECK(pair.a.node.status(pair.a.now).sessions_open == 0);
+}
+
 TEST_CASE("a comparison names exactly the differing keys and changes nothing, frozen or not") {
   FakePair pair;
   pair.start();
