@@ -1,4 +1,5 @@
 """One run of one plan: nodes, clients, faults, a quiet phase, final states, verdict. Writes to build/chaos/."""
+import concurrent.futures
 import contextlib
 import math
 import pathlib
@@ -189,8 +190,11 @@ class Run:
     def _await_progress(self, step):
         """While the faults last, each node must find all others equal, and the horizon must pass this moment."""
         began = time.time()
-        for node in self.field.nodes:
-            if (done := self.field.cli(node, "check", "--all", "--within", f"{health.CHECKED_WITHIN}s")).returncode:
+        words = ("check", "--all", "--within", f"{health.CHECKED_WITHIN}s")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            checks = {node: pool.submit(self.field.cli, node, *words, timeout=2 * health.CHECKED_WITHIN) for node in self.field.nodes}
+        for node, check in checks.items():
+            if (done := check.result()).returncode:
                 self.recorder.event("stalled", fault=str(step), text=f"check on {node}: {done.stdout.strip()}")
         if not self._until(lambda: all(sample.horizon >= began for sample in self.watcher.last()),
                            began + health.PURGED_WITHIN - time.time()):

@@ -1,6 +1,7 @@
 #include "sim/conflict_book.h"
 
 #include <algorithm>
+#include <deque>
 #include <format>
 
 #include "core/key.h"
@@ -48,10 +49,8 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     if (is_ours && (!head.is_amended() || is_new)) {
       auto& seen = seen_[{key, head.stamp}];
       const auto add = [&](const core::Stamp& stamp) {
-        if (!seen.insert(stamp).second) return;
+        seen.insert(stamp);
         ended_.insert({key, stamp});
-        const auto theirs = seen_.find({key, stamp});
-        if (theirs != seen_.end()) seen.insert(theirs->second.begin(), theirs->second.end());
       };
       // The last record may have been purged.
       if (held_.contains({key, host})) add(held_.at({key, host}));
@@ -70,9 +69,8 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     const auto is_later_delete = [&](const core::Stamp& other) {
       return other > before->stamp && deletes_.contains({key, other});
     };
-    const auto seen = seen_.find({key, head.stamp});
-    if (is_harmless || (before->tombstone && is_typed(key) && seen != seen_.end() &&
-                        std::ranges::any_of(seen->second, is_later_delete))) {
+    if (is_harmless ||
+        (before->tombstone && is_typed(key) && has_seen_any({key, head.stamp}, is_later_delete))) {
       continue;
     }
     const bool is_equal =
@@ -114,8 +112,21 @@ void ConflictBook::on_start(std::size_t host, const Contents& contents) {
 }
 
 bool ConflictBook::has_seen(const Write& later, const core::Stamp& earlier) const {
-  const auto found = seen_.find(later);
-  return found != seen_.end() && found->second.contains(earlier);
+  return has_seen_any(later, [&](const core::Stamp& one) { return one == earlier; });
+}
+
+bool ConflictBook::has_seen_any(const Write& later,
+                                const std::function<bool(const core::Stamp&)>& is_sought) const {
+  std::set<core::Stamp> visited;
+  for (std::deque open{later.second}; !open.empty(); open.pop_front()) {
+    const auto found = seen_.find({later.first, open.front()});
+    if (found == seen_.end()) continue;
+    for (const auto& stamp : found->second) {
+      if (is_sought(stamp)) return true;
+      if (visited.insert(stamp).second) open.push_back(stamp);
+    }
+  }
+  return false;
 }
 
 std::uint64_t ConflictBook::journaled(bool of_typed_keys) const {

@@ -152,6 +152,13 @@ constexpr Terms all_terms[] = {
      "writes that a node refuses because of its clock, in a plan that changes no clock",
      "a node mistakes a lasting delay above 500 ms for a wrong clock",
      "the offset of a peer's clock includes the delay of its message"},
+    {Exemption::saturated_host, "saturated_host", 1, Basis::hosts,
+     "proofs and purges that are up to five minutes late, four times the lag, and warnings of a "
+     "backlog, if a narrow "
+     "host has three links or more",
+     "**A host whose full line serves three or more peers can delay `check` and purges by "
+     "minutes.**",
+     "the host sends each write over each of its links, and a proof needs two repairs beside that"},
 };
 
 struct Sample {

@@ -53,6 +53,7 @@ enum class Exemption {
   endless_search,
   behind_corrupt_record,
   delay_as_clock,
+  saturated_host,
 };
 
 using Excuse = std::optional<Exemption>;

@@ -83,11 +83,16 @@ Plan with_rot_and_backup() {
 TEST_CASE("each expected failure still occurs in its plan") {
   using enum Exemption;
   const std::map<Exemption, Plan> plans{
-      {false_loser_of_delete, drawn(9000049)},  {unjournaled_on_return, drawn(9000618)},
-      {joined_backup, with_restored_inviter()}, {joined_copy, drawn(7020827)},
-      {conflict_of_copies, drawn(9000011)},     {share_of_copies, with_counting_copies()},
-      {endless_search, drawn(7021309)},         {behind_corrupt_record, with_rot_and_backup()},
+      {false_loser_of_delete, drawn(9000049)},
+      {unjournaled_on_return, drawn(9000618)},
+      {joined_backup, with_restored_inviter()},
+      {joined_copy, drawn(7020827)},
+      {conflict_of_copies, drawn(9000011)},
+      {share_of_copies, with_counting_copies()},
+      {endless_search, drawn(7021309)},
+      {behind_corrupt_record, with_rot_and_backup()},
       {delay_as_clock, with_long_delays()},
+      {saturated_host, make_plan({.seed = 54200203, .hosts = 4, .is_steady = true})},
   };
   for (const auto& terms : exemptions()) {
     if (!terms.is_defect()) continue;

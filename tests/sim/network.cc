@@ -267,7 +267,9 @@ void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, bo
   lane.bytes += bytes.size();
   auto place = lane.queue.end();
   if (is_urgent && is_thin(from, to)) {
-    place = std::ranges::find(lane.queue, false, &Waiting::is_urgent);
+    place = std::ranges::find_if(lane.queue, [](const Waiting& one) {
+      return !one.is_urgent && one.sent < one.bytes.size();
+    });
   }
   lane.queue.insert(place, {ready, std::move(bytes), is_urgent});
   move(from, to);
@@ -278,8 +280,9 @@ void Network::move(std::size_t from, std::size_t to) {
   auto& lane = link.lanes[from];
   if (lane.is_moving || lane.queue.empty()) return;
   lane.is_moving = true;
-  if (is_thin(from, to)) return send_part(from, to);
-  timeline_.at(lane.queue.front().ready,
+  const auto& front = lane.queue.front();
+  if (is_thin(from, to) && front.sent < front.bytes.size()) return send_part(from, to);
+  timeline_.at(front.ready,
                [this, from, to, epoch = link.epoch] { deliver_front(from, to, epoch); });
 }
 
@@ -297,33 +300,38 @@ core::Instant Network::pass(std::size_t from, std::size_t to, std::size_t bytes)
   return passed;
 }
 
+// A part has as many frames as fit, like a segment of TCP.
 void Network::send_part(std::size_t from, std::size_t to) {
   const auto& link = link_of(pair_of(from, to));
-  const auto& front = link.lanes.at(from).queue.front();
-  const auto bytes = std::min(part_bytes, front.bytes.size() - front.sent);
-  timeline_.at(std::max(front.ready, pass(from, to, bytes)),
-               [this, from, to, bytes, is_urgent = front.is_urgent, epoch = link.epoch] {
-                 const auto& now = link_of(pair_of(from, to));
-                 if (now.is_up && now.epoch == epoch) end_part(from, to, bytes, is_urgent);
-               });
+  std::size_t bytes = 0;
+  for (const auto& waiting : link.lanes.at(from).queue) {
+    bytes = std::min(part_bytes, bytes + waiting.bytes.size() - waiting.sent);
+    if (bytes == part_bytes) break;
+  }
+  timeline_.at(pass(from, to, bytes), [this, from, to, bytes, epoch = link.epoch] {
+    const auto& now = link_of(pair_of(from, to));
+    if (now.is_up && now.epoch == epoch) end_part(from, to, bytes);
+  });
 }
 
 // An urgent frame may be the first one by now. It gets the part: bytes are bytes.
-void Network::end_part(std::size_t from, std::size_t to, std::size_t bytes, bool is_urgent) {
+void Network::end_part(std::size_t from, std::size_t to, std::size_t bytes) {
   const auto pair = pair_of(from, to);
   auto& link = link_of(pair);
   auto& lane = link.lanes[from];
-  if (carries(pair) && !held_.contains(pair)) {
-    // An urgent frame may have taken the first place while this part was on its way.
-    std::ranges::find(lane.queue, is_urgent, &Waiting::is_urgent)->sent += bytes;
-    if (timeline_.time() >= link.moved_at + 1s) {
-      link.moved_at = timeline_.time();
-      receiver_.on_link_moved(from, to);
-      receiver_.on_link_moved(to, from);
-    }
-    if (lane.queue.front().sent < lane.queue.front().bytes.size()) return send_part(from, to);
+  lane.is_moving = false;
+  if (!carries(pair) || held_.contains(pair)) return;  // unblock() or release() continues.
+  for (auto waiting = lane.queue.begin(); waiting != lane.queue.end() && bytes > 0; ++waiting) {
+    const auto share = std::min(bytes, waiting->bytes.size() - waiting->sent);
+    waiting->sent += share;
+    bytes -= share;
   }
-  deliver_front(from, to, link.epoch);
+  if (timeline_.time() >= link.moved_at + 1s) {
+    link.moved_at = timeline_.time();
+    receiver_.on_link_moved(from, to);
+    receiver_.on_link_moved(to, from);
+  }
+  move(from, to);
 }
 
 void Network::deliver_front(std::size_t from, std::size_t to, std::uint64_t epoch) {

@@ -167,7 +167,7 @@ class Network {
   }
   core::Instant pass(std::size_t from, std::size_t to, std::size_t bytes);
   void send_part(std::size_t from, std::size_t to);
-  void end_part(std::size_t from, std::size_t to, std::size_t bytes, bool is_urgent);
+  void end_part(std::size_t from, std::size_t to, std::size_t bytes);
 
   Timeline& timeline_;
   Receiver& receiver_;

@@ -73,9 +73,9 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
   const auto is_own_write = [](const auto& change) {
     return change.is_ours && is_ruled(change.key);
   };
-  const auto before = std::ranges::any_of(batch.records, is_own_write)
-                          ? held
-                          : std::map<core::Bytes, core::Stamp>{};
+  auto before = std::ranges::any_of(batch.records, is_own_write)
+                    ? held
+                    : std::map<core::Bytes, core::Stamp>{};
   for (const auto& removal : batch.removals) held.erase(removal.key);
   for (const auto& conflict : batch.conflicts) {
     if (is_ruled(conflict.key))
@@ -105,6 +105,8 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
       for (const auto& stamp : change.after.context) {
         if (received_[host].contains({key, stamp})) seen.insert(stamp);
       }
+      // It may become a sibling, and be replaced, within this batch.
+      before[core::encode_sibling(key, head.stamp.origin)] = head.stamp;
       const auto direct = seen;
       for (const auto& stamp : direct) {
         if (const auto theirs = seen_.find({key, stamp}); theirs != seen_.end()) {

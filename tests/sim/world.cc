@@ -154,13 +154,13 @@ void World::run_calm() {
   }
   const auto busy = statuses();
   // The repair that follows an interrupted one may bring a record before its rumour does.
-  const auto refused_by = [](const node::Status& one) {
+  const auto setbacks_of = [](const node::Status& one) {
     return one.counters.rumours_refused + one.counters.sessions_failed;
   };
-  const bool were_refused = !std::ranges::equal(settled, busy, {}, refused_by, refused_by);
+  const bool was_interrupted = !std::ranges::equal(settled, busy, {}, setbacks_of, setbacks_of);
   for (std::size_t i = 0; i < busy.size(); ++i) {
     add(with_excuse(check_no_repair(settled[i], busy[i]),
-                    excuse_for_repair(settled[i], busy[i], were_refused)));
+                    excuse_for_repair(settled[i], busy[i], was_interrupted)));
   }
   if (outcome_.stats.ids_changed > 0) {
     add({{"ids stay", "a host has taken a new id without a fault"}});
@@ -909,10 +909,17 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
 
 void World::on_notice(std::size_t host, const core::Notice& notice) {
   if (notice.text.contains("belong to separate rosters")) have_lived_apart_ = true;
-  if (is_healthy_ && notice.severity != core::Severity::info && notice.topic == "session") {
-    add({{"a healthy cluster logs no warning", std::format("host {}: {}", host, notice.text)}});
+  if (is_healthy_ && notice.severity != core::Severity::info &&
+      (notice.topic == "session" || notice.topic == "membership" || notice.topic == "rumours")) {
+    add({{"a healthy cluster logs no warning", std::format("host {}: {}", host, notice.text),
+          notice.topic == "rumours" ? excuse_for_saturation() : Excuse{}}});
   }
   if (!is_thief(host)) look_for_intruder(notice.text);
+  for (const auto& other : hosts_) {
+    if (notice.text.contains("the key of an expelled node") &&
+        notice.text.contains(core::to_text(other->id())))
+      forgotten_with_expelled_.insert(other->id());
+  }
   if (has_story_) tell(std::format("host {}: {}: {}", host, notice.topic, notice.text));
 }
 
@@ -956,7 +963,8 @@ void World::log_typed_records(std::size_t host, const ports::Batch& changes) {
 }
 
 void World::on_batch(std::size_t host, const ports::Batch& everything) {
-  const bool is_forgotten = retired_.contains(at(host).id());
+  const bool is_forgotten =
+      retired_.contains(at(host).id()) || forgotten_with_expelled_.contains(at(host).id());
   leaks_.on_batch(host, everything, timeline_.time(), is_forgotten);
   if (is_thief(host)) return;
   siblings_.on_batch(host, everything);

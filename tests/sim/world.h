@@ -145,7 +145,7 @@ class World final : private Receiver, private Surroundings {
   void excuse_purged(core::NodeId book, Exemption why);
   Exemption excuse_for_join(std::size_t host, std::size_t through);
   Excuse excuse_for_repair(const node::Status& before, node::Status after,
-                           bool were_rumours_refused) const;
+                           bool was_interrupted) const;
   bool has_wrong_clocks() const;
   bool may_change_ids() const;
   Excuse excuse_for_refusal(std::size_t host, node::Refusal why) const;
@@ -192,10 +192,15 @@ class World final : private Receiver, private Surroundings {
   // Runs until `what_lacks` finds nothing. After `limit` the invariant is violated.
   bool await(const char* invariant, core::Duration limit,
              const std::function<std::optional<std::string>()>& what_lacks, Excuse excuse = {});
+  // The same for something that needs a proof of coverage.
+  bool await_proof(const char* invariant, core::Duration limit,
+                   const std::function<std::optional<std::string>()>& what_lacks,
+                   Excuse excuse = {});
   std::optional<std::string> what_is_unsettled();
   std::optional<std::string> what_is_unproven(core::Cut cut);
   core::Duration time_to_send();
-  void check_lag(std::size_t first_write);
+  void check_lag(std::size_t& first_write);
+  Excuse excuse_for_saturation() const;
   void check_deprived(std::size_t host);
   void damage_withheld(std::size_t to, node::Frame& frame) const;
   // world.cc
@@ -283,6 +288,7 @@ class World final : private Receiver, private Surroundings {
   std::vector<std::pair<std::size_t, core::Bytes>> rotten_;
   core::Instant next_look_;
   std::size_t directories_seen_ = 0;
+  bool has_lagged_ = false;
   bool is_healthy_ = false;           // Under steady writes: no node may warn of its repairs.
   core::Duration longest_sending_{};  // The largest time_to_send() so far.
   std::optional<std::size_t> deprived_;
@@ -305,8 +311,9 @@ class World final : private Receiver, private Surroundings {
   std::set<core::ClusterId> restored_;                     // Clusters that began with a backup.
   std::map<std::size_t, std::uint64_t> early_heartbeats_;  // By host, since its start.
   std::map<std::size_t, std::uint64_t> refused_invitees_;  // Likewise.
-  bool has_repaired_values_ = false;           // Other records than tombstones of elements.
-  stability::MembershipHistory last_history_;  // At the end of the run.
+  bool has_repaired_values_ = false;                // Other records than tombstones of elements.
+  stability::MembershipHistory last_history_;       // At the end of the run.
+  std::set<core::NodeId> forgotten_with_expelled_;  // By the members themselves.
   bool have_lived_apart_ = false;
   std::set<core::NodeId> retired_;  // Ids that no host uses any more.
   std::set<std::size_t> expelled_;  // Hosts that the operator does not let in.

@@ -88,12 +88,12 @@ void World::note_heartbeat(std::size_t host, const std::optional<gossip::Heartbe
 
 // In a plan without faults.
 Excuse World::excuse_for_repair(const node::Status& before, node::Status after,
-                                bool were_rumours_refused) const {
+                                bool was_interrupted) const {
   // A new key interrupts the links for a moment. A repair may begin then, and fail or stay open.
   after.counters.sessions_failed = before.counters.sessions_failed;
   after.sessions_open = 0;
   // It also delays rumours. An amendment that overtakes its value is refused, and needs a repair.
-  if (plan_.changes_keys && (were_rumours_refused || check_no_repair(before, after).empty())) {
+  if (plan_.changes_keys && (was_interrupted || check_no_repair(before, after).empty())) {
     return Exemption::repair_after_new_key;
   }
   const bool has_collections = plan_.knobs.typed_think_time != core::Duration{};

@@ -181,13 +181,17 @@ void World::forget_retired() {
   const auto is_expelled = [&](core::NodeId id) {
     return std::ranges::any_of(expelled_, [&](std::size_t i) { return hosts_[i]->id() == id; });
   };
+  // False: the plan has wanted to forget each host, and no other one was up to do it.
+  const bool has_member = std::ranges::any_of(hosts_, [this](const auto& host) {
+    return !host->is_up() ? host->has_lived() : !retired_.contains(host->id());
+  });
   for (const auto id : retired_) {
     // Skip an id that a running host still uses.
     if (is_held(id) && !is_away(id) && !is_expelled(id)) continue;
     for (std::size_t i = 0; i < hosts_.size(); ++i) {
       if (!knows(i, id)) continue;
       is_done = false;
-      if (retired_.contains(hosts_[i]->id())) continue;
+      if (retired_.contains(hosts_[i]->id()) && (has_member || is_held(id))) continue;
       hosts_[i]->deliver(
           node::LocalForget{hosts_[i]->reply_to(operator_id, ++orders_), core::to_text(id), true});
       break;

@@ -17,6 +17,7 @@ using namespace std::chrono_literals;
 constexpr core::Duration settled_within = 120s;  // Hosts join again, and catch up.
 constexpr core::Duration proven_within = 45s;
 constexpr core::Duration purged_within = 150s;
+constexpr core::Duration saturated_delay_max = 300s;
 constexpr core::Duration lag_beside_sending = 10s;
 constexpr core::Duration deprived_for = 30s;
 const core::Bytes deleted_key = core::encode_key("deleted");
@@ -43,6 +44,19 @@ bool World::await(const char* invariant, core::Duration limit,
   }
   tell(std::format("under steady writes: {}", invariant));
   return true;
+}
+
+Excuse World::excuse_for_saturation() const {
+  const auto narrow = plan_.steady->narrow;
+  return excuse_if(narrow && links_[*narrow].size() >= 3, Exemption::saturated_host);
+}
+
+bool World::await_proof(const char* invariant, core::Duration limit,
+                        const std::function<std::optional<std::string>()>& what_lacks,
+                        Excuse excuse) {
+  if (!excuse_for_saturation()) return await(invariant, limit, what_lacks, excuse);
+  return await(invariant, limit, what_lacks, Exemption::saturated_host) ||
+         await(invariant, saturated_delay_max, what_lacks, excuse);
 }
 
 std::optional<std::string> World::what_is_unsettled() {
@@ -77,29 +91,37 @@ core::Duration World::time_to_send() {
 }
 
 // Each host holds the writes that are old enough, and those up to the cut at which it counts as
-// equal to their writer.
-void World::check_lag(std::size_t first_write) {
+// equal to their writer. Moves `first_write` past the writes that all hosts hold.
+void World::check_lag(std::size_t& first_write) {
+  auto first_open = clients_.history().writes().size();
   const auto lag = std::chrono::duration_cast<std::chrono::milliseconds>(lag_beside_sending +
                                                                          2 * longest_sending_);
   for (const auto& host : hosts_) {
     const auto status = host->status();
     if (!status) continue;
     const auto old = core::Hlc::from_ms(status->hlc.ms() - static_cast<std::uint64_t>(lag.count()));
-    for (const auto& write : clients_.history().writes() | std::views::drop(first_write)) {
+    for (auto place = first_write; place < clients_.history().writes().size(); ++place) {
+      const auto& write = clients_.history().writes()[place];
+      if (write.fate == Fate::open) first_open = std::min(first_open, place);
       if (!write.rank || holdings_.holds(book_of(host->index()), write.intent.key, *write.rank))
         continue;
+      first_open = std::min(first_open, place);
       const auto made = write.rank->made();
       const auto writer = std::ranges::find(status->members, made.origin, &node::MemberStatus::id);
       const bool is_proven =
           writer != status->members.end() && writer->equal_at >= core::cut_of(made.hlc);
       if (!is_proven && made.hlc > old) continue;
-      is_healthy_ = false;
+      const auto age = std::chrono::milliseconds{status->hlc.ms() - made.hlc.ms()};
+      const auto excuse = !is_proven && age <= 4 * lag ? excuse_for_saturation() : Excuse{};
+      if (excuse && std::exchange(has_lagged_, true)) continue;
+      is_healthy_ = excuse.has_value();
       return add({{is_proven ? "equal hosts hold each other's writes" : "replicas stay close",
                    std::format("host {} lacks {} of {} after {} ms", host->index(),
-                               text_of_key(write.intent.key), rank_text(*write.rank),
-                               status->hlc.ms() - made.hlc.ms())}});
+                               text_of_key(write.intent.key), rank_text(*write.rank), age.count()),
+                   excuse}});
     }
   }
+  first_write = first_open;
 }
 
 void World::damage_withheld(std::size_t to, node::Frame& frame) const {
@@ -158,7 +180,10 @@ void World::check_deprived(std::size_t host) {
 
 void World::run_steady() {
   for (const auto& host : hosts_) host->set_room({});
-  const auto now_cut = [this] { return core::cut_of(statuses().front().hlc); };
+  // A host whose clock was far ahead may be about to take a new id.
+  const auto now_cut = [this] {
+    return core::cut_of(std::ranges::min(statuses(), {}, &node::Status::hlc).hlc);
+  };
   std::size_t first_write = 0;
   const auto watch = [&] {
     longest_sending_ = std::max(longest_sending_, time_to_send());
@@ -171,17 +196,17 @@ void World::run_steady() {
   bool goes_on = await(
                      "hosts settle", settled_within, [this] { return what_is_unsettled(); },
                      excuse_for_difference()) &&
-                 await("hosts catch up", settled_within,
-                       [&, cut = now_cut()] { return what_is_unproven(cut); });
+                 await_proof("hosts catch up", settled_within,
+                             [&, cut = now_cut()] { return what_is_unproven(cut); });
   if (goes_on) {
     first_write = clients_.history().writes().size();
     is_healthy_ = true;
     const auto began = timeline_.time();
     clients_.erase(plan_.steady->writer, deleted_key);
     timeline_.run_until(began + 1s);
-    const auto cut = now_cut();
+    const auto cut = core::cut_of(statuses().front().hlc);
     const auto deleted = std::min(core::end_of(cut), core::hlc_of(hosts_[0]->wall()));
-    goes_on = await("check succeeds", proven_within + 4 * longest_sending_, [&] {
+    goes_on = await_proof("check succeeds", proven_within + 4 * longest_sending_, [&] {
       watch();
       return what_is_unproven(cut);
     });
@@ -193,8 +218,9 @@ void World::run_steady() {
       }
       return std::nullopt;
     };
-    await("deletes are purged", began + purged_within * (is_large() ? 2 : 1) - timeline_.time(),
-          what_is_unpurged, excuse_for_unpurged());
+    await_proof("deletes are purged",
+                began + purged_within * (is_large() ? 2 : 1) - timeline_.time(), what_is_unpurged,
+                excuse_for_unpurged());
     is_healthy_ = false;
   }
   if (goes_on && plan_.steady->deprived) check_deprived(*plan_.steady->deprived);
