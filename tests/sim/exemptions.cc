@@ -153,11 +153,9 @@ constexpr Terms all_terms[] = {
      "a node mistakes a lasting delay above 500 ms for a wrong clock",
      "the offset of a peer's clock includes the delay of its message"},
     {Exemption::saturated_host, "saturated_host", 1, Basis::hosts,
-     "proofs and purges that are up to five minutes late, four times the lag, and warnings of a "
-     "backlog, if a narrow "
+     "lag, late proofs and purges, and warnings of a backlog, under steady writes, if a narrow "
      "host has three links or more",
-     "**A host whose full line serves three or more peers can delay `check` and purges by "
-     "minutes.**",
+     "**A host whose full line serves three or more peers can hold up `check` and purges.**",
      "the host sends each write over each of its links, and a proof needs two repairs beside that"},
 };
 

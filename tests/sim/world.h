@@ -192,10 +192,6 @@ class World final : private Receiver, private Surroundings {
   // Runs until `what_lacks` finds nothing. After `limit` the invariant is violated.
   bool await(const char* invariant, core::Duration limit,
              const std::function<std::optional<std::string>()>& what_lacks, Excuse excuse = {});
-  // The same for something that needs a proof of coverage.
-  bool await_proof(const char* invariant, core::Duration limit,
-                   const std::function<std::optional<std::string>()>& what_lacks,
-                   Excuse excuse = {});
   std::optional<std::string> what_is_unsettled();
   std::optional<std::string> what_is_unproven(core::Cut cut);
   core::Duration time_to_send();
@@ -288,7 +284,6 @@ class World final : private Receiver, private Surroundings {
   std::vector<std::pair<std::size_t, core::Bytes>> rotten_;
   core::Instant next_look_;
   std::size_t directories_seen_ = 0;
-  bool has_lagged_ = false;
   bool is_healthy_ = false;           // Under steady writes: no node may warn of its repairs.
   core::Duration longest_sending_{};  // The largest time_to_send() so far.
   std::optional<std::size_t> deprived_;

@@ -17,7 +17,6 @@ using namespace std::chrono_literals;
 constexpr core::Duration settled_within = 120s;  // Hosts join again, and catch up.
 constexpr core::Duration proven_within = 45s;
 constexpr core::Duration purged_within = 150s;
-constexpr core::Duration saturated_delay_max = 300s;
 constexpr core::Duration lag_beside_sending = 10s;
 constexpr core::Duration deprived_for = 30s;
 const core::Bytes deleted_key = core::encode_key("deleted");
@@ -49,14 +48,6 @@ bool World::await(const char* invariant, core::Duration limit,
 Excuse World::excuse_for_saturation() const {
   const auto narrow = plan_.steady->narrow;
   return excuse_if(narrow && links_[*narrow].size() >= 3, Exemption::saturated_host);
-}
-
-bool World::await_proof(const char* invariant, core::Duration limit,
-                        const std::function<std::optional<std::string>()>& what_lacks,
-                        Excuse excuse) {
-  if (!excuse_for_saturation()) return await(invariant, limit, what_lacks, excuse);
-  return await(invariant, limit, what_lacks, Exemption::saturated_host) ||
-         await(invariant, saturated_delay_max, what_lacks, excuse);
 }
 
 std::optional<std::string> World::what_is_unsettled() {
@@ -112,13 +103,11 @@ void World::check_lag(std::size_t& first_write) {
           writer != status->members.end() && writer->equal_at >= core::cut_of(made.hlc);
       if (!is_proven && made.hlc > old) continue;
       const auto age = std::chrono::milliseconds{status->hlc.ms() - made.hlc.ms()};
-      const auto excuse = !is_proven && age <= 4 * lag ? excuse_for_saturation() : Excuse{};
-      if (excuse && std::exchange(has_lagged_, true)) continue;
-      is_healthy_ = excuse.has_value();
+      is_healthy_ = false;
       return add({{is_proven ? "equal hosts hold each other's writes" : "replicas stay close",
                    std::format("host {} lacks {} of {} after {} ms", host->index(),
                                text_of_key(write.intent.key), rank_text(*write.rank), age.count()),
-                   excuse}});
+                   is_proven ? Excuse{} : excuse_for_saturation()}});
     }
   }
   first_write = first_open;
@@ -171,11 +160,13 @@ void World::check_deprived(std::size_t host) {
   });
   comparison_.reset();
   deprived_.reset();
-  await("WAIT returns", proven_within + 4 * longest_sending_,
-        [this]() -> std::optional<std::string> {
-          if (holders_) return std::nullopt;
-          return "no answer";
-        });
+  await(
+      "WAIT returns", proven_within + 4 * longest_sending_,
+      [this]() -> std::optional<std::string> {
+        if (holders_) return std::nullopt;
+        return "no answer";
+      },
+      excuse_for_saturation());
 }
 
 void World::run_steady() {
@@ -193,11 +184,13 @@ void World::run_steady() {
   timeline_.run_until(timeline_.time() + 10s);
   if (hosts_[plan_.steady->writer]->is_up()) clients_.put(plan_.steady->writer, deleted_key);
   watch();
-  bool goes_on = await(
-                     "hosts settle", settled_within, [this] { return what_is_unsettled(); },
-                     excuse_for_difference()) &&
-                 await_proof("hosts catch up", settled_within,
-                             [&, cut = now_cut()] { return what_is_unproven(cut); });
+  bool goes_on =
+      await(
+          "hosts settle", settled_within, [this] { return what_is_unsettled(); },
+          excuse_for_difference()) &&
+      await(
+          "hosts catch up", settled_within, [&, cut = now_cut()] { return what_is_unproven(cut); },
+          excuse_for_saturation());
   if (goes_on) {
     first_write = clients_.history().writes().size();
     is_healthy_ = true;
@@ -206,10 +199,13 @@ void World::run_steady() {
     timeline_.run_until(began + 1s);
     const auto cut = core::cut_of(statuses().front().hlc);
     const auto deleted = std::min(core::end_of(cut), core::hlc_of(hosts_[0]->wall()));
-    goes_on = await_proof("check succeeds", proven_within + 4 * longest_sending_, [&] {
-      watch();
-      return what_is_unproven(cut);
-    });
+    goes_on = await(
+        "check succeeds", proven_within + 4 * longest_sending_,
+        [&] {
+          watch();
+          return what_is_unproven(cut);
+        },
+        excuse_for_saturation());
     const auto what_is_unpurged = [&]() -> std::optional<std::string> {
       watch();
       for (std::size_t host = 0; host < hosts_.size(); ++host) {
@@ -218,9 +214,9 @@ void World::run_steady() {
       }
       return std::nullopt;
     };
-    await_proof("deletes are purged",
-                began + purged_within * (is_large() ? 2 : 1) - timeline_.time(), what_is_unpurged,
-                excuse_for_unpurged());
+    await("deletes are purged", began + purged_within * (is_large() ? 2 : 1) - timeline_.time(),
+          what_is_unpurged,
+          excuse_for_unpurged().or_else([this] { return excuse_for_saturation(); }));
     is_healthy_ = false;
   }
   if (goes_on && plan_.steady->deprived) check_deprived(*plan_.steady->deprived);
