@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "resp/data/elements.h"
 #include "resp/data/expiry.h"
 #include "resp/dispatch/commands.h"
 #include "resp/protocol/numbers.h"
@@ -173,7 +174,7 @@ void append(DataCall& call) {
   const auto before = record == nullptr ? 0 : record->value.size();
   const auto expiry = record == nullptr ? 0 : record->head.expiry_ms;
   if (before + call.argument(2).size() > call.request.value_bytes_max) {
-    return call.reply.error(texts::value_too_large(call.request.value_bytes_max));
+    return stop_call(call, texts::value_too_large(call.request.value_bytes_max));
   }
   auto value = record == nullptr ? core::Bytes{} : call.take_value(1);
   value += call.argument(2);
@@ -213,7 +214,7 @@ void setrange(DataCall& call) {
   const auto begin = static_cast<std::uint64_t>(*offset);
   const auto largest = call.request.value_bytes_max;
   if (begin > largest || begin + patch.size() > largest) {
-    return call.reply.error(texts::value_too_large(largest));
+    return stop_call(call, texts::value_too_large(largest));
   }
   const auto expiry = record == nullptr ? 0 : record->head.expiry_ms;
   auto value = record == nullptr ? core::Bytes{} : call.take_value(1);

@@ -159,6 +159,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
   call.may_hold = room_of(service, session.id, make_unique(call.keys) + 1);
   if (!needs_values) call.want = ports::Want::heads;
   call.asks_first = has_script && !has_other_write;
+  call.needs_room |= has_script && has_other_write;  // The script will not ask.
   call.body = [&service, client = session.id, watched, may_run_again = call.may_run_again,
                steps = std::move(steps),
                chosen = std::exchange(static_cast<Choices&>(session), before)](

@@ -350,6 +350,8 @@ TEST_CASE("a script whose write is too large does not keep its delete") {
   server.ask("SET old v");
   CHECK(eval(server, "redis.call('del', 'old') redis.call('set', string.rep('k', 70000), 1)")
             .starts_with("-"));
+  CHECK(eval(server, "redis.call('del', 'old') redis.call('setrange', 'old', 1e9, 'x')")
+            .contains("exceeds"));
   CHECK(server.ask("GET old") == bulk("v"));
 }
 
