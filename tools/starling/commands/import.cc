@@ -194,6 +194,13 @@ class Importer {
 
   // `replaces`: the key is deleted first.
   Outcome<void> write_part(const KeyPart& part, TtlForm ttl_form, bool replaces) {
+    if (part.is_first) {
+      large_key_.is_answered = large_key_.is_refused = false;
+    } else if (!std::exchange(large_key_.is_answered, true)) {
+      if (auto answered = receive_until(0); !answered) return answered;
+      large_key_.is_refused = !was_last_written_;
+    }
+    if (large_key_.is_refused) return {};  // Further parts would mix with the old elements.
     return send(command_of(part, ttl_form, replaces ? delete_it_first : ""),
                 {part.key, part.bytes(), part.is_first ? Counts::key : Counts::bytes});
   }
@@ -252,11 +259,12 @@ class Importer {
     std::size_t bytes = 0;
     Counts counts = Counts::key;  // What a success adds to the totals.
   };
-  // The key of a file whose parts are being read.
+  // The key whose parts are being read.
   struct LargeKey {
     bool is_expired = false;
     std::uint64_t elements = 0;        // Not expired, in its parts so far.
     bool is_answered = false;          // Its first part.
+    bool is_refused = false;           // The same.
     std::optional<Reply> kept_size{};  // The key existed; the node's reply on its size.
   };
 
@@ -309,7 +317,10 @@ class Importer {
       was_last_written_ = reply->kind != Reply::Kind::error && reply->kind != Reply::Kind::nothing;
       if (reply->kind == Reply::Kind::error) {
         if (concerns_this_key(reply->text)) {
-          leave_out(database_, sent.key, trouble_of_error(reply->text).what);
+          leave_out(database_, sent.key,
+                    trouble_of_error(reply->text).what +
+                        (sent.counts == Counts::bytes ? "; the node has only a part of this key now"
+                                                      : ""));
         } else if (!refusal_) {
           refusal_ = refusal_of(sent.key, reply->text);
         }
