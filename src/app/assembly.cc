@@ -203,6 +203,7 @@ struct Assembly::Inside {
   bool must_restart = false;
   bool is_mended = false;  // This start has repaired the store.
   std::size_t files_in_quarantine = 0;
+  bool is_backing_up = false;
   bool has_left = false;  // The node has told its peers that it leaves, and has synced.
   core::Instant stop_deadline;
 };
@@ -799,6 +800,14 @@ void Assembly::Inside::restart_process(const std::string& topic, const std::stri
 }
 
 void Assembly::Inside::back_up(const node::OnReply& answer, const std::string& folder) {
+  if (std::exchange(is_backing_up, true)) {
+    return answer(
+        node::AdminResult{false, "another backup is running, try again when it has ended"});
+  }
+  const auto on_made = [this, answer](node::LocalReply reply) {
+    is_backing_up = false;
+    answer(std::move(reply));
+  };
   const auto status = node->status(loop.now());
   Manifest manifest{.cluster = secure_peers->cluster(),
                     .node = identity.id,
@@ -806,7 +815,7 @@ void Assembly::Inside::back_up(const node::OnReply& answer, const std::string& f
                     .cut = status.cut,
                     .time = loop.now().wall,
                     .version = version};
-  answer_from_worker(answer, [this, folder, manifest = std::move(manifest)] {
+  answer_from_worker(on_made, [this, folder, manifest = std::move(manifest)] {
     if (folder.empty()) {
       const auto made = back_up_for_client(*store, settings.data_dir, manifest);
       return made ? node::AdminResult{true, *made} : node::AdminResult{false, made.error().detail};

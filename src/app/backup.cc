@@ -74,7 +74,11 @@ core::Result<void> give_to_owner(const fs::path& data_dir) {
 core::Result<std::string> checksum_of(const fs::path& folder) {
   std::error_code error;
   std::set<fs::path> files;
-  for (const auto& entry : fs::directory_iterator{folder, error}) files.insert(entry.path());
+  for (const auto& entry : fs::directory_iterator{folder, error}) {
+    // File managers and network drives add hidden files and folders.
+    if (entry.is_regular_file() && !entry.path().filename().string().starts_with('.'))
+      files.insert(entry.path());
+  }
   if (error) return failure(folder, error);
   std::uint64_t sum = 0;
   const auto add = [&sum](core::BytesView bytes) {
@@ -116,6 +120,11 @@ bool is_backup(const fs::path& folder) {
   std::error_code error;
   return fs::exists(folder / manifest_name, error) &&
          fs::exists(folder / store_name / current_name, error);
+}
+
+bool has_whole_store(const fs::path& data_dir) {
+  std::error_code error;
+  return fs::exists(data_dir / current_name, error) && !fs::exists(data_dir / mark_name, error);
 }
 
 // Removes the logs of a store that an interrupted restore has left, or its restored records would
@@ -219,14 +228,23 @@ core::Result<std::string> back_up_for_client(const store::RocksStore& store,
                                              const std::string& data_dir,
                                              const Manifest& manifest) {
   remove_backup_for_client(data_dir);
-  const auto folder = fs::absolute(fs::path{data_dir} / for_client_name).string();
+  const auto parent = fs::absolute(fs::path{data_dir} / for_client_name);
+  std::error_code error;
+  if (fs::create_directory(parent, error); error) return failure(parent, error);
+  // A name of its own: an earlier client may still copy, and then remove, its backup.
+  const auto folder = (parent / std::to_string(manifest.time.ms)).string();
   if (auto made = back_up(store, folder, manifest); !made) return std::unexpected(made.error());
   return folder;
 }
 
 void remove_backup_for_client(const std::string& data_dir) {
   std::error_code error;
-  fs::remove_all(fs::path{data_dir} / for_client_name, error);
+  const auto parent = fs::path{data_dir} / for_client_name;
+  // A client copies the manifest last. So it fails if any other file has gone.
+  for (const auto& entry : fs::directory_iterator{parent, error}) {
+    fs::remove(entry.path() / manifest_name, error);
+  }
+  fs::remove_all(parent, error);
 }
 
 core::Result<Manifest> restore(const std::string& folder, const std::string& data_dir) {
@@ -236,7 +254,9 @@ core::Result<Manifest> restore(const std::string& folder, const std::string& dat
     return core::fail(manifest.error().code,
                       folder + " cannot be restored: " + manifest.error().detail);
   }
-  const bool is_in_place = folder == data_dir;
+  if (!is_backup(path))
+    return core::fail(core::Errc::corrupt, folder + " cannot be restored: its store is missing");
+  const bool is_in_place = folder == data_dir && !has_whole_store(data_dir);
   if (auto prepared = prepare(data_dir, is_in_place); !prepared) {
     return std::unexpected(prepared.error());
   }
@@ -281,8 +301,7 @@ core::Result<void> link_backup(const std::string& folder, const std::string& dat
 core::Result<void> check_whole(const std::string& data_dir) {
   std::error_code error;
   const bool is_half_restored = fs::exists(fs::path{data_dir} / mark_name, error);
-  const bool has_store = fs::exists(fs::path{data_dir} / current_name, error);
-  if (is_backup(data_dir) && (is_half_restored || !has_store)) {
+  if (is_backup(data_dir) && !has_whole_store(data_dir)) {
     const auto restored = restore(data_dir, data_dir);
     if (!restored) return std::unexpected(restored.error());
     return {};

@@ -42,7 +42,8 @@ core::Result<void> back_up(const store::RocksStore& store, const std::string& fo
                            Manifest manifest);
 
 // Blocks. Makes a backup inside `data_dir`, for a client that copies it to another place and then
-// removes it. Replaces one that a client has left behind. Returns its path.
+// removes it. Removes an earlier one, whose copy then fails. Only one call may run at a time.
+// Returns its path.
 core::Result<std::string> back_up_for_client(const store::RocksStore& store,
                                              const std::string& data_dir, const Manifest& manifest);
 // Removes a backup that a client has left behind: it keeps old files of the store from being

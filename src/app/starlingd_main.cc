@@ -83,6 +83,7 @@ int restore(int argc, char** argv) {
   }
   const auto restored = app::restore(argv[2], data_dir);
   if (!restored) return complain(restored.error().detail, exit_code_of(restored.error()));
+  if (restored->checksum.empty()) std::puts("the backup has no checksum, so it was not verified");
   std::printf(
       "restored the data of %s (%s) into %s\nthe node will join under a new id; if no other host "
       "runs under the old id, then run: starling forget %s\nit also needs an invitation: type "

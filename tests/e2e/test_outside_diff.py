@@ -1,4 +1,5 @@
 """`starling diff` compares a node with a Redis server, another cluster, an export file and a backup."""
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -90,6 +91,15 @@ def copies(node, stranger, server, url, folder):
                 wait_until(lambda: '"GET"' in monitor.receive(), 30, "the first look", interval=0)
                 server.command("SET", "cfg:value", "b")
                 contains(comparing.communicate()[0], " 0 keys differ; 1 in flight")
+    with checks.case("backups at the same time are whole, or fail"), concurrent.futures.ThreadPoolExecutor(3) as pool:
+        places = [folder / f"rival{number}" for number in range(30)]
+        made = [place for place, done in zip(places, pool.map(lambda place: node.cli("backup", place), places)) if done.returncode == 0]
+        assert made
+        for place in made:
+            node.cli("restore", place, "--data-dir", place / "restored", check=True)
+    with checks.case("a backup that does not fit fails"):
+        done = shell(node, f"trap '' XFSZ; ulimit -f 8; starling backup {folder}/unfit")
+        equal((done.returncode, (folder / "unfit").exists()), (2, False))
     with checks.case("a backup whose log is cut off is restored only without its checksum"):
         torn = shutil.copytree(backup, folder / "torn")
         os.truncate(max(torn.rglob("*.log"), key=os.path.getsize), 1)

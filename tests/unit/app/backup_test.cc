@@ -131,6 +131,7 @@ TEST_CASE("a data directory that is a backup is restored in place, once") {
     REQUIRE((*store)->write_patiently(batch).has_value());
   };
   start("k", "later");
+  CHECK(restore(folder, folder).error().code == core::Errc::bad_setting);
   start("later", "k");
   // An interrupted restore begins again.
   std::ofstream{fs::path{folder} / "RESTORING"} << "x";
@@ -147,6 +148,9 @@ TEST_CASE("a directory with an incomplete restore is refused") {
   fs::create_directories(backup);  // Without the store.
   std::ofstream{backup / "manifest"} << to_text(manifest);
   const auto target = home.file("new");
+  fs::create_directory(backup / "store");
+  CHECK(restore(backup.string(), target).error().code == core::Errc::corrupt);
+  std::ofstream{backup / "store" / "CURRENT"} << "damaged";
   CHECK_FALSE(restore(backup.string(), target).has_value());
   CHECK(check_whole(target).error().code == core::Errc::bad_setting);
 }

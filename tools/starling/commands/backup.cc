@@ -43,6 +43,10 @@ Outcome<Exit> run(const Backup& command, Context context) {
   const auto made = ask(access, {"STARLING", "BACKUP"});
   if (!made) return std::unexpected(made.error());
   const auto copied = copy_directory(made->text, folder, "manifest");
+  if (!copied && !fs::exists(fs::path{made->text} / "manifest", error)) {
+    return trouble("another backup or a restart of the node has ended this one",
+                   "the same command again");
+  }
   fs::remove_all(made->text, error);
   if (!copied) return std::unexpected(copied.error());
   return show_done(context, "backed up into " + folder.string(), "backup", folder.string(), next);

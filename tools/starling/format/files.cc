@@ -39,22 +39,19 @@ std::error_code copy_entries(const fs::path& from, const fs::path& to, const std
   const auto copy = [&](const fs::path& entry) {
     const auto target = to / entry.filename();
     if (fs::is_directory(entry, error)) {
-      error = copy_entries(entry, target, last);
+      error = copy_entries(entry, target, "");
     } else if (!error && fs::copy_file(entry, target, error)) {
       error = sync(target);
     }
   };
-  bool has_last = false;
+  if (error) return error;
   for (fs::directory_iterator entry{from, error}, end; !error && entry != end;
        entry.increment(error)) {
-    if (entry->path().filename() == last) {
-      has_last = true;
-    } else {
-      copy(entry->path());
-    }
+    if (entry->path().filename() != last) copy(entry->path());
+    if (error) return error;
   }
   if (!error) error = sync(to);
-  if (error || !has_last) return error;
+  if (error || last.empty()) return error;
   copy(from / last);
   return error ? error : sync(to);
 }
