@@ -112,8 +112,8 @@ core::Result<Manifest> read_manifest(const fs::path& path) {
   return core::fail(
       core::Errc::corrupt,
       "it is damaged: a file in store/ was changed, added or lost. Use another backup. If there is "
-      "none, remove "
-      "the line \"checksum\" from its manifest: writes and deletes may then be missing");
+      "none, remove the line \"checksum\" from its manifest: writes and deletes may then be "
+      "missing");
 }
 
 bool is_backup(const fs::path& folder) {

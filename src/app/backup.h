@@ -3,7 +3,8 @@
 // says which node it comes from.
 //
 //   DIR/manifest      lines "word value": format 1, checksum, cluster, node, name, cut, time,
-//   version DIR/store/        a checkpoint of RocksDB; immutable files may be hard links
+//                     version
+//   DIR/store/        a checkpoint of RocksDB; immutable files may be hard links
 //
 // The daemon may write to its own directories only. So `starling backup` lets it make the backup
 // inside the data directory, and copies it to its place with the rights of its user.

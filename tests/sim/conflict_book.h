@@ -32,13 +32,12 @@ class ConflictBook {
   using Write = std::pair<core::Bytes, core::Stamp>;
 
   bool has_seen(const Write& later, const core::Stamp& earlier) const;
-  // The element that the change replaces had ended, or differs in nothing but its generation.
   bool has_seen_any(const Write& later,
                     const std::function<bool(const core::Stamp&)>& is_sought) const;
+  // The element that the change replaces had ended, or differs in nothing but its generation.
   bool is_no_loss(std::size_t host, const ports::RecordChange& change, std::uint64_t now_ms);
 
-  std::map<Write, std::set<core::Stamp>>
-      seen_;  // Of each write: those that it has replaced directly.
+  std::map<Write, std::set<core::Stamp>> seen_;  // The writes that each write replaced directly.
   std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> newest_;  // By key and writing host.
   std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> held_;    // By key and host: the last.
   std::map<std::pair<core::Bytes, std::size_t>, core::Record> elements_;  // Likewise.

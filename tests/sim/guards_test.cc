@@ -186,7 +186,7 @@ TEST_CASE("if a node with a new id does not know who was forgotten, a promise is
 }
 
 // With seed 1670, an expelled host takes a new id at a member that has not heard of the expulsion.
-// It is kept apart from its copy: the checker would take that copy's writes for those of a member.
+// It is kept apart from its copy, so it can read only the writes of members.
 Plan of_eight(std::uint64_t seed) {
   auto plan = make_plan({.seed = 1670, .hosts = 8});
   plan.seed = seed;
