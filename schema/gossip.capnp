@@ -78,6 +78,13 @@ struct TreeUpdate {
   graft @0 :List(UInt64);
   # The sender has no parent in these trees. If it is the receiver's parent, the receiver has none either.
   prune @1 :List(UInt64);
+  heard @2 :List(LastPublication);
+  # For those of `graft` from which the sender has got publications. The receiver sends the later ones.
+}
+
+struct LastPublication {
+  origin @0 :UInt64;
+  number @1 :UInt64;
 }
 
 struct HeartbeatRequest {

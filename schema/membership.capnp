@@ -20,6 +20,15 @@ enum MemberState {
   left @3;
 }
 
+enum Role {
+  # Found by `DialTest` (node.capnp), or configured.
+  unknown @0;
+  hub @1;
+  # Spokes can dial it.
+  spoke @2;
+  # It can dial a member that cannot dial it.
+}
+
 struct MemberUpdate {
   # One claim about one member, passed on unchanged from node to node.
   id @0 :UInt64;
@@ -42,11 +51,13 @@ struct MemberUpdate {
   # of the members that are neither dead nor left.
   condition @7 :UInt8;
   # Problems that a member of a large cluster reports about itself. 1: refuses writes, 2: disk tight,
-  # 4: disk full, 8: clock off, 16: frozen, 32: behind, 64: differs from most of its neighbours.
+  # 4: disk full, 8: clock off, 16: frozen, 32: behind, 64: differs from most of its neighbours,
+  # 128: not compared with most of them.
   site @8 :Text;
   # Free text, at most 32 bytes. Members with the same one prefer each other as neighbours.
   release @9 :Text;
   # The version of the member's program, at most 32 bytes.
+  role @10 :Role;
 }
 
 struct Claims {

@@ -82,13 +82,13 @@ struct Frame {
     claims @21 :Membership.Claims;
     treeUpdate @22 :Gossip.TreeUpdate;
     newHorizon @23 :Gossip.NewHorizon;
-    wantsLink @24 :Bool;
-    # In a large cluster: the sender has a use for this link. Until it says so, it has none. A link that
-    # neither side wants is closed after a minute.
+    linkUse @24 :LinkUse;
     survey @25 :Survey;
     surveyReply @26 :SurveyReply;
     rumourEcho @7 :Gossip.RumourEcho;
     covered @8 :Gossip.Covered;
+    clockProbe @27 :ClockProbe;
+    dialTest @28 :DialTest;
   }
   ahead @13 :UInt64;
   # In milliseconds: how far `hlc` is ahead of the sender's wall clock, if that is more than clocks
@@ -96,6 +96,34 @@ struct Frame {
   isAheadTogether @14 :Bool;
   # The clocks of most members ran ahead. Stamps then continue above the newest ones until real time
   # has caught up, and members whose clock was right follow.
+}
+
+struct LinkUse {
+  # In a large cluster: what the sender needs this link for. Sent when that changes; at first all is 0.
+  isWanted @0 :Bool;
+  # A link that neither side wants is closed after a minute.
+  hops @1 :UInt8;
+  # The number of links between the sender and the nearest hub; 0: it reaches none, or is one.
+  otherHub @2 :UInt64;
+  # From a spoke to a hub: another hub to which the spoke has a link.
+  wantsRelay @3 :Bool;
+  # From a hub to a spoke: the hub cannot reach that other hub, and needs its messages.
+}
+
+struct DialTest {
+  # "Dial me, although we have a link." Answered when a handshake has shown the asker, or after 15 s.
+  isAnswer @0 :Bool;
+  hasPassed @1 :Bool;
+}
+
+struct ClockProbe {
+  # Sent back at once. The reading in the answer's frame was taken after `sentAt`, whatever the delay.
+  sentAt @0 :UInt64;
+  # The asker's monotonic clock, in milliseconds.
+  isAnswer @1 :Bool;
+  wantsWitnesses @2 :Bool;
+  witnesses @3 :List(UInt64);
+  # In an answer: at most 64 members whose clocks the sender has lately found equal to its own.
 }
 
 struct Publication {

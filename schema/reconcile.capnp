@@ -83,6 +83,8 @@ enum Verdict {
   # The responder has another digest version, roster or horizon.
   behind @9;
   # The initiator is current and the responder is not: the responder will open a session itself.
+  stalled @10;
+  # The responder backs off, because it could not take the records of the last repairs.
 }
 
 struct Division {

@@ -36,11 +36,11 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} and a reachable member hold different data"
+          summary: "{{ $labels.instance }} and a reachable member differ, or are not compared"
           description: "For ten minutes, only {{ $value }} of the peers that are alive have had the data of this node."
           runbook: |
             Repair normally makes reachable nodes equal within seconds. After a long outage it may take longer.
-            To see the peer that differs, type: starling members
+            To see the peer and the cause, type: starling doctor
             To see the keys, and whether their number falls, type: starling diff NODE
             Check for a frozen node (starling thaw ends that) and for a full disk.
             Worry if the number of keys does not fall.

@@ -446,6 +446,7 @@ void Assembly::Inside::make_node() {
   options.sketch_cells = settings.peers.sketch_cells;
   options.links = settings.peers.links;
   options.site = settings.peers.site;
+  options.role = settings.peers.role;
   options.release = version;
   options.conflict_alarm = settings.conflict_alarm;
   options.sync_delay = settings.sync;
@@ -603,7 +604,9 @@ Outlets Assembly::Inside::outlets() {
     // rumour, and a session that lost a frame times out.
     static_cast<void>(links->send(effect.peer, effect.frame));
   };
-  outlets.dial = [this](node::Dial&& effect) { links->dial(effect.address, effect.peer); };
+  outlets.dial = [this](node::Dial&& effect) {
+    effect.is_test ? links->test(effect.address) : links->dial(effect.address, effect.peer);
+  };
   outlets.undial = [this](node::Undial&& effect) { links->undial(effect.address, effect.peer); };
   outlets.beacon = [this] { datagrams->send_beacon(); };
   outlets.drop_link = [this](node::DropLink&& effect) {

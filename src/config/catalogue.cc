@@ -259,6 +259,14 @@ constexpr std::array table{
                      std::ranges::all_of(value.text,
                                          [](char byte) { return byte >= ' ' && byte <= '~'; });
             }},
+    Setting{"peers", "role", Shape::text, "auto", "\"auto\", \"hub\" or \"spoke\"",
+            "In a large cluster, hubs link with each other and forward for spokes; \"auto\" tests "
+            "whether this host can be dialled",
+            [](const Written& value, Settings& to) {
+              using enum membership::Role;
+              to.peers.role = value.text == "hub" ? hub : value.text == "spoke" ? spoke : unknown;
+              return to.peers.role != unknown || value.text == "auto";
+            }},
     Setting{"peers", "repair_rate", Shape::text, "auto",
             "auto, or a rate from 64KiB/s to 1TiB/s, such as \"4MiB/s\"",
             "Bandwidth limit for repair; auto: repair slows down while clients keep the node busy",

@@ -12,6 +12,7 @@
 #include "core/notice.h"
 #include "core/time.h"
 #include "identity/tls.h"
+#include "membership/messages.h"
 #include "net/address.h"
 #include "node/api/local_api.h"
 
@@ -46,6 +47,7 @@ struct PeerOptions {
   std::string join;           // An invitation; empty: none.
   std::size_t links = 0;      // In a large cluster; 0: to all members.
   std::string site;
+  membership::Role role = membership::Role::unknown;  // Unknown: "auto".
   std::uint64_t repair_bytes_per_second = 0;
   std::size_t sketch_cells = 0;  // 0: no sketch is kept.
 };

@@ -130,6 +130,20 @@ core::Cut Heartbeats::awaited_for(core::NodeId id, core::Cut newest) const {
   return known != nullptr && known->awaited ? std::min(*known->awaited, newest) : newest;
 }
 
+std::optional<bool> Heartbeats::are_alike(core::NodeId one, core::NodeId other) const {
+  constexpr std::size_t cuts_needed = 3;  // At fewer, one of the two may only have lagged.
+  if (peer(one) == nullptr || peer(other) == nullptr) return std::nullopt;
+  const auto& others = peer(other)->unmatched;
+  std::size_t different = 0;
+  for (const auto& heard : peer(one)->unmatched) {
+    const auto same_cut = std::ranges::find(others, heard.cut, &Heartbeat::cut);
+    if (same_cut == others.end()) continue;
+    if (same_cut->root == heard.root) return true;
+    ++different;
+  }
+  return different >= cuts_needed ? std::optional{false} : std::nullopt;
+}
+
 const Heartbeats::Peer* Heartbeats::peer(core::NodeId id) const {
   const auto found = peers_.find(id);
   return found == peers_.end() ? nullptr : &found->second;

@@ -63,6 +63,9 @@ class Heartbeats {
   // A repair with this peer waits only for the rumours up to this cut. Under steady writes there
   // are always later ones.
   core::Cut awaited_for(core::NodeId peer, core::Cut newest) const;
+  // Whether two peers that differ from this node have lately had equal roots. None if they have
+  // sent too few roots of the same cuts.
+  std::optional<bool> are_alike(core::NodeId one, core::NodeId other) const;
   void forget(core::NodeId peer) { peers_.erase(peer); }
 
   struct Peer {

@@ -109,10 +109,19 @@ enum class Route : std::uint8_t {
   repair,  // The sender had missed these records, so its neighbours may have, too.
 };
 
+// The number of the newest publication that a node has got from this origin.
+struct LastPublication {
+  core::NodeId origin;
+  std::uint64_t number = 0;
+
+  friend bool operator==(const LastPublication&, const LastPublication&) = default;
+};
+
 // Changes which messages the receiver forwards to the sender. At first it forwards all.
 struct TreeUpdate {
   std::vector<core::NodeId> graft{};  // The sender has no parent in the trees of these origins.
   std::vector<core::NodeId> prune{};
+  std::vector<LastPublication> heard{};  // For those of `graft` that have published.
   friend bool operator==(const TreeUpdate&, const TreeUpdate&) = default;
 };
 

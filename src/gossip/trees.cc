@@ -117,7 +117,10 @@ std::map<core::NodeId, TreeUpdate> Trees::take_updates() {
   for (const auto& [peer, origins] : std::exchange(updates_, {})) {
     for (const auto& [origin, is_wanted] : origins) {
       auto& list = is_wanted ? all[peer].graft : all[peer].prune;
-      if (list.size() < core::limits::roster_members_max) list.push_back(origin);
+      if (list.size() == core::limits::roster_members_max) continue;
+      list.push_back(origin);
+      const auto number = trees_[origin].marks[std::to_underlying(Series::publications)];
+      if (is_wanted && number > 0) all[peer].heard.push_back({origin, number});
     }
   }
   return all;

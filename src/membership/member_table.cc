@@ -23,6 +23,10 @@ const char* name_of(MemberState state) {
   return "unknown";
 }
 
+const char* name_of(Role role) {
+  return role == Role::hub ? "hub" : role == Role::spoke ? "spoke" : "unknown";
+}
+
 bool is_newer(std::uint64_t a, std::uint64_t b) { return a != b && a - b < std::uint64_t{1} << 63; }
 
 bool overrules(const MemberUpdate& update, const Member& member) {
@@ -76,13 +80,16 @@ bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
     if (!make_room()) return false;
     row = (rows_[update.id] = std::make_unique<Member>()).get();
     row->id = update.id;
-    row->since = row->heard_at = now;
+    row->since = row->heard_at = row->present_since = now;
   } else {
     STARLING_ASSERT(overrules(update, *row));
     discount(*row);
   }
   auto& member = *row;
   if (member.state != update.state) member.since = now;
+  if (member.is_gone()) member.present_since = now;
+  if ((member.condition & (condition::differs | condition::uncompared)) == 0)
+    member.unequal_since = now;
   if (member.incarnation != update.incarnation) member.told_incarnation.reset();
   member.name = update.name;
   member.address = update.address;
@@ -93,6 +100,7 @@ bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
   member.condition = update.condition;
   member.site = update.site;
   member.release = update.release;
+  member.role = update.role;
   count(member);
   return true;
 }

@@ -35,8 +35,8 @@ struct Member {
 
   // The content of this row, as a claim to send to others.
   MemberUpdate claim() const {
-    return {id,      state,         incarnation, address, name,
-            accuser, sync_later_ms, condition,   site,    release};
+    return {id,        state, incarnation, address, name, accuser, sync_later_ms,
+            condition, site,  release,     role};
   }
   // Dead or left: it receives nothing but a rare probe.
   bool is_gone() const { return state == MemberState::dead || state == MemberState::left; }
@@ -44,13 +44,17 @@ struct Member {
   core::NodeId accuser;  // The node that claimed the state suspect or dead.
   // The member through which this one was reached last. Zero: it has answered itself since.
   core::NodeId helper{};
-  std::uint16_t sync_later_ms = 0;  // These four as in MemberUpdate.
+  std::uint16_t sync_later_ms = 0;  // These five as in MemberUpdate.
   Condition condition = 0;
   std::string site{};
   std::string release{};
+  Role role = Role::unknown;
+  core::Instant present_since{};  // When it was first known, or last returned from dead or left.
+  core::Instant unequal_since{};  // When it began to report `differs` or `uncompared`.
 };
 
 const char* name_of(MemberState state);
+const char* name_of(Role role);
 
 // Whether `a` is newer than `b`, compared modulo 2^64.
 bool is_newer(std::uint64_t a, std::uint64_t b);

@@ -73,7 +73,8 @@ Membership::Membership(MembershipOptions options, Identity self, core::Prng prng
             self.sync_later_ms,
             0,
             std::move(self.site),
-            std::move(self.release)},
+            std::move(self.release),
+            self.role},
       prng_{prng.fork("membership")},
       order_{prng.fork("probe order")},
       sequence_{static_cast<std::uint32_t>(prng_.next())} {
@@ -146,6 +147,11 @@ void Membership::set_condition(Condition condition, Effects& effects) {
   raise_incarnation(self_.incarnation, effects);
 }
 
+void Membership::set_role(Role role, Effects& effects) {
+  if (state_ != State::running || std::exchange(self_.role, role) == role) return;
+  raise_incarnation(self_.incarnation, effects);
+}
+
 // ---- receiving ----------------------------------------------------------------------------------
 
 core::Result<void> Membership::on_part(const Address& from, core::NodeId sender, const Part& part,
@@ -210,7 +216,8 @@ void Membership::apply(MemberUpdate update, core::Instant now, Effects& effects)
   if (known != nullptr) before = known->state;
   const bool has_new_contact =
       known != nullptr && (known->address != update.address || known->name != update.name ||
-                           known->site != update.site || known->condition != update.condition);
+                           known->site != update.site || known->condition != update.condition ||
+                           known->role != update.role);
   // A host that boots knows its address only later, and has not moved for that reason.
   const bool has_news =
       known != nullptr &&
@@ -269,7 +276,7 @@ void Membership::on_claim_about_self(const MemberUpdate& update, core::Instant n
   if (update.address == self_.address) {
     const bool is_ours = update.incarnation == self_.incarnation &&
                          update.condition == self_.condition && update.site == self_.site &&
-                         update.release == self_.release;
+                         update.release == self_.release && update.role == self_.role;
     if (is_ours) return;  // Our own claim came back.
   } else if (!may_correct_address(now)) {
     return;

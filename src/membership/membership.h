@@ -44,6 +44,7 @@ struct Identity {
   std::uint16_t sync_later_ms = 0;  // As in MemberUpdate.
   std::string site{};
   std::string release{};
+  Role role = Role::unknown;
 };
 
 class Membership {
@@ -91,6 +92,7 @@ class Membership {
   // Suspects a member that cannot be probed. Does nothing if it is gone, or not known.
   void suspect(core::NodeId id, core::Instant now, Effects& effects);
   void set_condition(Condition condition, Effects& effects);
+  void set_role(Role role, Effects& effects);
 
   void on_time(core::Instant now, Effects& effects);
   std::optional<core::Instant> next_deadline() const;

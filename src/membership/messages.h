@@ -40,7 +40,16 @@ inline constexpr Condition frozen = 16;
 inline constexpr Condition behind = 32;
 // The member has differed from most of its neighbours for half a minute.
 inline constexpr Condition differs = 64;
+// The member has not been compared with most of its neighbours for a minute.
+inline constexpr Condition uncompared = 128;
 }
+
+// The place of a member in a hub-and-spoke network: see node/overlay/dial_tests.h.
+enum class Role : std::uint8_t {
+  unknown,  // Also all members of a network in which each can dial each.
+  hub,      // Spokes can dial it.
+  spoke,    // It can dial a member that cannot dial it, as from behind a router.
+};
 
 // One claim about one member. Within one incarnation left > dead > suspect > alive. A newer
 // incarnation replaces an older one, and only the member itself raises it. Incarnations are
@@ -60,6 +69,7 @@ struct MemberUpdate {
   Condition condition = 0;
   std::string site{};     // The member's `site` setting; may be empty.
   std::string release{};  // The version of the member's program.
+  Role role = Role::unknown;
   friend bool operator==(const MemberUpdate&, const MemberUpdate&) = default;
 };
 

@@ -24,18 +24,27 @@ Rings::Rings(core::NodeId self, std::span<const core::NodeId> members, std::size
 std::vector<Rings::Choice> Rings::choose(
     const std::function<Fit(core::NodeId, bool is_last_ring)>& fit) const {
   std::vector<Choice> chosen;
-  for (const auto& ring : rings_) {
-    const auto choose_first = [&](const auto& members) {
-      bool follows_gone = false;
-      for (const auto id : members) {
-        const auto found = fit(id, &ring == &rings_.back());
-        if (found == Fit::fits) return chosen.push_back({id, follows_gone});
-        follows_gone = found == Fit::is_gone;
-      }
-    };
-    choose_first(ring);
-    choose_first(std::views::reverse(ring));
+  for (std::size_t ring = 0; ring < rings_.size(); ++ring) {
+    const auto fit_here = [&](core::NodeId id) { return fit(id, ring + 1 == rings_.size()); };
+    std::ranges::copy(choose_in(ring, fit_here), std::back_inserter(chosen));
   }
+  return chosen;
+}
+
+std::vector<Rings::Choice> Rings::choose_in(std::size_t ring,
+                                            const std::function<Fit(core::NodeId)>& fit) const {
+  std::vector<Choice> chosen;
+  if (ring >= rings_.size()) return chosen;
+  const auto choose_first = [&](const auto& members) {
+    bool follows_gone = false;
+    for (const auto id : members) {
+      const auto found = fit(id);
+      if (found == Fit::fits) return chosen.push_back({id, follows_gone});
+      follows_gone = found == Fit::is_gone;
+    }
+  };
+  choose_first(rings_[ring]);
+  choose_first(std::views::reverse(rings_[ring]));
   return chosen;
 }
 

@@ -32,6 +32,9 @@ class Rings {
   // At most two for each ring; a member may be chosen in several. `fit` is asked only about the
   // members up to the chosen ones.
   std::vector<Choice> choose(const std::function<Fit(core::NodeId, bool is_last_ring)>& fit) const;
+  // The same in one ring. Rings are numbered from 0; one that does not exist gives no choice.
+  std::vector<Choice> choose_in(std::size_t ring,
+                                const std::function<Fit(core::NodeId)>& fit) const;
 
  private:
   std::vector<std::vector<core::NodeId>> rings_;  // Each begins with the member after this node.

@@ -41,6 +41,12 @@ inline constexpr std::uint64_t repair_rate_least = 256 * 1024;
 inline constexpr std::uint64_t repair_rate_start = 4 * 1024 * 1024;
 inline constexpr std::uint64_t repair_rate_most = 1024 * 1024 * 1024;
 
+// A proof of equality counts for this long. Idle links compare roots every 8 s; a link that lags
+// needs up to gossip::limits::proof_counts_cuts.
+inline constexpr auto equality_counts_for = 60s;
+// `doctor` fails if a living member has no proof for this long.
+inline constexpr auto unproven_max = 90s;
+
 // ---- comparisons --------------------------------------------------------------------------------
 // Open at the same time. Each holds up to three chunks and a page: usually one or two MiB.
 inline constexpr std::size_t compares_max = 6;
@@ -92,6 +98,8 @@ inline constexpr std::uint64_t publications_waiting_bytes_max = 1024 * 1024;
 // A message waits this long for the repair of earlier writes that the log of rumours has dropped.
 // Under steady overload that repair may never end.
 inline constexpr auto publication_repair_timeout = std::chrono::seconds{30};
+// A node keeps forwarded messages for this long, for neighbours whose parent in the tree has died.
+inline constexpr auto publications_kept_for = 30s;
 // The event of a replacement goes before those of its elements if they are among this many.
 inline constexpr std::ptrdiff_t events_searched_max = 64;
 // Each message counts this many bytes in addition to its contents.
@@ -126,6 +134,17 @@ inline constexpr auto neighbour_skipped_for = 10min;
 inline constexpr std::size_t neighbours_lost_max = 16;
 // A link that neither side wants stays for this time: most members that vanish only restart.
 inline constexpr auto link_unwanted_for = 60s;
+// A spoke links to this many hubs, and keeps as many links to other spokes of its network.
+inline constexpr std::size_t spoke_links = 2;
+// A spoke reaches a hub over at most this many links. The bound ends a count to infinity.
+inline constexpr std::uint8_t hub_hops_max = 4;
+// A node remembers this many members that it has dialled with success, for when it lacks links.
+inline constexpr std::size_t dialled_remembered_max = 8;
+// Deaths that a link reports within this time of coming up count as suspicions. The peer may have
+// been cut off, and have taken all others for dead.
+inline constexpr auto link_new_for = 10s;
+// The spokes of a hub that has died, or has just started, link again within this time.
+inline constexpr auto spokes_return_within = 60s;
 // Claims are collected for this time, so that many changes at once need few messages.
 inline constexpr auto claims_pause = 100ms;
 // A member changes its condition at most this often. Each change travels over all links.

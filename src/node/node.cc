@@ -21,9 +21,11 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
     : shared_{options, persisted, store},
       members_{{},
                {options.id, options.name, options.address, persisted.incarnation + 1,
-                options.sync_later_ms(), options.site, options.release},
+                options.sync_later_ms(), options.site, options.release,
+                role_at_start(options, persisted)},
                prng.fork("membership")},
-      neighbours_{shared_, members_, prng.fork("neighbours")},
+      neighbours_{shared_, members_, persisted, prng.fork("neighbours")},
+      dial_tests_{shared_, members_, neighbours_},
       forwarding_{shared_, members_, neighbours_},
       surveys_{
           shared_,
@@ -54,7 +56,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
       rescue_{shared_},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
-      publications_{shared_, rumours_, neighbours_, forwarding_},
+      publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},
       local_calls_{shared_, persisted},
       clock_guard_{shared_, joining_, tracker_},
       conflict_watch_{options.conflict_alarm} {}
@@ -153,6 +155,7 @@ void Node::watch() {
   clock_guard_.judge_clock();
   membership::Effects effects;
   neighbours_.poll(effects);
+  dial_tests_.poll(effects);
   perform(std::move(effects));
   send_condition();
   router_.try_datagrams();
@@ -163,7 +166,7 @@ void Node::on(DatagramReceived&& event) {
   const auto& datagram = event.datagram;
   if (joining_.is_forgotten(datagram.sender)) return;
   shared_.links.on_datagram(datagram.sender, event.from);
-  clock_guard_.on_heard(datagram.sender, datagram.hlc, datagram.lead, false);
+  clock_guard_.on_heard(datagram.sender, datagram.hlc, datagram.lead);
   sessions_.on_heard(datagram.sender);
   if (std::holds_alternative<membership::Ack>(datagram.membership.question)) {
     paths_.on_answered(datagram.sender);
@@ -194,6 +197,7 @@ core::Result<void> Node::take(const membership::Address& from, core::NodeId send
 
 void Node::on(AddressChanged&& event) {
   if (event.address != members_.self().address) {
+    dial_tests_.on_address_changed();
     out_.at_once(core::Notice{core::Severity::info, "address",
                               "other nodes reach this one at " + event.address});
   }
@@ -201,6 +205,12 @@ void Node::on(AddressChanged&& event) {
   members_.move(event.address, effects);
   perform(std::move(effects));
   joining_.on_address_changed();
+}
+
+void Node::on(DialAnswered&& event) {
+  if (!event.address.empty()) neighbours_.on_dialled(event.peer);
+  dial_tests_.on_dial_answered(event);
+  joining_.on_dial_answered(event);
 }
 
 void Node::on(LinkUp&& event) {
@@ -232,6 +242,7 @@ void Node::on(LinkDown&& event) {
   }
   shared_.links.on_down(event.peer);
   paths_.on_link_down(event.peer);
+  dial_tests_.on_link_down(event.peer);
   joining_.on_link_down(event.peer);
   // Someone waits for the result of these.
   compares_.on_link_down(event.peer);
@@ -287,7 +298,7 @@ void Node::on(FrameReceived&& event) {
     static_cast<void>(clock_.observe(event.frame.hlc));
   }
   paths_.on_heard_by_link(event.peer);
-  clock_guard_.on_heard(event.peer, event.frame.hlc, event.frame.lead, true);
+  clock_guard_.on_heard(event.peer, event.frame.hlc, event.frame.lead);
   sessions_.on_heard(event.peer);
   members_.on_frame(event.peer, clock_.instant());
   const auto result = std::visit([&](auto& body) { return on_body(event.peer, std::move(body)); },
@@ -307,7 +318,7 @@ core::Result<void> Node::on_body(core::NodeId peer, membership::Introduction&& t
 
 core::Result<void> Node::on_body(core::NodeId peer, membership::Claims&& claims) {
   membership::Effects effects;
-  auto result = neighbours_.on_claims(peer, claims, effects);
+  auto result = neighbours_.on_claims(peer, std::move(claims), effects);
   perform(std::move(effects));
   return result;
 }
@@ -450,7 +461,9 @@ bool Node::is_unlinked_member(core::NodeId peer) const {
 }
 
 void Node::on_new_cut() {
-  forwarding_.on_cut(exchange_.advance_cut());
+  const auto newest = exchange_.advance_cut();
+  if (std::exchange(cut_, newest) != newest) cut_at_ = clock_.instant();
+  forwarding_.on_cut(newest);
   if (!exchange_.send_new_root()) return;
   watch_horizon();
   watch_conflicts();
@@ -476,7 +489,9 @@ void Node::survey_unproven() {
 membership::Condition Node::condition() const {
   namespace flag = membership::condition;
   const auto newest = storage_.index.newest_cut();
-  const auto& linked = neighbours_.linked();
+  // The hosts of a site may be equal among themselves, and to nobody else.
+  auto linked = neighbours_.linked();
+  std::erase_if(linked, [this](core::NodeId id) { return !neighbours_.leads_out(id); });
   const auto different = std::ranges::count_if(linked, [&](core::NodeId id) {
     const auto* peer = heartbeats_.peer(id);
     return peer != nullptr && peer->differs &&
@@ -494,6 +509,7 @@ membership::Condition Node::condition() const {
         {is_clock_off, flag::clock_off},
         {shared_.is_frozen(), flag::frozen},
         {!storage_.stability.is_current(), flag::behind},
+        {is_uncompared(), flag::uncompared},
         {2 * static_cast<std::size_t>(different) > linked.size(), flag::differs}}) {
     if (holds) found |= one;
   }

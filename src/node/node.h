@@ -31,6 +31,7 @@
 #include "node/inspect/rescue.h"
 #include "node/inspect/surveys.h"
 #include "node/overlay/datagram_paths.h"
+#include "node/overlay/dial_tests.h"
 #include "node/overlay/link_news.h"
 #include "node/overlay/neighbours.h"
 #include "node/overlay/refused_peers.h"
@@ -91,7 +92,7 @@ class Node {
   void on(TimePassed&& event);
   void on(DatagramReceived&& event);
   void on(LinkUp&& event);
-  void on(DialAnswered&& event) { joining_.on_dial_answered(event); }
+  void on(DialAnswered&& event);
   void on(AddressChanged&& event);
   void on(BeaconReceived&& event) { joining_.on_beacon(event); }
   void on(PeerRefused&& event);
@@ -168,6 +169,7 @@ class Node {
   }
   core::Result<void> on_body(core::NodeId peer, membership::Claims&& claims);
   core::Result<void> on_body(core::NodeId peer, gossip::TreeUpdate&& update) {
+    publications_.on_tree_update(peer, update);
     forwarding_.trees().on_update(peer, update);
     return {};
   }
@@ -177,6 +179,14 @@ class Node {
   }
   core::Result<void> on_body(core::NodeId peer, LinkUse&& use) {
     neighbours_.on_link_use(peer, use);
+    return {};
+  }
+  core::Result<void> on_body(core::NodeId peer, DialTest&& test) {
+    dial_tests_.on_message(peer, test);
+    return {};
+  }
+  core::Result<void> on_body(core::NodeId peer, ClockProbe&& probe) {
+    clock_guard_.on_probe(peer, std::move(probe));
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, Survey&& survey) {
@@ -207,6 +217,14 @@ class Node {
   void add_members(Status& status);
   MemberStatus status_of(const membership::Member& member) const;
   void add_surveyed(MemberStatus& row) const;
+  // The time since the member was last proven equal; the largest duration: never.
+  core::Duration age_of_proof(core::NodeId id) const;
+  core::Duration unproven_for(const membership::Member& member) const;
+  // Whether a neighbour that leads to the other members was proven equal lately.
+  bool has_equal_neighbour() const;
+  bool is_uncompared() const;
+  void add_age(MemberStatus& row, const membership::Member& member, bool trusts_reports) const;
+  Obstacle obstacle_of(const MemberStatus& row) const;
   std::string name_of(core::NodeId id) const;
 
   Shared shared_;
@@ -218,6 +236,7 @@ class Node {
   const NodeOptions& options_ = shared_.options;
   membership::Membership members_;
   Neighbours neighbours_;
+  DialTests dial_tests_;
   Forwarding forwarding_;
   Surveys surveys_;
   gossip::Heartbeats heartbeats_;
@@ -241,6 +260,8 @@ class Node {
   ConflictWatch conflict_watch_;
   RefusedPeers refused_peers_;
   core::Instant watched_at_;
+  core::Cut cut_;  // The newest one, and when it was reached: a clock may stand still.
+  core::Instant cut_at_;
   std::optional<core::Instant> condition_sent_at_;
 };
 

@@ -181,6 +181,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.differs = peer->differs;
   }
   row.site = member.site;
+  row.role = member.role;
   row.condition = member.condition;
   row.is_distant = neighbours_.is_large() && row.is_in_roster && !row.is_linked;
   if (row.is_distant) {
@@ -232,12 +233,15 @@ void Node::add_members(Status& status) {
                             .is_frozen = shared_.is_frozen(),
                             .inviter = options_.inviter,
                             .site = options_.site,
-                            .condition = members_.self().condition});
+                            .condition = members_.self().condition,
+                            .role = members_.self().role});
   if (const auto* const contact = roster.find(status.id)) {
     status.members.front().key = contact->key;
   }
+  const bool trusts_reports = has_equal_neighbour();
   for (const auto& member : members_.members().rows()) {
     auto row = status_of(member);
+    add_age(row, member, trusts_reports);
     const bool is_there = row.state == membership::MemberState::alive || row.is_linked;
     if (row.is_in_roster || is_there) status.members.push_back(std::move(row));
   }

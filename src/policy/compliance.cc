@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "core/limits.h"
+#include "node/limits.h"
 
 namespace starling::policy {
 namespace {
@@ -32,7 +33,12 @@ std::int64_t unequal_ms(const MemberStatus& member, core::WallTime now) {
 }
 
 Measured staleness_to(const MemberStatus& member, core::WallTime now) {
-  if (member.state != MemberState::alive || !member.equal_at) return {};
+  if (member.state != MemberState::alive) return {};
+  if (member.is_outdated && !(member.differs && member.equal_at)) {
+    if (member.unproven_for <= node::limits::equality_counts_for) return {};
+    return {ms_of(member.unproven_for), "to " + member.name, member.id};
+  }
+  if (!member.equal_at) return {};
   return {unequal_ms(member, now), "to " + member.name, member.id};
 }
 

@@ -103,6 +103,8 @@ enum class Meta : std::uint8_t {
   key,               // The hash of the key that belongs to `origin`.
   invitation,        // The hash of the invitation of the configuration that was used.
   places_met,        // Where this node has met each member last.
+  role,              // 8 bytes: the membership::Role that tests have found.
+  dialled,           // The members that this node has dialled with success, one id per line.
   max_ttl,           // core/by_space.h: the limits, in seconds, that all stored records obey.
   conversion,        // How far the records of a former format are converted: store/conversion.h.
   delivered,         // Own writes that all members had got: replica/state/deliveries.h.

@@ -26,7 +26,15 @@ inline constexpr std::size_t held_replacements_max = 10'000;
 inline constexpr std::size_t held_replacement_bytes_max = 2 * 1024 * 1024;
 
 inline constexpr std::size_t sessions_out_max = 3;
+// A node admits this many large repairs of peers at a time, and as many small ones. A repair that
+// has run for `session_slow_after` waits for its link, holds little memory, and frees its place.
 inline constexpr std::size_t sessions_in_max = 3;
+inline constexpr auto session_slow_after = 10s;
+// With the slow ones. Beyond this, and beyond `bulks_max`, repairs take turns of `session_turn`.
+inline constexpr std::size_t sessions_in_total_max = 12;
+inline constexpr auto session_turn = 2min;
+// Bulk repairs that bring one node records at a time, from peers with different data.
+inline constexpr std::size_t bulks_max = 4;
 
 // A frontier makes its sender a proxy for this long: a few of its full heartbeats.
 inline constexpr auto proxy_counts_for = 30s;

@@ -24,6 +24,7 @@ bool is_answer(const Message& message) {
 }
 
 bool ends_repairs(LocalState before, const LocalState& after) {
+  before.is_ready = after.is_ready;
   if (!core::holds(core::Guard::session_horizon)) {
     before.horizon = after.horizon;
     before.roster_hash = after.roster_hash;
@@ -52,7 +53,7 @@ void Reconcile::set_local_state(const LocalState& local_state, core::Instant now
   local_state_ = local_state;
   if (!ends) return;
   for (auto& [id, session] : sessions_) {
-    session->give_up("the roster, horizon, currency or readiness of this node has changed", now,
+    session->give_up("the roster, horizon, currency, disk or freeze of this node has changed", now,
                      effects);
   }
   responder_.close_repairs(effects);
@@ -77,13 +78,14 @@ std::size_t Reconcile::repairs_out() const {
       std::ranges::count_if(sessions_, [](const auto& one) { return !one.second->is_paused(); }));
 }
 
-bool Reconcile::may_open(core::NodeId peer) const {
+bool Reconcile::may_open(core::NodeId peer, core::Instant now) const {
   return local_state_.is_ready && !local_state_.is_frozen && !has_repair_with(peer) &&
-         repairs_out() < limits::sessions_out_max && !has_bulk();
+         repairs_out() < limits::sessions_out_max &&
+         objection_of_bulks(peer, now) == Responder::Objection::none;
 }
 
 void Reconcile::repair_now(core::NodeId peer, core::Instant now, Effects& effects) {
-  if (!may_open(peer)) return;
+  if (!may_open(peer, now)) return;
   open({.id = {prng_.next()}, .peer = peer, .cut = index_.newest_cut()}, now, effects);
   reap(now);
 }
@@ -93,7 +95,7 @@ void Reconcile::repair_now(core::NodeId peer, core::Instant now, Effects& effect
 void Reconcile::open_due(core::Instant now, Effects& effects) {
   for (const auto& [peer, cut, root] : scheduler_.take_due(now)) {
     const bool is_stale = !index_.is_kept(cut) || index_.root(cut) == root;
-    if (is_stale || !may_open(peer)) continue;
+    if (is_stale || !may_open(peer, now)) continue;
     open({.id = {prng_.next()}, .peer = peer, .cut = cut}, now, effects);
   }
 }
@@ -137,7 +139,8 @@ core::Result<void> Reconcile::on_reply(core::NodeId from, Message message, core:
   auto good = session.on_message(std::move(message), now, effects);
   // Only the first answer shows how much a session has to move, so two bulk repairs may have been
   // opened together. One of them must end.
-  if (!was_bulk && session.is_bulk() && has_bulk(id)) session.leave_to_others(now, effects);
+  if (!was_bulk && session.is_bulk() && objection_of_bulks(from, now) != Responder::Objection::none)
+    session.leave_to_others(now, effects);
   if (!gave_bulk && session.gives_bulk() && !bulk_throttle_.begin_copy(now)) {
     session.leave_to_others(now, effects);
   }
@@ -146,24 +149,53 @@ core::Result<void> Reconcile::on_reply(core::NodeId from, Message message, core:
   return good;
 }
 
-bool Reconcile::has_bulk(SessionId except) const {
-  return responder_.has_bulk() || std::ranges::any_of(sessions_, [&](const auto& one) {
-           return one.first != except && one.second->is_bulk() && !one.second->is_paused();
-         });
+std::vector<Bulk> Reconcile::bulks_beside(core::NodeId peer) const {
+  auto bulks = responder_.bulks();
+  for (const auto& [id, session] : sessions_) {
+    if (session->is_bulk() && !session->is_paused())
+      bulks.push_back({session->options().peer, session->started_at()});
+  }
+  std::erase_if(bulks, [peer](const Bulk& one) { return one.peer == peer; });
+  return bulks;
 }
 
-Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& probe) const {
+// In a mesh the next peer would bring the same records. In a star each spoke has its own.
+Responder::Objection Reconcile::objection_of_bulks(core::NodeId peer, core::Instant now) const {
+  const auto bulks = bulks_beside(peer);
+  bool has_room = bulks.size() < limits::bulks_max;
+  for (const auto& bulk : bulks) {
+    const auto are_alike = options_.are_alike(peer, bulk.peer);
+    const bool is_slow = now >= bulk.since + limits::session_slow_after;
+    if (are_alike.value_or(!is_slow)) return Responder::Objection::busy;
+    has_room &= are_alike.has_value() && is_slow;
+  }
+  return has_room ? Responder::Objection::none : Responder::Objection::if_bulk;
+}
+
+void Reconcile::end_turn_of_bulk(core::NodeId waiting, core::Instant now, Effects& effects) {
+  const auto bulks = bulks_beside(waiting);
+  if (bulks.size() < limits::bulks_max ||
+      objection_of_bulks(waiting, now) == Responder::Objection::busy)
+    return;
+  const auto oldest = std::ranges::min(bulks, {}, &Bulk::since);
+  if (now >= oldest.since + limits::session_turn) leave_to_others(oldest.peer, now, effects);
+}
+
+Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& probe,
+                                             core::Instant now) const {
   const bool has_own = std::ranges::any_of(
       sessions_, [&](const auto& one) { return one.second->options().peer == from; });
   // When only one side is behind, the session of that side continues.
   const bool is_its_turn = local_state_.is_current && !probe.is_current;
   if (has_own && options_.self < from && !is_its_turn) return Responder::Objection::crossed;
-  return has_bulk() ? Responder::Objection::busy : Responder::Objection::none;
+  return objection_of_bulks(from, now);
 }
 
 void Reconcile::on_probe(core::NodeId from, const Probe& probe, core::Instant now,
                          Effects& effects) {
-  const auto verdict = responder_.on_probe(from, probe, objection_to(from, probe), now, effects);
+  const auto verdict =
+      responder_.on_probe(from, probe, objection_to(from, probe, now), now, effects);
+  if (verdict == Verdict::busy) end_turn_of_bulk(from, now, effects);
   if (verdict == Verdict::behind) on_root_heard(from, probe.basis.cut, probe.root, now);
 }
 
@@ -246,7 +278,7 @@ void Reconcile::reap(core::Instant now) {
       scheduler_.on_done(options.peer, options.shares_link ? present_cut_ : session.cut());
     } else if (session.outcome() == Outcome::refused && !session.is_for_others()) {
       scheduler_.on_refused(options.peer, now);
-    } else {  // Also when only a current member can repair the rest: retry less and less often.
+    } else {  // Also when the rest cannot move now: retry less and less often.
       scheduler_.on_failed(options.peer, session.was_unreachable(), now);
     }
     return true;

@@ -40,7 +40,7 @@ class Reconcile {
   Reconcile& operator=(const Reconcile&) = delete;
 
   // Sets the conditions under which roots are compared and records may move. Every change ends the
-  // open repairs.
+  // open repairs, except one of `is_ready`: they wait for the next root.
   void set_local_state(const LocalState& local_state, core::Instant now, Effects& effects);
   const LocalState& local_state() const { return local_state_; }
   // The first cut that will contain all that has been written so far. Set it before each message
@@ -93,16 +93,23 @@ class Reconcile {
   }
 
   std::size_t sessions_open() const { return sessions_.size() + responder_.sessions(); }
+  // Whether this session is open, in either role.
+  bool has_session(core::NodeId peer, SessionId session) const {
+    return sessions_.contains(session) || responder_.has_session(peer, session);
+  }
 
  private:
   bool has_repair_with(core::NodeId peer) const;
   std::size_t repairs_out() const;
   Session& open(SessionOptions options, core::Instant now, Effects& effects);
-  bool may_open(core::NodeId peer) const;
+  bool may_open(core::NodeId peer, core::Instant now) const;
   void open_due(core::Instant now, Effects& effects);
-  // Whether a session other than `except` is a bulk repair.
-  bool has_bulk(SessionId except = {}) const;
-  Responder::Objection objection_to(core::NodeId from, const Probe& probe) const;
+  std::vector<Bulk> bulks_beside(core::NodeId peer) const;
+  // What the running bulk repairs with other peers mean for a repair with this one.
+  Responder::Objection objection_of_bulks(core::NodeId peer, core::Instant now) const;
+  Responder::Objection objection_to(core::NodeId from, const Probe& probe, core::Instant now) const;
+  // Ends the oldest bulk repair if its turn is over, and `waiting` brings other records.
+  void end_turn_of_bulk(core::NodeId waiting, core::Instant now, Effects& effects);
   void on_probe(core::NodeId from, const Probe& probe, core::Instant now, Effects& effects);
   core::Result<void> on_reply(core::NodeId from, Message message, core::Instant now,
                               Effects& effects);

@@ -119,6 +119,10 @@ core::BytesView name_of(ports::Meta meta) {
       return "delivered";
     case ports::Meta::split_call:
       return "split_call";
+    case ports::Meta::role:
+      return "role";
+    case ports::Meta::dialled:
+      return "dialled";
     case ports::Meta::split_progress:
       return "split_progress";
     case ports::Meta::host_expected:

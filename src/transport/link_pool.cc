@@ -664,6 +664,13 @@ void LinkPool::dial(const membership::Address& address, core::NodeId peer) {
   if (entry.link == nullptr && in.misses_peer(entry)) entry.dialler->try_soon();
 }
 
+void LinkPool::test(const membership::Address& address) {
+  dial(address);
+  auto& entry = inside_->dialled.at(address);
+  if (entry.link == nullptr) return entry.dialler->try_soon();
+  if (inside_->is_up(*entry.link)) inside_->report_soon(node::DialAnswered{address, entry.peer});
+}
+
 void LinkPool::undial(const membership::Address& address, core::NodeId peer) {
   auto& in = *inside_;
   const auto found = in.dialled.find(address);

@@ -69,6 +69,8 @@ class LinkPool {
 
   // See node::Dial. Dialling an address again makes the next try start soon.
   void dial(const membership::Address& address, core::NodeId peer = {});
+  // See node::Dial::is_test.
+  void test(const membership::Address& address);
   // Stops trying, unless another peer is looked for there. An established link stays up; drop()
   // closes links.
   void undial(const membership::Address& address, core::NodeId peer = {});

@@ -62,6 +62,9 @@ Number linked(const Measurements& from) {
 Number equal(const Measurements& from) {
   return number(std::ranges::count_if(from.node.members, &node::MemberStatus::is_equal));
 }
+Number not_compared(const Measurements& from) {
+  return number(std::ranges::count_if(from.node.members, &node::MemberStatus::is_uncompared));
+}
 Number clock_offset_max(const Measurements& from) {
   std::int64_t largest_ms = 0;
   for (const auto& member : from.node.members) {
@@ -195,7 +198,9 @@ constexpr Metric rows[] = {
     gauge("members_dead", Unit::count, {"members", "state=dead"}, "", members<MemberState::dead>),
     gauge("members_left", Unit::count, {"members", "state=left"}, "", members<MemberState::left>),
     gauge("members_equal", Unit::count,
-          "Peers whose data was equal to this node's when last compared.", equal),
+          "Peers whose data was found equal to this node's within the last minute.", equal),
+    gauge("members_not_compared", Unit::count,
+          "Peers that are alive, and neither equal nor known to differ.", not_compared),
     gauge("peers_linked", Unit::count, "Peers with an open connection.", linked),
     gauge("clock_offset_max", Unit::duration,
           "The largest difference between the clock of a peer and that of this node.",

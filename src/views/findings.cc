@@ -4,6 +4,9 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <ranges>
+
+#include "node/limits.h"
 
 namespace starling::views {
 namespace {
@@ -149,7 +152,8 @@ std::string names_of_those(const Status& status, Predicate is_meant) {
 // What the members of a large cluster say about themselves. data() has those that differ.
 void conditions(const Status& status, Findings& findings) {
   for (const auto& [flag, words] : problem_names) {
-    if (flag == membership::condition::differs) continue;
+    if (flag == membership::condition::differs || flag == membership::condition::uncompared)
+      continue;
     const auto names = names_of_those(status, [&](const MemberStatus& member) {
       return member.state == MemberState::alive && (member.condition & flag) != 0;
     });
@@ -189,43 +193,74 @@ void network(const Status& status, Findings& findings) {
   findings.push_back({"network", Level::ok, "no port seems to be blocked between members"});
 }
 
+// What to do about a living member that is not equal.
+std::string advice_about_unequal(const MemberStatus& member, const Status& status) {
+  const auto there = "on " + called(member, status) + ": ";
+  const auto diff = diff_command(member, status);
+  if (member.is_frozen) return there + "starling thaw; the keys: " + diff;
+  if (member.obstacle == node::Obstacle::no_room) return "free space on the disk of data_dir";
+  if (member.obstacle == node::Obstacle::no_room_there)
+    return there + "free space on the disk of data_dir";
+  if (member.obstacle == node::Obstacle::other_clock)
+    return "set the wrong clock right: chronyc tracking, on both hosts";
+  return member.differs ? diff : there + "starling doctor";
+}
+
+HealthFinding unequal(const MemberStatus& member, const Facts& facts, const Sights& sights) {
+  auto text =
+      called(member, facts.node) +
+      (member.differs ? " differs" : " is not compared for " + span_text(member.unproven_for));
+  const auto difference = sights.differences.find(member.id);
+  if (member.differs && difference != sights.differences.end()) {
+    const auto& found = difference->second;
+    text += " in " + (found.keys == 0 && found.invisible > 0
+                          ? plural(found.invisible, "key", "keys") + ", invisible to clients"
+                          : plural(found.keys, "key", "keys"));
+  }
+  if (member.differs && member.equal_at) {
+    text += ", last equal " + span_text(judge(Check::staleness, facts, member).value) + " ago";
+  }
+  if (member.is_frozen) {
+    text += "; it is frozen";
+  } else if (member.obstacle != node::Obstacle::none) {
+    text += ": " + std::string{node::text_of(member.obstacle)};
+  }
+  return {"data",
+          member.unproven_for >= node::limits::unproven_max ? Level::failure : Level::warning, text,
+          advice_about_unequal(member, facts.node)};
+}
+
 void data(const Facts& facts, const Sights& sights, Findings& findings) {
   const auto& status = facts.node;
-  std::size_t shown = 0;
+  std::vector<const MemberStatus*> shown;
   std::size_t equal = 0;
   std::size_t others = 0;
   for (const auto& member : status.members) {
     if (member.is_self || member.state != MemberState::alive) continue;
     ++others;
-    if (member.is_equal()) ++equal;
-    if (member.is_equal() || !member.differs || ++shown > rows_max) continue;
-    auto text = called(member, status) + " differs";
-    const auto difference = sights.differences.find(member.id);
-    if (difference != sights.differences.end()) {
-      const auto& found = difference->second;
-      text += " in " + (found.keys == 0 && found.invisible > 0
-                            ? plural(found.invisible, "key", "keys") + ", invisible to clients"
-                            : plural(found.keys, "key", "keys"));
+    if (member.is_equal()) {
+      ++equal;
+    } else if (member.differs || member.unproven_for > node::limits::equality_counts_for) {
+      shown.push_back(&member);
     }
-    if (member.equal_at) {
-      text += ", last equal " + span_text(judge(Check::staleness, facts, member).value) + " ago";
-    }
-    const auto diff = diff_command(member, status);
-    findings.push_back({"data", Level::warning, text + (member.is_frozen ? "; it is frozen" : ""),
-                        member.is_frozen
-                            ? "on " + called(member, status) + ": starling thaw; the keys: " + diff
-                            : diff});
   }
-  if (shown > rows_max) {
-    findings.push_back({"data", Level::warning,
-                        plural(shown - rows_max, "more member differs", "more members differ"),
-                        "starling members"});
+  std::ranges::stable_partition(shown, [](const MemberStatus* member) {
+    return member->unproven_for >= node::limits::unproven_max;
+  });
+  for (const auto* const member : shown | std::views::take(rows_max))
+    findings.push_back(unequal(*member, facts, sights));
+  if (shown.size() > rows_max) {
+    findings.push_back(
+        {"data", Level::warning,
+         plural(shown.size() - rows_max, "more member differs", "more members differ") +
+             " or cannot be compared",
+         "starling members"});
   }
-  if (shown > 0) return;
+  if (!shown.empty()) return;
   const auto some =
       std::to_string(equal) + " of " + plural(others, "member", "members") + " that are alive";
-  const auto text =
-      status.is_large ? some + " are equal with their neighbours" : "equal with " + some;
+  auto text = status.is_large ? some + " are equal with their neighbours" : "equal with " + some;
+  if (equal < others) text += "; " + std::to_string(others - equal) + " not compared yet";
   findings.push_back(
       {"data", Level::ok, others == 0 ? "there is no other member to compare with" : text});
 }

@@ -32,7 +32,8 @@ inline constexpr std::pair<membership::Condition, std::string_view> problem_name
     {membership::condition::clock_off, "clock off"},
     {membership::condition::frozen, "frozen"},
     {membership::condition::behind, "behind"},
-    {membership::condition::differs, "differs from its neighbours"}};
+    {membership::condition::differs, "differs from its neighbours"},
+    {membership::condition::uncompared, "not compared with its neighbours"}};
 
 // True if no node has heard from the member for days. Only then may a finding advise forgetting it:
 // a host that is merely switched off or partitioned would lose its place in the cluster.

@@ -76,7 +76,8 @@ void put_stability(Json& json, const node::Status& status) {
 std::string_view why_unequal(const node::MemberStatus& member) {
   if (member.state != membership::MemberState::alive) return membership::name_of(member.state);
   if (member.differs) return "differs";
-  return member.equal_at ? "" : "not compared yet";
+  if (!member.equal_at) return "not compared yet";
+  return member.is_outdated ? "not compared" : "";
 }
 
 Json problems_of(const node::MemberStatus& member) {
@@ -107,7 +108,10 @@ Json member_json(const node::MemberStatus& member) {
             {"signature", member.protection.signature},
             {"key", core::to_hex(member.key)},
             {"frozen", member.is_frozen},
-            {"differs", member.differs}};
+            {"differs", member.differs},
+            {"outdated", member.is_outdated},
+            {"obstacle", node::text_of(member.obstacle)},
+            {"role", membership::name_of(member.role)}};
   json["invited_by"] = member.inviter ? Json(core::to_text(member.inviter)) : Json();
   json["heard_ago_ms"] = member.heard_ago ? Json(ms_of(*member.heard_ago)) : Json();
   json["equal_at"] = member.equal_at ? Json(member.equal_at->second) : Json();

@@ -30,7 +30,8 @@ constexpr bool are_equal(auto last_of_schema, auto last) {
 static_assert(are_equal(schema::MemberState::LEFT, membership::MemberState::left));
 static_assert(are_equal(schema::Question::PING_REQUEST,
                         std::variant_size_v<membership::Question> - 1));
-static_assert(are_equal(schema::Verdict::BEHIND, reconcile::Verdict::behind));
+static_assert(are_equal(schema::Verdict::STALLED, reconcile::Verdict::stalled));
+static_assert(are_equal(schema::Role::SPOKE, membership::Role::spoke));
 static_assert(are_equal(schema::diff::Type::ZSET, types::Type::zset));
 static_assert(are_equal(schema::diff::Kind::INVISIBLE, diff::Kind::invisible));
 static_assert(are_equal(schema::diff::Winner::MERGED, diff::Winner::merged));

@@ -47,6 +47,12 @@ void fields(auto& pass, Is<gossip::TreeUpdate> auto& update) {
   constexpr AtMost origins{core::limits::roster_members_max, "origins"};
   pass(FIELD(Graft), update.graft, origins);
   pass(FIELD(Prune), update.prune, origins);
+  pass.optional(FIELD(Heard), update.heard, origins);
+}
+
+void fields(auto& pass, Is<gossip::LastPublication> auto& last) {
+  pass(FIELD(Origin), last.origin);
+  pass(FIELD(Number), last.number);
 }
 
 void fields(auto& pass, Is<gossip::HeartbeatRequest> auto& request) {

@@ -21,6 +21,7 @@ void fields(auto& pass, Is<membership::MemberUpdate> auto& update) {
   pass(FIELD(Condition), update.condition);
   pass.optional(FIELD(Site), update.site, Text{core::limits::site_bytes_max, "site"});
   pass.optional(FIELD(Release), update.release, Text{core::limits::site_bytes_max, "release"});
+  pass(FIELD(Role), update.role, UpTo{membership::Role::spoke});
 }
 
 void part_hashes(auto& pass, auto field, auto& parts) {

@@ -42,8 +42,28 @@ void fields(auto& pass, Is<node::StreamBody> auto& body) {
               FIELD(HeartbeatRequest), FIELD(HeartbeatReply), FIELD(Reconcile), FIELD(Diff),
               FIELD(WhyRequest), FIELD(WhyReply), FIELD(Datagram), FIELD(Publication),
               FIELD(PublicationAck), FIELD(HasSubscribers), FIELD(Claims), FIELD(TreeUpdate),
-              FIELD(NewHorizon), FIELD(WantsLink), FIELD(Survey), FIELD(SurveyReply),
-              FIELD(RumourEcho), FIELD(Covered));
+              FIELD(NewHorizon), FIELD(LinkUse), FIELD(Survey), FIELD(SurveyReply),
+              FIELD(RumourEcho), FIELD(Covered), FIELD(ClockProbe), FIELD(DialTest));
+}
+
+void fields(auto& pass, Is<node::LinkUse> auto& use) {
+  pass(FIELD(IsWanted), use.is_wanted);
+  pass(FIELD(Hops), use.hops);
+  pass(FIELD(OtherHub), use.other_hub, or_none);
+  pass(FIELD(WantsRelay), use.wants_relay);
+}
+
+void fields(auto& pass, Is<node::DialTest> auto& test) {
+  pass(FIELD(IsAnswer), test.is_answer);
+  pass(FIELD(HasPassed), test.has_passed);
+}
+
+void fields(auto& pass, Is<node::ClockProbe> auto& probe) {
+  pass(FIELD(SentAt), probe.sent_at_ms);
+  pass(FIELD(IsAnswer), probe.is_answer);
+  pass(FIELD(WantsWitnesses), probe.wants_witnesses);
+  pass.optional(FIELD(Witnesses), probe.witnesses,
+                AtMost{node::ClockProbe::witnesses_max, "witnesses"});
 }
 
 // ---- key reports --------------------------------------------------------------------------------

@@ -40,7 +40,6 @@ constexpr std::uint64_t number_of(core::Duration time) {
   return static_cast<std::uint64_t>(time.count());
 }
 constexpr bool number_of(node::Interest interest) { return interest.has_subscribers; }
-constexpr bool number_of(node::LinkUse use) { return use.is_wanted; }
 template <typename Enum>
   requires std::is_enum_v<Enum>
 constexpr auto number_of(Enum enumerator) {

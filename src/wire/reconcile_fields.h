@@ -116,7 +116,7 @@ void fields(auto& pass, Is<reconcile::Probe> auto& probe) {
 
 void fields(auto& pass, Is<reconcile::ProbeReply> auto& reply) {
   pass(FIELD(Session), reply.session);
-  pass(FIELD(Verdict), reply.verdict, UpTo{reconcile::Verdict::behind});
+  pass(FIELD(Verdict), reply.verdict, UpTo{reconcile::Verdict::stalled});
   pass(FIELD(NewestCut), reply.newest_cut);
   pass(FIELD(Count), reply.count);
   pass(FIELD(Leaves), reply.leaves);

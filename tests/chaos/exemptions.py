@@ -39,9 +39,6 @@ OWN_FAULT = Exemption(  # The plan "storm" keeps all nodes down for most of its 
 LATE_REPAIR = Exemption(
     "late repair", 0.2, "heals", "If a link drops pushed writes, their writer may wait 25 s before it reconnects and repairs.")
 
-DELAY_AS_CLOCK = Exemption(
-    "delay as clock", 0.02, "operations", "a node mistakes a lasting delay above 500 ms for a wrong clock",
-    is_defect=True, grows_with_load=True)
 SALVAGED_ALONE = Exemption(
     "salvaged alone", 0.75, "heals", "If the damage hits the node's own metadata, the node leaves its cluster.", is_defect=True)
 JOIN_IGNORED = Exemption(

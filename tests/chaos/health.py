@@ -151,8 +151,6 @@ def check_availability(report, agreements):
         if any(since <= ended and op.invoked - op.idle <= until and explains(fault, op, op.is_write or op.batch in writing)
                for fault, since, until in windows[op.node]):
             report.excuse(exemptions.OWN_FAULT, op)
-        elif "off its peers" in op.error and "clock" not in history.evidence:
-            report.excuse(exemptions.DELAY_AS_CLOCK, op)
         else:
             report.add("refused", f"{op.kind} {op.key} on {op.node} at {op.invoked:.3f}: "
                        + (op.error or f"the reply took {op.completed - op.invoked:.1f} s"))

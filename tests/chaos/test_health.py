@@ -76,7 +76,7 @@ class Nodes(Case):
 
     def test_right_clock_is_blamed(self):
         self.h.set("a", "l", "fail", error="ERR clock is 600 ms off its peers")
-        self.passes(exemptions.DELAY_AS_CLOCK)
+        self.finds("refused")
 
     def test_sanitizer(self):
         self.h.event("sanitizer", nodes=["a"], text="WARNING: ThreadSanitizer: data race")

@@ -3,8 +3,6 @@ It must take writes again within seconds, its early writes must never win by the
 Then the clocks of all hosts are ahead together, and are set right: writes go on, and nothing is set aside."""
 import contextlib
 import pathlib
-import struct
-import subprocess
 import sys
 import tempfile
 import time
@@ -16,26 +14,9 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from shifted_clock import DAY_NS, Clock  # noqa: E402
 
-DAY_NS = 86_400_000_000_000
 checks = Checks()
-
-
-class Clock:
-    """Of the nodes that start while it is in use: see tests/chaos/clock_shift.c."""
-
-    def __init__(self, folder):
-        self.library, self.offset = folder / "clock.so", folder / "offset"
-        source = TOP / "tests/chaos/clock_shift.c"
-        subprocess.run(["cc", "-shared", "-fPIC", "-O2", "-o", self.library, source], check=True)
-        self.offset.write_bytes(bytes(8))
-
-    def set_ahead(self, nanoseconds):
-        with self.offset.open("r+b") as file:  # In place: the node has this file mapped.
-            file.write(struct.pack("<q", nanoseconds))
-
-    def wrapper(self):
-        return ["env", f"LD_PRELOAD={self.library}", f"CLOCK_SHIFT={self.offset}"]
 
 
 def refuses(node):

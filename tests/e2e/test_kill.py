@@ -15,7 +15,6 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 from checks import check_tree  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from resp import Connection, ReplyError  # noqa: E402
-from timing import IS_UNTIMED  # noqa: E402
 
 NODES = 5
 KEYS_OF_A_CLIENT = 400
@@ -37,7 +36,7 @@ class Client(threading.Thread):
         self.dice = random.Random(f"{seed} {node.name}")
         self.acknowledged, self.sent = {}, {}  # key -> number
         self.count, self.promised = 0, 0  # Writes sent, and writes acknowledged.
-        self.lost_connections, self.refused_for_delay = 0, 0
+        self.lost_connections = 0
         self.trouble = None
         self.stopping = threading.Event()
 
@@ -50,10 +49,7 @@ class Client(threading.Thread):
                         self.may_write.wait()
                         self.write(connection)
             except ReplyError as error:
-                # A known defect: "a node mistakes a lasting delay above 500 ms for a wrong clock".
-                if IS_UNTIMED and "off its peers" in str(error):
-                    self.refused_for_delay += 1
-                elif not str(error).startswith("LOADING"):
+                if not str(error).startswith("LOADING"):
                     self.trouble = error
                     return
             except OSError:  # The node was killed.
@@ -132,7 +128,6 @@ def main():
                 check(node, client)
         print(f"{sum(client.promised for client in clients.values()):,} durable writes, "
               f"{sum(client.lost_connections for client in clients.values())} connections lost or refused; "
-              f"{sum(client.refused_for_delay for client in clients.values())} bursts refused because a delay looked like a wrong clock; "
               f"{leaves:,} leaves checked after {options.kills} rounds of kills, all right; "
               f"all {NODES} nodes hold the newest acknowledged of {sum(len(c.acknowledged) for c in clients.values()):,} keys")
 

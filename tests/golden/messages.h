@@ -199,7 +199,7 @@ inline std::vector<NamedFrame> frames() {
   add("reconcile/pull_reply_withholding",
       reconcile::Message{reconcile::PullReply{.session = {1}, .withholds = true}});
   add("gossip/forwarded_ack", gossip::RumourAck{83, 0, true});
-  add("gossip/wishes", gossip::TreeUpdate{{{84}, {85}}, {{86}}});
+  add("gossip/wishes", gossip::TreeUpdate{{{84}, {85}}, {{86}}, {{{84}, 87}}});
   add("gossip/new_horizon", gossip::NewHorizon{{87}, 88});
   auto claim = update();
   claim.condition = membership::condition::behind;
@@ -210,7 +210,9 @@ inline std::vector<NamedFrame> frames() {
   add("membership/introduction_by_parts",
       membership::Introduction{
           .self = claim, .roster = roster(), .parts = parts, .parts_sent = 90});
-  add("node/link_use", node::LinkUse{true});
+  add("node/link_use", node::LinkUse{true, 1, {98}, true});
+  add("node/dial_test", node::DialTest{true, true});
+  add("node/clock_probe", node::ClockProbe{99, true, true, {{100}, {101}}});
   add("node/survey",
       node::Survey{{91}, 92, {.cut = {1'700'000'002}, .root = {93, {94, 95}}}, {96}});
   add("node/survey_reply", node::SurveyReply{{97}, 98, {"\x03"}, {"\x04"}});

@@ -148,10 +148,6 @@ constexpr Terms all_terms[] = {
      "the wait for agreement, if the current hosts lack only records that are corrupt there",
      "**A corrupt record can keep a joining host behind.**",
      "the joiner sends its older version in each repair, and Merger::may_take refuses it"},
-    {Exemption::delay_as_clock, "delay_as_clock", 0.1, Basis::calls,
-     "writes that a node refuses because of its clock, in a plan that changes no clock",
-     "a node mistakes a lasting delay above 500 ms for a wrong clock",
-     "the offset of a peer's clock includes the delay of its message"},
     {Exemption::saturated_host, "saturated_host", 1, Basis::hosts,
      "lag, late proofs and purges, and warnings of a backlog, under steady writes, if a narrow "
      "host has three links or more",

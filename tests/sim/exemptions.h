@@ -52,7 +52,6 @@ enum class Exemption {
   share_of_copies,
   endless_search,
   behind_corrupt_record,
-  delay_as_clock,
   saturated_host,
 };
 

@@ -50,15 +50,6 @@ Plan with_restored_inviter() {
   return plan;
 }
 
-Plan with_long_delays() {
-  auto plan = with_restored_inviter();
-  plan.hosts = 4;
-  plan.faults.clear();
-  plan.knobs.delay_min = 600ms;
-  plan.knobs.horizon_step_seconds = 8;
-  return plan;
-}
-
 // The other member is lost, and two copies of a disk go on counting.
 Plan with_counting_copies() {
   auto plan = with_restored_inviter();
@@ -91,7 +82,6 @@ TEST_CASE("each expected failure still occurs in its plan") {
       {share_of_copies, with_counting_copies()},
       {endless_search, drawn(7021309)},
       {behind_corrupt_record, with_rot_and_backup()},
-      {delay_as_clock, with_long_delays()},
       {saturated_host, make_plan({.seed = 54200203, .hosts = 4, .is_steady = true})},
   };
   for (const auto& terms : exemptions()) {

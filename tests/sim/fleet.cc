@@ -30,6 +30,7 @@ Knobs knobs_of_fleet(const FleetOptions& options) {
   Knobs knobs;
   knobs.loss_per_1000 = options.loss_per_1000;
   knobs.does_loss_delay_frames = true;
+  knobs.limits_handshakes = options.offices > 0;
   knobs.delay_min = 5ms;
   knobs.distance_spread = 75ms;
   knobs.delay_spread = 2ms;
@@ -56,6 +57,7 @@ Fleet::Fleet(const FleetOptions& options)
     if (options.hosts_per_site > 0) host.site = std::format("site-{}", i / options.hosts_per_site);
     host.is_behind_nat = i == 0 && options.first_tells_wrong_address;
     if (i > 0 && prng_.chance(options.behind_nat_per_100, 100)) network_.shut_in(i);
+    if (options.offices > 0 && i >= options.offices) network_.shut_in(i);
     Surroundings& around = *this;
     hosts_.push_back(std::make_unique<Host>(host, knobs_, timeline_, around,
                                             prng_.fork(std::format("host {}", i))));
@@ -73,10 +75,15 @@ void Fleet::found(std::size_t members) {
     const auto contact = hosts_[i]->enrol(*hosts_[0]);
     contents.entries.push_back({{contact.id}, contact.name, hosts_[i]->place(), contact.key});
   }
+  const auto first = contents.entries.front().interval.id;
   std::ranges::sort(contents.entries, {}, [](const auto& entry) { return entry.interval.id; });
   const auto roster = membership::Roster::from(contents).value().encode();
   for (std::size_t i = 0; i < members; ++i) {
-    hosts_[i]->put_roster(roster);
+    hosts_[i]->put_meta(ports::Meta::roster, roster);
+    if (options_.offices > 0) {
+      // As if the first office had invited it.
+      hosts_[i]->put_meta(ports::Meta::dialled, node::encode_meta_lines({core::to_text(first)}));
+    }
     timeline_.after(1ms * prng_.below(2'000), [this, i] { start(i); });
   }
 }
@@ -126,6 +133,12 @@ void Fleet::write(std::size_t host, std::size_t key) {
   writes.push_back({now(), writers_.insert(host).second});
   call(host, numbered_key(key),
        [key, value](node::RecordAccess& records) { records.put(numbered_key(key), value, 0); });
+}
+
+void Fleet::write_large(std::size_t host, std::size_t key, std::size_t bytes) {
+  call(host, numbered_key(key), [key, bytes](node::RecordAccess& records) {
+    records.put(numbered_key(key), core::Bytes(bytes, 'v'), 0);
+  });
 }
 
 void Fleet::erase(std::size_t host, std::size_t key) {
@@ -243,6 +256,8 @@ void Fleet::on_send(std::size_t host, node::SendDatagram&& effect) {
 void Fleet::on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) {
   trace.add(bytes);
   if (auto datagram = hosts_[to]->unpack(bytes).value()) {
+    traffic[to].bytes_received += bytes.size() + udp_packet_head;
+    if (alter_datagram) alter_datagram(to, *datagram);
     hosts_[to]->deliver(node::DatagramReceived{hosts_[from]->place(), *std::move(datagram)});
   }
 }
@@ -264,14 +279,19 @@ void Fleet::on_send(std::size_t host, node::SendFrame&& effect) {
   }
   auto bytes = wire::encode_link_frame(effect.frame, hosts_[host]->cluster());
   const auto packets = 1 + bytes.size() / tcp_packet_payload;
-  traffic[host].bytes += bytes.size() + tls_and_frame_head + packets * tcp_packet_head;
-  traffic[to].bytes += (packets + 1) / 2 * tcp_packet_head;
+  const auto forth = bytes.size() + tls_and_frame_head + packets * tcp_packet_head;
+  const auto back = (packets + 1) / 2 * tcp_packet_head;
+  traffic[host].bytes += forth;
+  traffic[to].bytes_received += forth;
+  traffic[to].bytes += back;
+  traffic[host].bytes_received += back;
   network_.send_frame(host, to, std::move(bytes), false);
 }
 
 void Fleet::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
   trace.add(bytes);
   auto frame = wire::decode_link_frame(bytes, hosts_[to]->cluster());
+  if (alter_frame) alter_frame(to, frame.value());
   hosts_[to]->deliver(node::FrameReceived{hosts_[from]->id(), std::move(frame).value()});
 }
 
@@ -318,6 +338,12 @@ void Fleet::on_link_moved(std::size_t host, std::size_t peer) {
 void Fleet::on_dial(std::size_t host, const node::Dial& effect) {
   if (!host_of_address_.contains(effect.address)) return;
   const auto there = host_of_address_.at(effect.address);
+  if (effect.is_test) {
+    return timeline_.after(300ms, [this, host, there, address = effect.address] {
+      if (network_.connects(host, there))
+        deliver(host, node::DialAnswered{address, hosts_[there]->id()});
+    });
+  }
   dials_[host].insert(there);
   network_.dial(host, there);
 }

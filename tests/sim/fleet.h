@@ -26,6 +26,8 @@ struct FleetOptions {
   std::size_t hosts_per_site = 0;   // 0: hosts name no site.
   std::size_t behind_nat_per_100 = 0;
   bool first_tells_wrong_address = false;  // Others must dial it where they have met it.
+  // If not 0: only the first so many hosts can be dialled, within the limits on handshakes.
+  std::size_t offices = 0;
 };
 
 class Fleet final : private Receiver, private Surroundings {
@@ -41,11 +43,13 @@ class Fleet final : private Receiver, private Surroundings {
   // `is_noticed`: its links are closed at once, as if only the process had ended.
   void lose_power(std::size_t host, bool is_noticed = false);
   void split(std::size_t first_of_other_side) { network_.split(first_of_other_side); }
+  Network& network() { return network_; }
   // A link that no node has asked for, as when an address has passed to another host.
   void link_by_accident(std::size_t one, std::size_t other) { network_.dial(one, other); }
   // A client of the host writes 100 bytes, or deletes. Keys are numbered.
   void write(std::size_t host, std::size_t key);
   void erase(std::size_t host, std::size_t key);
+  void write_large(std::size_t host, std::size_t key, std::size_t bytes);
   // Of the database that these keys are in.
   void set_max_ttl(std::size_t host, std::uint64_t seconds);
   // The answers to the event, if it has an asker from reply_to(), are added to `replies`.
@@ -85,8 +89,12 @@ class Fleet final : private Receiver, private Surroundings {
     // Sent, with the headers of IP, UDP, TCP and TLS, without keep-alives.
     std::uint64_t bytes = 0;
     std::uint64_t records_sent = 0;
+    std::uint64_t bytes_received = 0;
   };
   Trace trace;
+  // If set, these may change each message to the host `to` before it arrives.
+  std::function<void(std::size_t to, node::Frame&)> alter_frame;
+  std::function<void(std::size_t to, node::Datagram&)> alter_datagram;
   std::vector<Write> writes;
   std::vector<Traffic> traffic;  // By host.
   std::uint64_t records_repaired = 0;

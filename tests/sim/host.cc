@@ -151,10 +151,10 @@ membership::Contact Host::enrol(const Host& first) {
   return {id_, "n" + std::to_string(options_.index), address(), key()};
 }
 
-void Host::put_roster(const core::Bytes& roster) {
+void Host::put_meta(ports::Meta meta, const core::Bytes& bytes) {
   store::MemoryStore store{disk_};
   ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::roster, roster);
+  batch.meta.emplace_back(meta, bytes);
   store.write_patiently(batch).value();
   store.sync().value();
 }

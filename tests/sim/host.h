@@ -91,10 +91,10 @@ class Host {
   bool is_searching();
   // The largest acknowledgement that its store has given to another member.
   core::Hlc acknowledged();
-  // Gives a blank host its id, in the cluster of `first`. With put_roster() it starts as a member,
+  // Gives a blank host its id, in the cluster of `first`. With a roster it starts as a member,
   // which saves a large cluster the time to grow.
   membership::Contact enrol(const Host& first);
-  void put_roster(const core::Bytes& roster);
+  void put_meta(ports::Meta meta, const core::Bytes& bytes);
   // As it is on the disk.
   membership::Roster roster();
   // The id of the last process, or of the data directory that has replaced its own.

@@ -36,7 +36,11 @@ core::Duration Network::delay(std::size_t from, std::size_t to) {
   const auto spread = static_cast<std::uint64_t>(knobs_.distance_spread.count());
   const core::Duration distance{
       static_cast<std::int64_t>(core::mix(one << 32 | other) % (spread + 1))};
-  return distance + between(knobs_.delay_min, knobs_.delay_min + knobs_.delay_spread);
+  core::Duration queued{};
+  for (const auto& way : {std::pair{from, true}, std::pair{to, false}}) {
+    if (const auto queue = queues_.find(way); queue != queues_.end()) queued += queue->second;
+  }
+  return distance + queued + between(knobs_.delay_min, knobs_.delay_min + knobs_.delay_spread);
 }
 
 bool Network::path_works(const Pair& pair) const {
@@ -120,18 +124,34 @@ void Network::try_later(const Pair& pair) {
   auto& link = link_of(pair);
   if ((link.is_up && !link.is_cut_off) || link.is_trying) return;
   link.is_trying = true;
-  timeline_.after(between(1ms, 1s), [this, pair] {
+  // An attempt without an answer also takes its timeout.
+  constexpr auto longest = transport::limits::link_retry_most + 5s;
+  const bool backs_off = knobs_.limits_handshakes && link.failed_tries > 4;
+  timeline_.after(backs_off ? between(longest / 2, longest) : between(1ms, 1s), [this, pair] {
     auto& trying = link_of(pair);
     trying.is_trying = false;
     if ((trying.is_up && !trying.is_cut_off) || !is_wanted(pair)) return;
     const auto [one, other] = pair;
     const bool is_dialled = !trying.is_up || is_redialled(pair);
-    if (is_dialled && path_works(pair) && receiver_.is_link_admitted(one, other)) {
+    if (is_dialled && path_works(pair) && takes_handshake(pair) &&
+        receiver_.is_link_admitted(one, other)) {
+      trying.failed_tries = 0;
       trying.is_up ? go_on(pair) : connect(pair);
     } else {
+      ++trying.failed_tries;
       try_later(pair);
     }
   });
+}
+
+bool Network::takes_handshake(const Pair& pair) {
+  if (!knobs_.limits_handshakes) return true;
+  const bool has_first_dialled = dialled_.contains(pair) && can_dial(pair.first, pair.second);
+  constexpr pacing::BucketOptions allowance{transport::limits::handshakes_per_second_max,
+                                            transport::limits::handshakes_at_once_max};
+  const auto now = timeline_.time();
+  return handshakes_.try_emplace(has_first_dialled ? pair.second : pair.first, allowance, now)
+      .first->second.take(1, now);
 }
 
 void Network::connect(const Pair& pair) {

@@ -18,6 +18,7 @@
 
 #include "core/bytes.h"
 #include "core/prng.h"
+#include "pacing/token_bucket.h"
 #include "sim/plan.h"
 #include "sim/timeline.h"
 
@@ -75,6 +76,14 @@ class Network {
   bool can_dial(std::size_t from, std::size_t to) const {
     return !shut_.contains({from, to}) && !shut_in_.contains(to);
   }
+  // Whether a connection from `from` would come up now.
+  bool connects(std::size_t from, std::size_t to) const {
+    return can_dial(from, to) && is_path_open(from, to) && !down_.contains(to);
+  }
+  // Packets to the host, or from it, wait this much longer from now on.
+  void set_queue(std::size_t host, bool is_outgoing, core::Duration wait) {
+    queues_[{host, is_outgoing}] = wait;
+  }
   // Blocks all paths between the hosts below this number and the others; 0: none any more.
   void split(std::size_t first_of_other_side);
   // The host has another address. Its connections carry nothing more, and its links go on over new
@@ -120,6 +129,7 @@ class Network {
     bool is_up = false;
     std::uint64_t epoch = 0;  // Number of the connection; frames of earlier ones are dropped.
     bool is_trying = false;
+    int failed_tries = 0;
     std::uint64_t stalls = 0;           // Number of times the path was blocked.
     std::map<std::size_t, Lane> lanes;  // By sender.
     std::map<std::size_t, std::uint64_t>
@@ -150,6 +160,7 @@ class Network {
   core::Duration between(core::Duration low, core::Duration high);
 
   void try_later(const Pair& pair);
+  bool takes_handshake(const Pair& pair);
   void connect(const Pair& pair);
   void go_on(const Pair& pair);
   void report_paused(std::size_t host, const Pair& pair);
@@ -184,6 +195,8 @@ class Network {
   std::size_t split_ = 0;
   std::map<Pair, core::Instant> asked_;  // (from, to): the last datagram, if the way back is shut.
   std::multiset<std::size_t> narrow_;
+  std::map<std::pair<std::size_t, bool>, core::Duration> queues_;  // Of a host, out and in.
+  std::map<std::size_t, pacing::TokenBucket> handshakes_;
   std::map<std::pair<std::size_t, bool>, core::Instant> busy_until_;  // Of a host, out and in.
   std::set<std::size_t> down_;
   std::uint64_t datagrams_ = 0;

@@ -218,6 +218,21 @@ void add_routers(core::Prng prng, Plan& plan) {
   if (prng.chance(1, 2)) plan.behind_nat = inside;
 }
 
+// Two offices, and sites of one to three hosts. Only the hosts of a site can dial into it.
+void add_star(core::Prng prng, Plan& plan) {
+  plan.is_star = true;
+  plan.is_calm = false;  // Links change until all hosts know their roles.
+  for (std::size_t first = 2, end = 0; first < plan.hosts; first = end) {
+    end = std::min(plan.hosts, first + 1 + prng.below(3));
+    if (end == first + 1 && prng.chance(1, 2)) plan.behind_nat.insert(first);
+    for (auto to = first; to < end; ++to) {
+      for (std::size_t from = 0; from < plan.hosts + plan.spares + plan.thieves; ++from) {
+        if (from < first || from >= end) plan.shut.insert({from, to});
+      }
+    }
+  }
+}
+
 void add_edge_fault(core::Prng prng, FaultKind kind, Plan& plan) {
   if (plan.is_calm || !prng.chance(1, 8)) return;
   const bool is_of_addresses =
@@ -325,6 +340,8 @@ const char* name_of(FaultKind kind) {
       return "late addresses";
     case FaultKind::thin_links:
       return "thin links";
+    case FaultKind::standing_queue:
+      return "a standing queue";
     case FaultKind::full_disks:
       return "full disks";
   }
@@ -337,7 +354,8 @@ Plan make_plan(const PlanOptions& options) {
   plan.seed = options.seed;
   static_cast<void>(prng.below(7));  // So that known seeds keep their plans.
   // Drawn even if the option is set, so that the option does not change the other draws.
-  const bool is_long = prng.chance(1, 8);
+  // In a star, hosts find their roles after half a minute.
+  const bool is_long = prng.chance(options.is_star ? 4 : 1, 8);
   const auto trouble = is_long ? between(prng, 60s, 150s) : between(prng, 20s, 40s);
   plan.hosts = options.hosts != 0 ? options.hosts : draw_hosts(options);
   plan.trouble = options.trouble > 6s ? options.trouble : trouble;
@@ -374,9 +392,10 @@ Plan make_plan(const PlanOptions& options) {
     if (prng.chance(1, 3)) plan.faults.push_back(make_attack(prng, plan));
   }
   add_firewall(core::Prng{options.seed}.fork("firewall"), plan);
-  add_routers(core::Prng{options.seed}.fork("routers"), plan);
-  for (const auto kind : {FaultKind::other_addresses, FaultKind::late_addresses,
-                          FaultKind::thin_links, FaultKind::full_disks}) {
+  (options.is_star ? add_star : add_routers)(core::Prng{options.seed}.fork("routers"), plan);
+  for (const auto kind :
+       {FaultKind::other_addresses, FaultKind::late_addresses, FaultKind::thin_links,
+        FaultKind::standing_queue, FaultKind::full_disks}) {
     add_edge_fault(core::Prng{options.seed}.fork(name_of(kind)), kind, plan);
   }
   std::ranges::stable_sort(plan.faults, {}, &Fault::from);
@@ -430,7 +449,12 @@ std::string Plan::text() const {
                         : fault.moves ? ", then at other addresses"
                                       : "");
   }
-  if (!behind_nat.empty()) {
+  if (is_star) {
+    text += "  sites behind routers:";
+    for (std::size_t host = 2; host < hosts; ++host)
+      text += std::format("{}{}", shut.contains({host - 1, host}) ? ' ' : '+', host);
+    text += '\n';
+  } else if (!behind_nat.empty()) {
     text += "  behind NAT:";
     for (const auto host : behind_nat) text += std::format(" {}", host);
     text += '\n';

@@ -48,7 +48,8 @@ enum class FaultKind {
   other_addresses,  // `hosts` are without an address, and then have another one. They run on.
   late_addresses,   // `hosts` reboot, and their nodes start long before there is an address.
   thin_links,       // What `hosts` send and receive passes at 100 kbit/s.
-  full_disks,       // The disks of all hosts have hardly any room left.
+  standing_queue,  // Another program fills the line of `hosts`: packets wait 2 s, in one direction.
+  full_disks,      // The disks of all hosts have hardly any room left.
 };
 const char* name_of(FaultKind kind);
 bool is_act(FaultKind kind);
@@ -74,6 +75,7 @@ struct Knobs {
   core::Duration delay_spread{};     // Added uniformly; more than zero reorders datagrams.
   core::Duration distance_spread{};  // Added uniformly, too, but drawn once for each pair of hosts.
   bool does_loss_delay_frames = false;  // TCP sends a lost packet again after its timeout.
+  bool limits_handshakes = false;  // Dials back off, and hosts accept as few as the daemon does.
   std::size_t link_queue_bytes_max = 0;
   std::uint64_t misses_per_1000 = 0;
   std::uint64_t refusals_per_1000 = 0;
@@ -97,6 +99,7 @@ struct PlanOptions {
   std::size_t hosts_min = 2;
   std::size_t hosts_max = 9;
   bool is_steady = false;
+  bool is_star = false;
 };
 
 // Clients go on writing after the faults, and the hosts must make progress meanwhile.
@@ -119,6 +122,7 @@ struct Plan {
   core::Duration trouble{};
   bool is_calm = false;      // No faults: then no repair may be needed.
   bool changes_keys = true;  // Each host changes its key now and then.
+  bool is_star = false;      // Hosts 0 and 1 are offices; the others form sites behind routers.
   Knobs knobs;
   std::optional<SteadyWrites> steady;
   std::vector<Fault> faults;  // By start time; all end within `trouble`.

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cmath>
 #include <format>
+#include <set>
 
 namespace starling::sim {
 namespace {
@@ -345,6 +346,81 @@ SceneReport nat(const SceneOptions& given) {
   return stage.end();
 }
 
+SceneOptions with_two_offices(SceneOptions options) {
+  options.offices = 2;
+  return options;
+}
+
+SceneReport shops(const SceneOptions& options) {
+  Stage stage{with_two_offices(options)};
+  auto& fleet = stage.fleet;
+  stage.begin(options.hosts);
+  fleet.run_for(2min);
+  for (std::size_t host = 2; host < options.hosts; host += 3) fleet.lose_power(host);
+  stage.time("all know which shops are off after",
+             fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 5min));
+  const auto running = fleet.count(is_any) - 2;
+  const auto are_linked = [&] {
+    std::set<core::NodeId> linked;
+    for (const std::size_t office : {0U, 1U}) {
+      if (!fleet.host(office).is_up()) continue;
+      std::ranges::copy(fleet.host(office).node().neighbours(),
+                        std::inserter(linked, linked.end()));
+    }
+    for (const std::size_t office : {0U, 1U}) linked.erase(fleet.host(office).id());
+    return linked.size() * 100 >= running * 99;
+  };
+  fleet.split(2);
+  fleet.run_for(stage.lasts(1h));
+  fleet.split(0);
+  stage.time("after the outage, 99 % of the shops are linked after",
+             fleet.run_until(are_linked, 5min), 60);
+  fleet.lose_power(0);
+  stage.time("without the first office, 99 % are linked after", fleet.run_until(are_linked, 5min),
+             60);
+  fleet.write(3, 0);
+  fleet.run_for(1s);
+  stage.converge("a write of a shop is on all hosts after", 3min, 60);
+  stage.time("all know who is alive after",
+             fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 5min));
+  return stage.end();
+}
+
+SceneReport offices(const SceneOptions& options) {
+  Stage stage{with_two_offices(options)};
+  auto& fleet = stage.fleet;
+  stage.begin(options.hosts);
+  fleet.run_for(3min);
+  const auto of_shops = std::span{fleet.traffic}.subspan(2);
+  const auto exchange = [&](const char* name) {
+    std::ranges::fill(fleet.traffic, Fleet::Traffic{});
+    for (std::size_t key = 0; key < 300; ++key) {
+      fleet.write_large(key % 2, key, 10'000);
+      fleet.run_for(50ms);
+    }
+    stage.converge(name, 1min, 5);
+  };
+  const auto most_mb = [&](auto bytes) {
+    return as_double(std::ranges::max(of_shops, {}, bytes).*bytes) / 1e6;
+  };
+  const auto count_relays = [&] {
+    return as_double(
+        std::ranges::count_if(of_shops, [](auto& one) { return one.records_sent > 10; }));
+  };
+  exchange("the offices have written 3 MB: equal after");
+  stage.add("a shop receives: most", most_mb(&Fleet::Traffic::bytes_received), "MB", 4);
+  stage.add("a shop sends: most", most_mb(&Fleet::Traffic::bytes), "MB", 0.4);
+  fleet.network().block(0, 1);
+  fleet.run_for(15min);
+  exchange("the same without a path between the offices");
+  stage.add("shops that relay", count_relays(), "", 1);
+  fleet.network().unblock(0, 1);
+  fleet.run_for(30s);
+  exchange("the same when the path is back");
+  stage.add("shops that relay", count_relays(), "", 0);
+  return stage.end();
+}
+
 constexpr Scene all_scenes[] = {
     {"idle", "nothing happens", idle},
     {"writes", "20 hosts write, together 10 records a second", writes},
@@ -356,6 +432,8 @@ constexpr Scene all_scenes[] = {
     {"join", "four of five hosts join with invitations of one member", join},
     {"restart", "all hosts lose power, and start again", restart},
     {"nat", "four of five hosts cannot be dialled", nat},
+    {"shops", "two offices; a third of the shops is off; an outage; one office dies", shops},
+    {"offices", "two offices write, with and without a path between them", offices},
 };
 
 }

@@ -46,6 +46,7 @@ int usage() {
       "                    [--nodes A-B]: each seed draws its number of hosts; 2-9 unless set\n"
       "                    [--minutes M]: begins no further run after this time\n"
       "                    [--steady]: writers never pause, and progress is judged meanwhile\n"
+      "                    [--star]: two offices, and sites of one to three hosts behind routers\n"
       "                    [--show EXEMPTION]: also prints the runs that use it\n"
       "                    [--only TEXT]: only the runs whose plan contains this text\n"
       "       starling_sim --scene NAME [--nodes 10..5120] [--seed N] [--seconds S] [--loss "
@@ -146,6 +147,10 @@ int main(int count, char** arguments) {
     const std::string_view name = arguments[i];
     if (name == "--verbose") {
       series.has_story = true;
+      continue;
+    }
+    if (name == "--star") {
+      options.is_star = true;
       continue;
     }
     if (name == "--steady") {

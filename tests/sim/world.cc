@@ -28,8 +28,8 @@ std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uin
 }
 
 std::string Outcome::repeat() const {
-  return std::format("tools/dev sim --seed {} --nodes {}{}", plan.seed, plan.hosts,
-                     plan.steady ? " --steady" : "");
+  return std::format("tools/dev sim --seed {} --nodes {}{}{}", plan.seed, plan.hosts,
+                     plan.is_star ? " --star" : "", plan.steady ? " --steady" : "");
 }
 
 std::string Outcome::text() const {
@@ -275,6 +275,9 @@ void World::begin(const Fault& fault) {
     case FaultKind::thin_links:
       for (const auto each : fault.hosts) network_.narrow(each);
       return;
+    case FaultKind::standing_queue:
+      for (const auto each : fault.hosts) network_.set_queue(each, prng_.chance(1, 3), 2s);
+      return;
     case FaultKind::full_disks:
       return fill_disks();
     case FaultKind::stuck_link:
@@ -328,6 +331,11 @@ void World::end(const Fault& fault) {
       return connect_late(fault);
     case FaultKind::thin_links:
       for (const auto each : fault.hosts) network_.widen(each);
+      return;
+    case FaultKind::standing_queue:
+      for (const auto each : fault.hosts) {
+        for (const bool is_outgoing : {true, false}) network_.set_queue(each, is_outgoing, 0s);
+      }
       return;
     case FaultKind::stop:
       if (stopping_.contains(host))
@@ -796,7 +804,13 @@ void World::on_dial(std::size_t host, const node::Dial& effect) {
   dials_[host].insert({effect.address, effect.peer});
   const auto there = host_of_address_.find(effect.address);
   const bool is_own = there != host_of_address_.end() && there->second == host;
-  if (there != host_of_address_.end() && !is_own) network_.dial(host, there->second);
+  if (there == host_of_address_.end() || is_own) return;
+  network_.dial(host, there->second);
+  if (!effect.is_test) return;
+  timeline_.after(100ms, [this, host, peer = there->second, address = effect.address] {
+    const auto id = linked_as(host, peer);
+    if (id && network_.connects(host, peer)) at(host).deliver(node::DialAnswered{address, id});
+  });
 }
 
 void World::on_undial(std::size_t host, const node::Undial& effect) {
@@ -818,6 +832,7 @@ void World::on_beacon(std::size_t host) {
   for (std::size_t other = 0; other < links_.size(); ++other) {
     const bool is_heard = other != host && network_.is_path_open(host, other) &&
                           network_.can_dial(host, other) && !plan_.behind_nat.contains(host) &&
+                          (!plan_.is_star || network_.can_dial(other, host)) &&
                           at(host).cluster() == at(other).cluster();
     if (!is_heard) continue;
     timeline_.after(1ms, [this, other, from = at(host).place()] {

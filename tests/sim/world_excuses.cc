@@ -126,7 +126,6 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
     case not_running:
       return refused_if(stopping_.contains(host));
     case clock_off:
-      return has_wrong_clocks() ? Exemption::refused_call : Exemption::delay_as_clock;
     case clock_behind:
     case record_ahead:
       return refused_if(has_wrong_clocks());

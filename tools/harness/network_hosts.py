@@ -89,6 +89,7 @@ class Host(Namespace):
     def __init__(self, folder, name, number, is_behind_nat):
         super().__init__()
         self.name, self.folder, self.process = name, folder / name, None
+        self.wrapper = []  # A command that starts the daemon.
         (self.folder / "data").mkdir(parents=True, mode=0o700)
         self.settings = {"name": name, "data_dir": self.folder / "data", "resp.socket": self.folder / "s"}
         self.address, self.gateway = (BEHIND_NAT, ROUTER) if is_behind_nat else (f"{NETWORK}.{number}", GATEWAY)
@@ -101,7 +102,7 @@ class Host(Namespace):
         if not config.exists():
             config.write_text(config_text(self.settings))
         with open(self.folder / "log", "ab") as log:
-            self.process = subprocess.Popen([*self.enter, BIN / "starlingd", "--config", config],
+            self.process = subprocess.Popen([*self.enter, *self.wrapper, BIN / "starlingd", "--config", config],
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         if wait:
             wait_until(lambda: self.cli("health").returncode == 0, 60, f"{self.name} ready", interval=0.1)

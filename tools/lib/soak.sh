@@ -14,6 +14,7 @@ large      computing  15  fresh simulations of 9 to 100 hosts
 sim-asan   computing  10  fresh simulations under ASan and UBSan
 sim        computing  20  fresh simulations of 2 to 8 hosts
 steady     computing  20  fresh simulations with writers that never pause
+stars      computing  15  fresh simulations of two offices and their shops, 12 to 60 hosts
 fuzz       computing  70  every fuzzer, under ASan and UBSan
 chaos      chaos      60  every chaos plan, in compose
 apps       chaos      10  six applications with TTLs, through partitions and kills
@@ -51,6 +52,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     sim-asan) echo "tools/dev --preset asan sim --seed ${seed}20000 --minutes $2" ;;
     sim) echo "tools/dev sim --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
     steady) echo "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8 --minutes $2" ;;
+    stars) echo "tools/dev sim --star --seed ${seed}50000 --nodes 12-60 --minutes $2" ;;
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
     chaos) tools/dev chaos --list | awk '$1 != "walk" && $1 != "apps" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
     tsan) for plan in kill short; do echo "tools/dev --preset tsan chaos $plan --seed $seed --minutes $(each "$2" 2)"; done ;;
@@ -123,7 +125,7 @@ build_for_soak() {
       model) echo release starling_model_test ;;
       power) echo release starling_property_test ;;
       scenes) echo release starling_sim_test ;;
-      sim | steady | large) echo release starling_sim ;;
+      sim | steady | stars | large) echo release starling_sim ;;
       sim-asan) echo asan starling_sim ;;
       fuzz) echo asan fuzzers ;;
       e2e-asan) echo asan "$e2e_programs" ;;

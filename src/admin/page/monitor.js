@@ -525,7 +525,7 @@ function data_text(member) {
     return [make("b", {class: "sign bad"}, "≠"), ` ${keys ? plural(keys, "key differs", "keys differ") : "differs"}`];
   }
   if (member.verdict === "equal") return [make("b", {class: "sign good"}, "="), " equal"];
-  return [make("b", {class: "sign"}, "?"), " unknown"];
+  return [make("b", {class: "sign"}, "?"), " not compared"];
 }
 
 const cells_of = member => member.verdict === "equal" ? Array(cells).fill(0) : object(member.difference).cells;
@@ -576,7 +576,7 @@ function members_view(monitor) {
 // The report /api/v1/members has other fields than the worst members of /api/v1/monitor.
 function from_report(member) {
   const is_compared = member.distant === true ? member.state === "alive" && !member.frozen : number(member.equal_at) !== null;
-  const is_equal = member.differs === false && is_compared;
+  const is_equal = member.differs === false && is_compared && member.outdated !== true;
   return {...member, verdict: member.differs === true ? "differs" : is_equal ? "equal" : "unknown"};
 }
 

@@ -32,6 +32,8 @@ struct SendFrame {
 struct Dial {
   membership::Address address;
   core::NodeId peer;  // Zero: whichever node is there.
+  // Also make one attempt now, even if there is a link. DialAnswered reports its success.
+  bool is_test = false;
 };
 struct Undial {
   membership::Address address;

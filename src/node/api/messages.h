@@ -69,10 +69,35 @@ struct Interest {
   friend bool operator==(const Interest&, const Interest&) = default;
 };
 
-// Says whether the sender, a node of a large cluster, wants this link. The default is no.
+// What the sender, a node of a large cluster, needs this link for. Sent when that changes.
 struct LinkUse {
   bool is_wanted = false;
+  std::uint8_t hops = 0;     // Links to the nearest hub; 0: the sender reaches none, or is one.
+  core::NodeId other_hub{};  // From a spoke to a hub: the spoke has a link to this one, too.
+  bool wants_relay = false;  // From a hub to a spoke: it needs the messages of that other hub.
+
   friend bool operator==(const LinkUse&, const LinkUse&) = default;
+};
+
+// Asks the receiver to dial the sender, or reports the result (node/overlay/dial_tests.h).
+struct DialTest {
+  bool is_answer = false;
+  bool has_passed = false;
+
+  friend bool operator==(const DialTest&, const DialTest&) = default;
+};
+
+// Measures the receiver's clock by round trip (node/clock/peer_clock.h).
+struct ClockProbe {
+  // Enough to outvote a site, and 512 bytes on a thin link.
+  static constexpr std::size_t witnesses_max = 64;
+
+  std::uint64_t sent_at_ms = 0;  // By the asker's monotonic clock.
+  bool is_answer = false;
+  bool wants_witnesses = false;
+  std::vector<core::NodeId> witnesses{};  // In an answer: members that share the sender's clock.
+
+  friend bool operator==(const ClockProbe&, const ClockProbe&) = default;
 };
 
 // A question to all members (node/inspect/surveys.h).
@@ -123,7 +148,7 @@ using StreamBody =
                  reconcile::Message, diff::Message, WhyRequest, WhyReply, Datagram, Publication,
                  PublicationAck, Interest, membership::Claims, gossip::TreeUpdate,
                  gossip::NewHorizon, LinkUse, Survey, SurveyReply, gossip::RumourEcho,
-                 gossip::Covered>;
+                 gossip::Covered, ClockProbe, DialTest>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

@@ -32,8 +32,9 @@ struct NodeOptions : replica::Options {
   std::uint64_t conflict_alarm = limits::conflict_alarm_default;
   // The number of links that a node chooses in a large cluster. Even; 0: all members.
   std::size_t links = limits::links_default;
-  std::string site;     // See membership::MemberUpdate.
-  std::string release;  // Likewise.
+  std::string site;                                   // See membership::MemberUpdate.
+  std::string release;                                // Likewise.
+  membership::Role role = membership::Role::unknown;  // Unknown: tests decide.
   // A node with a new id waits this long for a member that it knows, then starts a roster of its
   // own.
   core::Duration first_start_timeout = std::chrono::seconds{10};
@@ -49,7 +50,9 @@ struct Persisted : replica::Persisted {
   core::Bytes introducers;       // A roster whose members it accepts as peers until then.
   core::Bytes places_met;        // "ID ADDRESS", one line for each member: where it was met last.
   core::Hlc host_expected;       // Until this time, an invited host may still arrive.
-  core::Bytes split_call{};      // See node/calls/split_call.h.
+  std::uint64_t role = 0;        // These two as in ports::Meta.
+  core::Bytes dialled{};
+  core::Bytes split_call{};  // See node/calls/split_call.h.
   core::Bytes split_progress{};
 };
 

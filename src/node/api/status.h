@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/by_space.h"
@@ -83,6 +84,23 @@ struct PeerVersion {
   std::uint16_t protocol = 0;  // The protocol version of the link.
 };
 
+// Why this node and a member do not become equal, or cannot be compared.
+enum class Obstacle : std::uint8_t {
+  none,
+  no_room,
+  no_room_there,
+  refused,
+  refused_there,
+  both_behind,
+  unknown,
+  other_roster,
+  other_horizon,
+  other_clock,
+  no_roots,
+};
+// A clause that calls the member "it"; empty for `none`.
+std::string_view text_of(Obstacle obstacle);
+
 struct MemberStatus {
   core::NodeId id;
   std::string name;
@@ -110,12 +128,24 @@ struct MemberStatus {
   // `equal_at` is that of the last survey; `differs` also if the member says so of its neighbours.
   bool is_distant = false;
 
-  // Whether the peer is alive and its data was equal at the last comparison: to ours, or for a
+  membership::Role role = membership::Role::unknown;
+  // The last proof of equality is too old to count (limits::equality_counts_for). For a distant
+  // member: it says so of its neighbours, or that is so for the neighbours of this node.
+  bool is_outdated = false;
+  // For how long the member has been within reach without such a proof.
+  core::Duration unproven_for{};
+  Obstacle obstacle = Obstacle::none;
+
+  // Whether the peer is alive and its data was equal at a recent comparison: to ours, or for a
   // distant member, to that of its neighbours. A frozen distant member does not count, because it
   // would report a difference only a minute later.
   bool is_equal() const {
     const bool is_known = is_distant ? !is_frozen : equal_at.has_value();
-    return state == membership::MemberState::alive && is_known && !differs;
+    return state == membership::MemberState::alive && is_known && !differs && !is_outdated;
+  }
+  // The peer is alive, and neither equal nor known to differ.
+  bool is_uncompared() const {
+    return !is_self && state == membership::MemberState::alive && !differs && !is_equal();
   }
 };
 

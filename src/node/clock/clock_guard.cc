@@ -8,12 +8,24 @@
 
 namespace starling::node {
 
-void ClockGuard::on_heard(core::NodeId peer, core::Hlc hlc, const core::ClockLead& lead,
-                          bool may_have_waited) {
+void ClockGuard::on_heard(core::NodeId peer, core::Hlc hlc, const core::ClockLead& lead) {
   if (!joining_.hears(peer)) return;
-  watch_.on_heard(peer, hlc, lead, clock_.instant(), may_have_waited);
+  watch_.on_heard(peer, hlc, lead, clock_.instant());
   // A reading too far ahead does not advance our clock. The watch decides whose clock is wrong.
   static_cast<void>(clock_.observe(hlc));
+}
+
+void ClockGuard::on_probe(core::NodeId peer, ClockProbe probe) {
+  if (!std::exchange(probe.is_answer, true)) {
+    probe.witnesses.clear();
+    if (probe.wants_witnesses) probe.witnesses = watch_.witnesses(clock_.hlc(), clock_.instant());
+    return out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(probe)}});
+  }
+  std::erase_if(probe.witnesses, [this](core::NodeId id) {
+    return id == shared_.options.id || !joining_.roster().contains(id);
+  });
+  watch_.on_answer(peer, std::move(probe), clock_.instant());
+  if (clock_.is_unjudged()) judge_clock();
 }
 
 void ClockGuard::on_introduced(core::NodeId peer, core::Duration uptime) {
@@ -30,6 +42,10 @@ std::optional<core::Instant> ClockGuard::next_deadline() const {
 void ClockGuard::judge_clock() {
   const auto now = clock_.present();
   watch_.keep_only([this](core::NodeId peer) { return joining_.hears(peer); });
+  const auto is_linked = [this](core::NodeId peer) { return shared_.links.is_up(peer); };
+  for (auto& [peer, probe] : watch_.take_probes(clock_.hlc(), now.instant, is_linked)) {
+    out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(probe)}});
+  }
   const bool follows_soon = settle_common_clock();
   tracker_.set_lead(std::max(clock_.lead_ms(), watch_.lead_ms_max(now.instant)));
   const auto before = watch_.off_by_ms();

@@ -22,10 +22,10 @@ class ClockGuard {
         tracker_{tracker},
         watch_{shared.options.clock_ahead_ms_max} {}
 
-  // A message of `peer` carried this reading. `may_have_waited`: it came over a link, whose queue
-  // may have delayed it. Only the readings of members count.
-  void on_heard(core::NodeId peer, core::Hlc hlc, const core::ClockLead& lead,
-                bool may_have_waited);
+  // A message of `peer` carried this reading. Only the readings of members count.
+  void on_heard(core::NodeId peer, core::Hlc hlc, const core::ClockLead& lead);
+  // Call it after on_heard() for its frame.
+  void on_probe(core::NodeId peer, ClockProbe probe);
   // The peer has introduced itself. Its process has run for `uptime`.
   void on_introduced(core::NodeId peer, core::Duration uptime);
   // Judges the clock by the readings heard so far. Call it at least once a second, and at

@@ -9,58 +9,102 @@
 namespace starling::node {
 namespace {
 
-constexpr core::Duration fresh_for = std::chrono::seconds{10};
+using namespace std::chrono_literals;
+
 constexpr std::size_t peers_needed = 3;
-// Without datagrams, a reading that is behind those of the last minutes counts as one that has
-// waited on its link.
-constexpr core::Duration waited_for_most = std::chrono::minutes{10};
-constexpr std::int64_t jitter_ms = 100;
+// Between two probes of a peer: while a vote is near; while a delay or a wrong clock lasts; else.
+constexpr core::Duration probe_pause_least = 2s;
+constexpr core::Duration probe_pause_in_doubt = 15s;
+constexpr core::Duration probe_pause_most = 10min;
+constexpr core::Duration vote_lasts = 30s;
+// A peer that seems behind by less needs no probe.
+constexpr std::int64_t negligible_ms = 20;
 
 std::int64_t distance_of(std::int64_t offset) { return offset < 0 ? -offset : offset; }
-
-std::int64_t lead_of(core::Hlc hlc, core::Instant now) {
-  const auto steady = std::chrono::duration_cast<std::chrono::milliseconds>(now.time_since_epoch());
-  return static_cast<std::int64_t>(hlc.ms()) - steady.count();
-}
 
 }
 
 void ClockWatch::on_heard(core::NodeId peer, core::Hlc theirs, const core::ClockLead& over_wall,
-                          core::Instant now, bool may_have_waited) {
-  auto lead = lead_of(theirs, now);
+                          core::Instant now) {
+  if (heard_.size() >= core::limits::roster_members_max && !heard_.contains(peer)) return;
+  auto& heard = heard_[peer];
+  const auto before = heard.clock.offset({}, now).least;
+  heard.clock.on_heard(theirs, over_wall, now);
+  if (distance_of(heard.clock.offset({}, now).least - before) <= bound_ms_) return;
+  // Its clock may have jumped.
+  heard.witnesses.clear();
+  if (heard.probed_at <= heard.answered_at) heard.probed_at.reset();
+}
+
+void ClockWatch::on_answer(core::NodeId peer, ClockProbe answer, core::Instant now) {
   const auto found = heard_.find(peer);
-  const auto datagram_at = !may_have_waited        ? now
-                           : found == heard_.end() ? core::Instant{}
-                                                   : found->second.datagram_at;
-  if (found == heard_.end()) {
-    if (heard_.size() < core::limits::roster_members_max) {
-      heard_.emplace(peer, Heard{lead, lead, now, now, over_wall, now, datagram_at});
-    }
+  if (found == heard_.end() || std::cmp_greater(answer.sent_at_ms, now.time_since_epoch() / 1ms))
     return;
-  }
   auto& heard = found->second;
-  // The peer has given way to others: what it showed before says nothing about its clock now.
-  if (over_wall.ms + std::uint64_t{jitter_ms} < heard.over_wall.ms) {
-    heard = {lead, lead, now, now, over_wall, now, datagram_at};
-    return;
+  heard.clock.on_answered(core::Instant{1ms * static_cast<std::int64_t>(answer.sent_at_ms)});
+  heard.witnesses = std::move(answer.witnesses);
+  heard.answered_at = now;
+}
+
+std::vector<std::pair<core::NodeId, ClockProbe>> ClockWatch::take_probes(
+    core::Hlc ours, core::Instant now, const std::function<bool(core::NodeId)>& is_linked) {
+  std::vector<std::pair<core::NodeId, ClockProbe>> probes;
+  // A hub hears enough members itself.
+  const bool needs_witnesses =
+      disputed_since_ && voters(now).size() < limits::small_cluster_members_max;
+  bool is_disputed = ahead_since_.has_value();
+  for (auto& [peer, heard] : heard_) {
+    if (!heard.clock.is_fresh(now)) continue;
+    const auto offset = heard.clock.offset(ours, now);
+    const bool differs = distance_of(proven(offset).value_or(0)) > bound_ms_;
+    is_disputed |= differs;
+    const bool wants_witnesses = differs || needs_witnesses;
+    const bool is_vague = offset.most ? *offset.most > bound_ms_ || offset.least < -bound_ms_ / 2
+                                      : offset.least < -negligible_ms || disputed_since_;
+    if (!wants_witnesses && !is_vague && offset.least >= -negligible_ms) continue;
+    const bool is_urgent =
+        wants_witnesses ? now < disputed_since_.value_or(now) + vote_lasts : !proven(offset);
+    const auto pause = is_urgent                     ? probe_pause_least
+                       : wants_witnesses || is_vague ? probe_pause_in_doubt
+                                                     : probe_pause_most;
+    if ((heard.probed_at && now < *heard.probed_at + pause) || !is_linked(peer)) continue;
+    heard.probed_at = now;
+    probes.emplace_back(
+        peer, ClockProbe{.sent_at_ms = static_cast<std::uint64_t>(now.time_since_epoch() / 1ms),
+                         .wants_witnesses = wants_witnesses});
   }
-  heard.over_wall = over_wall;
-  const auto known = std::max(heard.lead, heard.lead_before);
-  if (lead >= known - jitter_ms) {
-    heard.shown_at = now;
-  } else if (now - datagram_at > fresh_for && now - heard.shown_at <= waited_for_most) {
-    lead = known;
+  disputed_since_ = is_disputed ? disputed_since_.value_or(now) : std::optional<core::Instant>{};
+  return probes;
+}
+
+std::vector<core::NodeId> ClockWatch::witnesses(core::Hlc ours, core::Instant now) const {
+  std::vector<core::NodeId> ids;
+  for (const auto& [peer, heard] : heard_) {
+    const auto [least, most] = heard.clock.offset(ours, now);
+    if (!heard.clock.is_fresh(now) || least < -bound_ms_ || !most || *most > bound_ms_) continue;
+    ids.push_back(peer);
+    if (ids.size() == ClockProbe::witnesses_max) break;
   }
-  heard.datagram_at = datagram_at;
-  const auto shown_at = heard.shown_at;
-  if (now - heard.last > fresh_for) {
-    heard = {lead, lead, now, now, over_wall, shown_at, datagram_at};
-  } else if (now - heard.since > fresh_for) {
-    heard = {lead, heard.lead, now, now, over_wall, shown_at, datagram_at};
-  } else {
-    heard.lead = std::max(heard.lead, lead);
-    heard.last = now;
+  return ids;
+}
+
+std::vector<std::pair<core::NodeId, std::size_t>> ClockWatch::voters(core::Instant now) const {
+  // Until then only the peers of one side may have answered.
+  const bool counts_witnesses = disputed_since_ && now >= *disputed_since_ + 2 * probe_pause_least;
+  std::set<core::NodeId> counted;
+  const auto is_new = [&](core::NodeId id) {
+    const auto direct = heard_.find(id);
+    return (direct == heard_.end() || !direct->second.clock.is_fresh(now)) &&
+           counted.insert(id).second;
+  };
+  std::vector<std::pair<core::NodeId, std::size_t>> found;
+  for (const auto& [peer, heard] : heard_) {
+    if (!heard.clock.is_fresh(now)) continue;
+    auto& votes = found.emplace_back(peer, 1).second;
+    if (!counts_witnesses || now > heard.answered_at + 2 * probe_pause_in_doubt) continue;
+    votes += static_cast<std::size_t>(std::ranges::count_if(heard.witnesses, is_new));
   }
+  return found;
 }
 
 void ClockWatch::on_introduced(core::NodeId peer, bool has_run_for_longer) {
@@ -75,11 +119,15 @@ void ClockWatch::keep_only(const std::function<bool(core::NodeId)>& counts) {
 
 std::optional<std::int64_t> ClockWatch::doubt_of_elders(core::Hlc ours, core::Instant now) {
   std::optional<std::int64_t> doubt;
+  awaits_elder_ = false;
   for (const auto elder : elders_) {
     const auto heard = heard_.find(elder);
-    if (heard == heard_.end() || now - heard->second.last > fresh_for) continue;
-    const auto offset = *offset_ms(elder, ours, now);
-    if (distance_of(offset) <= bound_ms_) {
+    if (heard == heard_.end() || !heard->second.clock.is_fresh(now)) continue;
+    const auto offset = offset_ms(elder, ours, now);
+    awaits_elder_ |= !offset;
+    if (!offset) continue;
+    if (distance_of(*offset) <= bound_ms_) {
+      awaits_elder_ = false;
       is_confirmed_ = true;
       elders_.clear();
       return std::nullopt;
@@ -115,13 +163,19 @@ std::optional<std::int64_t> ClockWatch::wall_off_by(core::Hlc ours, core::Now no
 std::vector<stability::HeardClock> ClockWatch::heard_lately(core::Instant now, core::Hlc common,
                                                             core::Hlc wall) const {
   std::vector<stability::HeardClock> members;
-  for (const auto& [peer, heard] : heard_) {
-    if (now - heard.last > fresh_for) continue;
+  for (const auto& [peer, votes] : voters(now)) {
+    const auto& clock = heard_.at(peer).clock;
     // A member that fell silent earlier cannot tell whether our clock was ahead alone.
-    if (ahead_since_ && heard.last < *ahead_since_) continue;
-    members.push_back({.common = *offset_ms(peer, common, now),
-                       .wall = *wall_offset_ms(peer, wall, now),
-                       .has_lead = heard.over_wall.is_common});
+    if (ahead_since_ && clock.heard_at() < *ahead_since_) continue;
+    const auto offset = clock.offset(common, now);
+    const auto of_common = proven(offset);
+    const auto of_wall = proven(clock.wall_offset(wall, now));
+    if (!of_common || !of_wall) continue;
+    // A node that gives way must go back all the way.
+    members.insert(members.end(), votes,
+                   {.common = *of_common < -bound_ms_ ? offset.least : *of_common,
+                    .wall = *of_wall,
+                    .has_lead = clock.over_wall().is_common});
   }
   return members;
 }
@@ -129,7 +183,7 @@ std::vector<stability::HeardClock> ClockWatch::heard_lately(core::Instant now, c
 std::uint64_t ClockWatch::lead_ms_max(core::Instant now) const {
   std::uint64_t most = 0;
   for (const auto& [peer, heard] : heard_) {
-    if (now - heard.last <= fresh_for) most = std::max(most, heard.over_wall.ms);
+    if (heard.clock.is_fresh(now)) most = std::max(most, heard.clock.over_wall().ms);
   }
   return most;
 }
@@ -191,24 +245,31 @@ stability::ClockVerdict ClockWatch::vote(const Ours& ours, core::Now now) {
   return verdict;
 }
 
+// The point of the interval that is nearest to our clock.
+std::optional<std::int64_t> ClockWatch::proven(const PeerClock::Offset& offset) const {
+  if (offset.most) return std::clamp<std::int64_t>(0, offset.least, *offset.most);
+  if (offset.least < -bound_ms_ / 2) return std::nullopt;
+  return std::max<std::int64_t>(offset.least, 0);
+}
+
 std::optional<std::int64_t> ClockWatch::offset_ms(core::NodeId peer, core::Hlc ours,
                                                   core::Instant now) const {
   const auto found = heard_.find(peer);
   if (found == heard_.end()) return std::nullopt;
-  return std::max(found->second.lead, found->second.lead_before) - lead_of(ours, now);
+  return proven(found->second.clock.offset(ours, now));
 }
 
 std::optional<std::int64_t> ClockWatch::wall_offset_ms(core::NodeId peer, core::Hlc ours,
                                                        core::Instant now) const {
-  auto offset = offset_ms(peer, ours, now);
-  if (offset) *offset -= static_cast<std::int64_t>(heard_.at(peer).over_wall.ms);
-  return offset;
+  const auto found = heard_.find(peer);
+  if (found == heard_.end()) return std::nullopt;
+  return proven(found->second.clock.wall_offset(ours, now));
 }
 
 std::optional<std::int64_t> ClockWatch::median_ms(core::Hlc ours, core::Instant now) const {
   std::vector<std::int64_t> offsets;
-  for (const auto& [peer, heard] : heard_) {
-    if (now - heard.last <= fresh_for) offsets.push_back(*offset_ms(peer, ours, now));
+  for (const auto& [peer, votes] : voters(now)) {
+    offsets.insert(offsets.end(), votes, offset_ms(peer, ours, now).value_or(0));
   }
   if (offsets.size() < peers_needed) return std::nullopt;
   const auto middle = offsets.begin() + static_cast<std::ptrdiff_t>(offsets.size() / 2);

@@ -109,6 +109,7 @@ void Surveys::pass_on(const Survey& survey, core::NodeId except) {
   for (const auto peer : shared_.links.up()) {
     if (peer == except || !shared_.replica.storage.stability.membership_history().contains(peer))
       continue;
+    if (!neighbours_.may_pass(except, peer)) continue;
     const bool is_repeated = except && survey.topic == Topic::root && !survey.dialler;
     if (is_repeated && callbacks_.may_spare(peer, survey.requester)) continue;
     shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), survey}});

@@ -5,12 +5,15 @@
 #include <ranges>
 #include <utility>
 
+#include "core/hex.h"
 #include "node/limits.h"
 
 namespace starling::node {
 namespace {
 
 using namespace std::chrono_literals;
+using membership::Role;
+using Fit = membership::Rings::Fit;
 
 // A neighbour whose link is lost is probed this long, and by then suspected if it does not answer.
 constexpr core::Duration watched_without_link = 15s;
@@ -19,8 +22,13 @@ constexpr auto unwanted_link = "neither side has a use for the link";
 
 }
 
-Neighbours::Neighbours(Shared& shared, membership::Membership& members, core::Prng prng)
-    : shared_{shared}, links_{shared.links}, members_{members}, prng_{prng} {}
+Neighbours::Neighbours(Shared& shared, membership::Membership& members, const Persisted& persisted,
+                       core::Prng prng)
+    : shared_{shared}, links_{shared.links}, members_{members}, prng_{prng} {
+  for (const auto& line : decode_meta_lines(persisted.dialled)) {
+    reached_.push_back({core::from_hex(line).value_or(0)});
+  }
+}
 
 // ---- events -------------------------------------------------------------------------------------
 
@@ -31,6 +39,7 @@ void Neighbours::on_roster(const membership::Roster& roster) {
       std::exchange(is_large_, roster.size() > limits::small_cluster_members_max);
   if (is_large_) {
     rings_ = {shared_.options.id, roster.ids(), shared_.options.links / 2};
+    hub_rings_.reset();
     if (!was_large) {
       dialled_ = links_.kept();
       linked_at_ = instant();
@@ -66,10 +75,11 @@ void Neighbours::on_changed(const membership::Changed& change) {
   const bool is_back = was_gone && !is_gone(change.id);
   if (is_back) skipped_.erase(change.id);
   if (is_gone(change.id) && watched_.erase(change.id) > 0) must_update_ = true;
+  note_role(change);
+  const bool may_be_chosen = is_back && (role_of(change.id) != Role::spoke || is_isolated_);
   // The site of a member is known only from its claim.
-  const bool has_site = !shared_.options.site.empty() &&
-                        members_.members().find(change.id)->site == shared_.options.site;
-  must_update_ = must_update_ || is_back || has_site || chosen_.contains(change.id);
+  must_update_ =
+      must_update_ || may_be_chosen || is_of_site(change.id) || chosen_.contains(change.id);
 }
 
 void Neighbours::recall(core::NodeId id) {
@@ -87,9 +97,11 @@ void Neighbours::lose(core::NodeId id) {
 void Neighbours::on_link_up(core::NodeId peer, bool continues) {
   if (!continues) peers_.erase(peer);
   ++version_;
-  peers_[peer].wanted_at = instant();
+  auto& link = peers_[peer];
+  link.wanted_at = link.up_at = instant();
+  if (!continues) link.began_at = instant();
   // This node was isolated. Its failure to reach others says nothing about them.
-  if (linked_.empty()) skipped_.clear();
+  if (is_isolated_) skipped_.clear();
   for (auto* const members : {&skipped_, &lost_, &watched_}) members->erase(peer);
   must_update_ = true;
 }
@@ -98,8 +110,8 @@ bool Neighbours::on_link_down(core::NodeId id) {
   const auto peer = peers_.find(id);
   if (!is_large_ || peer == peers_.end()) return true;
   must_update_ = true;
-  if (peer->second.is_wanted_here) lose(id);
-  if (!peer->second.is_wanted_here && !peer->second.is_wanted_there) {
+  if (peer->second.ours.is_wanted) lose(id);
+  if (!peer->second.ours.is_wanted && !peer->second.theirs.is_wanted) {
     // Otherwise the transport would keep its frames for some minutes.
     shared_.out.at_once(DropLink{id, unwanted_link});
     return false;
@@ -116,15 +128,16 @@ void Neighbours::on_link_ended(core::NodeId peer) {
 void Neighbours::on_link_drained(core::NodeId id) {
   const auto peer = peers_.find(id);
   if (!is_large_ || peer == peers_.end()) return;
-  send(id, LinkUse{peer->second.is_wanted_here});
+  send(id, peer->second.ours);
   send(id, membership::Claims{members_.claims_in(membership::all_parts)});
 }
 
 void Neighbours::on_link_use(core::NodeId id, LinkUse use) {
-  if (const auto peer = peers_.find(id); peer != peers_.end()) {
-    peer->second.is_wanted_there = use.is_wanted;
-    peer->second.was_wanted |= use.is_wanted;
-  }
+  const auto peer = peers_.find(id);
+  if (peer == peers_.end()) return;
+  const auto before = std::exchange(peer->second.theirs, use);
+  peer->second.was_wanted |= use.is_wanted;
+  must_update_ |= before.hops != use.hops || before.other_hub != use.other_hub;
 }
 
 void Neighbours::visit(core::NodeId id) {
@@ -135,10 +148,25 @@ void Neighbours::visit(core::NodeId id) {
 
 // ---- claims -------------------------------------------------------------------------------------
 
-core::Result<void> Neighbours::on_claims(core::NodeId id, const membership::Claims& claims,
+core::Result<void> Neighbours::on_claims(core::NodeId id, membership::Claims claims,
                                          membership::Effects& effects) {
-  if (auto added = members_.add(claims.updates, instant(), effects); !added) return added;
+  using enum membership::MemberState;
   const auto peer = peers_.find(id);
+  const bool is_new_link =
+      peer != peers_.end() && instant() < peer->second.up_at + limits::link_new_for;
+  const bool is_from_hub = acts_as_spoke_ && hubs_.contains(id);
+  for (auto& claim : claims.updates) {
+    const auto* const known = members_.members().find(claim.id);
+    if (is_new_link && claim.state == dead && known != nullptr && !known->is_gone())
+      claim.state = suspect;
+    // Hubs without a link need each other's claims before they can ask for a relay.
+    if (is_from_hub && claim.role != Role::hub && claim.id != shared_.options.id &&
+        roster_->contains(claim.id)) {
+      claim_sources_[claim.id] = id;
+    }
+  }
+  if (auto added = members_.add(claims.updates, instant(), effects); !added) return added;
+  if (!members_.has_news()) claim_sources_.clear();
   if (claims.parts.empty() || peer == peers_.end()) return {};
   peer->second.parts = claims.parts;
   auto ours = members_.claims_in(membership::parts_that_differ(members_.parts(), claims.parts));
@@ -153,11 +181,14 @@ void Neighbours::send_claims() {
   claims_sent_at_ = instant();
   const auto news = members_.take_news();
   const auto ours = members_.parts();
+  const auto sources = std::exchange(claim_sources_, {});
   for (const auto& [id, peer] : peers_) {
     const auto parts = peer.parts.empty() ? membership::all_parts
                                           : membership::parts_that_differ(ours, peer.parts);
     membership::Claims claims;
     std::ranges::copy_if(news, std::back_inserter(claims.updates), [&](const auto& claim) {
+      const auto source = sources.find(claim.id);
+      if (source != sources.end() && !may_pass(source->second, id)) return false;
       return membership::is_in(parts, claim.id) || claim.state == membership::MemberState::suspect;
     });
     if (!claims.updates.empty()) send(id, std::move(claims));
@@ -171,18 +202,37 @@ bool Neighbours::is_gone(core::NodeId id) const {
   return member != nullptr && member->is_gone();
 }
 
-void Neighbours::choose() {
-  using Fit = membership::Rings::Fit;
-  const auto& options = shared_.options;
-  auto choices = rings_.choose([&](core::NodeId id, bool is_last_ring) {
-    const auto* member = members_.members().find(id);
-    if (is_last_ring && !options.site.empty() &&
-        (member == nullptr || member->site != options.site)) {
-      return Fit::is_unfit;
-    }
-    if (member != nullptr && member->is_gone()) return Fit::is_gone;
-    return skipped_.contains(id) ? Fit::is_unfit : Fit::fits;
+Fit Neighbours::fit_of(core::NodeId id) const {
+  if (is_gone(id)) return Fit::is_gone;
+  return skipped_.contains(id) ? Fit::is_unfit : Fit::fits;
+}
+
+bool Neighbours::is_of_site(core::NodeId id) const {
+  if (shared_.options.site.empty()) return false;
+  const auto* const member = members_.members().find(id);
+  return member != nullptr && member->site == shared_.options.site;
+}
+
+Neighbours::Choices Neighbours::choose_among_all(bool takes_any) const {
+  return rings_.choose([&](core::NodeId id, bool is_last_ring) {
+    if (is_last_ring && !shared_.options.site.empty())
+      return is_of_site(id) ? fit_of(id) : Fit::is_unfit;
+    const auto* const member = members_.members().find(id);
+    // At first no member has a claim. Later, one without it has not been heard by anybody.
+    const bool is_likely = member == nullptr ? skipped_.empty() : member->role != Role::spoke;
+    return is_likely || takes_any ? fit_of(id) : Fit::is_unfit;
   });
+}
+
+void Neighbours::choose() {
+  const bool has_role = role_ == Role::hub || acts_as_spoke_;
+  auto choices = has_role ? choose_hubs() : Choices{};
+  const auto leaves_site = [&] {
+    return !std::ranges::all_of(
+        choices, [this](const auto& one) { return is_of_site(one.id) && !hubs_.contains(one.id); });
+  };
+  if (!has_role || (is_isolated_ && !leaves_site())) choices = choose_among_all(false);
+  if ((!has_role || is_isolated_) && !leaves_site()) choices = choose_among_all(true);
   const auto former = std::exchange(chosen_, {});
   for (const auto& [id, follows_gone] : choices) {
     auto& chosen = chosen_[id];
@@ -208,11 +258,17 @@ std::set<core::NodeId> Neighbours::wanted_links() const {
   }
   // The last link stays, also while every other member is skipped.
   const auto places = std::max<std::size_t>(chosen_.size(), 1);
-  // Those that stood in before come first.
-  for (const bool was_wanted : {true, false}) {
-    for (const auto id : linked_) {
-      const bool stands_in = linked < places && peers_.at(id).is_wanted_here == was_wanted;
-      if (stands_in && wanted.insert(id).second) ++linked;
+  auto stand_ins = linked_;
+  // Links that lead out come first, and among them those that stood in before.
+  std::ranges::stable_sort(stand_ins, std::greater{}, [this](core::NodeId id) {
+    return std::pair{leads_out(id), peers_.at(id).ours.is_wanted};
+  });
+  std::size_t local = 0;
+  for (const auto id : stand_ins) {
+    if (acts_as_spoke_ && role_of(id) == Role::spoke && local++ < limits::spoke_links) {
+      wanted.insert(id);
+    } else if (linked < places && wanted.insert(id).second) {
+      ++linked;
     }
   }
   for (const auto id : std::views::keys(visited_)) wanted.insert(id);
@@ -225,21 +281,20 @@ void Neighbours::update() {
   const auto is_no_member = [this](core::NodeId id) { return !roster_->contains(id); };
   const auto were_linked = std::exchange(linked_, {links_.up().begin(), links_.up().end()});
   std::erase_if(linked_, is_no_member);
-  if (!linked_.empty() || !were_linked.empty()) linked_at_ = instant();
+  update_hubs();
+  const bool was_isolated = std::exchange(
+      is_isolated_,
+      std::ranges::none_of(linked_, [this](core::NodeId id) { return leads_out(id); }));
+  if (!is_isolated_ || !was_isolated) linked_at_ = instant();
   choose();
   auto dialled = wanted_links();
-  for (auto& [id, peer] : peers_) {
-    if (!links_.is_up(id)) continue;
-    const bool is_wanted = dialled.contains(id);
-    peer.was_wanted |= is_wanted || chosen_.empty();
-    if (std::exchange(peer.is_wanted_here, is_wanted) != is_wanted) send(id, LinkUse{is_wanted});
-    if (!std::exchange(peer.knows_our_parts, true)) {
-      send(id, membership::Claims{.parts = members_.parts()});
-    }
-  }
+  send_link_uses(dialled);
+  for (const auto id : missing_hubs()) dialled.insert(id);
   for (const auto id : std::views::keys(lost_)) dialled.insert(id);
   // A member that has restarted can read no probe until there is a new link.
-  for (const auto id : std::views::keys(watched_)) dialled.insert(id);
+  for (const auto id : std::views::keys(watched_)) {
+    if (role_ != Role::hub || role_of(id) != Role::spoke) dialled.insert(id);
+  }
   std::erase_if(dialled, is_no_member);
   for (const auto id : dialled_) {
     if (!dialled.contains(id)) links_.give_up(id);
@@ -252,6 +307,25 @@ void Neighbours::update() {
   auto watched = linked_;
   for (const auto id : std::views::keys(watched_)) watched.push_back(id);
   members_.watch(std::move(watched));
+}
+
+void Neighbours::send_link_uses(const std::set<core::NodeId>& wanted) {
+  const auto relays = choose_relays();
+  for (auto& [id, peer] : peers_) {
+    if (!links_.is_up(id)) continue;
+    LinkUse use{
+        .is_wanted = wanted.contains(id), .hops = hops_, .wants_relay = relays.contains(id)};
+    if (acts_as_spoke_ && hubs_.contains(id) && linked_hubs_.size() > 1) {
+      use.other_hub = linked_hubs_[linked_hubs_[0] == id ? 1 : 0];
+    }
+    peer.was_wanted |= use.is_wanted || chosen_.empty();
+    // The spoke has kept back claims.
+    if (use.wants_relay && !peer.ours.wants_relay) peer.knows_our_parts = false;
+    if (std::exchange(peer.ours, use) != use) send(id, use);
+    if (!std::exchange(peer.knows_our_parts, true)) {
+      send(id, membership::Claims{.parts = members_.parts()});
+    }
+  }
 }
 
 // If the member announces no address, the roster has the one where another member has met it.
@@ -276,6 +350,11 @@ bool Neighbours::may_forward_to(core::NodeId id) const {
   return links_.is_up(id) && peer != peers_.end() && peer->second.was_wanted;
 }
 
+core::Instant Neighbours::linked_since(core::NodeId id) const {
+  const auto peer = peers_.find(id);
+  return peer == peers_.end() ? instant() : peer->second.began_at;
+}
+
 std::vector<core::NodeId> Neighbours::receivers() const {
   std::vector<core::NodeId> ids;
   if (is_large_) {
@@ -298,12 +377,32 @@ void Neighbours::poll(membership::Effects& effects) {
       must_update_ = true;
     }
   };
-  for (auto* const members : {&skipped_, &watched_, &visited_}) end(*members);
-  if (!linked_.empty()) end(lost_);
+  for (auto* const members : {&skipped_, &visited_}) end(*members);
+  if (!is_isolated_) end(lost_);
+  end_watches(effects);
+  suspect_missing_spokes(effects);
+  save_reached();
   skip_unreachable(effects);
   close_unwanted();
   try_dead_member();
   look_for_current_member();
+}
+
+// A hub cannot probe hundreds of spokes in time, and no other node may be watching them. A member
+// that has other links refutes the suspicion.
+void Neighbours::end_watches(membership::Effects& effects) {
+  const auto is_alive = [this](core::NodeId id) {
+    const auto* const member = members_.members().find(id);
+    return member != nullptr && member->state == membership::MemberState::alive;
+  };
+  bool may_suspect = true;  // Membership limits the suspicions at a time.
+  must_update_ |= 0 < std::erase_if(watched_, [&](const auto& watch) {
+                    const auto& [id, until] = watch;
+                    if (instant() < until) return false;
+                    if (role_ != Role::hub || !is_alive(id)) return true;
+                    if (may_suspect) members_.suspect(id, instant(), effects);
+                    return may_suspect = !is_alive(id);
+                  });
 }
 
 // A member behind a router cannot be reached either, so that alone is no reason to suspect it. But
@@ -314,10 +413,11 @@ void Neighbours::skip_unreachable(membership::Effects& effects) {
     if (!chosen.unlinked_since) chosen.unlinked_since = instant();
     if (instant() < *chosen.unlinked_since + limits::neighbour_timeout) continue;
     skipped_.insert_or_assign(id, instant() + limits::neighbour_skipped_for);
-    if (chosen.follows_gone && !linked_.empty()) members_.suspect(id, instant(), effects);
+    if (chosen.follows_gone && !is_isolated_ && !acts_as_spoke_ && role_of(id) != Role::spoke)
+      members_.suspect(id, instant(), effects);
     must_update_ = true;
   }
-  if (chosen_.empty() && linked_.empty() && !skipped_.empty()) {
+  if (chosen_.empty() && is_isolated_ && !skipped_.empty()) {
     skipped_.clear();
     must_update_ = true;
   }
@@ -329,7 +429,7 @@ void Neighbours::close_unwanted() {
     if (found == peers_.end()) continue;
     auto& peer = found->second;
     // With nobody left to choose, every link counts.
-    if (peer.is_wanted_here || peer.is_wanted_there || chosen_.empty()) peer.wanted_at = instant();
+    if (peer.ours.is_wanted || peer.theirs.is_wanted || chosen_.empty()) peer.wanted_at = instant();
     if (instant() < peer.wanted_at + limits::link_unwanted_for) continue;
     peer.wanted_at = instant();
     shared_.out.at_once(DropLink{id, unwanted_link});
@@ -351,7 +451,8 @@ void Neighbours::try_dead_member() {
   next_try_ = instant() + pause;
   auto missing = roster_->ids();
   std::erase_if(missing, [this](core::NodeId id) {
-    return id == shared_.options.id || (members_.members().find(id) != nullptr && !is_gone(id));
+    return id == shared_.options.id || role_of(id) == Role::spoke ||
+           (members_.members().find(id) != nullptr && !is_gone(id));
   });
   if (missing.empty()) return;
   visited_.try_emplace(missing[prng_.below(missing.size())], instant() + limits::neighbour_timeout);
@@ -374,7 +475,8 @@ void Neighbours::look_for_current_member() {
   }
   if (!is_behind || linked_.empty() || std::ranges::any_of(linked_, is_current)) return;
   auto current = roster_->ids();
-  std::erase_if(current, std::not_fn(is_current));
+  std::erase_if(current,
+                [&](core::NodeId id) { return !is_current(id) || role_of(id) == Role::spoke; });
   if (current.empty()) return;
   giver_ = current[prng_.below(current.size())];
   visited_.insert_or_assign(giver_, instant() + limits::neighbour_timeout);
@@ -383,7 +485,7 @@ void Neighbours::look_for_current_member() {
 
 void Neighbours::end_turn() {
   if (!is_large_) return;
-  if (must_update_) update();
+  if (must_update_ || role_ != members_.self().role) update();
   if (instant() >= claims_sent_at_ + limits::claims_pause) send_claims();
 }
 

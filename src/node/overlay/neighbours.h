@@ -8,8 +8,8 @@
 //     │                   └──link lost──▶ dialled for 10 min, also when the member is dead
 //     └──no link after 15 s──▶ skipped for 10 min: the next member in the ring is chosen
 //
-// For each chosen member without a link, one other link is kept. So a host that can reach only its
-// head office keeps that link, wherever the rings put it.
+// For each chosen member without a link, one other link is kept. Where hosts have roles
+// (dial_tests.h), the hubs form the rings, and each spoke links to two of them: neighbours_hubs.cc.
 
 #include <map>
 #include <optional>
@@ -27,7 +27,8 @@ namespace starling::node {
 class Neighbours {
  public:
   // The references outlive this.
-  Neighbours(Shared& shared, membership::Membership& members, core::Prng prng);
+  Neighbours(Shared& shared, membership::Membership& members, const Persisted& persisted,
+             core::Prng prng);
 
   // `roster` is in force, and outlives this.
   void on_roster(const membership::Roster& roster);
@@ -36,13 +37,15 @@ class Neighbours {
   void on_changed(const membership::Changed& change);
   // An earlier process had a link to this member.
   void recall(core::NodeId id);
+  // This node has dialled the member with success.
+  void on_dialled(core::NodeId id);
   void on_link_up(core::NodeId peer, bool continues);
   // Returns false if neither side had a use for the link.
   bool on_link_down(core::NodeId peer);
   void on_link_ended(core::NodeId peer);
   void on_link_drained(core::NodeId peer);
   void on_link_use(core::NodeId peer, LinkUse use);
-  core::Result<void> on_claims(core::NodeId peer, const membership::Claims& claims,
+  core::Result<void> on_claims(core::NodeId peer, membership::Claims claims,
                                membership::Effects& effects);
   // A command needs a link to this member. It is kept for a minute.
   void visit(core::NodeId id);
@@ -62,22 +65,36 @@ class Neighbours {
   // False if neither side has ever wanted this link. Many such links appear when addresses change,
   // and the first message of each origin would travel over all of them.
   bool may_forward_to(core::NodeId peer) const;
+  // False if this node is a spoke between two hubs, and the second one has another path.
+  bool may_pass(core::NodeId from, core::NodeId to) const;
+  membership::Role role_of(core::NodeId id) const;
+  // This node is a spoke, or may be one: it has no role yet, and hubs exist.
+  bool acts_as_spoke() const { return acts_as_spoke_; }
+  // No member has a role, and none has been out of reach lately.
+  bool seems_meshed() const;
+  // Whether the link to this neighbour leads to the rest of the cluster, not only into a site.
+  bool leads_out(core::NodeId peer) const;
+  // When the link to this peer began. A link that has paused is the same link.
+  core::Instant linked_since(core::NodeId peer) const;
   // The members for which this node keeps its writes, and a number that changes with them.
   std::vector<core::NodeId> receivers() const;
   std::uint64_t version() const { return version_; }
-  // Since when this node has had no link in a large cluster. It hears nothing of any member then.
+  // Since when this node, in a large cluster, has had no link that leads out. It hears nothing of
+  // other members then.
   std::optional<core::Instant> isolated_since() const {
-    return is_large_ && linked_.empty() ? std::optional{linked_at_} : std::nullopt;
+    return is_large_ && is_isolated_ ? std::optional{linked_at_} : std::nullopt;
   }
   // Returns a number for a message to all members, larger than any that this node has used.
   std::uint64_t next_number();
 
  private:
   struct Peer {
-    bool is_wanted_there = false;
-    bool is_wanted_here = false;  // As last sent to the peer.
-    bool was_wanted = false;      // By either side, at any time.
+    LinkUse theirs{};
+    LinkUse ours{};           // As last sent to the peer.
+    bool was_wanted = false;  // By either side, at any time.
     core::Instant wanted_at;
+    core::Instant began_at;
+    core::Instant up_at;             // When it began, or last went on.
     membership::PartHashes parts{};  // The hashes of its claims when the link came up.
     bool knows_our_parts = false;
   };
@@ -86,19 +103,35 @@ class Neighbours {
     std::optional<core::Instant> unlinked_since{};
   };
   using Deadlines = std::map<core::NodeId, core::Instant>;
+  using Choices = std::vector<membership::Rings::Choice>;
 
   core::Instant instant() const { return shared_.clock.instant(); }
   bool is_gone(core::NodeId id) const;
+  membership::Rings::Fit fit_of(core::NodeId id) const;
+  bool is_of_site(core::NodeId id) const;
+  // `takes_any`: also members that probably cannot be dialled.
+  Choices choose_among_all(bool takes_any) const;
   void choose();
   std::set<core::NodeId> wanted_links() const;
   void update();
+  void send_link_uses(const std::set<core::NodeId>& wanted);
   void dial(core::NodeId id);
   void lose(core::NodeId id);
   void skip_unreachable(membership::Effects& effects);
+  void end_watches(membership::Effects& effects);
   void close_unwanted();
   void try_dead_member();
   void look_for_current_member();
   void send(core::NodeId peer, StreamBody body);
+
+  // neighbours_hubs.cc
+  void note_role(const membership::Changed& change);
+  void update_hubs();
+  Choices choose_hubs() const;
+  std::vector<core::NodeId> missing_hubs() const;
+  std::set<core::NodeId> choose_relays() const;
+  void save_reached();
+  void suspect_missing_spokes(membership::Effects& effects);
 
   Shared& shared_;
   Links& links_;
@@ -113,7 +146,9 @@ class Neighbours {
   std::map<core::NodeId, Chosen> chosen_;
   std::map<core::NodeId, Peer> peers_;  // Links that are up, or may go on.
   std::vector<core::NodeId> linked_;
-  core::Instant linked_at_;  // When `linked_` was last seen with a member, or the start.
+  bool is_isolated_ = true;
+  core::Instant
+      linked_at_;  // When this node was last seen with a link that leads out, or the start.
   std::set<core::NodeId> dialled_;
   Deadlines skipped_;   // Unreachable: not chosen.
   Deadlines lost_;      // Their link was lost: dialled.
@@ -122,6 +157,17 @@ class Neighbours {
   core::NodeId giver_;  // A current member, while this node and all its neighbours are behind.
   std::optional<core::Instant> next_try_;  // When this node dials a dead member next.
   core::Instant claims_sent_at_{};
+  std::map<core::NodeId, core::NodeId> claim_sources_;  // By member: the hub that brought its news.
+
+  membership::Role role_ = membership::Role::unknown;  // Of this node, at the last update.
+  bool acts_as_spoke_ = false;
+  std::set<core::NodeId> hubs_;                 // Other members, dead ones too.
+  std::optional<membership::Rings> hub_rings_;  // None: `hubs_` has changed.
+  std::vector<core::NodeId> linked_hubs_;
+  std::uint8_t hops_ = 0;              // As in LinkUse.
+  std::vector<core::NodeId> reached_;  // Dialled with success; the newest is last.
+  bool is_reached_saved_ = true;
+  std::optional<core::Instant> spokes_due_at_;  // By then all living spokes have a link again.
 };
 
 }

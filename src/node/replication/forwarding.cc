@@ -30,7 +30,8 @@ gossip::Trees::Verdict Forwarding::judge(gossip::Trees::Arrival arrival) {
   // A frozen node forwards no records, and a publication must not overtake them.
   if (shared_.is_frozen()) verdict.receivers.clear();
   std::erase_if(verdict.receivers, [&](core::NodeId peer) {
-    return !neighbours_.may_forward_to(peer) || !members.contains(peer);
+    return !neighbours_.may_forward_to(peer) || !neighbours_.may_pass(arrival.from, peer) ||
+           !members.contains(peer);
   });
   return verdict;
 }
@@ -76,7 +77,9 @@ void Forwarding::on_repaired(core::NodeId from, gossip::SharedRecords records) {
   for (const auto& one : *records) trees_.on_missed(one.record.head.made().origin);
   auto receivers = neighbours_.linked();
   std::erase_if(receivers, [&](core::NodeId peer) {
-    return peer == from || !neighbours_.may_forward_to(peer);
+    // Without a sender they come from a session. Hubs repair each other.
+    return peer == from || !neighbours_.may_forward_to(peer) ||
+           !neighbours_.may_pass(from ? from : peer, peer);
   });
   add({.records = std::move(records), .route = Route::repair}, std::move(receivers));
 }
@@ -114,7 +117,9 @@ void Forwarding::on_cut(core::Cut newest) {
 
 void Forwarding::send_tree_updates() {
   // Most members of a small cluster are linked. They need not first get each message from everyone.
-  if (std::exchange(must_prune_, false) && !neighbours_.is_large()) {
+  // Nor need a spoke get the writes of one hub from the other.
+  if (std::exchange(must_prune_, false) &&
+      (!neighbours_.is_large() || neighbours_.acts_as_spoke())) {
     for (const auto peer : shared_.links.up()) {
       const auto* const member = members_.members().find(peer);
       if (member != nullptr && member->helper) {

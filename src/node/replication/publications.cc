@@ -39,6 +39,7 @@ void Publications::publish(Publish message) {
 }
 
 void Publications::end_turn() {
+  drop_kept();
   if (forwards_ != neighbours_.needs_forwarding()) {
     forwards_ = !forwards_;
     for (const auto& [id, peer] : peers_) send_interest(id);
@@ -73,9 +74,12 @@ void Publications::enqueue(const Queued& queued, core::NodeId to) {
 bool Publications::must_wait(const Queued& queued, core::NodeId to) const {
   if (!shared_.links.is_up(to)) return true;
   if (shared_.is_frozen()) return false;  // No write leaves a frozen node.
+  const auto* const known = heartbeats_.peer(to);
+  const bool needs_repair = shared_.rumours.has_overflowed(to, queued.written) ||
+                            (known != nullptr && known->equal_at < queued.repaired);
   return shared_.rumours.has_unsent(to, queued.written) ||
          forwarding_.log().has_unsent(to, queued.forwarded) ||
-         (shared_.rumours.has_overflowed(to, queued.written) &&
+         (needs_repair &&
           shared_.clock.instant() < queued.since + limits::publication_repair_timeout);
 }
 
@@ -93,14 +97,50 @@ void Publications::send_queued(core::NodeId to, Peer& peer) {
 bool Publications::forward(core::NodeId from, const Publication& message) {
   auto verdict = forwarding_.judge(
       {message.origin, from, message.route, gossip::Trees::Series::publications, message.number});
+  if (!verdict.is_new) return false;
+  auto copy = message;
+  if (message.route == gossip::Route::own) copy.origin = from;
+  copy.route = verdict.route;
   if (!verdict.receivers.empty()) {
-    forwarded_.emplace_back(Queued{.message = message, .forwarded = forwarding_.log().newest()},
+    forwarded_.emplace_back(Queued{.message = copy, .forwarded = forwarding_.log().newest()},
                             std::move(verdict.receivers));
-    auto& copy = forwarded_.back().first.message;
-    if (message.route == gossip::Route::own) copy.origin = from;
-    copy.route = verdict.route;
   }
-  return verdict.is_new;
+  kept_bytes_ += bytes_of(copy);
+  kept_.push_back({std::move(copy), from, shared_.clock.instant()});
+  drop_kept();
+  return true;
+}
+
+void Publications::drop_kept() {
+  const auto oldest = shared_.clock.instant() - limits::publications_kept_for;
+  while (!kept_.empty() &&
+         (kept_.front().since < oldest || kept_bytes_ > limits::publications_waiting_bytes_max)) {
+    kept_bytes_ -= bytes_of(kept_.front().message);
+    kept_.pop_front();
+  }
+}
+
+void Publications::on_tree_update(core::NodeId peer, const gossip::TreeUpdate& update) {
+  if (kept_.empty() || shared_.is_frozen()) return;
+  std::map<core::NodeId, std::uint64_t> heard;
+  for (const auto origin : update.graft) {
+    if (forwarding_.trees().has_pruned(peer, origin)) heard[origin] = 0;
+  }
+  if (heard.empty()) return;
+  for (const auto& [origin, number] : update.heard) {
+    if (heard.contains(origin)) heard[origin] = number;
+  }
+  // An earlier process of the peer may have got the messages from before this link.
+  const auto linked_since = neighbours_.linked_since(peer);
+  const auto written = core::cut_of(shared_.replica.storage.index.largest_hlc());
+  for (const auto& [message, from, since] : kept_) {
+    const auto last = heard.find(message.origin);
+    if (last == heard.end() || message.number <= last->second) continue;
+    if ((last->second == 0 && since < linked_since) || !neighbours_.may_pass(from, peer)) continue;
+    Queued again{.message = message, .since = shared_.clock.instant(), .repaired = written};
+    again.message.route = gossip::Route::detour;
+    enqueue(again, peer);
+  }
 }
 
 void Publications::set_interest(bool is_interested) {

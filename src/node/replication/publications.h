@@ -23,8 +23,12 @@ class Publications {
  public:
   // All outlive this.
   Publications(Shared& shared, RumourTraffic& rumours, Neighbours& neighbours,
-               Forwarding& forwarding)
-      : shared_{shared}, rumours_{rumours}, neighbours_{neighbours}, forwarding_{forwarding} {}
+               Forwarding& forwarding, const gossip::Heartbeats& heartbeats)
+      : shared_{shared},
+        rumours_{rumours},
+        neighbours_{neighbours},
+        forwarding_{forwarding},
+        heartbeats_{heartbeats} {}
 
   // Sends the message to all linked members with subscribers. If too many messages wait on a link,
   // this one is dropped there and counted: messages never delay records.
@@ -43,6 +47,9 @@ class Publications {
   // On an error nothing has changed, and the caller drops the link.
   core::Result<void> on_ack(core::NodeId peer, const PublicationAck& ack);
   void on_interest(core::NodeId peer, const Interest& interest);
+  // A peer that has lost its parent in a tree gets the messages that it has missed. Call it before
+  // the trees get the update.
+  void on_tree_update(core::NodeId peer, const gossip::TreeUpdate& update);
 
  private:
   // A message, and the rumours that must leave before it.
@@ -51,6 +58,14 @@ class Publications {
     core::Hlc written{};          // Writes of this node, up to this reading.
     std::uint64_t forwarded = 0;  // Forwarded rumours, up to this number.
     core::Instant since{};
+    std::optional<core::Cut>
+        repaired{};  // The peer must be equal at this cut: it has missed rumours.
+  };
+  // A message that this node has forwarded.
+  struct Kept {
+    Publication message;
+    core::NodeId from;
+    core::Instant since;
   };
   struct Peer {
     std::deque<Queued> queue{};
@@ -66,6 +81,7 @@ class Publications {
   bool must_wait(const Queued& queued, core::NodeId to) const;
   void send_queued(core::NodeId to, Peer& peer);
   bool forward(core::NodeId from, const Publication& message);
+  void drop_kept();
   void on_taken(core::NodeId from, std::uint64_t bytes);
   void deliver(core::NodeId from, Publication message);
   void send_interest(core::NodeId peer);
@@ -74,6 +90,9 @@ class Publications {
   RumourTraffic& rumours_;
   Neighbours& neighbours_;
   Forwarding& forwarding_;
+  const gossip::Heartbeats& heartbeats_;
+  std::deque<Kept> kept_;  // The oldest is first.
+  std::uint64_t kept_bytes_ = 0;
   std::vector<Queued> due_;
   std::vector<std::pair<Queued, std::vector<core::NodeId>>> forwarded_;  // Due, and for whom.
   bool forwards_ = false;             // This node has announced that it forwards messages.

@@ -31,6 +31,7 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   if (comparison == gossip::RootVerdict::equal) {
     // A node sends only durable roots, so the peer holds these records durably.
     tracker_.on_equal(peer, heartbeat.cut, std::move(frontier));
+    sessions_.on_equal(peer);
     rumours_.on_equal(peer, heartbeat.cut);
   }
   const bool may_repair = !shared_.is_frozen() && !heartbeat.frozen && shared_.links.is_up(peer);
@@ -50,6 +51,7 @@ void HeartbeatExchange::compare_again() {
   };
   for (const auto& [peer, heartbeat] : heartbeats_.take_matched(is_ours)) {
     tracker_.on_equal(peer, heartbeat.cut);
+    sessions_.on_equal(peer);
     rumours_.on_equal(peer, heartbeat.cut);
     if (shared_.links.is_up(peer)) send_full_heartbeat(peer, heartbeat.cut, true);
   }

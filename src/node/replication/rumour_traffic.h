@@ -88,6 +88,9 @@ class RumourTraffic {
   // Fills in the fields and counters about rumours.
   void fill_status(Status& status) const;
 
+  // Whether this node is too busy or too full to take records that it has not asked for.
+  bool refuses() const;
+
  private:
   struct Link {
     gossip::SendWindow window;
@@ -108,7 +111,6 @@ class RumourTraffic {
   void merge(core::NodeId writer, gossip::Rumours rumours, replica::Merger::OnMerged done);
   // Null: the writer is no member.
   gossip::RumourChain* chain_of(core::NodeId writer);
-  bool refuses() const;
   void on_merged(std::uint64_t arrival);
   void update_peers();
   void push();

@@ -7,7 +7,9 @@
 #include <variant>
 
 #include "core/guards.h"
+#include "core/key.h"
 #include "node/limits.h"
+#include "reconcile/common/size.h"
 #include "stability/replacement.h"
 
 namespace starling::node {
@@ -17,6 +19,21 @@ using reconcile::Outcome;
 namespace {
 
 constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
+constexpr core::Duration backoff_log_interval = std::chrono::hours{1};
+constexpr core::Duration backoff_logged_from = std::chrono::seconds{10};
+
+reconcile::SessionId session_of(const reconcile::Message& message) {
+  return std::visit([](const auto& one) { return one.session; }, message);
+}
+
+// Null if the message is of a kind without records.
+template <typename Message>
+auto* records_in(Message& message) {
+  auto* const push = std::get_if<reconcile::Push>(&message);
+  auto* const pulled = std::get_if<reconcile::PullReply>(&message);
+  auto* const sought = std::get_if<reconcile::SeekReply>(&message);
+  return push ? &push->records : pulled ? &pulled->records : sought ? &sought->records : nullptr;
+}
 
 }
 
@@ -33,7 +50,10 @@ Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, const RumourT
       rumours_{rumours},
       forwarding_{forwarding},
       proofs_{proofs},
-      reconcile_{{options_.id, options_.repair_bytes_per_second}, storage_.index, prng},
+      reconcile_{{options_.id, options_.repair_bytes_per_second,
+                  std::bind_front(&gossip::Heartbeats::are_alike, &heartbeats)},
+                 storage_.index,
+                 prng},
       rate_{limits::repair_rate_least, options_.repair_bytes_per_second, limits::repair_rate_most} {
 }
 
@@ -49,7 +69,7 @@ void Sessions::slow_down(bool is_slow) {
 }
 
 void Sessions::repair_now(core::NodeId peer) {
-  if (!may_meet(peer) || leave_to_proxy(peer)) return;
+  if (!may_meet(peer) || leave_to_proxy(peer) || backs_off(peer)) return;
   reconcile::Effects effects;
   reconcile_.repair_now(peer, clock_.instant(), effects);
   perform(std::move(effects));
@@ -67,7 +87,11 @@ void Sessions::update_local_state(bool is_ready) {
       .self = options_.id,
       .membership_history = &stability.membership_history(),
       .is_large = stability.member_count() > limits::small_cluster_members_max};
-  if (local_state == reconcile_.local_state()) return;
+  const auto& before = reconcile_.local_state();
+  if (local_state == before) return;
+  const bool has_other_terms =
+      local_state.is_current != before.is_current || local_state.roster_hash != before.roster_hash;
+  if (local_state.has_room && (!before.has_room || has_other_terms)) backoff_.reset();
   proofs_.on_terms_changed();
   reconcile::Effects effects;
   reconcile_.set_local_state(local_state, clock_.instant(), effects);
@@ -75,13 +99,14 @@ void Sessions::update_local_state(bool is_ready) {
 }
 
 void Sessions::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root) {
-  if (!may_meet(peer) || leave_to_proxy(peer)) return;
+  if (!may_meet(peer) || leave_to_proxy(peer) || backs_off(peer)) return;
   if (rumours_.is_link_full(peer)) reconcile_.on_link_full(peer);
   reconcile_.on_root_heard(peer, cut, root, clock_.instant());
 }
 
 void Sessions::on_covered(core::NodeId peer, const gossip::Covered& word) {
   proofs_.on_covered(peer, word);
+  if (word.is_answer) backoff_.reset(peer);
   if (rumours_.is_link_full(peer)) {
     reconcile_.on_repaired_up_to(peer, {core::cut_of(clock_.hlc()).second - 1});
   }
@@ -107,6 +132,53 @@ bool Sessions::leave_to_proxy(core::NodeId peer) {
   return true;
 }
 
+bool Sessions::backs_off(core::NodeId peer) {
+  const auto now = clock_.instant();
+  const auto wait = backoff_.wait_for(peer, changes(), now);
+  if (wait >= backoff_logged_from &&
+      (!logged_backoff_at_ || now >= *logged_backoff_at_ + backoff_log_interval)) {
+    logged_backoff_at_ = now;
+    out_.at_once(core::Notice{core::Severity::warning, "session",
+                              "repairs with " + core::to_text(peer) +
+                                  " make no progress, and run less often: " +
+                                  std::string{text_of(backoff_.obstacle_of(peer))}});
+  }
+  return wait > core::Duration{};
+}
+
+// Counts what it costs to find the differences. Records count when they are merged.
+void Sessions::charge(core::NodeId peer, const reconcile::Message& message) {
+  const auto* const reply = std::get_if<reconcile::ProbeReply>(&message);
+  const auto session = session_of(message);
+  auto& charged = charged_[peer];
+  if (reply != nullptr && reply->verdict == reconcile::Verdict::differ && charged != session) {
+    charged = session;
+    backoff_.on_begun(peer, changes());
+    if (storage_.disk.is_tight()) note_obstacle(peer, Obstacle::no_room);
+  }
+  if (charged != session || records_in(message) != nullptr) return;
+  backoff_.on_spent(peer, static_cast<std::int64_t>(reconcile::size_of(message)), clock_.instant());
+}
+
+void Sessions::note_obstacle(core::NodeId peer, Obstacle obstacle) {
+  backoff_.on_obstacle(peer, storage_.disk.is_tight() ? Obstacle::no_room : obstacle,
+                       clock_.instant());
+}
+
+// The session has ended while these records were on the link. Its terms no longer hold, so they
+// count as rumours, which may come at any time. A replacement needs the rest of its session.
+void Sessions::merge_late(reconcile::Message& message) {
+  auto* const records = records_in(message);
+  if (records == nullptr || rumours_.refuses() || storage_.disk.is_tight()) return;
+  std::erase_if(*records, [](const ports::KeyedRecord& one) {
+    return !core::is_encoded_key(one.key) || stability::is_replacement(one.key, one.record.head);
+  });
+  if (records->empty()) return;
+  replica_.merger.merge_rumours(
+      std::exchange(*records, {}),
+      [this](replica::Merger::Merged merged) { counters_.exchanged_in += merged.taken; });
+}
+
 bool Sessions::may_meet(core::NodeId peer) const {
   return core::meets(core::Guard::session_members,
                      storage_.stability.membership_history().contains(peer));
@@ -115,12 +187,14 @@ bool Sessions::may_meet(core::NodeId peer) const {
 void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe,
                       reconcile::Verdict verdict) {
   const auto& stability = storage_.stability;
-  perform(reconcile::Send{peer, reconcile::ProbeReply{.session = probe.session,
-                                                      .verdict = verdict,
-                                                      .newest_cut = storage_.index.newest_cut(),
-                                                      .horizon = stability.horizon(),
-                                                      .roster_hash = stability.roster_hash(),
-                                                      .is_current = stability.is_current()}});
+  perform(
+      reconcile::Send{peer, reconcile::ProbeReply{.session = probe.session,
+                                                  .verdict = verdict,
+                                                  .newest_cut = storage_.index.newest_cut(),
+                                                  .horizon = stability.horizon(),
+                                                  .roster_hash = stability.roster_hash(),
+                                                  .is_current = stability.is_current(),
+                                                  .takes_deletes_only = storage_.disk.is_tight()}});
 }
 
 core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message message) {
@@ -129,6 +203,23 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
   if (probe != nullptr && (!may_meet(from) || leave_to_proxy(from))) {
     refuse(from, *probe, may_meet(from) ? reconcile::Verdict::busy : reconcile::Verdict::foreign);
     return {};
+  }
+  if (!reconcile_.has_session(from, session_of(message)) && may_meet(from)) {
+    if (probe != nullptr && probe->is_current && obstacle_of(from) == Obstacle::both_behind)
+      backoff_.reset(from);
+    if (probe != nullptr && backs_off(from)) {
+      refuse(from, *probe, reconcile::Verdict::stalled);
+      return {};
+    }
+    merge_late(message);
+  }
+  charge(from, message);
+  if (const auto* const reply = std::get_if<reconcile::ProbeReply>(&message)) {
+    if (reply->takes_deletes_only) {
+      note_obstacle(from, Obstacle::no_room_there);
+    } else if (reply->verdict == reconcile::Verdict::stalled) {
+      note_obstacle(from, Obstacle::refused_there);
+    }
   }
   if (probe != nullptr) proofs_.on_probe(from, CoverageProofs::Role::responder, *probe);
   reconcile::Effects effects;
@@ -141,6 +232,7 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
 void Sessions::on_link_up(core::NodeId peer, bool continues) {
   // A repair may have come due while there was no link. Its probe is lost.
   if (!continues) on_link_down(peer);
+  backoff_.reset(peer);  // Each side may have missed writes that can move.
   reconcile_.on_link_up(peer, clock_.instant());
   reconcile_.on_giving(shared_.rumours.backlog_of(peer), clock_.instant());
 }
@@ -155,6 +247,8 @@ void Sessions::on_link_paused(core::NodeId peer) { reconcile_.on_link_paused(pee
 
 void Sessions::on_link_down(core::NodeId peer) {
   incomplete_.erase(peer);
+  charged_.erase(peer);
+  backoff_.reset(peer);
   proxies_.on_link_down(peer);
   proofs_.on_link_ended(peer);
   reconcile::Effects effects;
@@ -183,6 +277,7 @@ void Sessions::perform(reconcile::Effects effects) {
 }
 
 void Sessions::perform(reconcile::Send&& send) {
+  charge(send.peer, send.message);
   const auto* const probe = std::get_if<reconcile::Probe>(&send.message);
   if (probe != nullptr) {
     proofs_.on_probe(send.peer, CoverageProofs::Role::initiator, *probe);
@@ -222,10 +317,18 @@ void Sessions::perform(reconcile::Merge&& merge) {
   // On a full link, rumours are late and not lost. A search for new parents would flood it.
   auto recent = rumours_.is_link_full(merge.peer) ? gossip::SharedRecords{}
                                                   : forwarding_.recent_of(merge.records);
+  std::size_t bytes = 0;
+  for (const auto& one : merge.records) bytes += reconcile::size_of(one);
+  const auto bytes_of_each =
+      static_cast<std::int64_t>(bytes / std::max<std::size_t>(merge.records.size(), 1));
   replica_.merger.merge(std::move(merge.records), merge.terms,
-                        [this, recent, peer = merge.peer, session = merge.session,
+                        [this, recent, bytes_of_each, peer = merge.peer, session = merge.session,
                          done = std::move(merge.done)](replica::Merger::Merged merged) {
                           proofs_.on_merged(peer, session, merged);
+                          const auto in_vain =
+                              static_cast<std::int64_t>(merged.refused - merged.taken);
+                          backoff_.on_spent(peer, in_vain * bytes_of_each, clock_.instant());
+                          if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
                           const auto linked = incomplete_.find(peer);
                           if (linked != incomplete_.end())
                             linked->second.keys.add(merged.incomplete);
@@ -273,6 +376,13 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   const bool is_quiet = ended.outcome == Outcome::refused && ended.trouble.empty();
   const bool is_equal = ended.outcome == Outcome::equal || ended.outcome == Outcome::repaired;
   const bool is_done = proofs_.on_ended(ended) || is_equal;
+  if (is_equal) backoff_.reset(ended.peer);
+  if (ended.lacks_current_member) note_obstacle(ended.peer, Obstacle::both_behind);
+  if (!is_done && ended.outcome == Outcome::incomplete &&
+      obstacle_of(ended.peer) != Obstacle::refused &&
+      obstacle_of(ended.peer) != Obstacle::refused_there) {
+    note_obstacle(ended.peer, Obstacle::unknown);
+  }
   if (is_done) {
     ++(ended.outcome == Outcome::equal ? counters.sessions_equal : counters.sessions_repaired);
   } else if (!is_quiet) {
@@ -305,11 +415,13 @@ bool Sessions::keeps_failing(core::NodeId peer) {
 // the sums.
 void Sessions::log_repair(const reconcile::Ended& ended, bool is_warning) {
   const auto now = clock_.instant();
-  if (!is_warning && logged_repair_at_ && now < *logged_repair_at_ + repair_log_interval) {
+  if ((!is_warning || has_logged_warning_) && logged_repair_at_ &&
+      now < *logged_repair_at_ + repair_log_interval) {
     ++repairs_unlogged_;
     return;
   }
   logged_repair_at_ = now;
+  has_logged_warning_ = is_warning;
   const auto untold = std::exchange(repairs_unlogged_, 0);
   const auto& stats = ended.stats;
   out_.notice(is_warning ? core::Severity::warning : core::Severity::info, "session",

@@ -14,6 +14,7 @@
 #include "node/limits.h"
 #include "node/replication/coverage_proofs.h"
 #include "node/replication/forwarding.h"
+#include "node/replication/repair_backoff.h"
 #include "pacing/auto_rate.h"
 #include "reconcile/initiator/proxies.h"
 #include "reconcile/reconcile.h"
@@ -25,7 +26,7 @@ class Sessions {
   Sessions(Shared& shared, gossip::Heartbeats& heartbeats, const RumourTraffic& rumours,
            Forwarding& forwarding, CoverageProofs& proofs, core::Prng prng);
 
-  // Ends all open repairs if the roster, the horizon or the readiness of this node has changed.
+  // Ends all open repairs if the roster, the horizon or the state of this node has changed.
   // `is_ready`: its roots may be compared.
   void update_local_state(bool is_ready);
   void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root);
@@ -51,6 +52,9 @@ class Sessions {
   void repair_now(core::NodeId peer);
 
   std::size_t open() const { return reconcile_.sessions_open(); }
+  // The two nodes have been found equal.
+  void on_equal(core::NodeId peer) { backoff_.reset(peer); }
+  Obstacle obstacle_of(core::NodeId peer) const { return backoff_.obstacle_of(peer); }
 
  private:
   // The keys of which this node has refused an element in one session.
@@ -69,6 +73,12 @@ class Sessions {
   bool may_meet(core::NodeId peer) const;
   // Ends the repairs with this peer if it has a proxy, and returns whether it has.
   bool leave_to_proxy(core::NodeId peer);
+  // Whether the next repair with this peer must wait. Logs why, now and then.
+  bool backs_off(core::NodeId peer);
+  std::uint64_t changes() const { return storage_.records.tombstones() + shared_.rumours.end(); }
+  void charge(core::NodeId peer, const reconcile::Message& message);
+  void note_obstacle(core::NodeId peer, Obstacle obstacle);
+  void merge_late(reconcile::Message& message);
   void refuse(core::NodeId peer, const reconcile::Probe& probe, reconcile::Verdict verdict);
   template <typename... Result>
   void answer(const reconcile::Done<Result...>& done, Result... result);
@@ -101,11 +111,16 @@ class Sessions {
   CoverageProofs& proofs_;
   reconcile::Reconcile reconcile_;
   reconcile::Proxies proxies_;
+  RepairBackoff backoff_;
+  std::map<core::NodeId, reconcile::SessionId>
+      charged_;  // The newest repair with each linked peer.
+  std::optional<core::Instant> logged_backoff_at_;
   pacing::AutoRate rate_;
   bool is_slow_ = false;
   // The number of successful repairs since the last one that was logged.
   std::uint64_t repairs_unlogged_ = 0;
   std::optional<core::Instant> logged_repair_at_;
+  bool has_logged_warning_ = false;                // That line was one.
   std::map<core::NodeId, Incomplete> incomplete_;  // For the newest repair with each linked peer.
   std::map<core::NodeId, Failures> failures_;
 };

@@ -111,7 +111,9 @@ void Joining::on_dial_answered(const DialAnswered& answer) {
 }
 
 void Joining::on_beacon(const BeaconReceived& beacon) {
-  discovery_.on_beacon(beacon.from, misses_member(), clock_.instant());
+  // A host of the same site may have no other way to a hub.
+  discovery_.on_beacon(beacon.from, misses_member() || neighbours_.acts_as_spoke(),
+                       clock_.instant());
 }
 
 void Joining::on_address_changed() {
@@ -119,9 +121,9 @@ void Joining::on_address_changed() {
   if (replica_.has_begun()) commit();
 }
 
-// In a large cluster one link is enough: the claims that come over it have the other addresses.
+// In a large cluster one link that leads out is enough: its claims have the other addresses.
 bool Joining::misses_member() const {
-  if (is_large()) return neighbours_.linked().empty();
+  if (is_large()) return neighbours_.isolated_since().has_value();
   const auto is_missing = [this](const auto& member) {
     return member.first != options_.id && !links_.is_up(member.first);
   };

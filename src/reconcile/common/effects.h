@@ -125,6 +125,7 @@ struct Ended {
   // The repair has moved all that differed at its first cut and is still stored
   // (stability/coverage.h). The node may have refused some of it.
   bool has_moved_all = false;
+  bool lacks_current_member = false;  // Records may not move, because both sides are behind.
 };
 
 }

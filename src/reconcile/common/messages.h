@@ -65,6 +65,7 @@ enum class Verdict : std::uint8_t {
   starting,  // The responder has no root to compare yet.
   foreign,   // Another digest version, roster or horizon.
   behind,    // The responder is behind, the initiator is not: the responder will open a session.
+  stalled,   // The responder backs off, because it could not take the records of the last repairs.
 };
 
 // A range, cut into pieces at all boundaries of the sender at `level` or above inside the range.

@@ -5,6 +5,8 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <optional>
 
 #include "core/ids.h"
 #include "core/time.h"
@@ -12,12 +14,18 @@
 namespace starling::reconcile {
 
 // A repair that brings a node more records than this is a bulk repair for it. During one the node
-// takes records from no other peer, because it would get the same again. It still gives records to
-// peers that lack many.
+// takes records from no peer with the same data, because it would get them again. It still gives
+// records to peers that lack many.
 inline constexpr std::size_t bulk_records = 1024;
 // An estimate of the differences does not show which side is ahead. So it marks a repair as bulk
 // only for this long. Afterwards the number of received records decides.
 inline constexpr core::Duration estimate_counts_for = std::chrono::seconds{10};
+
+// A bulk repair that is bringing this node records.
+struct Bulk {
+  core::NodeId peer;
+  core::Instant since;
+};
 
 struct ReconcileOptions {
   core::NodeId self;
@@ -25,6 +33,9 @@ struct ReconcileOptions {
   // limit. It protects the node's clients. Slow repair is harmless, because no data is lost by
   // waiting.
   std::uint64_t repair_bytes_per_second = 0;
+  // Whether two peers have lately had equal roots; none: not known.
+  std::function<std::optional<bool>(core::NodeId, core::NodeId)> are_alike =
+      [](core::NodeId, core::NodeId) { return true; };
 };
 
 }

@@ -82,6 +82,11 @@ core::Cut Session::cut_to_probe(State next) const {
 }
 
 void Session::probe(State next, core::Instant now, Effects& effects) {
+  if (!context_.local_state.is_ready || !context_.index.is_kept(cut_to_probe(next))) {
+    // A step of a maximum TTL has voided all cuts. Records go on moving meanwhile.
+    wait_ends_at_ = now + 2 * cut_timeout;
+    return wait(next, now);
+  }
   if (++probes_ > probes_max) {
     end(Outcome::failed, "cuts were dropped faster than they could be compared", SendAbort::yes,
         now, effects);
@@ -146,6 +151,9 @@ core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& eff
     }
     case Verdict::differ:
       return on_differ(reply, now, effects);
+    case Verdict::stalled:
+      ++kept_back_;
+      [[fallthrough]];
     case Verdict::behind:
       on_answer(now);
       end(Outcome::refused, {}, SendAbort::no, now, effects);
@@ -346,7 +354,10 @@ void Session::end(Outcome outcome, std::string trouble, SendAbort send_abort, co
                           .trouble = std::move(trouble),
                           .stats = stats_,
                           .session = options_.id,
-                          .has_moved_all = is_complete(outcome)});
+                          .has_moved_all = is_complete(outcome),
+                          .lacks_current_member = kept_back_ > 0 && method_ != Method::none &&
+                                                  !terms_.are_we_current &&
+                                                  !terms_.is_peer_current});
 }
 
 // Cells prove nothing: they miss some differences, and a search may miss a key.

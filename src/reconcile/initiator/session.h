@@ -87,6 +87,7 @@ class Session {
   bool gives_bulk() const { return gives_bulk_ && state_ != State::finished; }
 
   State state() const { return state_; }
+  core::Instant started_at() const { return started_at_; }
   const SessionOptions& options() const { return options_; }
   // The result of a finished session, its cut, and whether the peer could not be reached.
   Outcome outcome() const { return outcome_; }
@@ -96,8 +97,7 @@ class Session {
   bool were_cells_in_vain() const {
     return outcome_ == Outcome::failed && method_ == Method::sketch && was_equal();
   }
-  // Records remain that neither side may move, because neither is current. Only a current member
-  // can resolve them.
+  // Records remain that cannot move now: neither side is current, or one cannot take them.
   bool is_for_others() const { return kept_back_ > 0; }
 
  private:

@@ -1,6 +1,7 @@
 #include "reconcile/responder/responder.h"
 
 #include <algorithm>
+#include <ranges>
 #include <span>
 #include <utility>
 
@@ -80,6 +81,8 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
                    .takes_deletes_only = !local_state_.has_room};
   auto* known = find_asker(from, probe.session);
   if (known != nullptr) {
+    // This node removes aged records, and has roots again in a moment.
+    if (reply.verdict == Verdict::starting) reply.verdict = Verdict::not_yet;
     known->heard_at = now;
     known->terms = terms_of(from, probe);
     reply.gives_only = known->gives_only;
@@ -95,10 +98,17 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
     if (objection == Objection::crossed) {
       reply.verdict = Verdict::crossed;
     } else {
+      const auto ours = index_.root(probe.basis.cut).count;
+      const bool brings_few =
+          records_to_get(ours, probe.root.count, differences.value_or(0)) <= bulk_records;
+      const bool is_small = brings_few && records_to_get(probe.root.count, ours,
+                                                         differences.value_or(0)) <= bulk_records;
       // This node can give during a bulk repair, but a peer that lacks little would find nothing.
-      reply.gives_only = objection == Objection::busy;
+      reply.gives_only =
+          objection == Objection::busy || (objection == Objection::if_bulk && !brings_few);
       const bool is_useful = !reply.gives_only || lacks_many(probe);
-      const bool is_admitted = is_useful && admit(from, probe, reply, now);
+      const bool is_admitted = is_useful && make_room(from, is_small, now, effects) &&
+                               admit(from, probe, reply, is_small, now);
       if (!is_admitted) reply.verdict = Verdict::busy;
     }
   }
@@ -125,15 +135,26 @@ bool Responder::lacks_many(const Probe& probe) const {
   return may_give_old && index_.root(probe.basis.cut).count > probe.root.count + bulk_records;
 }
 
-bool Responder::admit(core::NodeId from, const Probe& probe, const ProbeReply& reply,
-                      core::Instant now) {
+bool Responder::make_room(core::NodeId from, bool is_small, core::Instant now, Effects& effects) {
   // A peer opens one repair with us at a time. A new one shows that the peer has ended the old one.
   const auto old =
       std::ranges::find_if(askers_, [&](const PeerSession& one) { return one.peer == from; });
   if (old != askers_.end()) remove(from, old->session);
-  const auto same =
-      std::ranges::count_if(askers_, [&](const PeerSession& one) { return !one.is_paused; });
-  if (static_cast<std::size_t>(same) >= limits::sessions_in_max) return false;
+  auto alike = askers_ | std::views::filter([&](const PeerSession& one) {
+                 return !one.is_paused && one.is_small == is_small;
+               });
+  const auto young = std::ranges::count_if(alike, [&](const PeerSession& one) {
+    return now < one.began_at + limits::session_slow_after;
+  });
+  if (std::cmp_greater_equal(young, limits::sessions_in_max)) return false;
+  if (std::cmp_less(std::ranges::distance(alike), limits::sessions_in_total_max)) return true;
+  if (now < alike.front().began_at + limits::session_turn) return false;
+  close_repairs(effects, alike.front().peer);
+  return true;
+}
+
+bool Responder::admit(core::NodeId from, const Probe& probe, const ProbeReply& reply, bool is_small,
+                      core::Instant now) {
   const auto ours = index_.root(probe.basis.cut).count;
   const auto theirs = probe.root.count;
   const bool gives_bulk =
@@ -142,6 +163,8 @@ bool Responder::admit(core::NodeId from, const Probe& probe, const ProbeReply& r
   askers_.push_back({.peer = from,
                      .session = probe.session,
                      .heard_at = now,
+                     .began_at = now,
+                     .is_small = is_small,
                      .terms = terms_of(from, probe),
                      .gives_only = reply.gives_only,
                      .records = theirs - std::min(ours, theirs)});
@@ -224,11 +247,18 @@ bool Responder::has_repair_from(core::NodeId peer) const {
   return std::ranges::any_of(askers_, [&](const PeerSession& one) { return one.peer == peer; });
 }
 
-bool Responder::has_bulk() const {
-  return std::ranges::any_of(askers_, [](const PeerSession& one) {
+bool Responder::has_session(core::NodeId peer, SessionId session) const {
+  return std::ranges::any_of(
+      askers_, [&](const PeerSession& one) { return one.peer == peer && one.session == session; });
+}
+
+std::vector<Bulk> Responder::bulks() const {
+  std::vector<Bulk> found;
+  for (const auto& one : askers_) {
     const bool is_bulk = one.records > bulk_records || one.heard_at < one.bulk_until;
-    return is_bulk && !one.is_paused;
-  });
+    if (is_bulk && !one.is_paused && !one.gives_only) found.push_back({one.peer, one.began_at});
+  }
+  return found;
 }
 
 // ---- questions --------------------------------------------------------------------------------

@@ -17,6 +17,7 @@
 #include "reconcile/common/effects.h"
 #include "reconcile/common/listings.h"
 #include "reconcile/common/local_state.h"
+#include "reconcile/common/options.h"
 #include "reconcile/responder/bulk_throttle.h"
 #include "reconcile/responder/list_job.h"
 #include "reconcile/responder/offer_job.h"
@@ -36,6 +37,7 @@ class Responder {
     none,
     crossed,  // Our own session with this peer continues instead.
     busy,     // A bulk repair is bringing this node records, and the peer would bring the same.
+    if_bulk,  // As `busy`, unless the peer brings few records.
   };
 
   // Answers a probe, and admits the session when the roots differ.
@@ -58,8 +60,8 @@ class Responder {
   void close_repairs(Effects& effects, core::NodeId peer = {});
 
   bool has_repair_from(core::NodeId peer) const;
-  // Whether some session is a bulk repair: a second one would bring the same records again.
-  bool has_bulk() const;
+  bool has_session(core::NodeId peer, SessionId session) const;
+  std::vector<Bulk> bulks() const;
   std::size_t sessions() const { return askers_.size(); }
 
  private:
@@ -67,6 +69,8 @@ class Responder {
     core::NodeId peer;
     SessionId session;
     core::Instant heard_at;
+    core::Instant began_at;
+    bool is_small = false;  // Few records differ.
     stability::RepairTerms terms{};
     bool gives_only = false;     // As in ProbeReply.
     bool has_sketch = false;     // A probe was answered with cells, so both sides are current.
@@ -103,7 +107,9 @@ class Responder {
   Verdict judge(const Probe& probe) const;
   stability::RepairTerms terms_of(core::NodeId from, const Probe& probe) const;
   bool lacks_many(const Probe& probe) const;
-  bool admit(core::NodeId from, const Probe& probe, const ProbeReply& reply, core::Instant now);
+  bool make_room(core::NodeId from, bool is_small, core::Instant now, Effects& effects);
+  bool admit(core::NodeId from, const Probe& probe, const ProbeReply& reply, bool is_small,
+             core::Instant now);
   PeerSession* find_asker(core::NodeId peer, SessionId session);
   void remove(core::NodeId peer, SessionId session);
   std::size_t jobs_of(core::NodeId peer, SessionId session) const;

@@ -19,6 +19,17 @@ void hear(ClockWatch& watch, std::uint64_t peer, std::int64_t offset_ms, core::I
   watch.on_heard({peer}, clock_at(now, std::chrono::milliseconds{offset_ms}), {}, now);
 }
 
+// The reading that was just heard has answered a probe.
+void answer(ClockWatch& watch, std::uint64_t peer, core::Instant now, core::Duration round_trip,
+            std::vector<core::NodeId> witnesses = {}) {
+  const auto sent_at_ms = static_cast<std::uint64_t>((now - round_trip).time_since_epoch() / 1ms);
+  watch.on_answer({peer}, {sent_at_ms, true, true, std::move(witnesses)}, now);
+}
+
+std::size_t probes(ClockWatch& watch, core::Instant now) {
+  return watch.take_probes(clock_at(now), now, [](core::NodeId) { return true; }).size();
+}
+
 bool is_off(ClockWatch& watch, core::Hlc ours, core::Instant now) {
   watch.judge(ours, {now, {static_cast<std::int64_t>(ours.ms())}});
   return watch.off_by_ms().has_value();
@@ -51,6 +62,7 @@ TEST_CASE("a clock is off above the limit, and right again within half of it") {
   CHECK(is_off(watch, noon));
   CHECK(is_off(watch, clock_at(noon, 250ms), noon));
   CHECK_FALSE(is_off(watch, clock_at(noon, 251ms), noon));
+  for (const std::uint64_t peer : {1, 2, 3}) answer(watch, peer, noon, 0s);
   CHECK(is_off(watch, clock_at(noon, 1'002ms), noon));
 }
 
@@ -61,20 +73,31 @@ TEST_CASE("delayed packets do not make our clock count as off") {
     const bool is_late = (now - noon) % 8s != 0s;
     for (const std::uint64_t peer : {1, 2, 3}) hear(watch, peer, is_late ? -3'000 : -5, now);
     CHECK_FALSE(is_off(watch, now));
-    CHECK(watch.median_ms(clock_at(now), now) == -5);
+    CHECK(watch.median_ms(clock_at(now), now) == 0);
   }
 }
 
-TEST_CASE("messages that have waited on a link do not make our clock count as off") {
+TEST_CASE("peers that seem behind are probed, and only the round trip decides") {
   ClockWatch watch{500};
-  for (const std::uint64_t peer : {1, 2, 3}) hear(watch, peer, 0, noon);
-  for (const auto now : {noon + 60s, noon + 75s, noon + 9min}) {
-    for (const std::uint64_t peer : {1, 2, 3}) {
-      watch.on_heard({peer}, clock_at(now, -50s), {}, now, true);
-    }
-    CHECK_FALSE(is_off(watch, now));
-    CHECK(is_off(watch, clock_at(now, 1h), now));
-  }
+  for (const std::uint64_t peer : {1, 2, 3}) hear(watch, peer, -2'000, noon);
+  hear(watch, 4, -3, noon);
+  CHECK_FALSE(is_off(watch, noon));
+  CHECK(probes(watch, noon) == 3);
+  CHECK(probes(watch, noon + 1s) == 0);
+  for (const std::uint64_t peer : {1, 2, 3}) answer(watch, peer, noon, 1'500ms);
+  CHECK_FALSE(is_off(watch, noon));
+  for (const std::uint64_t peer : {1, 2, 3}) answer(watch, peer, noon, 1'499ms);
+  CHECK(is_off(watch, noon));
+}
+
+TEST_CASE("witnesses count by id, each once") {
+  ClockWatch watch{500};
+  hear(watch, 1, 9'000, noon);
+  REQUIRE(probes(watch, noon) == 1);
+  answer(watch, 1, noon, 0s, {{7}, {7}, {1}});
+  CHECK_FALSE(is_off(watch, noon + 5s));
+  answer(watch, 1, noon, 0s, {{7}, {8}});
+  CHECK(is_off(watch, noon + 5s));
 }
 
 TEST_CASE("the clock of a peer that gives way to others counts at once") {
@@ -92,6 +115,7 @@ TEST_CASE("the clock of a peer that gives way to others counts at once") {
 TEST_CASE("a step of our own clock is noticed before the next packet") {
   ClockWatch watch{500};
   for (const std::uint64_t peer : {1, 2, 3}) hear(watch, peer, {}, noon);
+  for (const std::uint64_t peer : {1, 2, 3}) answer(watch, peer, noon, 0s);
   CHECK_FALSE(is_off(watch, noon + 1s));
   CHECK(is_off(watch, clock_at(noon + 1s, 600ms), noon + 1s));
   CHECK(is_off(watch, clock_at(noon + 1s, -600ms), noon + 1s));
@@ -102,7 +126,7 @@ TEST_CASE("after two periods the readings from before a clock was set back do no
   for (const std::uint64_t peer : {1, 2, 3}) hear(watch, peer, {}, noon);
   for (auto now = noon + 1s; now <= noon + 22s; now += 1s) {
     for (const std::uint64_t peer : {1, 2, 3}) hear(watch, peer, -2'000, now);
-    CHECK(is_off(watch, now) == (now >= noon + 22s));
+    CHECK((watch.offset_ms({1}, clock_at(now), now) == 0) == (now < noon + 22s));
   }
 }
 

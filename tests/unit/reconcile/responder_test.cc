@@ -136,9 +136,9 @@ TEST_CASE("an estimate makes a repair count as bulk only until its records can t
     probe.tallies.push_back(static_cast<std::uint8_t>(core::mix(at)));
   }
   REQUIRE(host.ask(probe).differences > 2 * bulk_records);
-  CHECK(host.responder.has_bulk());
+  CHECK(host.responder.bulks().size() == 1);
   host.responder.on_link_moved(peer, noon + estimate_counts_for);
-  CHECK_FALSE(host.responder.has_bulk());
+  CHECK(host.responder.bulks().empty());
 }
 
 TEST_CASE("a probe with a different root is admitted and answered with the upper fingerprints") {
@@ -325,15 +325,15 @@ TEST_CASE("a peer with many more records makes a session a bulk repair before an
   auto probe = host.probe();
   probe.root.count = 0;  // This node gives in bulk: that keeps no other session out.
   host.ask(probe);
-  CHECK_FALSE(host.responder.has_bulk());
+  CHECK(host.responder.bulks().empty());
   probe = host.probe({78});
   probe.root.count = 3000 + bulk_records;
   host.ask(probe);
-  CHECK_FALSE(host.responder.has_bulk());
+  CHECK(host.responder.bulks().empty());
   probe = host.probe({79});
   probe.root.count = 3000 + bulk_records + 1;
   host.ask(probe);
-  CHECK(host.responder.has_bulk());
+  CHECK(host.responder.bulks().size() == 1);
 }
 
 TEST_CASE("a session that brings more than a thousand records is a bulk repair") {
@@ -342,9 +342,9 @@ TEST_CASE("a session that brings more than a thousand records is a bulk repair")
   const ports::KeyedRecord record{numbered_key(1), testing::value_record(1, 1, "v")};
   const std::vector<ports::KeyedRecord> records(bulk_records, record);
   REQUIRE(host.say(Push{.session = session, .records = records}));
-  CHECK_FALSE(host.responder.has_bulk());
+  CHECK(host.responder.bulks().empty());
   REQUIRE(host.say(Push{.session = session, .request = 1, .records = {record}}));
-  CHECK(host.responder.has_bulk());
+  CHECK(host.responder.bulks().size() == 1);
 }
 
 TEST_CASE("forbidden questions are refused, and the session stays open") {

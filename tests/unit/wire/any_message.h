@@ -105,7 +105,6 @@ class Draw {
     }
   }
   void draw(node::Interest& value) { value = {any_bool()}; }
-  void draw(node::LinkUse& value) { value = {any_bool()}; }
   void draw(core::NodeId& value) { value = {any_number() | 1}; }
   void draw(core::NodeId& value, OrNone) { value = {any_number()}; }
   void draw(core::Cut& value) { value = {any_number() % (core::Hlc::ms_max / 1000 + 1)}; }

@@ -43,11 +43,13 @@ Member member_of(const Json& row) {
           .protection = protection_of(row),
           .inviter = text_field(row, "invited_by"),
           .differs = is_true(row, "differs"),
+          .is_outdated = is_true(row, "outdated"),
           .heard_ago_ms = number_in<std::uint64_t>(row, "heard_ago_ms"),
           .equal_at = number_in<std::uint64_t>(row, "equal_at"),
           .offset_ms = number_in<std::int64_t>(row, "offset_ms"),
           .release = text_field(row, "release"),
           .site = text_field(row, "site"),
+          .role = text_field(row, "role"),
           .is_distant = is_true(row, "distant"),
           .problems = problems_in(row)};
 }

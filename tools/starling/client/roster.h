@@ -27,12 +27,14 @@ struct Member {
   std::string protection{};  // "X25519MLKEM768, ML-DSA-65"; empty: no link.
   std::string inviter{};     // The id of the member that invited it.
   bool differs = false;
+  bool is_outdated = false;  // `equal_at` is too old to count.
   std::optional<std::uint64_t> heard_ago_ms{};
   std::optional<std::uint64_t> equal_at{};  // A cut, in seconds since the epoch.
   std::uint64_t clock_lead_ms = 0;          // How far cuts are ahead of the wall clock.
   std::optional<std::int64_t> offset_ms{};
   std::string release{};  // The version of its daemon; empty without a link.
   std::string site{};
+  std::string role{};                   // "hub", "spoke" or "unknown".
   bool is_distant = false;              // Not a neighbour in a large cluster; needs no link.
   std::vector<std::string> problems{};  // Reported by the member itself.
 

@@ -28,9 +28,10 @@ std::vector<std::string> plain_row_of(const Member& member) {
           : member.is_distant ? "none"
                               : "down",
           member.is_frozen ? "frozen" : "repairs",
-          member.differs    ? "differs"
-          : member.equal_at ? "equal"
-                            : "",
+          member.differs       ? "differs"
+          : member.is_outdated ? "not compared"
+          : member.equal_at    ? "equal"
+                               : "",
           number_of(member.equal_at),
           number_of(member.heard_ago_ms),
           number_of(member.offset_ms),
@@ -60,9 +61,11 @@ std::vector<std::string> row_of(const Member& member, const Roster& roster) {
     return value ? text_of(*value) : std::string{"–"};
   };
   auto state = escaped(member.state) + (member.is_frozen ? ", frozen" : "");
+  if (member.role == "hub") state += ", hub";
   for (const auto& problem : member.problems) {
-    // These two have their own places in the row.
-    if (problem != "frozen" && !problem.starts_with("differs")) state += ", " + escaped(problem);
+    // These have their own places in the row.
+    if (problem != "frozen" && !problem.ends_with("its neighbours"))
+      state += ", " + escaped(problem);
   }
   return {
       escaped(member.name) + (member.is_self ? " (this node)" : ""),
@@ -71,8 +74,9 @@ std::vector<std::string> row_of(const Member& member, const Roster& roster) {
       link_of(member),
       shown(member.heard_ago_ms,
             [](std::uint64_t ms) { return age_text(Milliseconds{ms}) + " ago"; }),
-      member.is_self   ? "–"
-      : member.differs ? "differs"
+      member.is_self       ? "–"
+      : member.differs     ? "differs"
+      : member.is_outdated ? "not compared"
       : member.equal_at
           ? "equal at " + clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false)
       : member.is_distant && member.state == "alive" ? "as its neighbours"
@@ -94,8 +98,8 @@ Urgency urgency_of(const Member* member) {
   if (member->state == "suspect") return Urgency::suspect;
   if (member->state == "left") return Urgency::left;
   if (member->differs) return Urgency::differs;
-  const bool is_fine = member->problems.empty() && !member->is_frozen && !member->is_tcp_blocked &&
-                       member->is_in_roster;
+  const bool is_fine = member->problems.empty() && !member->is_outdated && !member->is_frozen &&
+                       !member->is_tcp_blocked && member->is_in_roster;
   return is_fine ? Urgency::none : Urgency::has_problem;
 }
 

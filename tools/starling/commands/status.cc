@@ -22,9 +22,11 @@ std::string root_text(const Json& status) {
 std::string members_text(const Json& status) {
   const auto all = number_field(status, "roster_members");
   const auto others = all == 0 ? 0 : all - 1;
+  const auto uncompared = number_field(status, "members_not_compared");
   return grouped(number_field(status, "members_alive")) + " of " + grouped(all) +
          " alive; equal with " + grouped(number_field(status, "members_equal")) + " of " +
-         plural(others, "other", "others");
+         plural(others, "other", "others") +
+         (uncompared == 0 ? "" : "; " + grouped(uncompared) + " not compared");
 }
 
 std::string age_of(std::uint64_t ms) { return age_text(Milliseconds{ms}); }

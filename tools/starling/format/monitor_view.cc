@@ -135,7 +135,7 @@ Element members_and_data(const Json& reply) {
   return ftxui::vbox(
       {heading("Members"),
        row("Alive", count(part(members, "alive")) + " / " + count(part(members, "total"))),
-       row("Equal when last compared", count(part(members, "equal")) + " / " +
+       row("Equal in the last minute", count(part(members, "equal")) + " / " +
                                            std::to_string(std::max<std::int64_t>(others, 0))),
        row("Record lag p50 / p99", record_lag(metrics)), heading("Divergence"),
        row("Keys that differ, most", count(part(part(reply, "difference"), "keys"))),
@@ -192,7 +192,7 @@ std::string verdict_of(const Json& member) {
     if (const auto keys = number_field(found, "keys"); keys > 0) return plural(keys, "key", "keys");
     return number_field(found, "invisible") > 0 ? "invisible" : "differs";
   }
-  return verdict == "equal" ? "equal" : "?";
+  return verdict == "equal" ? "equal" : "not compared";
 }
 
 Element column(const std::string& text, int width) {

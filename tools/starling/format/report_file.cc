@@ -203,10 +203,11 @@ Table members(const Json& report) {
     const auto version = words(member, "version");
     const auto link = words(member, "key_exchange");
     table.rows.push_back({words(member, "name"), words(member, "id"), words(member, "state"),
-                          is_self                                ? "this node"
-                          : is_true(member, "differs")           ? "differs"
-                          : part(member, "equal_at").is_number() ? "equal"
-                                                                 : "not compared",
+                          is_self                      ? "this node"
+                          : is_true(member, "differs") ? "differs"
+                          : part(member, "equal_at").is_number() && !is_true(member, "outdated")
+                              ? "equal"
+                              : "not compared",
                           version.empty() ? "?" : version,
                           is_self                      ? "–"
                           : !is_true(member, "linked") ? "none"

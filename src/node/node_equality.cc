@@ -1,0 +1,93 @@
+// The part of Node that gives "equal" an age. A proof counts for a minute. A distant member reports
+// on its own proofs, and its report counts while this node has a proof with a neighbour.
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+
+#include "node/limits.h"
+#include "node/node.h"
+
+namespace starling::node {
+namespace {
+
+bool reports_no_proof(const membership::Member& member) {
+  return (member.condition &
+          (membership::condition::differs | membership::condition::uncompared)) != 0;
+}
+
+}
+
+core::Duration Node::age_of_proof(core::NodeId id) const {
+  const auto* const heard = heartbeats_.peer(id);
+  const auto surveyed = surveys_.result_for(id);
+  const auto direct =
+      std::max(heard == nullptr ? std::nullopt : heard->equal_at, surveyed.equal_at);
+  const auto cut = std::max(
+      {direct.value_or(core::Cut{}), surveyed.covered_at, storage_.stability.covered_with(id)});
+  const auto cuts = cut_.second - std::min(cut_, cut).second;
+  if (cut == core::Cut{} || cuts > UINT32_MAX) return core::Duration::max();
+  return std::chrono::seconds{cuts} + (clock_.instant() - cut_at_);
+}
+
+core::Duration Node::unproven_for(const membership::Member& member) const {
+  auto since = member.present_since;
+  if (neighbours_.is_large()) since = std::max(since, neighbours_.linked_since(member.id));
+  return std::min(age_of_proof(member.id), clock_.instant() - since);
+}
+
+bool Node::has_equal_neighbour() const {
+  return std::ranges::any_of(neighbours_.linked(), [this](core::NodeId id) {
+    const auto* const member = members_.members().find(id);
+    return member != nullptr && neighbours_.leads_out(id) && !reports_no_proof(*member) &&
+           age_of_proof(id) <= limits::equality_counts_for;
+  });
+}
+
+bool Node::is_uncompared() const {
+  std::int64_t balance = 0;
+  for (const auto id : neighbours_.linked()) {
+    const auto* const member = members_.members().find(id);
+    if (member == nullptr || !neighbours_.leads_out(id)) continue;
+    const auto* const heard = heartbeats_.peer(id);
+    const bool is_overdue = (heard == nullptr || !heard->differs) &&
+                            unproven_for(*member) > limits::equality_counts_for;
+    const bool is_dead_end = neighbours_.acts_as_spoke() &&
+                             member->role == membership::Role::spoke && reports_no_proof(*member);
+    balance += is_overdue || is_dead_end ? 1 : -1;
+  }
+  return balance > 0;
+}
+
+void Node::add_age(MemberStatus& row, const membership::Member& member, bool trusts_reports) const {
+  row.is_outdated = age_of_proof(row.id) > limits::equality_counts_for;
+  if (row.is_distant) {
+    row.is_outdated &= !trusts_reports || reports_no_proof(member);
+    if (!reports_no_proof(member)) return;
+    // A member reports that late.
+    const auto delay = row.differs ? limits::equality_counts_for / 2 : limits::equality_counts_for;
+    row.unproven_for =
+        clock_.instant() - std::max(member.unequal_since, member.present_since) + delay;
+  } else if (!row.is_equal()) {
+    row.unproven_for = unproven_for(member);
+    row.obstacle = obstacle_of(row);
+  }
+}
+
+Obstacle Node::obstacle_of(const MemberStatus& row) const {
+  if (row.state != membership::MemberState::alive) return Obstacle::none;
+  const auto of_repairs = sessions_.obstacle_of(row.id);
+  // Rosters and horizons differ for a moment at each change.
+  if (row.unproven_for <= limits::equality_counts_for)
+    return row.differs ? of_repairs : Obstacle::none;
+  const auto offset = clock_guard_.watch().offset_ms(row.id, clock_.hlc(), clock_.instant());
+  if (std::cmp_greater(std::abs(offset.value_or(0)), options_.clock_ahead_ms_max))
+    return Obstacle::other_clock;
+  if (const auto* const peer = heartbeats_.peer(row.id); peer != nullptr && peer->heard) {
+    if (peer->heard->roster_hash != storage_.stability.roster_hash()) return Obstacle::other_roster;
+    if (peer->heard->horizon != storage_.stability.horizon()) return Obstacle::other_horizon;
+  }
+  return row.differs ? of_repairs : Obstacle::no_roots;
+}
+
+}

@@ -1,0 +1,150 @@
+#include "node/overlay/dial_tests.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "core/little_endian.h"
+#include "node/limits.h"
+
+namespace starling::node {
+namespace {
+
+using namespace std::chrono_literals;
+using membership::Role;
+
+constexpr core::Duration between_test_dials = 3s;
+// A failure counts only if the peer was heard this recently. Otherwise the network is down.
+constexpr core::Duration tested_heard_within = 5s;
+constexpr core::Duration test_repeated_least = 1min;
+constexpr core::Duration test_repeated_most = 1h;
+
+}
+
+Role role_at_start(const NodeOptions& options, const Persisted& persisted) {
+  const bool is_valid = persisted.role <= std::to_underlying(Role::spoke);
+  return options.role == Role::unknown && is_valid ? static_cast<Role>(persisted.role)
+                                                   : options.role;
+}
+
+void DialTests::on_dial_answered(const DialAnswered& answer) {
+  if (answer.address.empty()) {
+    can_dial_us_[answer.peer] = true;
+  } else if (attempts_.contains(answer.peer)) {
+    end_attempt(answer.peer);
+    send(answer.peer, {.is_answer = true, .has_passed = true});
+  }
+}
+
+void DialTests::on_message(core::NodeId peer, DialTest test) {
+  const auto* const member = members_.members().find(peer);
+  if (member == nullptr || !shared_.links.is_up(peer)) return;
+  if (test.is_answer) {
+    can_dial_us_[peer] = test.has_passed;
+    may_ask_at_ = {};
+    if (test.has_passed) return;
+    repeat_pause_ = std::clamp(4 * repeat_pause_, test_repeated_least, test_repeated_most);
+    repeat_at_ = instant() + repeat_pause_;
+  } else if (!attempts_.contains(peer)) {
+    std::set addresses{member->address, shared_.links.met_at(peer)};
+    std::erase_if(addresses, [](const auto& one) { return !membership::has_host(one); });
+    for (const auto& address : addresses) shared_.links.look_at(address);
+    attempts_.emplace(peer, Attempt{std::move(addresses), instant() + limits::neighbour_timeout});
+  }
+}
+
+void DialTests::on_link_down(core::NodeId peer) {
+  end_attempt(peer);
+  can_dial_us_.erase(peer);
+}
+
+void DialTests::on_address_changed() {
+  can_dial_us_.clear();
+  repeat_at_ = {};
+  repeat_pause_ = {};
+}
+
+void DialTests::poll(membership::Effects& effects) {
+  const bool has_found_spoke = continue_attempts();
+  if (!neighbours_.is_large() || shared_.options.role != Role::unknown) return;
+  ask();
+  auto role = tested_role();
+  // A spoke may have spokes of its own, behind a second router. It stands in if no hub is left.
+  if (has_found_spoke && (role == Role::unknown || neighbours_.isolated_since())) role = Role::hub;
+  if (role == members_.self().role) return;
+  members_.set_role(role, effects);
+  shared_.replica.storage.records.write_meta(ports::Meta::role,
+                                             core::little_endian(std::to_underlying(role)));
+  shared_.out.at_once(core::Notice{
+      core::Severity::info, "role",
+      role == Role::hub
+          ? "other members can dial this node: it is a hub, and forwards for spokes"
+          : "a member cannot dial this node: it is a spoke, and links to two hubs at most"});
+}
+
+// ---- tests for peers ----------------------------------------------------------------------------
+
+bool DialTests::continue_attempts() {
+  std::vector<core::NodeId> ended;
+  for (auto& [peer, attempt] : attempts_) {
+    if (instant() >= attempt.until) {
+      ended.push_back(peer);
+    } else if (instant() >= attempt.dial_at) {
+      attempt.dial_at = instant() + between_test_dials;
+      for (const auto& address : attempt.addresses) shared_.out.at_once(Dial{address, {}, true});
+    }
+  }
+  bool has_failed = false;
+  for (const auto peer : ended) {
+    end_attempt(peer);
+    const auto* const member = members_.members().find(peer);
+    if (member == nullptr || instant() > member->heard_at + tested_heard_within) continue;
+    send(peer, {.is_answer = true});
+    has_failed = true;
+  }
+  return has_failed;
+}
+
+void DialTests::end_attempt(core::NodeId peer) {
+  const auto attempt = attempts_.extract(peer);
+  if (attempt.empty()) return;
+  for (const auto& address : attempt.mapped().addresses) shared_.links.stop_looking(address);
+}
+
+// ---- tests of this node -------------------------------------------------------------------------
+
+void DialTests::ask() {
+  if (instant() < may_ask_at_ || neighbours_.seems_meshed()) return;
+  for (const auto peer : neighbours_.linked()) {
+    if (!needs_test(peer)) continue;
+    may_ask_at_ = instant() + 2 * limits::neighbour_timeout;
+    return send(peer, {});
+  }
+}
+
+bool DialTests::needs_test(core::NodeId peer) const {
+  const bool is_due = instant() >= repeat_at_;
+  if (const auto result = can_dial_us_.find(peer); result != can_dial_us_.end()) {
+    return !result->second && is_due;
+  }
+  const auto theirs = neighbours_.role_of(peer);
+  if (theirs == Role::spoke) return neighbours_.isolated_since().has_value();
+  return theirs == Role::unknown || members_.self().role != Role::spoke || is_due;
+}
+
+Role DialTests::tested_role() const {
+  auto role = members_.self().role;
+  for (const auto& [peer, can_dial] : can_dial_us_) {
+    if (!can_dial) return Role::spoke;
+    if (role != Role::hub && neighbours_.role_of(peer) == Role::hub && shared_.links.is_up(peer))
+      role = Role::hub;
+  }
+  return role;
+}
+
+void DialTests::send(core::NodeId peer, DialTest test) {
+  shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), test}});
+}
+
+}

@@ -1,0 +1,66 @@
+#pragma once
+// Finds this node's role in a hub-and-spoke network. The node asks a peer that it has dialled to
+// dial back, as in AutoNAT of libp2p. Addresses are not interpreted, so a firewall counts like NAT.
+//
+//   the peer cannot dial back    this node is a spoke, and the peer a hub
+//   a hub can dial this node     it is a hub, too
+//   another peer can             nothing follows: the two may be behind one router
+//
+// No test runs until a member has been out of reach, or has a role. So a mesh pays nothing. A spoke
+// repeats its test less and less often, because a busy peer can fail one.
+
+#include <map>
+#include <optional>
+#include <set>
+
+#include "membership/membership.h"
+#include "node/context/shared.h"
+#include "node/overlay/neighbours.h"
+
+namespace starling::node {
+
+// The configured role, or else the one that an earlier process has found.
+membership::Role role_at_start(const NodeOptions& options, const Persisted& persisted);
+
+class DialTests {
+ public:
+  // The references outlive this.
+  DialTests(Shared& shared, membership::Membership& members, const Neighbours& neighbours)
+      : shared_{shared}, members_{members}, neighbours_{neighbours} {}
+
+  void on_dial_answered(const DialAnswered& answer);
+  void on_message(core::NodeId peer, DialTest test);
+  void on_link_down(core::NodeId peer);
+  void on_address_changed();
+
+  // Runs the tests that are due, and sets the role. Call it at least once a second.
+  void poll(membership::Effects& effects);
+
+ private:
+  // A test that this node makes for a peer.
+  struct Attempt {
+    std::set<membership::Address> addresses;
+    core::Instant until;
+    core::Instant dial_at{};
+  };
+
+  core::Instant instant() const { return shared_.clock.instant(); }
+  // Returns whether a test has failed.
+  bool continue_attempts();
+  void end_attempt(core::NodeId peer);
+  void ask();
+  bool needs_test(core::NodeId peer) const;
+  membership::Role tested_role() const;
+  void send(core::NodeId peer, DialTest test);
+
+  Shared& shared_;
+  membership::Membership& members_;
+  const Neighbours& neighbours_;
+  std::map<core::NodeId, Attempt> attempts_;
+  std::map<core::NodeId, bool> can_dial_us_;  // For linked peers.
+  core::Instant may_ask_at_{};
+  core::Instant repeat_at_{};
+  core::Duration repeat_pause_{};
+};
+
+}

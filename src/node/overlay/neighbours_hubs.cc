@@ -1,0 +1,157 @@
+// The part of Neighbours that knows hubs and spokes.
+//
+//        hub ══════ hub        Hubs form the rings among themselves.
+//       ╱  ╲ ╲    ╱ ╱  ╲
+//   spoke   spoke   spoke      A spoke links to two hubs. It passes messages from one to the other
+//                     │        only if that hub asks for a relay.
+//                   spoke      Spokes of one network keep the links that they have to each other.
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "node/limits.h"
+#include "node/overlay/neighbours.h"
+
+namespace starling::node {
+
+using membership::Role;
+
+Role Neighbours::role_of(core::NodeId id) const {
+  const auto* const member = members_.members().find(id);
+  return member == nullptr ? Role::unknown : member->role;
+}
+
+bool Neighbours::seems_meshed() const {
+  return role_ == Role::unknown && hubs_.empty() && skipped_.empty();
+}
+
+bool Neighbours::leads_out(core::NodeId id) const {
+  if (!acts_as_spoke_ || hubs_.contains(id)) return true;
+  if (hops_ == 0) return role_of(id) != Role::spoke;
+  const auto peer = peers_.find(id);
+  return hops_ > 1 && peer != peers_.end() && peer->second.theirs.hops == hops_ - 1;
+}
+
+bool Neighbours::may_pass(core::NodeId from, core::NodeId to) const {
+  if (!is_large_ || !acts_as_spoke_ || !hubs_.contains(from) || !hubs_.contains(to)) return true;
+  const auto peer = peers_.find(to);
+  return peer != peers_.end() && peer->second.theirs.wants_relay;
+}
+
+void Neighbours::note_role(const membership::Changed& change) {
+  const bool is_hub = role_of(change.id) == Role::hub;
+  if (is_hub ? hubs_.insert(change.id).second : hubs_.erase(change.id) > 0) {
+    hub_rings_.reset();
+    must_update_ = true;
+  }
+  must_update_ |= is_hub || (acts_as_spoke_ && links_.is_up(change.id));
+  if (is_hub && is_gone(change.id)) spokes_due_at_ = instant() + limits::spokes_return_within;
+}
+
+void Neighbours::update_hubs() {
+  if (!hub_rings_) {
+    // Forgotten members have no claim. A new hub may have one before it is in the roster.
+    std::erase_if(hubs_, [this](core::NodeId id) { return role_of(id) != Role::hub; });
+    std::vector<core::NodeId> ids{hubs_.begin(), hubs_.end()};
+    std::erase_if(ids, [this](core::NodeId id) { return !roster_->contains(id); });
+    hub_rings_.emplace(shared_.options.id, ids, shared_.options.links / 2);
+  }
+  if (std::exchange(role_, members_.self().role) != role_ || is_isolated_) {
+    spokes_due_at_ = instant() + limits::spokes_return_within;
+  }
+  linked_hubs_.clear();
+  std::ranges::set_intersection(linked_, hubs_, std::back_inserter(linked_hubs_));
+  // A mesh keeps its rings while its members become hubs one after the other.
+  const bool needs_hub = !linked_hubs_.empty() || linked_.empty() || !skipped_.empty();
+  acts_as_spoke_ = role_ == Role::spoke || (role_ == Role::unknown && !hubs_.empty() && needs_hub);
+
+  hops_ = 0;
+  if (!acts_as_spoke_) return;
+  int nearest = linked_hubs_.empty() ? limits::hub_hops_max : 0;
+  for (const auto id : linked_) {
+    if (const int hops = peers_.at(id).theirs.hops; hops > 0) nearest = std::min(nearest, hops);
+  }
+  if (nearest < limits::hub_hops_max) hops_ = static_cast<std::uint8_t>(nearest + 1);
+}
+
+Neighbours::Choices Neighbours::choose_hubs() const {
+  const auto rings = shared_.options.links / 2;
+  const bool has_site = !shared_.options.site.empty();
+  Choices choices;
+  if (has_site) {
+    choices = rings_.choose_in(rings - 1, [this](core::NodeId id) {
+      return is_of_site(id) ? fit_of(id) : membership::Rings::Fit::is_unfit;
+    });
+  }
+  for (std::size_t ring = 0; ring + (has_site ? 1 : 0) < rings; ++ring) {
+    const auto fit = [this](core::NodeId id) { return fit_of(id); };
+    std::ranges::copy(hub_rings_->choose_in(ring, fit), std::back_inserter(choices));
+    if (acts_as_spoke_) break;
+  }
+  return choices;
+}
+
+// Nobody can dial a spoke, and two hubs may hear of each other only through spokes. So a node with
+// few links dials the members that it has given up, for as long as it takes.
+std::vector<core::NodeId> Neighbours::missing_hubs() const {
+  const bool has_enough = seems_meshed() ? linked_.size() > limits::spoke_links
+                                         : linked_hubs_.size() >= limits::spoke_links;
+  if (has_enough) return {};
+  auto missing = reached_;
+  const auto is_any = [](core::NodeId, bool) { return membership::Rings::Fit::fits; };
+  for (const auto& hub : hub_rings_->choose(is_any)) missing.push_back(hub.id);
+  std::erase_if(missing, [this](core::NodeId id) {
+    if (members_.members().find(id) == nullptr) return false;
+    if (role_of(id) == Role::spoke) return !is_isolated_;
+    return !is_isolated_ && fit_of(id) == membership::Rings::Fit::fits;
+  });
+  return missing;
+}
+
+// One spoke for each hub that this one should have a link to, but has none.
+std::set<core::NodeId> Neighbours::choose_relays() const {
+  std::set<core::NodeId> relays;
+  std::set<core::NodeId> bridged;
+  for (const auto& [id, peer] : peers_) {
+    const auto hub = peer.theirs.other_hub;
+    if (!hub || links_.is_up(hub) || !links_.is_up(id)) continue;
+    const bool is_missed = linked_hubs_.empty() || chosen_.contains(hub) || skipped_.contains(hub);
+    if (is_missed && bridged.insert(hub).second) relays.insert(id);
+  }
+  return relays;
+}
+
+void Neighbours::on_dialled(core::NodeId id) {
+  if (id == shared_.options.id) return;
+  is_reached_saved_ &= std::erase(reached_, id) > 0;
+  reached_.push_back(id);
+  if (reached_.size() <= limits::dialled_remembered_max) return;
+  // The oldest goes, but hubs go last.
+  reached_.erase(std::ranges::min_element(
+      reached_, {}, [this](core::NodeId one) { return hubs_.contains(one); }));
+}
+
+void Neighbours::save_reached() {
+  auto& storage = shared_.replica.storage;
+  if (storage.is_renewing() || std::exchange(is_reached_saved_, true)) return;
+  std::set<std::string> lines;
+  for (const auto id : reached_) lines.insert(core::to_text(id));
+  storage.records.write_meta(ports::Meta::dialled, encode_meta_lines(lines));
+}
+
+// A spoke may have died while its hubs were away. If there are so few hubs that each spoke links to
+// all of them, this one can tell.
+void Neighbours::suspect_missing_spokes(membership::Effects& effects) {
+  if (role_ != Role::hub || is_isolated_ || !spokes_due_at_ || instant() < *spokes_due_at_) return;
+  spokes_due_at_.reset();
+  const auto others =
+      std::ranges::count_if(hubs_, [this](core::NodeId id) { return !is_gone(id); });
+  if (std::cmp_greater_equal(others, limits::spoke_links)) return;
+  for (const auto id : members_.alive_peers()) {
+    if (!links_.is_up(id) && role_of(id) != Role::hub) watched_.emplace(id, instant());
+  }
+  end_watches(effects);
+}
+
+}

@@ -1,0 +1,54 @@
+"""Two offices and eight shops behind routers find their roles. Then one shop's link stays up while no comparison succeeds:
+nothing may say "equal", and `doctor` must fail within two minutes."""
+import pathlib
+import sys
+import time
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from cluster import wait_until  # noqa: E402
+from network_hosts import Site  # noqa: E402
+from shifted_clock import DAY_NS, Clock  # noqa: E402
+from timing import timed  # noqa: E402
+
+
+def view_of(host):
+    return {one["name"]: one for one in host.others()}
+
+
+def failures_of(host):
+    done = host.cli("doctor")
+    return done.stdout if done.returncode else ""
+
+
+def main():
+    with Site() as site:
+        east, west = site.host("east", 11), site.host("west", 12)
+        shops = [site.host(f"shop{number}", 20 + number, is_behind_nat=True) for number in range(8)]
+        odd, clock = shops[-1], Clock(east.folder)
+        odd.wrapper = clock.wrapper()
+        east.start()
+        for host in west, *shops:
+            host.start().join(east)
+        roles = {"east": "hub", "west": "hub"} | {shop.name: "spoke" for shop in shops[1:]}
+        wait_until(lambda: {name: one["role"] for name, one in view_of(shops[0]).items()} == roles, 180, "roles", interval=1)
+        wait_until(lambda: all(one["linked"] for host in (east, west) for one in host.others()), 60, "links to both offices")
+        east.cli("check", "--all", "--within", "60s", check=True)
+
+        clock.set_ahead(DAY_NS)
+        began = time.monotonic()
+        for host in east, shops[0]:
+            wait_until(lambda: "shop7 is not compared" in failures_of(host), 240, f"a failure on {host.name}", interval=1)
+        took = time.monotonic() - began
+        timed(took < 120, f"doctor has failed after {took:.0f} s")
+        assert view_of(east)[odd.name]["linked"]
+        assert "set the wrong clock right" in failures_of(east)
+        assert "not compared" in east.cli("members").stdout
+        assert "equal with 8 of 9 others; 1 not compared" in east.cli("status").stdout
+        assert "equal with 0 of 9" in odd.cli("status").stdout
+
+        clock.set_ahead(0)
+        wait_until(lambda: "equal with 9 of 9" in east.cli("status").stdout, 120, "equality after the advice", interval=1)
+        print(f"doctor has failed after {took:.0f} s without a comparison")
+
+
+main()

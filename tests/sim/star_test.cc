@@ -1,0 +1,272 @@
+// Head offices and shops: links with queues, long outages, and clusters that cannot converge.
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <ranges>
+
+#include "core/key.h"
+#include "node/limits.h"
+#include "sim/checkers.h"
+#include "sim/fleet.h"
+#include "sim/scenes.h"
+
+namespace starling::sim::star_test {
+namespace {
+
+using namespace std::chrono_literals;
+using membership::Role;
+
+// The first hosts are the offices.
+struct Star {
+  explicit Star(FleetOptions options = {.hosts = 12, .offices = 1}) : fleet{options} {
+    fleet.found(options.hosts);
+    fleet.run_for(2min);
+    REQUIRE(fleet.knows_who_is_alive());
+  }
+  node::MemberStatus view(std::size_t host, std::size_t of) {
+    const auto members = fleet.host(host).status()->members;
+    return *std::ranges::find(members, fleet.host(of).id(), &node::MemberStatus::id);
+  }
+  bool holds(std::size_t host, std::size_t key) {
+    return std::ranges::any_of(fleet.host(host).everything().records, [&](const auto& one) {
+      return one.key == core::encode_key(std::format("key:{:08}", key));
+    });
+  }
+  void fill(std::size_t host, std::size_t first_key, std::size_t count, std::size_t bytes) {
+    for (std::size_t i = 0; i < count; ++i) {
+      fleet.write_large(host, first_key + i, bytes);
+      fleet.run_for(2ms);
+    }
+  }
+  // The first office writes once a second. Returns the bytes on the line of the last host.
+  std::uint64_t traffic_in(core::Duration time) {
+    fleet.traffic.back() = {};
+    for (; time > 0s; time -= 1s) {
+      fleet.write(0, 0);
+      fleet.run_for(1s);
+    }
+    return fleet.traffic.back().bytes + fleet.traffic.back().bytes_received;
+  }
+
+  Fleet fleet;
+};
+
+void play_star(std::string_view name, SceneOptions options) {
+  const auto report = scene_called(name)->play(options);
+  INFO(report.text());
+  CHECK(report.has_passed());
+}
+
+TEST_CASE("shops find their offices again, and forward only for offices without a path") {
+  play_star("shops", {{.hosts = 40}, 2h});
+  play_star("offices", {{.hosts = 20}});
+}
+
+TEST_CASE("1,000 shops return after an hour" * doctest::test_suite("long")) {
+  play_star("shops", {{.hosts = 1'002}});
+}
+
+TEST_CASE_FIXTURE(Star, "hosts find their roles, and keep them over a restart") {
+  fleet.lose_power(5);
+  fleet.start(5);
+  fleet.run_for(3s);
+  for (std::size_t host = 0; host < fleet.size(); ++host) {
+    CHECK(view(1, host).role == (host == 0 ? Role::hub : Role::spoke));
+  }
+}
+
+TEST_CASE_FIXTURE(Star, "a shop that dies while its office is away is found dead") {
+  fleet.lose_power(0);
+  fleet.lose_power(5);
+  fleet.run_for(1min);
+  fleet.start(0);
+  CHECK(fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 3min));
+}
+
+TEST_CASE("a site that returns declares no healthy member dead") {
+  Star mesh{{.hosts = 15}};
+  mesh.fleet.split(13);
+  mesh.fleet.run_for(5min);
+  mesh.fleet.split(0);
+  const auto has_false_death = [&] {
+    for (std::size_t host = 0; host < 13; ++host) {
+      if (mesh.fleet.host(host).node().members().alive_count() < 12) return true;
+    }
+    return false;
+  };
+  for (int step = 0; step < 3'000; ++step) {
+    mesh.fleet.run_for(10ms);
+    REQUIRE_FALSE(has_false_death());
+  }
+  CHECK(mesh.fleet.knows_who_is_alive());
+}
+
+TEST_CASE("a standing queue is taken for no clock offset, also after a restart") {
+  for (const bool is_outgoing : {false, true}) {
+    Star mesh{{.hosts = 5}};
+    mesh.fleet.network().set_queue(0, is_outgoing, 2s);
+    mesh.traffic_in(1min);
+    mesh.fleet.lose_power(0);
+    mesh.fleet.start(0);
+    mesh.fleet.run_for(1s);
+    mesh.traffic_in(1min);
+    CHECK(std::abs(mesh.view(0, 1).offset_ms.value()) < 50);
+    CHECK(std::abs(mesh.view(1, 0).offset_ms.value()) < 50);
+    mesh.fleet.run_for(10s);
+    CHECK(mesh.fleet.audit().empty());
+    mesh.fleet.host(0).step_clock(5'000);
+    mesh.fleet.run_for(10s);
+    CHECK(mesh.fleet.host(0).status()->refuses_writes == "its clock is off its peers");
+  }
+}
+
+TEST_CASE_FIXTURE(Star, "the members behind a single link outvote a clock") {
+  constexpr std::int64_t day_ms = 86'400'000;
+  const auto refuses = [](Host& host) { return !host.status()->refuses_writes.empty(); };
+  SUBCASE("that was ahead during an outage") {
+    fleet.split(11);
+    fleet.run_for(20s);
+    fleet.host(11).step_clock(day_ms);
+    fleet.write(11, 1);
+    fleet.run_for(6s);
+    fleet.host(11).step_clock(-day_ms);
+    fleet.run_for(90s);
+    REQUIRE(fleet.host(11).status()->clock_lead_ms > 0);
+    fleet.split(0);
+    CHECK(fleet.run_until([&] { return fleet.host(11).status()->clock_lead_ms == 0; }, 1min));
+    CHECK(fleet.host(0).status()->clock_lead_ms == 0);
+  }
+  SUBCASE("that is ahead now, and only that host refuses writes") {
+    for (const std::size_t host : {11U, 0U}) {
+      Star star;
+      star.fleet.host(host).step_clock(day_ms);
+      star.fleet.run_for(30s);
+      CHECK(refuses(star.fleet.host(host)));
+      CHECK(star.fleet.count(refuses) == 1);
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(Star, "nothing counts as equal when comparisons have stopped") {
+  const auto shop = fleet.host(11).id();
+  for (int minutes = 0; minutes < 3; ++minutes) {
+    traffic_in(1min);
+    CHECK((view(0, 11).is_equal() && view(11, 1).is_equal()));
+  }
+  fleet.alter_datagram = [&](std::size_t to, node::Datagram& datagram) {
+    if (to == 11 || datagram.sender == shop) datagram.heartbeat.reset();
+  };
+  fleet.run_for(2min);
+  REQUIRE(view(0, 11).is_linked);
+  for (const auto& member : {view(0, 11), view(1, 11), view(11, 0)}) {
+    CHECK(member.is_uncompared());
+    CHECK(member.unproven_for >= node::limits::unproven_max);
+  }
+  CHECK(view(11, 1).is_uncompared());
+  CHECK(view(1, 2).is_equal());
+  fleet.alter_datagram = {};
+  fleet.run_for(20s);
+  CHECK((view(1, 11).is_equal() && view(11, 1).is_equal()));
+}
+
+TEST_CASE("a cluster that cannot converge stays quiet, says why, and repairs when it can") {
+  Star star{{.hosts = 12, .offices = 2}};
+  auto& fleet = star.fleet;
+  const auto healthy = star.traffic_in(10min);
+  fleet.split(11);
+  auto obstacle = node::Obstacle::no_room;
+  SUBCASE("a full disk") {
+    fleet.host(11).set_room(50'000);
+    star.fill(0, 1, 5'000, 50);
+  }
+  SUBCASE("refused records") {
+    obstacle = node::Obstacle::refused;
+    star.fill(0, 1, 10, 50);
+    fleet.alter_frame = [](std::size_t to, node::Frame& frame) {
+      const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
+      for (const auto& one : rumours ? std::span{*rumours->records} : given_records(frame)) {
+        // The frame was just decoded, so nobody shares its records.
+        if (to == 11 && one.record.value.size() == 50)
+          const_cast<core::Record&>(one.record).value[0] = '?';
+      }
+    };
+  }
+  fleet.run_for(6min);
+  fleet.split(0);
+  star.traffic_in(15min);
+  const auto stalled = star.traffic_in(10min);
+  MESSAGE("bytes in ten minutes: ", healthy, " healthy, ", stalled, " stalled");
+  CHECK(stalled <= 3 * healthy);
+  CHECK(star.view(11, 0).obstacle == obstacle);
+  CHECK(star.view(0, 11).obstacle != node::Obstacle::none);
+  fleet.host(11).set_room({});
+  fleet.alter_frame = {};
+  CHECK(fleet.run_until([&] { return star.holds(11, 1); }, 30s));
+}
+
+TEST_CASE_FIXTURE(Star, "a small repair waits for no large ones, and these take turns") {
+  fleet.split(5);
+  fleet.run_for(6min);
+  for (std::size_t shop = 5; shop < 11; ++shop) {
+    fleet.network().narrow(shop);
+    fill(shop, shop * 10'000, 2'000, 2'000);
+  }
+  fleet.write(11, 1);
+  fleet.write(0, 2);
+  fleet.run_for(1min);
+  fleet.network().block(11, 0);
+  fleet.split(0);
+  fleet.run_for(1min);
+  fleet.network().unblock(11, 0);
+  REQUIRE(fleet.run_until([&] { return view(0, 11).is_linked; }, 1min));
+  fleet.run_for(15s);
+  CHECK(holds(0, 1));
+  CHECK(holds(11, 2));
+  fleet.run_for(3min);
+  for (std::size_t shop = 5; shop < 11; ++shop) CHECK(fleet.traffic[shop].records_sent > 0);
+}
+
+TEST_CASE("a large value crosses a slow link once, while records age") {
+  Star pair{{.hosts = 2}};
+  auto& fleet = pair.fleet;
+  fleet.set_max_ttl(0, 600);
+  fleet.run_for(5s);
+  for (std::size_t key = 10; key < 70; ++key) {
+    if (key == 11) fleet.lose_power(1);
+    fleet.write(0, key);
+    fleet.erase(0, key);
+    fleet.run_for(10s);
+  }
+  fleet.write_large(0, 1, 2'000'000);
+  fleet.run_for(1s);
+  fleet.lose_power(0);
+  fleet.network().narrow(1);
+  fleet.traffic[1] = {};
+  for (const std::size_t host : {0U, 1U}) fleet.start(host);
+  CHECK(fleet.run_until([&] { return pair.holds(1, 1); }, 4min));
+  CHECK(fleet.traffic[1].bytes_received < 3'000'000);
+}
+
+TEST_CASE("no message is lost behind a host that dies") {
+  Star mesh{{.hosts = 30}};
+  auto& fleet = mesh.fleet;
+  for (std::size_t host = 1; host < 25; ++host)
+    fleet.deliver(host, node::Listen{.to_publications = true});
+  std::string all;
+  for (std::size_t number = 0; number < 100; ++number) {
+    for (std::size_t host = 25; number == 20 && host < 30; ++host) fleet.lose_power(host);
+    fleet.write(0, number);
+    fleet.deliver(0, node::Publish{"news", std::format("{} ", number)});
+    all += std::format("{} ", number);
+    fleet.run_for(200ms);
+  }
+  fleet.run_for(40s);
+  std::map<std::size_t, std::string> heard;
+  for (const auto& [host, text] : fleet.published) heard[host] += text;
+  for (std::size_t host = 1; host < 25; ++host) CHECK(heard[host] == all);
+}
+
+}
+}
