@@ -141,7 +141,10 @@ RespParser::Outcome RespParser::begin_command(core::BytesView& input, const Pars
   }
   const bool is_multibulk = first == '*';
   if (!is_multibulk && !limits.takes_inline && !may_be_ping(partial_line_, input)) {
-    return fail("expected '*', got '" + shown(first) + "'");
+    // The two versions of that protocol begin with these bytes, after empty lines.
+    const bool may_be_proxy = first == 'P' || first == '\0';
+    return fail("expected '*', got '" + shown(first) +
+                (may_be_proxy ? "'; the PROXY protocol is not supported" : "'"));
   }
   core::BytesView line;
   const char* too_long = is_multibulk ? "too big mbulk count string" : "too big inline request";

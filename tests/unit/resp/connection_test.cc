@@ -151,7 +151,8 @@ TEST_CASE("a plain PING is answered on TCP, as health checks of load balancers n
   CHECK(server.say("PING\r\n") == "+PONG\r\n");
   CHECK(server.say("pi").empty());
   CHECK(server.say("ng\n") == "+PONG\r\n");
-  CHECK(server.say("PINGS\r\n") == "-ERR Protocol error: expected '*', got 'P'\r\n");
+  CHECK(server.say("PINGS\r\n") ==
+        "-ERR Protocol error: expected '*', got 'P'; the PROXY protocol is not supported\r\n");
   CHECK(server.client->is_finished());
 }
 
@@ -159,7 +160,8 @@ TEST_CASE("an HTTP request executes nothing and ends the connection") {
   FakeServer server;
   const auto heard = server.say(
       "POST / HTTP/1.1\r\nX: y\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\nHost: localhost\r\n");
-  CHECK(heard == "-ERR Protocol error: expected '*', got 'P'\r\n");
+  CHECK(heard ==
+        "-ERR Protocol error: expected '*', got 'P'; the PROXY protocol is not supported\r\n");
   CHECK(server.client->is_finished());
   CHECK(server.node.calls == 0);
   CHECK(server.service.clients.commands == 0);

@@ -98,27 +98,29 @@ TEST_CASE("arrays of bulk strings become commands, however the bytes are split")
 }
 
 TEST_CASE("protocol errors have the texts of Redis") {
-  check_all({{"*65537\r\n", {{}, protocol_error("invalid multibulk length")}},
-             {"*1048577\r\n", {{}, protocol_error("invalid multibulk length")}},
-             {"*2147483648\r\n", {{}, protocol_error("invalid multibulk length")}},
-             {"*99999999999999999999\r\n", {{}, protocol_error("invalid multibulk length")}},
-             {"*01\r\n", {{}, protocol_error("invalid multibulk length")}},
-             {"*\r\n", {{}, protocol_error("invalid multibulk length")}},
-             {"*3x\r\n", {{}, protocol_error("invalid multibulk length")}},
-             {"*1\r\n$-1\r\n", {{}, protocol_error("invalid bulk length")}},
-             {"*1\r\n$-2\r\n", {{}, protocol_error("invalid bulk length")}},
-             {"*1\r\n$536870913\r\n", {{}, protocol_error("invalid bulk length")}},
-             {"*1\r\n$2000000000000\r\n", {{}, protocol_error("invalid bulk length")}},
-             {"*1\r\n$ 1\r\n", {{}, protocol_error("invalid bulk length")}},
-             {"*1\r\n:5\r\n", {{}, protocol_error("expected '$', got ':'")}},
-             {"*1\r\n*1\r\n$1\r\na\r\n", {{}, protocol_error("expected '$', got '*'")}},
-             {"*1\r\n\r\n", {{}, protocol_error("expected '$', got '?'")}},
-             {"*1\r\n$1\r\na\r\nPOST", {{{"a"}}, protocol_error("expected '*', got 'P'")}},
-             {"GET / HTTP/1.1\r\nHost: x\r\n\r\n", {{}, protocol_error("expected '*', got 'G'")}},
-             {"%1\r\n", {{}, protocol_error("expected '*', got '%'")}},
-             {"\rGET", {{}, protocol_error("expected '*', got 'G'")}},
-             {"\x16\x03\x01", {{}, protocol_error("expected '*', got '?'")}}},
-            loopback);
+  check_all(
+      {{"*65537\r\n", {{}, protocol_error("invalid multibulk length")}},
+       {"*1048577\r\n", {{}, protocol_error("invalid multibulk length")}},
+       {"*2147483648\r\n", {{}, protocol_error("invalid multibulk length")}},
+       {"*99999999999999999999\r\n", {{}, protocol_error("invalid multibulk length")}},
+       {"*01\r\n", {{}, protocol_error("invalid multibulk length")}},
+       {"*\r\n", {{}, protocol_error("invalid multibulk length")}},
+       {"*3x\r\n", {{}, protocol_error("invalid multibulk length")}},
+       {"*1\r\n$-1\r\n", {{}, protocol_error("invalid bulk length")}},
+       {"*1\r\n$-2\r\n", {{}, protocol_error("invalid bulk length")}},
+       {"*1\r\n$536870913\r\n", {{}, protocol_error("invalid bulk length")}},
+       {"*1\r\n$2000000000000\r\n", {{}, protocol_error("invalid bulk length")}},
+       {"*1\r\n$ 1\r\n", {{}, protocol_error("invalid bulk length")}},
+       {"*1\r\n:5\r\n", {{}, protocol_error("expected '$', got ':'")}},
+       {"*1\r\n*1\r\n$1\r\na\r\n", {{}, protocol_error("expected '$', got '*'")}},
+       {"*1\r\n\r\n", {{}, protocol_error("expected '$', got '?'")}},
+       {"*1\r\n$1\r\na\r\nPOST",
+        {{{"a"}}, protocol_error("expected '*', got 'P'; the PROXY protocol is not supported")}},
+       {"GET / HTTP/1.1\r\nHost: x\r\n\r\n", {{}, protocol_error("expected '*', got 'G'")}},
+       {"%1\r\n", {{}, protocol_error("expected '*', got '%'")}},
+       {"\rGET", {{}, protocol_error("expected '*', got 'G'")}},
+       {"\x16\x03\x01", {{}, protocol_error("expected '*', got '?'")}}},
+      loopback);
 }
 
 TEST_CASE("a command above its limit is read past and refused, and the next one is read") {
