@@ -1,9 +1,12 @@
 """This build reads the stores of releases, and members are upgraded one after another to a build with the next protocol.
 
     test_upgrade.py --keep VERSION     writes the store of this build into tests/golden/stores, for later releases
+    test_upgrade.py --from RELEASE     only upgrades a cluster of that release to this build, under load. RELEASE is a version
+                                       in tools/release/README.md, "last", or a folder with its programs
 """
 import json
 import pathlib
+import subprocess
 import sys
 import tarfile
 import tempfile
@@ -12,23 +15,46 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from checks import Checks, check_tree, contains, equal  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from contents import contents  # noqa: E402
+from rolling_upgrade import roll  # noqa: E402
 
 STORES = TOP / "tests/golden/stores"
 VALUES = {b"small": b"v", b"empty": b"", bytes(range(256)): b"binary key", b"large": bytes(range(256)) * 40, b"ending": b"v"}
 END = 7_258_118_400  # The year 2200.
+# In database 1 of the stores from 0.2.0 on: the first list in tables, the second in the log.
+LONG = b"n" * 2000
+TYPED = [("HSET", "hash", "f", 1, "large", "x" * 5000, LONG, 2, "gone", 1), ("EXPIREAT", "hash", END), ("SADD", "set", *range(300)),
+         ("ZADD", "zset", 1, "m", 2, "n"), ("INCRBY", "counter", 5), ("EXPIREAT", "counter", END), ("INCRBYFLOAT", "float", 1.5),
+         ("HSETEX", "fields", "EXAT", END, "FIELDS", 1, "f", 1), ("SADD", "replaced", "old"), ("SADD", "expired", "old"), ("PEXPIRE", "expired", 1)]
+TYPED_LATER = [("HDEL", "hash", "gone"), ("HINCRBY", "hash", LONG, 3), ("SREM", "set", 0), ("ZINCRBY", "zset", 5, "m"), ("INCRBY", "counter", 7),
+               ("HINCRBY", "fields", "g", 2), ("HEXPIREAT", "fields", END, "FIELDS", 1, "g"), ("DEL", "replaced"), ("SADD", "replaced", "new")]
+TYPED_CONTENTS = {
+    b"hash": ({b"f": (b"1", -1), b"large": (b"x" * 5000, -1), LONG: (b"5", -1)}, END * 1000),
+    b"set": ({b"%d" % number for number in range(1, 300)}, -1), b"zset": ([(b"n", 2), (b"m", 6)], -1),
+    b"counter": (b"12", END * 1000), b"float": (b"1.5", -1), b"replaced": ({b"new"}, -1),
+    b"fields": ({b"f": (b"1", END * 1000), b"g": (b"2", END * 1000)}, -1)}
 checks = Checks()
 
 
 def keep_store(folder, version):
-    """With tables, a blob file, and a log that was not flushed."""
-    with Cluster(folder, 1) as cluster:
-        node = cluster.nodes[0]
+    """With tables, a blob file, and a log that was not flushed. With all types, a conflict, an invitation and a forgotten member."""
+    with Cluster(folder, 2) as cluster:
+        node, other = cluster.nodes
+        node.cli("freeze", check=True)
+        node.redis("SET", "small", "lost")
+        with other.connect() as client:
+            client.pipeline([("SET", "small", "won"), ("SELECT", 1), *TYPED])
+        node.cli("thaw", check=True)
+        cluster.wait_equal()
+        other.stop()
+        node.cli("forget", other.name, "--expel", "--yes", check=True)
         for key, value in {**VALUES, "deleted": "v"}.items():
             node.redis("SET", key, value)
         node.cli("precedents", "add", "union", "--prefix", "cart:", check=True)
         node.stop()
         with node.start().wait_ready().connect() as client:
             client.pipeline([("EXPIREAT", "ending", END), ("DEL", "deleted"), ("SELECT", 5), ("SET", "small", "of 5")])
+            client.pipeline([("SELECT", 1), *TYPED_LATER])
         node.kill()
         with tarfile.open(STORES / f"{version}.tar.xz", "w:xz") as archive:
             archive.add(node.folder / "data", "data", filter=lambda entry: None if entry.name.endswith("ballast") or "LOG" in entry.name else entry)
@@ -44,6 +70,8 @@ def read_store(folder, store):
         equal(node.redis("EXPIRETIME", "ending"), END)
         contains(node.cli("--db", 5, "get", "small").stdout, "of 5")
         contains(node.cli("precedents", "list").stdout, "cart:")
+        if not store.name.startswith("0.1."):  # test_conversion.py has the types of 0.1.
+            equal(contents(node.redis_port, 1), TYPED_CONTENTS)
         check_tree(node)
 
 
@@ -94,6 +122,12 @@ def upgrade(cluster):
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
+    if sys.argv[1:2] == ["--from"]:
+        former = sys.argv[2]
+        if "/" not in former:
+            former = subprocess.check_output([TOP / "tools/release/build-former", former], text=True).strip()
+        roll(checks, pathlib.Path(scratch, "c"), former)
+        checks.end()
     if sys.argv[1:2] == ["--keep"]:
         keep_store(pathlib.Path(scratch, "kept"), sys.argv[2])
     stores = sorted(STORES.glob("*.tar.xz"))

@@ -23,6 +23,7 @@ clients    daemons     3  client libraries and the schemas of Kubernetes, from P
 valkey     daemons     5  the test suite of Valkey
 crash      daemons    10  200 kills under load
 diff       daemons     3  starling diff against what clients read, after 100,000 random commands
+upgrade    daemons    12  builds 0.1.0 and the last release, and upgrades a cluster of each under load
 memory     daemons    40  the peak of memory for every command, from 1 and from 100 clients
 e2e-asan   daemons    50  the end-to-end tests under ASan and UBSan
 timed      alone      30  the end-to-end tests one at a time, with their bars in wall time
@@ -59,6 +60,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     valkey) echo "tools/dev test valkey" ;;
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
     diff) echo "tools/dev test e2e diff --commands 100000 --seed $seed" ;;
+    upgrade) for from in last 0.1.0; do echo "tools/dev test e2e upgrade --from $from"; done ;;
     memory)
       for clients in 1 100; do
         seq 20 | sed "s|.*|tools/dev test e2e memory_by_command --all --clients $clients --shard & 20|"

@@ -1,0 +1,83 @@
+"""Upgrades a cluster of a former release host by host, while clients write on all hosts. No write may be lost."""
+import threading
+
+from checks import check_tree, contains, equal
+from cluster import Cluster, wait_until
+from contents import contents
+
+END = 7_258_118_400  # The year 2200.
+ROUNDS_PER_STEP = 100
+
+
+class Writer(threading.Thread):
+    """Writes and deletes all types on one node. It pauses while `lock` is held, so every command has a reply."""
+
+    def __init__(self, node):
+        super().__init__(daemon=True)
+        self.node, self.rounds, self.lock, self.ends = node, 0, threading.Lock(), threading.Event()
+        self.start()
+
+    def run(self):
+        while not self.ends.wait(0.02):
+            name, last = f"{self.node.name}:{self.rounds}", f"{self.node.name}:{self.rounds - 1}"
+            commands = [("SET", name, name, "EXAT", END), ("HSET", "hash", name, name), ("SADD", "set", name), ("ZADD", "zset", 1, name),
+                        ("INCR", "counter"), ("HINCRBY", "sums", "f", 2)]
+            if self.rounds % 2:
+                commands += [("DEL", last), ("HDEL", "hash", last), ("SREM", "set", last), ("ZREM", "zset", last)]
+            with self.lock, self.node.connect(60) as client:
+                for command in commands:
+                    client.command(*command)
+            self.rounds += 1
+
+    def names_left(self):
+        return [f"{self.node.name}:{number}".encode() for number in range(self.rounds) if number % 2 or number == self.rounds - 1]
+
+
+def let_write(writers):
+    for writer, goal in [(writer, writer.rounds + ROUNDS_PER_STEP) for writer in writers]:
+        wait_until(lambda: writer.rounds >= goal, 60, f"writes on {writer.node.name}")
+
+
+def expected_of(writers):
+    names, rounds = sorted(name for writer in writers for name in writer.names_left()), sum(writer.rounds for writer in writers)
+    return {**{name: (name, END * 1000) for name in names}, b"hash": ({name: (name, -1) for name in names}, -1),
+            b"set": (set(names), -1), b"zset": ([(name, 1) for name in names], -1),
+            b"counter": (b"%d" % rounds, END * 1000), b"sums": ({b"f": (b"%d" % (2 * rounds), -1)}, -1)}
+
+
+def roll(checks, folder, former_programs):
+    present_programs = Cluster(folder).bin_folder
+    with Cluster(folder, 3, bin_folder=former_programs) as cluster:
+        first, *_, last = checks.nodes = cluster.nodes
+        ids = [node.status()["id"] for node in cluster.nodes]
+        is_split = first.status()["version"].startswith("0.1.")
+        first.redis("SET", "counter", 0, "EXAT", END)
+        for key in ("deleted by the new", "deleted by the old"):
+            first.redis("HSET", key, "f", "v")
+        first.cli("upgrade", "--check", "--within", "60s", check=True)
+        writers = [Writer(node) for node in cluster.nodes]
+        let_write(writers)
+        cluster.bin_folder = present_programs
+        for node, writer in zip(cluster.nodes, writers):
+            with checks.case(f"{node.name} is upgraded, and all hosts take writes"):
+                with writer.lock:
+                    node.stop()
+                    node.start().wait_ready(120)
+                if node is first:
+                    equal((first.redis("DEL", "deleted by the new"), last.redis("DEL", "deleted by the old")), (1, 1))
+                let_write(writers)
+                if is_split and node is not last:
+                    contains(node.cli("upgrade", "--check", "--to", "0.2.0", "--within", "1s").stdout, "nodes of 0.1 get no link")
+                else:
+                    node.cli("check", "--all", "--within", "90s", check=True)
+        with checks.case("every host has its id, and every write and delete"):
+            for writer in writers:
+                assert writer.is_alive(), f"a write on {writer.node.name} has failed"
+                writer.ends.set()
+                writer.join()
+            states, expected = cluster.wait_equal(), expected_of(writers)
+            equal([(state["id"], state["rescued_records"]) for state in states], [(one, 0) for one in ids])
+            for node in cluster.nodes:
+                found = contents(node.redis_port)
+                equal([key for key in found.keys() | expected.keys() if found.get(key) != expected.get(key)], [], f"wrong on {node.name}")
+                check_tree(node)
