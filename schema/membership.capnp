@@ -89,6 +89,14 @@ struct RosterEntry {
   keyChanges @7 :List(KeyChange);
   # From the member's first key to the present one, at most 64. A member's claim about its own key
   # is ignored: the link proves it.
+  invitation @8 :UInt64;
+  # The id of the invitation that the member's host has used last. 0: none, or not known.
+}
+
+struct Removal {
+  # For the log: the node `id` was forgotten on the member `by`.
+  id @0 :UInt64;
+  by @1 :UInt64;
 }
 
 struct KeyChange {
@@ -142,4 +150,6 @@ struct Introduction {
   # from its own roster. If one of them has another hash, it sends an introduction with these parts.
   partsSent @11 :UInt64;
   # Bit i: part i.
+  removals @12 :List(Removal);
+  # For at most 256 ids of `forgotten`.
 }

@@ -17,6 +17,7 @@
 #include "app/driver.h"
 #include "app/fleet_policy.h"
 #include "app/identity.h"
+#include "app/identity_copy.h"
 #include "app/limits.h"
 #include "app/memory_split.h"
 #include "app/monitor.h"
@@ -27,6 +28,7 @@
 #include "net/byte_stream.h"
 #include "net/event_loop.h"
 #include "net/host_addresses.h"
+#include "net/listener.h"
 #include "net/watches.h"
 #include "net/worker_pool.h"
 #include "node/node.h"
@@ -35,8 +37,10 @@
 #include "store/conversion.h"
 #include "store/salvage.h"
 #include "store/takeover.h"
+#include "transport/admission.h"
 #include "transport/datagrams.h"
 #include "transport/link_pool.h"
+#include "views/findings.h"
 #include "views/report_json.h"
 #include "views/rules_json.h"
 
@@ -67,7 +71,13 @@ constexpr core::Duration starting_interval = 50ms;
 constexpr core::Duration probe_timeout = 30s;
 constexpr core::Duration stop_timeout = 10s;
 constexpr core::Duration anew_timeout = 1s;
-constexpr core::Duration join_pause = 2s;  // Before another try to reach the inviting member.
+// For an inviting member that cannot be dialled. It dials a missing member every 20 s at the
+// latest.
+constexpr core::Duration inviter_wait = 45s;
+// The same before the start, which tries for ever, and reports after each such time.
+constexpr core::Duration inviter_wait_at_start = 2s;
+// Addresses in the copy of the identity may be this old. Changes of members are copied at once.
+constexpr core::Duration identity_copy_interval = 60s;
 
 std::string name_of_host() {
   std::array<char, 256> name{};
@@ -140,8 +150,15 @@ struct Assembly::Inside {
     return addresses.empty() ? PeerAddress{":" + port, true} : addresses.front();
   }
   void look_at_addresses();
+  std::size_t silent_connections_max() const {
+    return std::min(descriptors.peers, transport::limits::silent_connections_max);
+  }
   wire::Hello hello() const;
-  core::Result<std::string> invite(std::uint16_t uses, std::chrono::seconds valid_for) const;
+  void invite(const node::OnReply& answer, const resp::InvitationRequest& request);
+  void follow_roster();
+  void end_restore_with(node::LocalAdmin& request);
+  void join_unless_member(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
+                          bool keeps_data);
   void join(const node::ReplyTo& reply_to, const identity::Invitation& invitation, bool keeps_data);
   void rotate_key(const node::ReplyTo& reply_to);
 
@@ -196,6 +213,9 @@ struct Assembly::Inside {
   std::vector<PeerAddress> addresses = peer_addresses();  // As at the last look.
   PeerAddress told = best_address();
   core::Instant probed_at;
+  std::pair<std::uint64_t, std::uint32_t> roster_seen;  // Its two hashes, at the last copy.
+  core::Instant copy_due_at{};
+  bool is_copying_identity = false;
   core::Instant out_of_room_at;  // The last probe that found the disk full.
   bool is_probing = false;
   bool was_ready = false;
@@ -265,6 +285,12 @@ core::Result<void> Assembly::Inside::note_salvage(const store::Salvage& salvage)
        {"values_unreadable", std::to_string(salvage.lost_values)}},
       loop.now().wall);
   is_mended = true;
+  const auto recovered = recover_identity(*store, settings.data_dir);
+  if (!recovered) return std::unexpected(recovered.error());
+  if (*recovered) {
+    notice({core::Severity::alarm, "identity",
+            "the damage has hit this node's own metadata: it rejoins its cluster under a new id"});
+  }
   return note_loss(*store);
 }
 
@@ -287,10 +313,10 @@ core::Result<void> Assembly::Inside::join_before_start() {
   if (!used) return std::unexpected(used.error());
   const auto hash = identity::sha256(settings.peers.join);
   if (*used == hash) return {};
-  if (secure_peers->cluster() == invitation->cluster) {
+  if (secure_peers->cluster_of_data() == invitation->cluster) {
     notice({core::Severity::info, "join",
             "[peers] join is ignored, because this node belongs to that cluster; if it was "
-            "forgotten, type: starling join --keep-data INVITATION"});
+            "forgotten or restored, type: starling join --keep-data INVITATION"});
     return {};
   }
   const auto listed = store->snapshot()->list(
@@ -301,9 +327,18 @@ core::Result<void> Assembly::Inside::join_before_start() {
                       "[peers] join: this node holds data; to take it into the cluster, start the "
                       "node without this setting and type: starling join --keep-data INVITATION");
   }
+  transport::SilentConnections incoming{loop, silent_connections_max(),
+                                        core::limits::link_handshake_timeout,
+                                        [this](auto stream, auto, core::BytesView first) {
+                                          secure_peers->security().take_inviter(stream, first);
+                                        }};
+  const auto listener =
+      net::Listener::on_tcp(loop, settings.peers.listen, transport::DialOptions{}.limits,
+                            [&](auto stream) { incoming.add(std::move(stream)); });
+  if (!listener) return std::unexpected(listener.error());
   while (secure_peers->cluster() != invitation->cluster) {
     std::optional<core::Result<SecurePeers::Joined>> outcome;
-    secure_peers->join(*invitation, hello(), prng.fork("join"),
+    secure_peers->join(*invitation, hello(), prng.fork("join"), inviter_wait_at_start,
                        [&](auto joined) { outcome = std::move(joined); });
     while (!outcome) loop.run_turn();
     if (*outcome) {
@@ -316,12 +351,9 @@ core::Result<void> Assembly::Inside::join_before_start() {
     if (error.code != core::Errc::unavailable) {
       return core::fail(core::Errc::bad_setting, "[peers] join: " + error.detail);
     }
-    notice({core::Severity::warning, "join", error.detail + "; this node tries again"});
+    notice({core::Severity::warning, "join",
+            error.detail + "; this node tries again, and waits for that member to dial it"});
     supervisor.still_starting("waiting for the inviting member");
-    bool is_over = false;
-    net::Timer pause{loop, [&] { is_over = true; }};
-    pause.arm(loop.now().instant + join_pause);
-    while (!is_over) loop.run_turn();
   }
   return {};
 }
@@ -361,16 +393,66 @@ wire::Hello Assembly::Inside::hello() const {
           .release = version};
 }
 
-core::Result<std::string> Assembly::Inside::invite(std::uint16_t uses,
-                                                   std::chrono::seconds valid_for) const {
-  if (addresses.empty()) {
-    return core::fail(core::Errc::refused,
-                      "this host has no address at which others reach it: connect it to a network, "
-                      "or set [peers] advertise");
-  }
+void Assembly::Inside::invite(const node::OnReply& answer, const resp::InvitationRequest& request) {
+  using Act = resp::InvitationRequest::Act;
+  const auto done = [answer](Invitations::Outcome text) {
+    answer(node::AdminResult{text.has_value(), text ? *text : text.error().detail});
+  };
+  auto& invitations = secure_peers->invitations();
+  if (request.act == Act::list) return invitations.list(done);
+  if (request.act == Act::revoke) return invitations.revoke(request.id, done);
   std::vector<std::string> texts;
   for (const auto& address : addresses) texts.push_back(address.text);
-  return secure_peers->invite(uses, valid_for, texts);
+  invitations.make(request.uses, request.valid_for, std::move(texts), done);
+}
+
+// Brings the files up to date that depend on the roster.
+void Assembly::Inside::follow_roster() {
+  if (is_backup_reader || is_copying_identity) return;
+  const auto now = loop.now().instant;
+  const std::pair hashes{node->roster().hash(), node->roster().hash_of_keys()};
+  if (std::exchange(roster_seen, hashes) == hashes && now < copy_due_at) return;
+  copy_due_at = now + identity_copy_interval;
+  secure_peers->invitations().on_roster_changed();
+  // After a failure, such as a full disk, the old copy stays until the next try.
+  is_copying_identity =
+      workers->submit([this] { static_cast<void>(save_identity_copy(*store, settings.data_dir)); },
+                      [this] { is_copying_identity = false; });
+}
+
+// On a restored node, `starling adopt` declares all other members lost.
+void Assembly::Inside::end_restore_with(node::LocalAdmin& request) {
+  if (request.act != node::LocalAdmin::Act::adopt || !secure_peers->credentials().restored_from)
+    return;
+  request.reply_to.answer = [this, answer = request.reply_to.answer](const node::LocalReply&) {
+    if (auto begun = secure_peers->begin_new_cluster(); !begun) return give_up(begun.error());
+    notice({core::Severity::warning, "adopt",
+            "the operator has declared all other members lost: this node begins a new cluster"});
+    answer(node::Adopted{true});
+  };
+}
+
+// A script may repeat its join. Only the inviting member knows whether it has forgotten this node:
+// a link that it has ended during a partition still looks alive here.
+void Assembly::Inside::join_unless_member(const node::ReplyTo& reply_to,
+                                          const identity::Invitation& invitation, bool keeps_data) {
+  const bool seems_member =
+      invitation.cluster == secure_peers->cluster() &&
+      invitation.key != secure_peers->credentials().key.hash() &&
+      (node->is_linked_to(invitation.key) || (!keeps_data && node->roster().size() > 1));
+  if (!seems_member) return join(reply_to, invitation, keeps_data);
+  const auto on_answer = [=, this](core::Result<bool> is_member) {
+    if (is_member && !*is_member) return join(reply_to, invitation, keeps_data);
+    const std::string text = "this node is a member of that cluster already";
+    if (is_member) return reply_to.answer(node::AdminResult{true, text});
+    const auto refusals = node->status(loop.now()).refused_peers;
+    if (!keeps_data && std::ranges::none_of(refusals, &node::RefusedPeer::was_dialled)) {
+      return reply_to.answer(node::AdminResult{true, "as far as it knows, " + text});
+    }
+    reply_to.answer(node::AdminResult{
+        false, "this node cannot ask whether it is still a member: " + is_member.error().detail});
+  };
+  secure_peers->ask_membership(invitation, hello(), prng.fork("join"), on_answer);
 }
 
 void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
@@ -381,28 +463,17 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
   if (invitation.key == secure_peers->credentials().key.hash()) {
     return refuse("this node has made that invitation: type starling join on the new host");
   }
-  // Without a link to the inviting member, that member has forgotten this node. Others may have
-  // been forgotten with it, and still be linked.
-  const bool is_return = invitation.cluster == secure_peers->cluster();
-  if (is_return && node->is_linked_to(invitation.key)) {
-    return reply_to.answer(
-        node::AdminResult{true, "this node is a member of that cluster already"});
-  }
+  const bool is_return = invitation.cluster == secure_peers->cluster_of_data();
   const auto status = node->status(loop.now());
   const auto& live = status.live_records;
   const auto records = std::accumulate(live.begin(), live.end(), std::uint64_t{0});
   if (records > 0 && !keeps_data) {
-    // No member refuses this node, so the inviting member is probably just down.
-    if (is_return && std::ranges::none_of(status.refused_peers, &node::RefusedPeer::was_dialled)) {
-      return reply_to.answer(node::AdminResult{
-          true, "as far as it knows, this node is a member of that cluster already"});
-    }
     return refuse(
         "this node holds data (" + std::to_string(records) +
         " records): to take it into the cluster, type starling join --keep-data INVITATION; "
         "otherwise start with an empty data directory");
   }
-  secure_peers->join(invitation, hello(), prng.fork("join"),
+  secure_peers->join(invitation, hello(), prng.fork("join"), inviter_wait,
                      [this, reply_to, refuse, is_return](core::Result<SecurePeers::Joined> joined) {
                        if (!joined) return refuse(joined.error().detail);
                        auto& [key, welcome, address] = *joined;
@@ -429,7 +500,8 @@ void Assembly::Inside::make_node() {
   options.id = identity.id;
   options.name = settings.name;
   options.address = told.text;
-  const auto& [id, key, secret, vouchers] = secure_peers->credentials();
+  const auto& [id, key, secret, vouchers, invitation, restored_from] = secure_peers->credentials();
+  options.invitation = invitation;
   options.key = key.hash();
   // After a change of key, the first signer is this node itself.
   const auto signer = identity::signer_of(vouchers, key.hash());
@@ -451,11 +523,11 @@ void Assembly::Inside::make_node() {
   options.sync_delay = settings.sync;
   options.disk = {.full = settings.disk_full_bytes, .tight = settings.disk_tight_bytes};
   options.scrub_period = std::chrono::days{settings.scrub_days};
-  if (is_backup_reader) options.first_start_timeout = {};
+  if (is_backup_reader || restored_from) options.first_start_timeout = {};
   node = std::make_unique<node::Node>(std::move(options), identity.persisted, *store,
                                       prng.fork("node"));
   identity.persisted = {};  // The node has copied it; free the memory.
-  secure_peers->follow(*node);
+  secure_peers->follow(*node, [this](const core::Notice& what) { notice(what); });
   driver = std::make_unique<Driver>(loop, *workers, *store, *node, outlets());
   rules = std::make_unique<FleetPolicy>(
       *workers, *store, version,
@@ -468,6 +540,7 @@ core::Result<void> Assembly::Inside::open_peers() {
   transport::LinkOptions options;
   options.cluster = secure_peers->cluster();
   options.self = hello();
+  options.silent_connections_max = silent_connections_max();
   links = std::make_unique<transport::LinkPool>(
       loop, std::move(options), secure_peers->security(), prng.fork("links"),
       [this](node::Event event) { driver->deliver(std::move(event)); });
@@ -536,6 +609,8 @@ core::Result<void> Assembly::Inside::open_clients() {
       resp::World{
           [this](node::Event event) {
             const bool makes_room = std::holds_alternative<node::ClientsHold>(event);
+            if (auto* const request = std::get_if<node::LocalAdmin>(&event))
+              end_restore_with(*request);
             driver->deliver(std::move(event));
             // Large buffers do not fit into the gaps that small records leave.
             if (makes_room) return_memory_now();
@@ -545,11 +620,11 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this](const node::OnReply& answer, const std::string& folder) {
             back_up(answer, folder);
           },
-          [this](std::uint16_t uses, std::chrono::seconds valid_for) {
-            return invite(uses, valid_for);
+          [this](const node::OnReply& answer, const resp::InvitationRequest& request) {
+            invite(answer, request);
           },
           [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                 bool keeps_data) { join(reply_to, invitation, keeps_data); },
+                 bool keeps_data) { join_unless_member(reply_to, invitation, keeps_data); },
           [this](const node::ReplyTo& reply_to) { rotate_key(reply_to); },
           [this] { return look(); }, [this] { return monitor.history().json(); },
           [this] {
@@ -718,6 +793,10 @@ void Assembly::Inside::introduce() {
             "this host has no address " + address.to_text() +
                 " yet: connections will work when an interface gets it"});
   }
+  if (secure_peers->credentials().restored_from) {
+    notice({core::Severity::warning, "start",
+            std::string{"this node was restored from a backup: "} + views::restored_advice});
+  }
   driver->start();
   housekeep();
 }
@@ -809,7 +888,7 @@ void Assembly::Inside::back_up(const node::OnReply& answer, const std::string& f
     answer(std::move(reply));
   };
   const auto status = node->status(loop.now());
-  Manifest manifest{.cluster = secure_peers->cluster(),
+  Manifest manifest{.cluster = secure_peers->cluster_of_data(),
                     .node = identity.id,
                     .name = settings.name,
                     .cut = status.cut,
@@ -856,6 +935,7 @@ void Assembly::Inside::housekeep() {
   log.on_time(loop.now());
   probe_store();
   look_at_addresses();
+  follow_roster();
   const auto measured = measure();
   const auto& status = measured.node;
   monitor.on_time(measured, loop.now());
@@ -952,6 +1032,7 @@ views::Measurements Assembly::Inside::measure() const {
   views::Measurements measured{.node = node->status(loop.now()), .daemon = {}};
   auto& daemon = measured.daemon;
   daemon.version = version;
+  daemon.is_restored = secure_peers->credentials().restored_from.has_value();
   const auto& served = clients->statistics();
   daemon.clients = clients->clients();
   daemon.client_buffer_bytes = clients->buffered_bytes();

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "app/credentials.h"
 #include "app/identity.h"
 #include "core/little_endian.h"
 #include "merkle/hash.h"
@@ -164,6 +165,23 @@ core::Result<void> prepare(const fs::path& data_dir, bool holds_backup) {
   return make_durable(data_dir);
 }
 
+// A restored store that had other members must join them. Any other begins a new cluster.
+core::Result<void> await_members(ports::Store& store, const std::string& data_dir,
+                                 const Manifest& manifest) {
+  const auto stored = store.read_meta(ports::Meta::introducers);
+  if (!stored) return std::unexpected(stored.error());
+  const auto known =
+      membership::Roster::decode(stored->value_or("")).value_or(membership::Roster{});
+  if (known.size() == (known.contains(manifest.node) ? 1U : 0U)) return {};
+  // A node purges nothing while it has a rejoin address other than its own. This host may have the
+  // address of any member, so all of them count.
+  ports::Batch batch;
+  batch.meta.emplace_back(ports::Meta::rejoin_addresses,
+                          node::encode_meta_lines(known.addresses_without({})));
+  if (auto written = write_durably(store, batch); !written) return written;
+  return set_restored_from(data_dir, manifest.cluster);
+}
+
 }
 
 std::string to_text(const Manifest& manifest) {
@@ -269,6 +287,9 @@ core::Result<Manifest> restore(const std::string& folder, const std::string& dat
     if (!store) return std::unexpected(store.error());
     if (auto renewed = renew_identity(**store); !renewed) {
       return std::unexpected(renewed.error());
+    }
+    if (auto noted = await_members(**store, data_dir, *manifest); !noted) {
+      return std::unexpected(noted.error());
     }
   }
   std::error_code error;

@@ -27,31 +27,20 @@ constexpr auto key_name = "node.key";
 constexpr auto next_key_name = "node.key.next";
 constexpr auto secret_name = "cluster.secret";
 constexpr auto next_secret_name = "cluster.secret.next";
-constexpr auto used_name = "invitations.used";
+constexpr auto joined_name = "joined-with";
+constexpr auto next_joined_name = "joined-with.next";
+constexpr auto restored_name = "restored-from";
 constexpr auto certificate_name = "clients.crt";
 constexpr auto certificate_key_name = "clients.key";
-constexpr std::size_t file_bytes_max = 1024 * 1024;
+constexpr std::size_t file_bytes_max = 3 * core::limits::welcome_bytes_max;  // Two rosters fit.
 constexpr std::size_t secret_bytes = 32;
 
 // None if there is no such file.
-core::Result<std::optional<core::Bytes>> read_private(const fs::path& path) {
-  std::error_code error;
-  if (!fs::exists(path, error) && !error) return std::nullopt;
-  auto bytes = config::read_file(path, file_bytes_max, config::Privacy::closed_to_others);
-  if (!bytes) return std::unexpected(bytes.error());
-  return std::move(*bytes);
-}
-
-core::Result<void> write_private(const fs::path& path, core::BytesView bytes) {
-  const fs::path draft = path.string() + ".draft";
-  const int file = open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  const auto size = static_cast<ssize_t>(bytes.size());
-  const bool is_written = file >= 0 && write(file, bytes.data(), bytes.size()) == size &&
-                          fsync(file) == 0 && rename(draft.c_str(), path.c_str()) == 0;
-  const int trouble = errno;
-  if (file >= 0) close(file);
-  if (is_written) return store::make_durable(path.parent_path());
-  return core::fail(core::Errc::io, path.string() + ": " + std::strerror(trouble));
+core::Result<std::optional<std::uint64_t>> read_id_file(const fs::path& path) {
+  const auto text = read_private(path);
+  if (!text) return std::unexpected(text.error());
+  if (!*text) return std::nullopt;
+  return core::from_hex(**text).value_or(0);
 }
 
 core::Result<std::optional<identity::NodeKey>> read_key(const fs::path& path) {
@@ -134,12 +123,51 @@ core::Result<core::Bytes> recall_secret(const fs::path& folder, bool may_be_miss
 
 }
 
+core::Result<std::optional<core::Bytes>> read_private(const fs::path& path) {
+  std::error_code error;
+  if (!fs::exists(path, error) && !error) return std::nullopt;
+  auto bytes = config::read_file(path, file_bytes_max, config::Privacy::closed_to_others);
+  if (!bytes) return std::unexpected(bytes.error());
+  return std::move(*bytes);
+}
+
+core::Result<void> write_private(const fs::path& path, core::BytesView bytes) {
+  const fs::path draft = path.string() + ".draft";
+  const int file = open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  const auto size = static_cast<ssize_t>(bytes.size());
+  const bool is_written = file >= 0 && write(file, bytes.data(), bytes.size()) == size &&
+                          fsync(file) == 0 && rename(draft.c_str(), path.c_str()) == 0;
+  const int trouble = errno;
+  if (file >= 0) close(file);
+  if (is_written) return store::make_durable(path.parent_path());
+  return core::fail(core::Errc::io, path.string() + ": " + std::strerror(trouble));
+}
+
+core::Result<void> set_restored_from(const std::string& data_dir,
+                                     std::optional<core::ClusterId> cluster) {
+  const auto path = fs::path{data_dir} / restored_name;
+  if (cluster) return write_private(path, core::to_hex(cluster->value));
+  std::error_code error;
+  if (fs::remove(path, error)) return store::make_durable(data_dir);
+  if (error) return core::fail(core::Errc::io, path.string() + ": " + error.message());
+  return {};
+}
+
+core::Bytes hash_of_key_file(const std::string& data_dir) {
+  const auto key = read_key(fs::path{data_dir} / key_name);
+  return key && *key ? (*key)->hash() : core::Bytes{};
+}
+
 // The store has this key hash. If it is that of the next key, a change was interrupted, or has just
 // ended.
 core::Result<void> finish_change(const std::string& data_dir, core::BytesView key) {
   const fs::path folder{data_dir};
   const auto next = read_key(folder / next_key_name);
   if (!next || !*next || (*next)->hash() != key) return {};  // A damaged one is replaced later.
+  if (std::error_code error; fs::exists(folder / next_secret_name, error)) {  // It has joined.
+    if (auto done = set_restored_from(data_dir, std::nullopt); !done) return done;
+    if (auto done = put_in_place(folder, next_joined_name, joined_name); !done) return done;
+  }
   // The key last: until then the change can be repeated.
   if (auto done = put_in_place(folder, next_secret_name, secret_name); !done) return done;
   return put_in_place(folder, next_key_name, key_name);
@@ -176,7 +204,17 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
   if (!secret) return std::unexpected(secret.error());
   auto vouchers = read_bytes(store, ports::Meta::voucher);
   if (!vouchers) return std::unexpected(vouchers.error());
-  return Credentials{{*origin}, *std::move(*key), *std::move(secret), *std::move(vouchers)};
+  const auto invitation = read_id_file(folder / joined_name);
+  if (!invitation) return std::unexpected(invitation.error());
+  const auto restored = read_id_file(folder / restored_name);
+  if (!restored) return std::unexpected(restored.error());
+  Credentials credentials{{*origin},
+                          *std::move(*key),
+                          *std::move(secret),
+                          *std::move(vouchers),
+                          invitation->value_or(0)};
+  if (*restored) credentials.restored_from = core::ClusterId{**restored};
+  return credentials;
 }
 
 core::Result<void> discard_next_key(const std::string& data_dir, const Credentials& present) {
@@ -198,7 +236,10 @@ core::Result<Credentials> prepare_rotation(const std::string& data_dir,
   constexpr auto bytes_max = limits::vouchers_max * identity::voucher_bytes;
   *vouchers += present.vouchers;
   if (vouchers->size() > bytes_max) vouchers->resize(bytes_max);
-  return Credentials{present.id, *fresh, present.secret, *std::move(vouchers)};
+  auto next = present;
+  next.key = *fresh;
+  next.vouchers = *std::move(vouchers);
+  return next;
 }
 
 core::Result<identity::NodeKey> next_key(const std::string& data_dir) {
@@ -213,10 +254,13 @@ core::Result<identity::NodeKey> next_key(const std::string& data_dir) {
   return fresh;
 }
 
-core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret) {
+core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret,
+                                    std::uint64_t invitation) {
   if (secret.size() != secret_bytes) {
     return core::fail(core::Errc::malformed, "the member has sent no secret of its cluster");
   }
+  auto noted = write_private(fs::path{data_dir} / next_joined_name, core::to_hex(invitation));
+  if (!noted) return noted;
   return write_private(fs::path{data_dir} / next_secret_name, secret);
 }
 
@@ -256,20 +300,6 @@ core::Result<identity::Certificate> recall_client_certificate(
     }
   }
   return made;
-}
-
-core::Result<core::Bytes> admit(const std::string& data_dir, const Credentials& ours,
-                                core::BytesView pass, core::BytesView joiner_key,
-                                core::WallTime now) {
-  const auto path = fs::path{data_dir} / used_name;
-  const auto used = read_private(path);
-  if (!used) return std::unexpected(used.error());
-  identity::Passes passes{ours.key, used->value_or(core::Bytes{})};
-  if (auto fine = passes.use(pass, joiner_key, now); !fine) return std::unexpected(fine.error());
-  if (auto written = write_private(path, passes.encode()); !written) {
-    return std::unexpected(written.error());
-  }
-  return identity::make_voucher(ours.key, ours.id, joiner_key);
 }
 
 }

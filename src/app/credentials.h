@@ -5,11 +5,16 @@
 //   node.key            the key; the store has its hash
 //   cluster.secret      32 bytes, equal on all members; it keys the hashes of the Merkle tree
 //   node.key.next, …    what the node changes to; renamed when the store has the hash of that key
-//   invitations.used    see identity/invitation.h
+//   invitations         those that this node has made: invitations.h
+//   joined-with         the id of the invitation that this host has used last
+//   restored-from       the id of the cluster that a restored store has yet to join
+//   identity.copy       see identity_copy.h
 //   clients.crt, .key   the certificate for applications, if the operator names no other
 //
 // All functions block.
 
+#include <filesystem>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,8 +32,22 @@ struct Credentials {
   core::NodeId id;
   identity::NodeKey key;
   core::Bytes secret;
-  core::Bytes vouchers;  // For peers that do not know the key yet; may be empty.
+  core::Bytes vouchers;          // For peers that do not know the key yet; may be empty.
+  std::uint64_t invitation = 0;  // The id of the one that this host has used last; 0: none.
+  // Set while a restored store waits to join this cluster. Meanwhile `secret` is a new one.
+  std::optional<core::ClusterId> restored_from{};
 };
+
+// Files that only the daemon's user can read. None: there is no such file. A write is atomic and
+// durable.
+core::Result<std::optional<core::Bytes>> read_private(const std::filesystem::path& path);
+core::Result<void> write_private(const std::filesystem::path& path, core::BytesView bytes);
+
+// See Credentials::restored_from. None: the store begins a new cluster.
+core::Result<void> set_restored_from(const std::string& data_dir,
+                                     std::optional<core::ClusterId> cluster);
+// The hash of the key in node.key; empty if there is none.
+core::Bytes hash_of_key_file(const std::string& data_dir);
 
 // Reads the credentials. Makes those that are missing, and gives the store an id that belongs to
 // the key: a new store, a restored one, and one whose node has asked for a new id.
@@ -44,8 +63,9 @@ core::Result<void> finish_change(const std::string& data_dir, core::BytesView ke
 // The key for the next id of this node. It is kept until it is used, so that an invitation can be
 // shown again when the answer got lost.
 core::Result<identity::NodeKey> next_key(const std::string& data_dir);
-// Keeps the secret of the cluster that this node is about to join.
-core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret);
+// Keeps the secret of the cluster that this node is about to join, and the id of the invitation.
+core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret,
+                                    std::uint64_t invitation = 0);
 
 // Turns the store into that of a new member, as node::Welcomed does. The node must not be running.
 // `key`: the hash of the new member's key.
@@ -55,10 +75,5 @@ core::Result<void> join_as(ports::Store& store, core::BytesView key, const wire:
 // Makes the certificate if there is none. Operators give `clients.crt` to the clients.
 core::Result<identity::Certificate> recall_client_certificate(
     const std::string& data_dir, const std::string& title, const std::vector<std::string>& names);
-
-// Uses an invitation of this node, durably, and vouches for the joiner. For one thread at a time.
-core::Result<core::Bytes> admit(const std::string& data_dir, const Credentials& ours,
-                                core::BytesView pass, core::BytesView joiner_key,
-                                core::WallTime now);
 
 }

@@ -1,7 +1,5 @@
 #include "app/secure_peers.h"
 
-#include <algorithm>
-#include <iterator>
 #include <optional>
 #include <utility>
 
@@ -10,9 +8,7 @@
 namespace starling::app {
 namespace {
 
-constexpr std::size_t jobs_max = 256;
-// Of an invitation. A host that joins waits some seconds for each one that does not answer.
-constexpr std::ptrdiff_t addresses_max = 4;
+constexpr std::size_t jobs_max = 512;
 
 }
 
@@ -46,11 +42,22 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                 .workers = workers_,
                 .channels = channels_,
                 .voucher = credentials_.vouchers,
-                .trust_of = [this](core::NodeId id,
-                                   core::BytesView key) { return node_->trust_of(id, key); },
+                .trust_of =
+                    [this](core::NodeId id, core::BytesView key) {
+                      // The roster of a backup may list hosts that were expelled since.
+                      return credentials_.restored_from ? node::PeerTrust::stranger
+                                                        : node_->trust_of(id, key);
+                    },
                 .welcome =
                     [this](core::Bytes pass, core::Bytes joiner_key, auto answer) {
                       welcome(std::move(pass), std::move(joiner_key), std::move(answer));
+                    },
+                .secret = credentials_.secret,
+                .key = credentials_.key.hash(),
+                .take_inviter =
+                    [this](std::unique_ptr<net::ByteStream>& stream, core::BytesView first) {
+                      return attempt_ && attempt_->enrolment && attempt_->key &&
+                             attempt_->enrolment->take(stream, first);
                     }} {}
 
 SecurePeers::~SecurePeers() = default;
@@ -59,37 +66,56 @@ core::ClusterId SecurePeers::cluster() const {
   return merkle::DigestKey{credentials_.secret}.cluster_id();
 }
 
-std::string SecurePeers::invite(std::uint16_t uses, std::chrono::seconds valid_for,
-                                const std::vector<std::string>& addresses) const {
-  const core::WallTime until{loop_.now().wall.ms + std::chrono::milliseconds{valid_for}.count()};
-  const auto last = addresses.begin() + std::min(std::ssize(addresses), addresses_max);
-  return identity::to_line({.cluster = cluster(),
-                            .key = credentials_.key.hash(),
-                            .pass = identity::Passes{credentials_.key, {}}.make(uses, until),
-                            .addresses = {addresses.begin(), last}});
+core::Result<void> SecurePeers::begin_new_cluster() {
+  if (auto done = set_restored_from(data_dir_, std::nullopt); !done) return done;
+  credentials_.restored_from.reset();
+  return {};
+}
+
+void SecurePeers::follow(const node::Node& node, Invitations::OnNotice on_notice) {
+  node_ = &node;
+  invitations_ = std::make_unique<Invitations>(loop_, workers_, data_dir_, credentials_,
+                                               node.roster(), std::move(on_notice));
 }
 
 void SecurePeers::welcome(core::Bytes pass, core::Bytes joiner_key,
                           std::move_only_function<void(wire::Welcome)> answer) {
-  auto voucher = std::make_shared<core::Result<core::Bytes>>();  // Filled by the worker.
-  auto shared_answer =
-      std::make_shared<std::move_only_function<void(wire::Welcome)>>(std::move(answer));
-  const bool is_taken = workers_.submit(
-      [this, voucher, pass = std::move(pass), joiner_key = std::move(joiner_key),
-       ours = credentials_,
-       now = loop_.now().wall] { *voucher = admit(data_dir_, ours, pass, joiner_key, now); },
-      [this, voucher, shared_answer] {
-        if (!*voucher) return (*shared_answer)({.refusal = voucher->error().detail});
-        (*shared_answer)({.refusal = {},
-                          .secret = credentials_.secret,
-                          .roster = node_->encoded_roster(),
-                          .voucher = *std::move(*voucher)});
-      });
-  if (!is_taken) (*shared_answer)({.refusal = "the member is busy, try again"});
+  if (pass == identity::membership_question) {
+    const bool is_member = security_.trust_of({}, joiner_key) == node::PeerTrust::member;
+    return answer({.refusal = std::string{is_member ? identity::membership_confirmed
+                                                    : identity::membership_denied}});
+  }
+  auto on_voucher = [this, answer = std::move(answer)](Invitations::Outcome voucher) mutable {
+    if (!voucher) return answer({.refusal = voucher.error().detail});
+    answer({.refusal = {},
+            .secret = credentials_.secret,
+            .roster = node_->encoded_roster(),
+            .voucher = *std::move(voucher)});
+  };
+  invitations_->admit(std::move(pass), std::move(joiner_key), std::move(on_voucher));
+}
+
+void SecurePeers::ask_membership(identity::Invitation invitation, const wire::Hello& self,
+                                 const core::Prng& prng,
+                                 std::move_only_function<void(core::Result<bool>)> done) {
+  if (attempt_ || has_joined_ || next_) {
+    return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
+  }
+  invitation.pass = identity::membership_question;
+  auto on_answer = [this, done = std::move(done)](transport::Enrolment::Outcome answer) mutable {
+    attempt_.reset();
+    const auto said = answer ? core::Error{core::Errc::unexpected, "no answer"} : answer.error();
+    if (said.detail == identity::membership_confirmed) return done(true);
+    if (said.detail == identity::membership_denied) return done(false);
+    done(std::unexpected(said));
+  };
+  attempt_ = std::make_unique<Attempt>(invitation, self, prng);
+  attempt_->enrolment = std::make_unique<transport::Enrolment>(loop_, workers_, *tls_, invitation,
+                                                               self, prng, std::move(on_answer));
 }
 
 void SecurePeers::join(const identity::Invitation& invitation, const wire::Hello& self,
-                       const core::Prng& prng, Joining done) {
+                       const core::Prng& prng, core::Duration wait, Joining done) {
   if (attempt_ || has_joined_ || next_) {
     return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
   }
@@ -106,13 +132,13 @@ void SecurePeers::join(const identity::Invitation& invitation, const wire::Hello
         attempt_->key = *std::move(key);
         attempt_->tls = *std::move(tls);
       },
-      [this, trouble] {
+      [this, trouble, wait] {
         if (!*trouble) return end_attempt(std::unexpected(trouble->error()));
         auto& attempt = *attempt_;
         attempt.self.node = attempt.key->id();
         attempt.enrolment = std::make_unique<transport::Enrolment>(
             loop_, workers_, *attempt.tls, attempt.invitation, attempt.self, attempt.prng,
-            [this](core::Result<wire::Welcome> welcome) { on_welcome(std::move(welcome)); });
+            [this](core::Result<wire::Welcome> welcome) { on_welcome(std::move(welcome)); }, wait);
       });
   if (!is_taken) end_attempt(core::fail(core::Errc::refused, "this node is busy, try again"));
 }
@@ -122,7 +148,10 @@ void SecurePeers::on_welcome(core::Result<wire::Welcome> welcome) {
   auto kept = std::make_shared<core::Result<void>>();  // Filled by the worker.
   auto secret = welcome->secret;
   const bool is_taken = workers_.submit(
-      [this, kept, secret = std::move(secret)] { *kept = keep_next_secret(data_dir_, secret); },
+      [this, kept, secret = std::move(secret),
+       id = identity::id_of_pass(attempt_->invitation.pass)] {
+        *kept = keep_next_secret(data_dir_, secret, id);
+      },
       [this, kept, welcome = *std::move(welcome)]() mutable {
         if (!*kept) return end_attempt(std::unexpected(kept->error()));
         end_attempt(
@@ -182,6 +211,7 @@ void SecurePeers::use_key(std::move_only_function<void()> done) {
         tls_ = std::move(*tls);
         security_.tls = tls_.get();
         security_.voucher = credentials_.vouchers;
+        security_.key = credentials_.key.hash();
         done();
       }));
 }

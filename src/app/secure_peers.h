@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "app/credentials.h"
+#include "app/invitations.h"
 #include "core/prng.h"
 #include "core/result.h"
 #include "identity/invitation.h"
@@ -27,17 +28,26 @@ class SecurePeers {
                                                          std::string data_dir);
 
   const Credentials& credentials() const { return credentials_; }
+  // The cluster whose secret this node has.
   core::ClusterId cluster() const;
+  // The cluster to which the data belongs. It differs while a restored store waits to join.
+  core::ClusterId cluster_of_data() const { return credentials_.restored_from.value_or(cluster()); }
+  // Blocks. A restored store stops waiting, and begins a new cluster.
+  core::Result<void> begin_new_cluster();
 
   // From now on the roster of `node` decides who may link. Called before links are made; the node
   // outlives them.
-  void follow(const node::Node& node) { node_ = &node; }
+  void follow(const node::Node& node, Invitations::OnNotice on_notice);
   const transport::Security& security() const { return security_; }
   transport::SealedChannels& channels() { return channels_; }
 
-  // The line that `starling join` wants on another host. `addresses`: where it may reach this node.
-  std::string invite(std::uint16_t uses, std::chrono::seconds valid_for,
-                     const std::vector<std::string>& addresses) const;
+  // Valid after follow().
+  Invitations& invitations() { return *invitations_; }
+
+  // Asks the inviting member whether this node is in its roster. Does not use the invitation.
+  void ask_membership(identity::Invitation invitation, const wire::Hello& self,
+                      const core::Prng& prng,
+                      std::move_only_function<void(core::Result<bool>)> done);
 
   struct Joined {
     core::Bytes key;  // The hash of this node's next key.
@@ -47,8 +57,9 @@ class SecurePeers {
   using Joining = std::move_only_function<void(core::Result<Joined>)>;
   // Shows the invitation to the member that made it. One attempt at a time. Its caller has the
   // store take over what `done` receives, and restarts. `self`: name and address of this node.
+  // If the member cannot be dialled, waits for `wait` until it dials this host.
   void join(const identity::Invitation& invitation, const wire::Hello& self, const core::Prng& prng,
-            Joining done);
+            core::Duration wait, Joining done);
 
   // Makes another key for this node. The node stores what `done` receives, then asks for use_key().
   using Rotating = std::move_only_function<void(core::Result<node::KeyRotated>)>;
@@ -80,6 +91,7 @@ class SecurePeers {
   transport::SealedChannels channels_;
   transport::Security security_;
   const node::Node* node_ = nullptr;
+  std::unique_ptr<Invitations> invitations_;
   std::unique_ptr<Attempt> attempt_;  // The running attempt to join another cluster.
   bool has_joined_ = false;           // The process is about to restart as a member of it.
 };

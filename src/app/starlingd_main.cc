@@ -85,9 +85,10 @@ int restore(int argc, char** argv) {
   if (!restored) return complain(restored.error().detail, exit_code_of(restored.error()));
   if (restored->checksum.empty()) std::puts("the backup has no checksum, so it was not verified");
   std::printf(
-      "restored the data of %s (%s) into %s\nthe node will join under a new id; if no other host "
-      "runs under the old id, then run: starling forget %s\nit also needs an invitation: type "
-      "starling invite on a member, and starling join --keep-data here\n",
+      "restored the data of %s (%s) into %s\nthe node will join under a new id. If it had other "
+      "members, type starling invite on one of them, and starling join --keep-data INVITATION "
+      "here; only if all are lost: starling adopt\n"
+      "after the join, if no other host runs under the old id: starling forget %s\n",
       restored->name.c_str(), starling::core::to_text(restored->node).c_str(), data_dir.c_str(),
       starling::core::to_text(restored->node).c_str());
   return 0;

@@ -91,30 +91,39 @@ core::Result<Invitation> parse_invitation(std::string_view line) {
 
 // ---- passes -------------------------------------------------------------------------------------
 
-Passes::Passes(const NodeKey& key, core::BytesView used)
-    : secret_{key.secret_for("starling/pass/v1")} {
+std::uint64_t id_of_pass(core::BytesView pass) {
+  return core::from_little_endian(pass.substr(0, 8));
+}
+
+Passes::Passes(const NodeKey& key, core::BytesView stored)
+    : secret_{key.secret_for("starling/pass/v1")}, key_hash_{key.hash()} {
+  if (!stored.starts_with(key_hash_)) return;
+  stored.remove_prefix(key_hash_.size());
   const auto take = [&](std::size_t width) {
-    const auto number = core::from_little_endian(used.substr(0, width));
-    used.remove_prefix(std::min(width, used.size()));
+    const auto number = core::from_little_endian(stored.substr(0, width));
+    stored.remove_prefix(std::min(width, stored.size()));
     return number;
   };
-  while (!used.empty()) {
-    const auto number = take(8);
-    auto& pass = used_[number];
-    pass.until = {static_cast<std::int64_t>(take(8))};
-    for (auto joiners = take(2); joiners > 0 && !used.empty(); --joiners) {
-      pass.joiners.push_back(take(8));
+  while (!stored.empty()) {
+    auto& entry = entries_[take(8)];
+    entry.until = {static_cast<std::int64_t>(take(8))};
+    entry.uses_left = static_cast<std::uint16_t>(take(2));
+    entry.state = static_cast<State>(take(1));
+    for (auto hosts = take(4); hosts > 0 && !stored.empty(); --hosts) {
+      entry.hosts.insert(core::NodeId{take(8)});
     }
   }
 }
 
 core::Bytes Passes::encode() const {
-  core::Bytes bytes;
-  for (const auto& [number, pass] : used_) {
-    bytes += core::little_endian(number);
-    bytes += core::little_endian(static_cast<std::uint64_t>(pass.until.ms));
-    core::append_little_endian(bytes, pass.joiners.size(), 2);
-    for (const auto joiner : pass.joiners) bytes += core::little_endian(joiner);
+  auto bytes = key_hash_;
+  for (const auto& [id, entry] : entries_) {
+    bytes += core::little_endian(id);
+    bytes += core::little_endian(static_cast<std::uint64_t>(entry.until.ms));
+    core::append_little_endian(bytes, entry.uses_left, 2);
+    core::append_little_endian(bytes, static_cast<std::uint64_t>(entry.state), 1);
+    core::append_little_endian(bytes, entry.hosts.size(), 4);
+    for (const auto host : entry.hosts) bytes += core::little_endian(host.value);
   }
   return bytes;
 }
@@ -123,16 +132,16 @@ core::Bytes Passes::code_of(core::BytesView terms) const {
   return hmac_sha256(secret_, terms).substr(0, code_bytes);
 }
 
-core::Bytes Passes::make(std::uint16_t uses, core::WallTime until) const {
+core::Bytes Passes::make(std::uint16_t uses, core::WallTime until) {
   auto terms = random_bytes(8);
   core::append_little_endian(terms, static_cast<std::uint64_t>(until.ms), 6);
   core::append_little_endian(terms, uses, 2);
+  entries_[id_of_pass(terms)] = {until, uses};
   return terms + code_of(terms);
 }
 
 core::Result<void> Passes::use(core::BytesView pass, core::BytesView joiner_key,
                                core::WallTime now) {
-  std::erase_if(used_, [&](const auto& used) { return used.second.until < now; });
   const auto terms = pass.substr(0, terms_bytes);
   // This comparison need not take constant time: every try costs a handshake.
   if (pass.size() != pass_bytes || pass.substr(terms_bytes) != code_of(terms)) {
@@ -140,17 +149,52 @@ core::Result<void> Passes::use(core::BytesView pass, core::BytesView joiner_key,
   }
   const core::WallTime until{
       static_cast<std::int64_t>(core::from_little_endian(terms.substr(8, 6)))};
-  const auto uses = core::from_little_endian(terms.substr(14, 2));
   if (until < now) return fail(Errc::refused, "the invitation has expired: make a new one");
-  auto& used = used_[core::from_little_endian(terms.substr(0, 8))];
-  used.until = until;
-  const auto joiner = id_of_key(joiner_key).value;
-  if (std::ranges::contains(used.joiners, joiner)) return {};
-  if (used.joiners.size() >= uses) {
+  const auto found = entries_.find(id_of_pass(pass));
+  if (found == entries_.end() || found->second.state == State::revoked) {
+    return fail(Errc::refused, "the invitation was revoked: make a new one");
+  }
+  auto& entry = found->second;
+  if (entry.state != State::open) {
+    return fail(
+        Errc::refused,
+        "the invitation has ended, because a host that used it was expelled: make a new one");
+  }
+  const auto joiner = id_of_key(joiner_key);
+  if (entry.hosts.contains(joiner)) return {};
+  if (entry.uses_left == 0) {
     return fail(Errc::refused, "the invitation was used already: make a new one");
   }
-  used.joiners.push_back(joiner);
+  --entry.uses_left;
+  entry.hosts.insert(joiner);
   return {};
+}
+
+bool Passes::revoke(std::uint64_t id) {
+  const auto found = entries_.find(id);
+  if (found == entries_.end()) return false;
+  found->second.state = State::revoked;
+  return true;
+}
+
+void Passes::add_host(std::uint64_t id, core::NodeId host) {
+  if (const auto found = entries_.find(id); found != entries_.end())
+    found->second.hosts.insert(host);
+}
+
+std::vector<std::uint64_t> Passes::end_for(const std::set<core::NodeId>& expelled) {
+  const auto is_expelled = [&](core::NodeId host) { return expelled.contains(host); };
+  std::vector<std::uint64_t> ended;
+  for (auto& [id, entry] : entries_) {
+    if (entry.state != State::open || std::ranges::none_of(entry.hosts, is_expelled)) continue;
+    entry.state = State::host_expelled;
+    ended.push_back(id);
+  }
+  return ended;
+}
+
+void Passes::remove_expired(core::WallTime now) {
+  std::erase_if(entries_, [now](const auto& entry) { return entry.second.until < now; });
 }
 
 // ---- vouchers: id and public key of the signer, signature

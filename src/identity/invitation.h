@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,29 +31,51 @@ struct Invitation {
 std::string to_line(const Invitation& invitation);
 core::Result<Invitation> parse_invitation(std::string_view line);
 
-// Makes the passes of one member and checks them. Only used passes are remembered.
+// The public name of an invitation: the random number in its pass.
+std::uint64_t id_of_pass(core::BytesView pass);
+
+// A node shows this instead of a pass to learn whether its key is in the peer's roster. The peer
+// always refuses, with one of the two answers.
+inline constexpr std::string_view membership_question = "member?";
+inline constexpr std::string_view membership_confirmed = "member";
+inline constexpr std::string_view membership_denied = "no member";
+
+// The passes that one member has made with its present key. No other pass is valid.
 class Passes {
  public:
-  // `used`: what encode() returned in an earlier run.
-  Passes(const NodeKey& key, core::BytesView used);
+  enum class State : std::uint8_t { open, revoked, host_expelled };
+  struct Entry {
+    core::WallTime until;
+    std::uint16_t uses_left = 0;
+    State state = State::open;
+    std::set<core::NodeId> hosts{};  // All ids of the hosts that have used it.
+  };
+
+  // `stored`: what encode() returned in an earlier run. Ignored if that had another key.
+  Passes(const NodeKey& key, core::BytesView stored);
 
   // `uses`: how many hosts may join with it, 1 to passes_uses_max.
-  core::Bytes make(std::uint16_t uses, core::WallTime until) const;
+  core::Bytes make(std::uint16_t uses, core::WallTime until);
   // Uses the pass for the host with this key. The same host may repeat it, since an answer can get
   // lost. Store encode() before you answer the host. The error is a sentence for people.
   core::Result<void> use(core::BytesView pass, core::BytesView joiner_key, core::WallTime now);
+  // False if there is no such pass.
+  bool revoke(std::uint64_t id);
+  // A host that has used the pass `id` is now known as `host`.
+  void add_host(std::uint64_t id, core::NodeId host);
+  // Ends the passes that one of these hosts has used. Returns the ids of those that were open.
+  std::vector<std::uint64_t> end_for(const std::set<core::NodeId>& expelled);
+  void remove_expired(core::WallTime now);
+
+  const std::map<std::uint64_t, Entry>& entries() const { return entries_; }
   core::Bytes encode() const;
 
  private:
-  struct Used {
-    core::WallTime until;
-    std::vector<std::uint64_t> joiners;  // The beginnings of their key hashes.
-  };
-
   core::Bytes code_of(core::BytesView terms) const;
 
   core::Bytes secret_;
-  std::map<std::uint64_t, Used> used_;  // By the pass's random number.
+  core::Bytes key_hash_;
+  std::map<std::uint64_t, Entry> entries_;  // By id.
 };
 
 inline constexpr std::uint16_t passes_uses_max = 4096;

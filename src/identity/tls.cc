@@ -340,10 +340,12 @@ struct Tls::Inside {
   std::shared_ptr<Resumption> resumption = std::make_shared<Resumption>();
 
   std::shared_ptr<TlsSession> session(SSL_CTX* context, void (*set_side)(SSL*),
-                                      const std::string& address) const {
+                                      const std::string& address,
+                                      const std::string& server_name = {}) const {
     auto made = std::make_unique<TlsSession::Inside>(context, address);
     made->resumption = resumption;
     set_side(made->ssl.get());
+    if (!server_name.empty()) SSL_set_tlsext_host_name(made->ssl.get(), server_name.c_str());
     return std::make_shared<TlsSession>(std::move(made));
   }
 };
@@ -368,8 +370,9 @@ std::shared_ptr<TlsSession> Tls::accept() {
   return inside_->session(inside_->accepting.get(), SSL_set_accept_state, "");
 }
 
-std::shared_ptr<TlsSession> Tls::connect(const std::string& address) {
-  return inside_->session(inside_->connecting.get(), SSL_set_connect_state, address);
+std::shared_ptr<TlsSession> Tls::connect(const std::string& address,
+                                         const std::string& server_name) {
+  return inside_->session(inside_->connecting.get(), SSL_set_connect_state, address, server_name);
 }
 
 }

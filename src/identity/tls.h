@@ -105,8 +105,10 @@ class Tls {
   ~Tls();
 
   std::shared_ptr<TlsSession> accept();
-  // `address` names the peer, to find the secret of an earlier connection.
-  std::shared_ptr<TlsSession> connect(const std::string& address);
+  // `address` names the peer, to find the secret of an earlier connection. `server_name` is sent
+  // in clear, unless it is empty.
+  std::shared_ptr<TlsSession> connect(const std::string& address,
+                                      const std::string& server_name = {});
 
   struct Inside;
   explicit Tls(std::unique_ptr<Inside> inside);  // For make().

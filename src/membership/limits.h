@@ -8,6 +8,8 @@ namespace starling::membership::limits {
 // Ids that were forgotten. They are never dropped: each one keeps a lost or stolen host out. Enough
 // for five years if nine hosts lose their disks every day; 32 bytes each.
 inline constexpr std::size_t roster_forgotten_max = 16 * 1024;
+// For this many recently forgotten nodes, a roster also says who has forgotten them.
+inline constexpr std::size_t roster_removals_max = 256;
 
 // The share of membership updates in a datagram. The rest is reserved for the header and the
 // heartbeat.

@@ -116,6 +116,7 @@ struct Contact {
   core::Bytes key{};       // SHA-256 of its public key. Empty while it is not known.
   core::NodeId inviter{};  // The member that vouched for it; zero: none, or not known.
   std::vector<KeyChange> key_changes{};
+  std::uint64_t invitation = 0;  // The id of the invitation that its host has used last; 0: none.
   friend bool operator==(const Contact&, const Contact&) = default;
 };
 
@@ -126,14 +127,23 @@ struct RosterEntry {
   core::Bytes key{};
   core::NodeId inviter{};
   std::vector<KeyChange> key_changes{};
+  std::uint64_t invitation = 0;
   friend bool operator==(const RosterEntry&, const RosterEntry&) = default;
 };
 
-// A roster as it is sent. Both lists are in order of ids.
+// The member on which a node was forgotten. For the log; not covered by the roster hash.
+struct Removal {
+  core::NodeId id;
+  core::NodeId by;
+  friend bool operator==(const Removal&, const Removal&) = default;
+};
+
+// A roster as it is sent. Members and forgotten ids are in order of ids.
 struct RosterContents {
   core::NodeId history_id{};
   std::vector<RosterEntry> entries{};  // One entry for each member.
   std::vector<stability::MembershipInterval> forgotten{};
+  std::vector<Removal> removals{};
   friend bool operator==(const RosterContents&, const RosterContents&) = default;
 };
 

@@ -17,7 +17,8 @@
 namespace starling::membership {
 namespace {
 
-constexpr char format = 6;
+constexpr char format = 7;
+constexpr char format_without_invitations = 6;
 constexpr char format_without_expulsions = 5;
 constexpr std::size_t number_bytes = 8;
 static_assert(core::limits::node_name_bytes_max <= 0xFF);
@@ -26,10 +27,11 @@ static_assert(core::limits::roster_members_max <= 0xFFFF);
 static_assert(forgotten_held_max <= 0xFFFF);
 static_assert(core::limits::key_changes_max <= 0xFF);
 constexpr std::size_t entry_bytes_max =
-    4 * number_bytes + 5 + core::limits::node_name_bytes_max + core::limits::address_bytes_max +
+    5 * number_bytes + 5 + core::limits::node_name_bytes_max + core::limits::address_bytes_max +
     core::limits::key_hash_bytes + core::limits::key_changes_max * 2 * number_bytes;
 static_assert(core::limits::roster_members_max * entry_bytes_max +
-                  forgotten_held_max * (4 * number_bytes + 1) + core::limits::hello_bytes_max <
+                  forgotten_held_max * (4 * number_bytes + 1) +
+                  limits::roster_removals_max * 2 * number_bytes + core::limits::hello_bytes_max <
               core::limits::welcome_bytes_max);
 
 // Reads fields from the front. After the first field that is cut short, all others are empty.
@@ -146,6 +148,22 @@ Roster::Shared& Roster::to_change() {
   return *shared_;
 }
 
+void Roster::Shared::add_removals(const std::map<core::NodeId, core::NodeId>& more) {
+  removals.insert(more.begin(), more.end());
+  std::erase_if(removals, [this](const auto& one) {
+    return !one.second || !history.is_forgotten(one.first);
+  });
+  const auto end_of = [this](const auto& one) { return history.find(one.first)->until; };
+  while (removals.size() > limits::roster_removals_max) {
+    removals.erase(std::ranges::min_element(removals, {}, end_of));
+  }
+}
+
+core::NodeId Roster::forgotten_by(core::NodeId id) const {
+  const auto found = shared_->removals.find(id);
+  return found == shared_->removals.end() ? core::NodeId{} : found->second;
+}
+
 core::Result<Roster> Roster::from(RosterContents contents) {
   std::vector<stability::MembershipInterval> members;
   for (const auto& entry : contents.entries) {
@@ -153,7 +171,8 @@ core::Result<Roster> Roster::from(RosterContents contents) {
     members.push_back(entry.interval);
   }
   Roster roster;
-  auto& [membership_history, contacts] = *roster.shared_;
+  auto& membership_history = roster.shared_->history;
+  auto& contacts = roster.shared_->contacts;
   const bool are_members = std::ranges::all_of(members, &stability::MembershipInterval::is_member);
   const bool is_any_member =
       std::ranges::any_of(contents.forgotten, &stability::MembershipInterval::is_member);
@@ -169,10 +188,14 @@ core::Result<Roster> Roster::from(RosterContents contents) {
   if (auto fine = check_size(membership_history); !fine) return std::unexpected{fine.error()};
   membership_history.set_history_id(contents.history_id);
   contacts.reserve(members.size());
-  for (auto& [interval, name, address, key, inviter, key_changes] : contents.entries) {
+  for (auto& [interval, name, address, key, inviter, key_changes, invitation] : contents.entries) {
     contacts.emplace(interval.id, {interval.id, std::move(name), std::move(address), std::move(key),
-                                   inviter, std::move(key_changes)});
+                                   inviter, std::move(key_changes), invitation});
   }
+  std::map<core::NodeId, core::NodeId> removals;
+  for (const auto& [id, by] : contents.removals | std::views::take(limits::roster_removals_max))
+    removals.emplace(id, by);
+  roster.shared_->add_removals(removals);
   return roster;
 }
 
@@ -233,6 +256,7 @@ core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sen
                                      const PartHashes& theirs) const {
   auto whole = this->contents(~sent);
   whole.history_id = contents.history_id;
+  whole.removals.insert(whole.removals.begin(), contents.removals.begin(), contents.removals.end());
   const auto add = [](auto& ours, const auto& more, auto id_of) {
     const auto added = ours.insert(ours.end(), more.begin(), more.end());
     std::ranges::sort(added, ours.end(), {}, id_of);
@@ -255,7 +279,11 @@ RosterContents Roster::contents(PartSet parts) const {
   for (const auto& [id, contact] : contacts()) {
     if (!is_in(parts, id)) continue;
     contents.entries.push_back({*membership_history().find(id), contact.name, contact.address,
-                                contact.key, contact.inviter, contact.key_changes});
+                                contact.key, contact.inviter, contact.key_changes,
+                                contact.invitation});
+  }
+  for (const auto& [id, by] : shared_->removals) {
+    if (is_in(parts, id)) contents.removals.push_back({id, by});
   }
   return contents;
 }
@@ -273,10 +301,12 @@ core::Result<void> Roster::follow(stability::MembershipHistory membership_histor
     contact = here != nullptr ? *here : there != nullptr ? *there : Contact{id};
     if (there == nullptr) continue;
     if (contact.address.empty()) contact.address = there->address;
+    if (contact.invitation == 0) contact.invitation = there->invitation;
     combine_keys(contact, *there);
   }
   // Equal rosters go on sharing their memory.
-  Shared next{std::move(membership_history), std::move(followed)};
+  Shared next{std::move(membership_history), std::move(followed), shared_->removals};
+  next.add_removals(theirs.shared_->removals);
   if (next != *shared_) shared_ = std::make_shared<Shared>(std::move(next));
   return {};
 }
@@ -292,7 +322,7 @@ bool Roster::set_contact(const Contact& present) {
       std::tie(known->name, known->address, known->key, known->inviter)) {
     return false;
   }
-  Contact changed{present.id, name, address, key, inviter, known->key_changes};
+  Contact changed{present.id, name, address, key, inviter, known->key_changes, known->invitation};
   to_change().contacts.at(present.id) = std::move(changed);
   return true;
 }
@@ -315,11 +345,11 @@ std::uint32_t Roster::hash_of_keys() const {
 }
 
 core::Bytes Roster::encode() const {
-  const auto [history_id, entries, forgotten] = contents();
+  const auto [history_id, entries, forgotten, removals] = contents();
   core::Bytes bytes{format};
   append(bytes, {history_id.value});
   core::append_little_endian(bytes, entries.size(), 2);
-  for (const auto& [interval, name, address, key, inviter, key_changes] : entries) {
+  for (const auto& [interval, name, address, key, inviter, key_changes, invitation] : entries) {
     append(bytes, {interval.id.value, interval.since.value, interval.lost.value});
     core::append_little_endian(bytes, name.size(), 1);
     bytes += name;
@@ -336,12 +366,15 @@ core::Bytes Roster::encode() const {
     append(bytes, {id.value, since.value, until.value, lost.value});
     core::append_little_endian(bytes, is_expelled ? 1 : 0, 1);
   }
+  for (const auto& entry : entries) append(bytes, {entry.invitation});
+  core::append_little_endian(bytes, removals.size(), 2);
+  for (const auto& [id, by] : removals) append(bytes, {id.value, by.value});
   return bytes;
 }
 
 core::Result<Roster> Roster::decode(core::BytesView bytes) {
   if (bytes.empty()) return core::fail(core::Errc::malformed, "it is empty");
-  if (bytes[0] != format && bytes[0] != format_without_expulsions) {
+  if (bytes[0] > format || bytes[0] < format_without_expulsions) {
     return core::fail(core::Errc::format_unknown, "unknown roster format");
   }
   Reader reader{bytes.substr(1)};
@@ -351,6 +384,13 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
   }
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
     contents.forgotten.push_back(read_forgotten(reader, bytes[0]));
+  }
+  if (bytes[0] > format_without_invitations) {
+    for (auto& entry : contents.entries) entry.invitation = reader.number(number_bytes);
+    for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
+      const core::NodeId id{reader.number(number_bytes)};
+      contents.removals.push_back({id, {reader.number(number_bytes)}});
+    }
   }
   if (!reader.is_at_end() || reader.is_short()) {
     return core::fail(core::Errc::malformed, "cut short, or followed by extra bytes");
@@ -367,9 +407,18 @@ std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster
     if (there == nullptr || !there->is_expelled) inviters.push_back(interval.id);
   }
   if (inviters.empty()) return {};
-  std::multimap<core::NodeId, core::NodeId> unknown;  // By inviter.
+  // With the inviter, because a member that has only taken a new id keeps its invitation, too.
+  std::map<std::pair<core::NodeId, std::uint64_t>, core::NodeId> expelled_by_invitation;
+  for (const auto id : inviters) {
+    const auto* const host = unaware.find(id);
+    if (host && host->invitation != 0)
+      expelled_by_invitation[{host->inviter, host->invitation}] = id;
+  }
+  std::multimap<core::NodeId, core::NodeId> unknown;  // By the node that may have let it in.
   for (const auto& [id, member] : unaware.contacts()) {
-    if (aware.membership_history().find(id) == nullptr) unknown.emplace(member.inviter, id);
+    if (aware.membership_history().find(id) != nullptr) continue;
+    const auto shared = expelled_by_invitation.find({member.inviter, member.invitation});
+    unknown.emplace(shared == expelled_by_invitation.end() ? member.inviter : shared->second, id);
   }
   const auto expelled = std::ssize(inviters);
   for (std::size_t i = 0; i < inviters.size(); ++i) {

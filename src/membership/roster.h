@@ -6,6 +6,7 @@
 // A node holds its roster several times. So copies share their memory until one of them changes.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -83,15 +84,20 @@ class Roster {
   bool set_contact(const Contact& present);
   // Replaces what this roster says about the keys of a member. Returns true when that is new.
   bool set_keys(const Contact& member);
+  // Notes who has forgotten a node, unless that is known.
+  void add_removal(const Removal& removal) { to_change().add_removals({{removal.id, removal.by}}); }
+  // Zero if it is not known.
+  core::NodeId forgotten_by(core::NodeId id) const;
   // Covers the keys of all members, which hash() does not.
   std::uint32_t hash_of_keys() const;
 
-  // The stored form, little-endian: a format byte (6), the history id (8 bytes), the number of
+  // The stored form, little-endian: a format byte (7), the history id (8 bytes), the number of
   // members (2). Each member, in order of ids: id, since, lost (8 each), then the lengths (1, 2, 1)
   // and bytes of name, address and key, the id of its inviter (8), the number of changes of its key
   // (1), and for each one its key and when it was seen (8 each). Then the number of forgotten ids
   // (2), and for each one id, since, until, lost (8 each), and whether it was expelled (1;
-  // not in format 5).
+  // not in format 5). From format 7 on: the invitation of each member (8), the number of
+  // removals (2), and the two ids of each.
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);
 
@@ -103,6 +109,9 @@ class Roster {
   struct Shared {
     stability::MembershipHistory history;
     core::IdMap<Contact> contacts;
+    std::map<core::NodeId, core::NodeId> removals{};  // See Removal.
+
+    void add_removals(const std::map<core::NodeId, core::NodeId>& more);
     friend bool operator==(const Shared&, const Shared&) = default;
   };
   Shared& to_change();
@@ -111,9 +120,9 @@ class Roster {
 };
 
 // An expelled node remains a member for nodes that have not heard of the expulsion. Meanwhile it
-// can invite hosts or take a new id. Returns, in order of ids, the members of `unaware` that joined
-// this way: `aware` does not know them and has expelled their inviter. Hosts that these members
-// invited are included.
+// can invite hosts, take a new id, or use its invitation again. Returns, in order of ids, the
+// members of `unaware` that may have joined this way: `aware` does not know them, and has expelled
+// their inviter or another user of their invitation. Hosts that these members invited are included.
 std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware);
 
 }

@@ -26,6 +26,7 @@ namespace {
 
 // Small writes are copied together up to this size; larger ones are sent from where they are.
 constexpr std::size_t gathered_bytes = 16 * 1024;
+constexpr std::size_t peeked_bytes_max = 512;
 constexpr std::size_t chunks_per_call = 16;
 // Limits how long one stream can keep the others waiting.
 constexpr int reads_per_turn = 4;
@@ -60,6 +61,7 @@ struct ByteStream::Inside final : Polled {
   const StreamLimits limits;
   const std::string peer;
   StreamHandlers handlers;
+  std::move_only_function<void(core::BytesView)> on_first;
 
   std::deque<Chunk> queue;
   std::size_t sent_of_first = 0;
@@ -116,7 +118,8 @@ struct ByteStream::Inside final : Polled {
   }
 
   void update_interest() {
-    if (closed || !started) return want({});
+    if (closed) return want({});
+    if (!started) return want({.readable = on_first != nullptr});
     // Polling for writability triggers a callback soon. It makes the calls that are not allowed at
     // the end of a turn.
     const bool owes_a_call = !broken.empty() || has_drained();
@@ -124,6 +127,7 @@ struct ByteStream::Inside final : Polled {
   }
 
   void on_ready(Ready ready) override {
+    if (!started) return peek();
     if (!broken.empty()) return report_closed(broken);
     if (ready.readable && paused) heard_while_paused = true;
     if (ready.writable) {
@@ -138,6 +142,16 @@ struct ByteStream::Inside final : Polled {
     }
     if (ready.readable && !ended && !is_retired()) read();
     if (!is_retired()) update_interest();
+  }
+
+  void peek() {
+    if (!on_first) return;
+    std::array<char, peeked_bytes_max> bytes;
+    const auto count = ::recv(socket.number(), bytes.data(), bytes.size(), MSG_PEEK);
+    if (count < 0 && (errno == EINTR || would_block(errno))) return;
+    want({});
+    std::exchange(on_first,
+                  nullptr)({bytes.data(), count < 0 ? 0 : static_cast<std::size_t>(count)});
   }
 
   void read() {
@@ -233,6 +247,12 @@ void ByteStream::Close::operator()(Inside* inside) const {
 ByteStream::ByteStream(EventLoop& loop, Descriptor socket, StreamLimits limits, std::string peer)
     : inside_{
           std::make_unique<Inside>(loop, std::move(socket), limits, std::move(peer)).release()} {}
+
+void ByteStream::peek(std::move_only_function<void(core::BytesView)> on_first) {
+  STARLING_ASSERT(!inside_->started);
+  inside_->on_first = std::move(on_first);
+  inside_->update_interest();
+}
 
 void ByteStream::start(StreamHandlers handlers) {
   STARLING_ASSERT(!inside_->started);

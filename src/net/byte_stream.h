@@ -54,6 +54,9 @@ class ByteStream {
   // `socket` is connected and does not block. `peer` names the other end for people.
   ByteStream(EventLoop& loop, Descriptor socket, StreamLimits limits, std::string peer);
 
+  // Before start(): calls `on_first` once, with the first bytes that arrive, and leaves them
+  // unread. They are empty if the connection has ended. start() cancels the call.
+  void peek(std::move_only_function<void(core::BytesView bytes)> on_first);
   // Starts reading and calling the handlers. Exactly once.
   void start(StreamHandlers handlers);
 

@@ -221,7 +221,7 @@ void Node::on(LinkUp&& event) {
 
 void Node::on(PeerRefused&& event) {
   const auto name = event.peer ? name_of(event.peer) : "";
-  auto notice = refused_peers_.on_refused(event, name, clock_.instant());
+  auto notice = refused_peers_.on_refused(event, name, clock_.instant(), roster().size() == 1);
   if (notice) out_.at_once(*std::move(notice));
   joining_.on_refused(event);
 }

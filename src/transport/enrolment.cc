@@ -4,20 +4,23 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "identity/dial_token.h"
 
 namespace starling::transport {
 namespace {
 
-// For one address. The member signs the voucher meanwhile.
+// For the handshake, and then between two parts of the answer. The member signs the voucher
+// meanwhile.
 constexpr core::Duration answer_timeout = std::chrono::seconds{10};
 // An operator waits until one of several addresses answers.
 constexpr core::Duration connect_timeout = std::chrono::seconds{3};
+constexpr core::Duration round_pause = std::chrono::seconds{2};
 
 }
 
 Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::Tls& tls,
                      identity::Invitation invitation, wire::Hello self, const core::Prng& prng,
-                     std::move_only_function<void(Outcome)> callback)
+                     std::move_only_function<void(Outcome)> callback, core::Duration wait)
     : loop_{loop},
       workers_{workers},
       tls_{tls},
@@ -25,9 +28,11 @@ Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::T
       self_{std::move(self)},
       prng_{prng},
       callback_{std::move(callback)},
+      waits_until_{loop.now().instant + wait},
       timeout_{loop, [this] { on_unreachable("no answer in time"); }},
+      next_try_{loop, [this] { try_address(); }},
       report_{loop, [this] {
-                auto callback_now = std::move(callback_);
+                auto callback_now = std::exchange(callback_, nullptr);
                 callback_now(*std::exchange(outcome_, std::nullopt));
               }} {
   try_address();
@@ -37,8 +42,7 @@ Enrolment::~Enrolment() = default;
 
 void Enrolment::try_address() {
   const auto& address = invitation_.addresses[tried_];
-  has_greeted_ = false;
-  reader_ = FrameReader{core::limits::welcome_bytes_max};
+  is_incoming_ = false;
   dialler_ = std::make_unique<Dialler>(
       loop_, address, DialOptions{.timeout = connect_timeout}, prng_.fork(address),
       DialHandlers{
@@ -48,9 +52,24 @@ void Enrolment::try_address() {
   dialler_->try_soon();
 }
 
+bool Enrolment::take(std::unique_ptr<net::ByteStream>& stream, core::BytesView first) {
+  if (outcome_ || !callback_ || is_connected_) return false;
+  const auto token = identity::DialToken::find(first);
+  if (!token || !token->is_of_key(invitation_.key)) return false;
+  is_incoming_ = true;
+  dialler_->rest();
+  next_try_.disarm();
+  timeout_.arm(loop_.now().instant + answer_timeout);
+  on_connected(std::move(stream));
+  return true;
+}
+
 void Enrolment::on_connected(std::unique_ptr<net::ByteStream> stream) {
-  const auto address = stream->peer();
-  stream_ = std::make_unique<identity::SecureStream>(tls_.connect(address), std::move(stream),
+  is_connected_ = true;
+  has_greeted_ = false;
+  reader_ = FrameReader{core::limits::welcome_bytes_max};
+  auto session = is_incoming_ ? tls_.accept() : tls_.connect(stream->peer());
+  stream_ = std::make_unique<identity::SecureStream>(std::move(session), std::move(stream),
                                                      &workers_, counters_);
   stream_->start({.on_ready = [this] { on_ready(); },
                   .on_bytes = [this](core::BytesView bytes) { on_bytes(bytes); },
@@ -60,15 +79,27 @@ void Enrolment::on_connected(std::unique_ptr<net::ByteStream> stream) {
 
 // Before anything secret is sent.
 void Enrolment::on_ready() {
-  if (stream_->tls()->peer_key() == invitation_.key) return;
-  // An address inside the member's host may exist here, too.
-  if (invitation_.addresses.size() > 1) return on_unreachable("another node is there");
+  if (stream_->tls()->peer_key() == invitation_.key) {
+    if (is_incoming_) show_pass();  // The end that has accepted sends the first hello.
+    return;
+  }
+  // An address inside the member's host or network may exist here, too.
+  if (is_incoming_ || invitation_.addresses.size() > 1 || address() == self_.address) {
+    return on_unreachable("another node is there");
+  }
   end(core::fail(core::Errc::refused,
                  "the node at " + invitation_.addresses[tried_] +
                      " is not the one that made the invitation, or has a new key since"));
 }
 
+bool Enrolment::show_pass() {
+  auto ours = self_;
+  ours.pass = invitation_.pass;
+  return stream_->write(make_frame(wire::encode_hello(ours, invitation_.cluster)));
+}
+
 void Enrolment::on_bytes(core::BytesView bytes) {
+  timeout_.arm(loop_.now().instant + answer_timeout);
   const auto read =
       reader_.read(bytes, [this](core::BytesView payload) { return on_payload(payload); });
   if (!read) end(core::fail(read.error().code, read.error().detail));
@@ -83,9 +114,7 @@ bool Enrolment::on_payload(core::BytesView payload) {
                                               " cannot invite this one: " + theirs.error().detail));
       return false;
     }
-    auto ours = self_;
-    ours.pass = invitation_.pass;
-    return stream_->write(make_frame(wire::encode_hello(ours, invitation_.cluster)));
+    return is_incoming_ || show_pass();
   }
   auto welcome = wire::decode_welcome(payload);
   if (welcome && !welcome->refusal.empty()) {
@@ -101,7 +130,15 @@ void Enrolment::on_unreachable(const std::string& why) {
   trouble_ += (trouble_.empty() ? "" : "; ") + invitation_.addresses[tried_] + ": " + why;
   dialler_->rest();
   if (stream_) stream_->close();
-  if (++tried_ < invitation_.addresses.size()) return try_address();
+  is_connected_ = false;
+  timeout_.disarm();
+  const auto now = loop_.now().instant;
+  tried_ = (tried_ + 1) % invitation_.addresses.size();
+  if (tried_ != 0) return next_try_.arm(now);
+  if (now < waits_until_) {
+    trouble_.clear();
+    return next_try_.arm(now + round_pause);
+  }
   end(core::fail(core::Errc::unavailable, "the inviting member cannot be reached: " + trouble_));
 }
 

@@ -16,18 +16,27 @@ using namespace std::chrono_literals;
 inline constexpr int segment_bytes_max = core::limits::packet_bytes_max - 60;
 
 // ---- links ------------------------------------------------------------------------------------
-// Handshakes that a node accepts in a second, and at once: from each host with an unknown address,
-// then from all hosts. Each takes 3 ms of processor time, during which an application may wait. All
-// unknown hosts together get half of them, and so does each known host.
+// Accepted connections that have sent nothing yet. Each costs a descriptor.
+inline constexpr std::size_t silent_connections_max = 512;
+// Handshakes that a node accepts from members: in a second, in a burst, and running at a time. Each
+// takes 3 ms of a worker. A thousand shops that dial every 15 s fit, if a handshake takes below 3
+// s.
+inline constexpr std::uint64_t handshakes_per_second_max = 100;
+inline constexpr std::uint64_t handshakes_at_once_max = 200;
+inline constexpr std::size_t links_half_open_max = 192;
+// The same three limits for each source: one host of members, or all strangers together.
+inline constexpr std::uint64_t source_handshakes_per_second_max = 25;
+inline constexpr std::uint64_t source_handshakes_at_once_max = 50;
+inline constexpr std::size_t source_half_open_max = 32;
+// For each stranger: an IPv4 address, or an IPv6 network of 64 bits.
 inline constexpr std::uint64_t stranger_handshakes_per_second_max = 4;
 inline constexpr std::uint64_t stranger_handshakes_at_once_max = 20;
-inline constexpr std::size_t stranger_hosts_max = 1024;
-inline constexpr std::uint64_t handshakes_per_second_max = 50;
-inline constexpr std::uint64_t handshakes_at_once_max = 100;
-// Accepted connections in their handshake. Half of these places are for members only.
-inline constexpr std::size_t links_half_open_max = 64;
+// Hosts whose rates are tracked, for members and for strangers.
+inline constexpr std::size_t rated_hosts_max = 1024;
+// A replay of one of the last dial tokens counts as a stranger. They take about 200 kB.
+inline constexpr std::size_t dial_tokens_remembered_max = 4096;
 // On a slow link with short contacts, a handshake spans several contacts. It may take this long if
-// this node has dialled, or if it comes from the host of a member. The second limit is the number
+// this node has dialled, or if it comes from a member. The second limit is the number
 // of such accepted handshakes at a time.
 inline constexpr auto link_handshake_longest = 5min;
 inline constexpr std::size_t links_slow_greeting_max = links_half_open_max / 4;

@@ -9,16 +9,15 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "identity/invitation.h"
 #include "net/listener.h"
-#include "pacing/token_bucket.h"
+#include "transport/admission.h"
 #include "transport/limits.h"
 #include "wire/codec.h"
 
 namespace starling::transport {
 namespace {
 
-constexpr pacing::BucketOptions half_of_handshakes{limits::handshakes_per_second_max / 2,
-                                                   limits::handshakes_at_once_max / 2};
 // What all links that are asleep may hold, a sixth of the usual memory. The newest one may hold
 // more. Looked at once a second.
 constexpr std::size_t asleep_bytes_max = 16 * 1024 * 1024;
@@ -111,10 +110,9 @@ struct LinkPool::Inside final : LinkOwner {
   std::map<membership::Address, Dialled> dialled;
   Links greeting;  // Connections in their handshake.
   std::uint64_t connections = 0;
-  pacing::TokenBucket handshakes;
-  pacing::TokenBucket of_strangers;                             // Handshakes of all unknown hosts.
-  std::map<std::string, pacing::TokenBucket> strangers;         // The same, of each.
-  std::map<std::string, pacing::TokenBucket> hosts_of_members;  // The same, of known hosts.
+  SilentConnections silent;
+  HandshakeLimiter handshakes;
+  std::set<std::string> hosts_of_members;
   std::map<core::NodeId, std::unique_ptr<PeerLink>> up;
   std::map<core::NodeId, Asleep> asleep;
   Links closed;                   // May still be running a callback: freed at the end of the turn.
@@ -137,53 +135,31 @@ struct LinkPool::Inside final : LinkOwner {
               options.queue},
         prng{seeded.fork("dial")},
         sink{std::move(told)},
-        handshakes{{limits::handshakes_per_second_max, limits::handshakes_at_once_max},
-                   on.now().instant},
-        of_strangers{half_of_handshakes, on.now().instant},
+        silent{on, options.silent_connections_max, options.times.handshake_timeout,
+               std::bind_front(&Inside::on_incoming, this)},
+        handshakes{on.now().instant},
         free_closed{on, [this] { closed.clear(); }},
         report_owed_soon{on, [this] { report_owed(); }},
         end_asleep{on, [this] { end_oldest(); }} {}
 
   // ---- incoming connections -------------------------------------------------------------------
-  void on_accept(std::unique_ptr<net::ByteStream> stream) {
-    if (up.size() >= core::limits::links_max || !may_greet(stream->peer())) {
+  void on_incoming(std::unique_ptr<net::ByteStream> stream, SilentConnections::End how,
+                   core::BytesView first) {
+    using End = SilentConnections::End;
+    const auto& security = terms.security;
+    if (how == End::closed || !listener) return;
+    if (security.take_inviter && security.take_inviter(stream, first)) return;
+    const bool is_member =
+        handshakes.take_token(first, security.secret) || is_host_of_member(host_of(stream->peer()));
+    // A member's first bytes may come in its next short contact.
+    if (how != End::spoke && !is_member) {
+      ++(how == End::timed_out ? counters.handshakes_timed_out : counters.half_open_refused);
+    } else if (up.size() >= core::limits::links_max ||
+               !handshakes.begin(connections + 1, stream->peer(), is_member, loop.now().instant)) {
       ++counters.half_open_refused;
-      return;
+    } else {
+      greet(PeerLink::Side::accepted, std::move(stream));
     }
-    greet(PeerLink::Side::accepted, std::move(stream));
-  }
-
-  // Of the places for connections in their handshake, and of the handshakes in a second, one half
-  // is kept from strangers, and one half from each single host. So members get through, whoever
-  // else tries.
-  bool may_greet(const std::string& peer) {
-    const auto host = host_of(peer);
-    const bool is_stranger = !is_host_of_member(host);
-    // First, so that a thousand connections a second cost little.
-    if (!may_shake_hands(host, is_stranger)) return false;
-    std::size_t half_open = 0;
-    std::size_t alike = 0;
-    for (const auto& link : greeting) {
-      if (link->side() == PeerLink::Side::dialled) continue;
-      ++half_open;
-      const auto other = host_of(link->stream().peer());
-      if (other == host || (is_stranger && !is_host_of_member(other))) ++alike;
-    }
-    constexpr auto half_open_max = limits::links_half_open_max;
-    return half_open < half_open_max && alike < half_open_max / 2;
-  }
-
-  bool may_shake_hands(const std::string& host, bool is_stranger) {
-    const auto now = loop.now().instant;
-    if (!is_stranger) {
-      return note_host_of_member(host).take(1, now) && handshakes.take(1, now);
-    }
-    // The table may be cleared: their common allowance still holds.
-    if (strangers.size() >= limits::stranger_hosts_max) strangers.clear();
-    constexpr pacing::BucketOptions allowance{limits::stranger_handshakes_per_second_max,
-                                              limits::stranger_handshakes_at_once_max};
-    return strangers.try_emplace(host, allowance, now).first->second.take(1, now) &&
-           of_strangers.take(1, now) && handshakes.take(1, now);
   }
 
   // With the colon before the port.
@@ -191,8 +167,7 @@ struct LinkPool::Inside final : LinkOwner {
     return peer.substr(0, peer.rfind(':') + 1);
   }
 
-  // Whether this node dials that host, or a member has come from there. Until then a member behind
-  // a translated address counts as a stranger, and tries again when it is refused.
+  // Whether this node dials that host, or a member has come from there.
   bool is_host_of_member(const std::string& host) {
     if (hosts_of_members.contains(host)) return true;
     const bool is_dialled = std::ranges::any_of(
@@ -201,9 +176,9 @@ struct LinkPool::Inside final : LinkOwner {
     return is_dialled;
   }
 
-  pacing::TokenBucket& note_host_of_member(const std::string& host) {
+  void note_host_of_member(const std::string& host) {
     if (hosts_of_members.size() >= 2 * core::limits::links_max) hosts_of_members.clear();
-    return hosts_of_members.try_emplace(host, half_of_handshakes, loop.now().instant).first->second;
+    hosts_of_members.insert(host);
   }
 
   PeerLink& greet(PeerLink::Side side, std::unique_ptr<net::ByteStream> stream) {
@@ -248,7 +223,7 @@ struct LinkPool::Inside final : LinkOwner {
     const auto slow = std::ranges::count_if(greeting, [&](const auto& other) {
       return other->side() == PeerLink::Side::accepted && other->began_at() < since;
     });
-    return is_host_of_member(host_of(link.stream().peer())) &&
+    return handshakes.is_of_member(link.number()) &&
            static_cast<std::size_t>(slow) < limits::links_slow_greeting_max;
   }
 
@@ -278,17 +253,18 @@ struct LinkPool::Inside final : LinkOwner {
   }
 
   void on_pass(PeerLink& link) override {
-    terms.security.welcome(link.peer().pass, link.tls().peer_key(),
-                           [this, number = link.number()](const wire::Welcome& welcome) {
-                             if (welcome.refusal.empty()) {
-                               sink(node::HostLetIn{});
-                             } else {
-                               ++counters.passes_refused;
-                             }
-                             const auto found = std::ranges::find(
-                                 greeting, number, [](const auto& each) { return each->number(); });
-                             if (found != greeting.end()) (*found)->answer(welcome);
-                           });
+    const bool is_question = link.peer().pass == identity::membership_question;
+    const auto answer = [this, is_question, number = link.number()](const wire::Welcome& welcome) {
+      const bool is_admitted = welcome.refusal.empty();
+      if (is_admitted) sink(node::HostLetIn{});
+      if (!is_admitted && !is_question) ++counters.passes_refused;
+      const auto found = std::ranges::find(greeting, number, &PeerLink::number);
+      if (found == greeting.end()) return;
+      // The host restarts as a member, and may have no way to this node.
+      if (auto* const entry = dialled_by(**found); entry && is_admitted) entry->dialler->on_good();
+      (*found)->answer(welcome);
+    };
+    terms.security.welcome(link.peer().pass, link.tls().peer_key(), answer);
   }
 
   // Empty when the peer dialled.
@@ -570,6 +546,7 @@ struct LinkPool::Inside final : LinkOwner {
     STARLING_ASSERT(found != greeting.end());
     auto taken = std::move(*found);
     greeting.erase(found);
+    handshakes.end(taken->number());
     return taken;
   }
 
@@ -633,7 +610,7 @@ core::Result<net::SocketAddress> LinkPool::listen(const net::SocketAddress& addr
   auto* const inside = inside_.get();
   auto listener = net::Listener::on_tcp(
       inside->loop, address, inside->options.dial.limits,
-      [inside](std::unique_ptr<net::ByteStream> stream) { inside->on_accept(std::move(stream)); });
+      [inside](std::unique_ptr<net::ByteStream> stream) { inside->silent.add(std::move(stream)); });
   if (!listener) return std::unexpected{listener.error()};
   inside->listener = std::move(*listener);
   const auto bound = inside->listener->address();

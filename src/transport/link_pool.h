@@ -42,6 +42,7 @@ struct LinkOptions {
   LinkTimes times;
   LinkQueueLimits queue;
   DialOptions dial;
+  std::size_t silent_connections_max = limits::silent_connections_max;
 };
 
 // For people: what `members` and `status` show.

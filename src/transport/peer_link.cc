@@ -6,6 +6,7 @@
 
 #include "core/assert.h"
 #include "core/little_endian.h"
+#include "identity/dial_token.h"
 #include "identity/invitation.h"
 #include "transport/limits.h"
 
@@ -30,8 +31,11 @@ constexpr core::Duration sign_pause_max = std::chrono::seconds{5};
 
 std::shared_ptr<identity::TlsSession> session_for(const LinkTerms& terms, Side side,
                                                   const net::ByteStream& stream) {
-  auto& tls = *terms.security.tls;
-  return side == Side::dialled ? tls.connect(stream.peer()) : tls.accept();
+  const auto& security = terms.security;
+  if (side == Side::accepted) return security.tls->accept();
+  const auto token =
+      security.secret.empty() ? "" : identity::DialToken::make(security.secret, security.key);
+  return security.tls->connect(stream.peer(), token);
 }
 
 }
@@ -296,7 +300,8 @@ void PeerLink::on_hello(core::BytesView payload) {
   peer_ = std::move(*hello);
   if (peer_.refusal != LinkRefusal::none) return on_refusal();
   const bool has_dialled = side_ == Side::dialled;
-  if (!has_dialled && !peer_.pass.empty()) {
+  if (!peer_.pass.empty()) {
+    if (has_dialled) write(wire::encode_hello(terms_.self, terms_.cluster));
     state_ = State::refusing;  // One pass for each connection.
     return owner_.on_pass(*this);
   }
@@ -464,7 +469,10 @@ void PeerLink::refuse(LinkRefusal reason) {
 void PeerLink::answer(const wire::Welcome& welcome) {
   if (state_ != State::refusing) return;
   write(wire::encode_welcome(welcome));
-  stream_.finish(terms_.times.handshake_timeout);
+  if (!welcome.refusal.empty()) return stream_.finish(terms_.times.handshake_timeout);
+  // A large roster needs time on a slow link.
+  timer_.disarm();
+  stream_.finish(terms_.times.handshake_longest);
 }
 
 void PeerLink::become_up() {

@@ -2,9 +2,11 @@
 // The dependencies with which a node authenticates its peers.
 
 #include <functional>
+#include <memory>
 
 #include "core/bytes.h"
 #include "identity/tls.h"
+#include "net/byte_stream.h"
 #include "net/worker_pool.h"
 #include "node/api/event.h"
 #include "transport/sealed_channels.h"
@@ -24,6 +26,13 @@ struct Security {
   std::function<void(core::Bytes pass, core::Bytes joiner_key,
                      std::move_only_function<void(wire::Welcome)> answer)>
       welcome;
+  // The cluster's secret and the hash of this node's key, for identity/dial_token.h. Empty: this
+  // node sends no tokens.
+  core::Bytes secret{};
+  core::Bytes key{};
+  // Takes an incoming connection away if this node waits for that inviter: see Enrolment::take.
+  std::function<bool(std::unique_ptr<net::ByteStream>& stream, core::BytesView first)>
+      take_inviter{};
 };
 
 }

@@ -87,6 +87,33 @@ bool is_away(const MemberStatus& member) {
   return member.state == MemberState::dead || member.state == MemberState::left;
 }
 
+// Whether this node is in contact with more than half of the roster, or with the half that has the
+// smallest id. At most one side of a partition is.
+bool reaches_majority(const Status& status) {
+  std::ptrdiff_t lead = 0;
+  std::map<core::NodeId, bool> reached;
+  for (const auto& member : status.members) {
+    if (!member.is_in_roster) continue;
+    const bool is_proven = member.is_linked || !member.reached_through.empty() || member.is_equal();
+    reached[member.id] = member.is_self || (member.state == MemberState::alive && is_proven);
+    lead += reached[member.id] ? 1 : -1;
+  }
+  return lead > 0 || (lead == 0 && !reached.empty() && reached.begin()->second);
+}
+
+// Whether no node has heard from the member for days.
+bool is_long_silent(const MemberStatus& member, const Status& status) {
+  if (!is_away(member)) return false;
+  if (member.heard_ago && *member.heard_ago >= long_gone) return true;
+  // This node may have started since. All members remember what that one has acknowledged, and it
+  // would have acknowledged more if it had been there while deletes waited for it.
+  const auto& held = status.held_by;
+  if (!held || held->id != member.id || held->acknowledged == core::Cut{}) return false;
+  const auto now = status.hlc.ms() / 1000;
+  const auto silent = std::chrono::seconds{now - std::min(now, held->acknowledged.second)};
+  return silent >= long_gone;
+}
+
 std::string advice_about_absent(const MemberStatus& member, const Status& status) {
   const std::string name = called(member, status);
   if (is_long_gone(member, status)) return "only if it is gone for good: starling forget " + name;
@@ -300,7 +327,8 @@ HealthFinding memory(const Facts& facts) {
           "raise the setting memory, or find the client that needs it: redis-cli client list"};
 }
 
-HealthFinding horizon(const Status& status) {
+HealthFinding horizon(const Measurements& from) {
+  const auto& status = from.node;
   const auto& held = status.held_by;
   // A step of the horizon takes a while, and hosts restart: both are no reason to act.
   if (fails(Check::horizon, {status})) {
@@ -314,7 +342,9 @@ HealthFinding horizon(const Status& status) {
     return {"horizon", Level::warning,
             "this node has not found its cluster yet, for instance at " +
                 status.rejoin_addresses.front() + ", so no delete is purged",
-            "start that node; if it has another address now: starling meet ADDRESS"};
+            from.daemon.is_restored
+                ? restored_advice
+                : "start that node; if it has another address now: starling meet ADDRESS"};
   }
   return {"horizon", Level::ok, "deletes are purged when all members have them"};
 }
@@ -370,7 +400,13 @@ HealthFinding integrity(const Measurements& from) {
   return {"integrity", Level::ok, "no damage was found"};
 }
 
-HealthFinding identity(const Status& status) {
+HealthFinding identity(const Measurements& from) {
+  const auto& status = from.node;
+  if (from.daemon.is_restored) {
+    return {"identity", Level::warning,
+            "this node was restored from a backup, and exchanges no data until it has joined",
+            restored_advice};
+  }
   if (status.counters.same_stamp_conflicts > 0) {
     return {"identity", Level::failure, "another node has written under the id of this one",
             "if data_dir was copied: delete the copy, then type starling join there"};
@@ -394,15 +430,7 @@ HealthFinding identity(const Status& status) {
 }
 
 bool is_long_gone(const MemberStatus& member, const Status& status) {
-  if (!is_away(member)) return false;
-  if (member.heard_ago && *member.heard_ago >= long_gone) return true;
-  // This node may have started since. All members remember what that one has acknowledged, and it
-  // would have acknowledged more if it had been there while deletes waited for it.
-  const auto& held = status.held_by;
-  if (!held || held->id != member.id || held->acknowledged == core::Cut{}) return false;
-  const auto now = status.hlc.ms() / 1000;
-  const auto silent = std::chrono::seconds{now - std::min(now, held->acknowledged.second)};
-  return silent >= long_gone;
+  return is_long_silent(member, status) && reaches_majority(status);
 }
 
 std::string advice_about_holder(const Status& status) {
@@ -435,9 +463,9 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   network(status, findings);
   data(facts, sights, findings);
   refused(status, findings);
-  for (auto& finding : {clock(facts), disk(facts), memory(facts), horizon(status), standing(status),
+  for (auto& finding : {clock(facts), disk(facts), memory(facts), horizon(from), standing(status),
                         frozen(status), certificate(from, now), rescue(status), conflicts(status),
-                        integrity(from), identity(status)}) {
+                        integrity(from), identity(from)}) {
     findings.push_back(finding);
   }
   return findings;

@@ -34,8 +34,14 @@ inline constexpr std::pair<membership::Condition, std::string_view> problem_name
     {membership::condition::behind, "behind"},
     {membership::condition::differs, "differs from its neighbours"}};
 
+// For a node that was restored from a backup, and has not joined its cluster yet.
+inline constexpr auto restored_advice =
+    "type starling invite on a member, and starling join --keep-data INVITATION here; only if all "
+    "other members are lost: starling adopt";
+
 // True if no node has heard from the member for days. Only then may a finding advise forgetting it:
 // a host that is merely switched off or partitioned would lose its place in the cluster.
+// Always false on the smaller side of a partition: the two sides must not forget each other.
 bool is_long_gone(const node::MemberStatus& member, const node::Status& status);
 // Advice on how to stop waiting for the member that holds the horizon back. Empty while waiting is
 // no problem.

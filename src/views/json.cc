@@ -170,6 +170,7 @@ std::string status_json(const Measurements& from) {
                     {"digest", core::to_hex(digest.high) + core::to_hex(digest.low)}};
   }
   put_stability(json, status);
+  if (from.daemon.is_restored) json["restored"] = {{"advice", restored_advice}};
   json["refused_peers"] = refused_peers_json(status);
   json.update(gauges(from));
   json["counters"] = counters(from);

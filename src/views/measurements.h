@@ -27,6 +27,7 @@ using Named = std::vector<std::pair<std::string, std::uint64_t>>;
 // Measurements outside of the node. Numbers not marked as gauges count since the start.
 struct Daemon {
   std::string version;
+  bool is_restored = false;  // From a backup, and it has not joined its cluster yet.
 
   std::uint64_t clients = 0;              // Gauge.
   std::uint64_t client_buffer_bytes = 0;  // Gauge.

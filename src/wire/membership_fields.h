@@ -65,6 +65,12 @@ void fields(auto& pass, Is<membership::RosterEntry> auto& entry) {
   pass(FIELD(Inviter), entry.inviter, or_none);
   pass.optional(FIELD(KeyChanges), entry.key_changes,
                 AtMost{core::limits::key_changes_max, "changes of a key"});
+  pass(FIELD(Invitation), entry.invitation);
+}
+
+void fields(auto& pass, Is<membership::Removal> auto& removal) {
+  pass(FIELD(Id), removal.id);
+  pass(FIELD(By), removal.by);
 }
 
 void fields(auto& pass, Is<membership::KeyChange> auto& change) {
@@ -95,6 +101,8 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
   pass(FIELD(Uptime), ours.uptime_ms);
   part_hashes(pass, FIELD(Parts), ours.parts);
   pass(FIELD(PartsSent), ours.parts_sent);
+  pass.optional(FIELD(Removals), ours.roster.removals,
+                AtMost{membership::limits::roster_removals_max, "removals"});
 }
 
 }

@@ -42,9 +42,5 @@ LATE_REPAIR = Exemption(
 DELAY_AS_CLOCK = Exemption(
     "delay as clock", 0.02, "operations", "a node mistakes a lasting delay above 500 ms for a wrong clock",
     is_defect=True, grows_with_load=True)
-SALVAGED_ALONE = Exemption(
-    "salvaged alone", 0.75, "heals", "If the damage hits the node's own metadata, the node leaves its cluster.", is_defect=True)
-JOIN_IGNORED = Exemption(
-    "join ignored", 0.1, "heals", "`join` can do nothing on a host that was just forgotten.", is_defect=True)
 
 ALL = [value for value in list(globals().values()) if isinstance(value, Exemption)]

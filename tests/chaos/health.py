@@ -27,7 +27,6 @@ LOCAL_FAULTS = {"kill", "storm", "pause", "clock", "disk_full", "wipe", "put_bac
 # Only these faults let their nodes put writes on a rescue list.
 RESCUING_FAULTS = {"forget", "put_back", "restore", "clone", "wipe", "corrupt_sst", "clock"}
 DROPPING_FAULTS = {"halves", "one_way", "isolate", "bridge", "ring", "flap", "slow", "loss", "forget"}
-DEFECT_OF_EVENT = {"alone": exemptions.SALVAGED_ALONE, "ignored": exemptions.JOIN_IGNORED}
 
 
 def check(report):
@@ -175,10 +174,8 @@ def check_nodes(report):
     fault."""
     history = report.history
     for event in history.events:
-        if event.what in ("died", "sanitizer"):
+        if event.what in ("died", "sanitizer", "alone", "ignored"):
             report.add(event.what, f"{', '.join(event.nodes)} at {event.at:.1f}: {event.text}")
-        elif event.what in DEFECT_OF_EVENT:
-            report.excuse(DEFECT_OF_EVENT[event.what], event)
     report.figures["purged"] = 0
     for node in history.nodes:
         seen = [sample for sample in history.samples if sample.node == node and sample.up]

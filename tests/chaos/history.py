@@ -111,9 +111,9 @@ class Event:
     "healed"        all faults of a step have ended: the nodes must become equal from now on
     "destroyed"     the disk of `nodes` has lost the writes since `since`
     "rescued"       the step that began at `since` has put `records`, pairs of key and element, on a node's rescue list
-    "alone"         a node knows no other member after the salvage of its store, and is invited again
+    "alone"         a node knows no other member after the salvage of its store
     "joining"       a forgotten node is told to join again
-    "ignored"       a forgotten node has answered `join` as if it were a member, and is asked again
+    "ignored"       a forgotten node has answered `join` as if it were a member
     "paused"        the clients stop writing until the nodes are equal
     "final"         the final states are read
     "quiet"         the clients have stopped and all nodes are equal

@@ -10,7 +10,7 @@ import math
 import signal
 import time
 
-from field import TIMEOUT, FieldError
+from field import FieldError
 
 # The faults of the field that each fault needs.
 NEEDS = {
@@ -23,7 +23,6 @@ NEEDS = {
 ON_PACKETS = {"partition", "rate", "loss", "delay"}  # These have no effect until a packet comes.
 # Seconds for a node to notice that it must give up its id, and to restart.
 ANEW = dict.fromkeys(("put_back", "restore", "clone", "forget"), 5.0)
-JOIN_PERIOD = 2.0
 STORM_PERIOD = 2.5
 FLAP_UP, FLAP_DOWN = 1.0, 2.0
 
@@ -285,9 +284,9 @@ class Nemesis:
         yield from until_over()
         self._bring_up(victims)
         for victim in victims:
-            if len(self._members(victim)) == 1:
-                self.recorder.event("alone", nodes=[victim])
-                self._join([victim])
+            status = json.loads(self.field.ask(victim, "STATUS"))
+            if status["roster_members"] == 1 and not status["rejoin_addresses"]:
+                self.recorder.event("alone", nodes=[victim], text="it has left its cluster after the salvage")
 
     # ---- with commands ------------------------------------------------------------------------
     def _starling(self, node, *words):
@@ -311,7 +310,7 @@ class Nemesis:
                     if self._starling(asked, "forget", member["id"], "--yes", *(["--expel"] if expel else [])).returncode == 0:
                         self._to_forget.remove(member["id"])
         self.recorder.event("joining", fault="forget", nodes=victims)
-        self._join(victims)
+        self._join(victims, asked)
 
     def _restore(self, victims):
         """A backup, later the loss of the disk, and the backup put where it was."""
@@ -327,17 +326,12 @@ class Nemesis:
         self._bring_up(victims)
         self._join(victims)  # A backup does not contain the node's key.
 
-    def _join(self, nodes):
+    def _join(self, nodes, inviter=None):
         for node in nodes:
-            until = time.monotonic() + TIMEOUT
-            if self._ignores_join(node):
-                self.recorder.event("ignored", nodes=[node])
-                while self._ignores_join(node) and time.monotonic() < until:
-                    time.sleep(JOIN_PERIOD)
+            line = self.field.ask(inviter, "INVITE").decode() if inviter else self.field.invitation(node)
+            if "of that cluster already" in self._starling(node, "join", line, "--keep-data").stdout:
+                self.recorder.event("ignored", nodes=[node], text="join has changed nothing")
             self.field.wait_ready(node)
-
-    def _ignores_join(self, node):
-        return "of that cluster already" in self._starling(node, "join", self.field.invitation(node), "--keep-data").stdout
 
     # ---- what an operator does after a fault --------------------------------------------------
     def tidy_up(self, since):

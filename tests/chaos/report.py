@@ -11,6 +11,7 @@ MEANING = {
     "dirty": "a value that no client wrote, or whose write was refused", "backwards": "a node returned an older version than before",
     "expired": "a value was returned after its expiry", "unequal": "the nodes hold different data at the end", "slow": "the nodes were not equal within the time limit",
     "restless": "repair sessions although all nodes are equal", "refused": "a node without a fault refused its clients",
+    "alone": "a salvaged node has left its cluster", "ignored": "a forgotten node has ignored join",
     "memory": "a node used more memory than allowed", "died": "a process ended although nobody stopped it", "conflict": "two values with one stamp",
     "identity": "two nodes used one id, or a node kept an id that it must give up", "rotten": "stored bytes changed without a fault",
     "doubled": "an increment counts more than once", "early": "data is gone before its expiry", "immortal": "a key has lost its TTL",

@@ -68,11 +68,13 @@ class Nodes(Case):
         self.h.set("a", "l", completed=self.h.now + 6)
         self.finds("refused")
 
-    def test_known_defects_that_need_an_operator(self):
+    def test_salvaged_node_is_alone(self):
         self.h.event("alone", nodes=["a"])
+        self.finds("alone")
+
+    def test_join_is_ignored(self):
         self.h.event("ignored", nodes=["b"])
-        self.h.heal()
-        self.passes(exemptions.SALVAGED_ALONE, exemptions.JOIN_IGNORED)
+        self.finds("ignored")
 
     def test_right_clock_is_blamed(self):
         self.h.set("a", "l", "fail", error="ERR clock is 600 ms off its peers")

@@ -55,7 +55,7 @@ resp::World Process::make_world() {
           .now = [this] { return now_; },
           .measure = [this] { return views::Measurements{status(), {}}; },
           .back_up = refuse,
-          .invite = nothing,
+          .invite = refuse,
           .join = refuse_call,
           .rotate_key = refuse_call,
           .monitor = nothing,

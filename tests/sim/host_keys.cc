@@ -80,13 +80,13 @@ void HostKeys::replace_files(const Files& files) {
 HostKeys::Joined HostKeys::join(const HostKeys& member, const core::Bytes& roster,
                                 core::WallTime now) {
   const auto key = next().hash();
-  const auto pass =
-      identity::Passes{member.present().key, {}}.make(1, core::WallTime{now.ms + an_hour_ms});
-  app::keep_next_secret(folder_.file(""), member.present().secret).value();
+  const auto& inviter = member.present();
+  identity::Passes passes{inviter.key, {}};
+  passes.use(passes.make(1, core::WallTime{now.ms + an_hour_ms}), key, now).value();
+  app::keep_next_secret(folder_.file(""), inviter.secret).value();
   return {
       key,
-      {.roster = roster,
-       .voucher = app::admit(member.folder_.file(""), member.present(), pass, key, now).value()}};
+      {.roster = roster, .voucher = identity::make_voucher(inviter.key, inviter.id, key).value()}};
 }
 
 const app::Credentials& HostKeys::begin_change() {

@@ -696,7 +696,8 @@ class CommandLine {
         "then receives records, but sends none of its old ones. If all current members are lost\n"
         "permanently, adopt declares that this node holds all the data that is left. On a node "
         "that\n"
-        "is current, adopt does nothing.\n")
+        "is current, adopt does nothing.\n"
+        "On a restored node, adopt declares all other members lost, and begins a new cluster.\n")
         ->add_flag("--yes", adopt_.has_yes, "Do not ask for confirmation");
   }
 
@@ -754,6 +755,8 @@ class CommandLine {
         "invite", invite_, "Print an invitation, with which another host joins this cluster",
         "  starling invite                            for one host, valid for an hour\n"
         "  starling invite --uses 20 --valid 24h      for a fleet\n"
+        "  starling invite --list                     those that this node has made\n"
+        "  starling invite --revoke 5d0c7e21a9b34f68  ends one of them\n"
         "  ssh edge-b starling join $(starling invite)\n"
         "Anyone who has the line can join until it expires: keep it secret. The new host can also\n"
         "read it from its configuration, [peers] join, or from STARLING_PEERS_JOIN.\n");
@@ -764,9 +767,15 @@ class CommandLine {
     invite->add_option("--valid", valid_, "How long it is valid, at most 7 days")
         ->capture_default_str()
         ->type_name("TIME");
+    invite->add_flag("--list", invite_.lists, "List this node's invitations, and who has used them")
+        ->excludes("--uses", "--valid");
+    invite->add_option("--revoke", invite_.revoked, "End an invitation: its id, or the whole line")
+        ->excludes("--uses", "--valid", "--list")
+        ->type_name("ID");
     auto* const join = command(
         "join", join_, "Join the cluster of the node that made an invitation",
         "  starling join s1Jb0…@10.0.0.1:7381\n"
+        "If that node cannot be dialled, this waits 45 s for it to dial this host.\n"
         "On a host where the package is installed but not configured, this also creates the\n"
         "configuration and starts the service; then it must run as root.\n");
     join->add_option("INVITATION", join_.invitation, "The line that starling invite has printed")

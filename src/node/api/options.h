@@ -23,9 +23,10 @@ namespace starling::node {
 
 struct NodeOptions : replica::Options {
   std::string name;
-  membership::Address address;  // Where peers reach this node.
-  core::Bytes key;              // The hash of its key.
-  core::NodeId inviter;         // The member that vouched for this node; zero: none.
+  membership::Address address;   // Where peers reach this node.
+  core::Bytes key;               // The hash of its key.
+  core::NodeId inviter;          // The member that vouched for this node; zero: none.
+  std::uint64_t invitation = 0;  // See membership::Contact.
   std::uint64_t repair_bytes_per_second = limits::repair_rate_start;
   bool is_repair_rate_auto = false;  // The repair rate adapts to LoadMeasured.
   // The node warns at this many conflicts in an hour; 0: never.

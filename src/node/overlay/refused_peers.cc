@@ -16,26 +16,36 @@ constexpr core::Duration log_again_after = 1h;
 constexpr core::Duration log_pause = 1min;
 constexpr core::Duration remembered_for = 2min;  // Several times the pause between two dials.
 
+// Both sides print this, and both texts move the host that is alone.
+std::string advice_about_stranger(bool is_alone) {
+  return is_alone
+             ? "if this host should be in a cluster, type starling invite on one of your members, "
+               "and starling join here, with --keep-data if it holds keys"
+             : "if that host is yours, and starling members there lists no other host, type "
+               "starling invite here, and starling join there, with --keep-data if it holds keys";
 }
 
-std::string text_of(const PeerRefused& refused) {
+}
+
+std::string text_of(const PeerRefused& refused, bool is_alone) {
   const bool is_by_peer = refused.is_by_peer;
   switch (refused.reason) {
     case LinkRefusal::none:
       break;
     case LinkRefusal::other_cluster:
-      return "it belongs to another cluster; to unite them, type starling invite there and "
-             "starling join here";
+      return "it belongs to another cluster, or to none; " + advice_about_stranger(is_alone);
     case LinkRefusal::other_version:
       return "it speaks another protocol version; run the same release of starlingd on both nodes";
     case LinkRefusal::not_encrypted:
       return "it takes no encrypted connection; check that starlingd of the same release listens "
              "there";
     case LinkRefusal::stranger:
-      return is_by_peer ? "it does not know this node's key; to join, type starling invite there, "
-                          "and starling join here"
-                        : "its key is not in the roster; to let it join, type starling invite "
-                          "here, and starling join there";
+      if (!is_by_peer) return "its key is not in the roster; " + advice_about_stranger(is_alone);
+      return is_alone ? "it does not know this node's key; to join, type starling invite there, "
+                        "and starling join here, with --keep-data if it holds keys"
+                      : "it does not know this node's key yet; if one of the two hosts reaches no "
+                        "member at all, type starling invite on the other, and starling join "
+                        "--keep-data on that one";
     case LinkRefusal::other_key:
       // Which of the two is behind cannot always be proved.
       return is_by_peer ? "it knows another key of this node, because an old disk was put back "
@@ -49,7 +59,8 @@ std::string text_of(const PeerRefused& refused) {
     case LinkRefusal::forgotten:
       return is_by_peer ? "it says that this node was forgotten; to let this node return, type "
                           "starling invite there, and starling join here, with --keep-data"
-                        : "it was forgotten; to let it return, type starling invite here, and "
+                        : "it claims an id that was forgotten; if that host is yours and should "
+                          "return, type starling invite here, and "
                           "starling join there, with --keep-data";
     case LinkRefusal::copied:
       return "two hosts run copies of its data directory; both take new ids by themselves";
@@ -58,11 +69,12 @@ std::string text_of(const PeerRefused& refused) {
 }
 
 std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
-                                                     const std::string& name, core::Instant now) {
+                                                     const std::string& name, core::Instant now,
+                                                     bool is_alone) {
   const bool was_dialled = refused.address.contains(':') && !refused.address.ends_with(']');
   if (!peers_.contains(refused.address)) make_room(was_dialled);
   auto& peer = peers_[refused.address];
-  const auto reason = text_of(refused);
+  const auto reason = text_of(refused, is_alone);
   if (was_dialled && peer.reason != reason) peer.logged_at.reset();
   peer = {was_dialled, name, reason, now, peer.logged_at};
   const bool is_too_early = !was_dialled && now < next_log_at_;

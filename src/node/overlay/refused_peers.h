@@ -15,15 +15,17 @@
 
 namespace starling::node {
 
-// A sentence for people about the peer, which it calls "it".
-std::string text_of(const PeerRefused& refused);
+// A sentence for people about the peer, which it calls "it". `is_alone`: this node's roster has no
+// other member. Anybody can claim a cluster or an id, so only a member's refusal leads to the
+// advice to join that peer.
+std::string text_of(const PeerRefused& refused, bool is_alone);
 
 class RefusedPeers {
  public:
   // `name` is empty unless the node is a member. Returns the line to log; none if that line was
   // logged recently.
   std::optional<core::Notice> on_refused(const PeerRefused& refused, const std::string& name,
-                                         core::Instant now);
+                                         core::Instant now, bool is_alone = false);
   void on_link_up(const membership::Address& address);
   // Returns the nodes that were refused recently.
   std::vector<RefusedPeer> list(core::Instant now) const;

@@ -9,6 +9,7 @@
 #include "membership/key_line.h"
 #include "node/limits.h"
 #include "node/overlay/refused_peers.h"
+#include "node/roster/removal_texts.h"
 
 namespace starling::node {
 namespace {
@@ -99,7 +100,8 @@ void Joining::on_refused(const PeerRefused& refused) {
   if (!refused.keys.empty()) on_keys_proved(refused.peer, refused.keys);
   if (refused.is_by_peer && refused.reason == LinkRefusal::other_key) on_newer_key_known();
   if (meeting_ && meeting_->request.address == refused.address) {
-    give_up_meeting("no link to " + refused.address + ": " + text_of(refused));
+    give_up_meeting("no link to " + refused.address + ": " +
+                    text_of(refused, roster().size() == 1));
   }
 }
 
@@ -456,11 +458,15 @@ core::Result<void> Joining::forget_invitees(const membership::Roster& theirs) {
   // One side has never heard of them, so no horizon has passed a record of theirs.
   for (const auto id : invitees) membership_history.forget(id, {}, true);
   if (auto fine = rosters_.newest().follow(std::move(membership_history)); !fine) return fine;
-  for (const auto id : invitees) drop_member(id);
+  for (const auto id : invitees) {
+    rosters_.newest().add_removal({id, options_.id});
+    drop_member(id);
+  }
   commit();
   out_.notice(core::Severity::warning, "roster",
               "this node forgets " + whom +
-                  ": the key of an expelled node was used to join. If such a host is yours, type "
+                  ": the key or the invitation of an expelled node was used to join. If such a "
+                  "host is yours, type "
                   "starling invite here, and starling join --keep-data INVITATION there");
   return {};
 }
@@ -495,6 +501,9 @@ void Joining::take_members(membership::Roster next) {
   const bool are_we_new = rosters_.newest().size() == 1 && next.size() > 1;
   for (const auto& interval : next.membership_history().forgotten()) {
     if (!rosters_.newest().membership_history().is_forgotten(interval.id)) drop_member(interval.id);
+    if (const auto* const member = rosters_.newest().find(interval.id)) {
+      out_.notice(core::Severity::info, "roster", removal_text(*member, next));
+    }
   }
   log_vouched_for(next);
   // The peer has met these members there, which need not be where they say that they are. In a

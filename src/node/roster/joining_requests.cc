@@ -8,6 +8,7 @@
 #include "core/little_endian.h"
 #include "membership/key_line.h"
 #include "node/roster/joining.h"
+#include "node/roster/removal_texts.h"
 #include "stability/rules.h"
 
 namespace starling::node {
@@ -131,7 +132,8 @@ void Joining::on_forget(const LocalForget& request) {
         "new node, and move the others there with starling invite and starling join "
         "--keep-data");
   }
-  const auto whom = membership::called(*rosters_.newest().find(id));
+  const auto contact = *rosters_.newest().find(id);
+  const auto whom = membership::called(contact);
   if (!request.is_expulsion && may_be_alive(id)) {
     return refuse(whom +
                   " is alive. If it is forgotten, its links end at once, and what is written there "
@@ -143,6 +145,7 @@ void Joining::on_forget(const LocalForget& request) {
   membership_history.forget(id, storage_.stability.known_to_all(), request.is_expulsion);
   if (auto fine = rosters_.newest().follow(std::move(membership_history)); !fine)
     return refuse(fine.error().detail);
+  rosters_.newest().add_removal({id, options_.id});
   drop_member(id);
   commit();
   auto text = whom +
@@ -157,6 +160,8 @@ void Joining::on_forget(const LocalForget& request) {
     text += ". Other members that have joined with its key stay (" + std::to_string(invitees) +
             "): starling members shows who has invited each, so expel those that are not yours";
   }
+  if (request.is_expulsion) text += invitation_text(contact, rosters_.newest());
+  out_.notice(core::Severity::info, "roster", removal_text(contact, rosters_.newest()));
   out_.notice(core::Severity::info, "roster", text);
   reply(request.reply_to, true, text);
 }

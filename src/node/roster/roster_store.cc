@@ -35,8 +35,9 @@ RosterStore::RosterStore(Shared& shared, HorizonTracker& tracker, membership::Me
 
 membership::Contact RosterStore::self() const {
   const auto& address = members_.self().address;
-  return {options_.id, options_.name, membership::has_host(address) ? address : "", own_key_,
-          options_.inviter};
+  return {options_.id,        options_.name,    membership::has_host(address) ? address : "",
+          own_key_,           options_.inviter, {},
+          options_.invitation};
 }
 
 void RosterStore::commit() {

@@ -81,6 +81,14 @@ struct RespSettings {
   }
 };
 
+struct InvitationRequest {
+  enum class Act { make, list, revoke };
+  Act act = Act::make;
+  std::uint16_t uses = 1;  // This and the next: to make one.
+  std::chrono::seconds valid_for = std::chrono::hours{1};
+  std::uint64_t id = 0;  // To revoke one.
+};
+
 // Access to the node and to the host.
 struct World {
   // The node has handled the event when this returns. Replies come later.
@@ -90,9 +98,8 @@ struct World {
   std::function<views::Measurements()> measure;  // Also contains the status.
   // Copies the store into `folder`. Answered later, by node::AdminResult.
   std::function<void(node::OnReply, const std::string& folder)> back_up;
-  // Returns an invitation with which `uses` hosts can join this node's cluster.
-  std::function<core::Result<std::string>(std::uint16_t uses, std::chrono::seconds valid_for)>
-      invite;
+  // Makes, lists or revokes invitations of this node. Answered later, by node::AdminResult.
+  std::function<void(node::OnReply, const InvitationRequest& request)> invite;
   // Joins the cluster of the member that made the invitation. Refused if this node holds keys,
   // unless `keeps_data`. Answered later, by node::AdminResult.
   std::function<void(node::ReplyTo, const identity::Invitation& invitation, bool keeps_data)> join;

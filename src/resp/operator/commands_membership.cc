@@ -94,6 +94,35 @@ std::expected<policy::Precedent, std::string> precedent_of(const Request& reques
   return precedent;
 }
 
+// [USES n] [SECONDS s], or LIST, or REVOKE with an id or a whole invitation.
+std::optional<InvitationRequest> invitation_request_of(const Request& request) {
+  using Act = InvitationRequest::Act;
+  constexpr std::uint64_t seconds_max = 30 * 24 * 60 * 60;
+  const auto& words = request.arguments;
+  const auto is = [&](std::size_t at, core::BytesView word) {
+    return core::equals_ignoring_case(words[at], word);
+  };
+  if (words.size() == 3 && is(2, "list")) return InvitationRequest{.act = Act::list};
+  if (words.size() == 4 && is(2, "revoke")) {
+    const auto whole = identity::parse_invitation(words[3]);
+    const auto id = whole ? identity::id_of_pass(whole->pass) : core::from_hex(words[3]);
+    if (!id) return std::nullopt;
+    return InvitationRequest{.act = Act::revoke, .id = *id};
+  }
+  InvitationRequest wanted;
+  for (std::size_t at = 2; at < words.size(); at += 2) {
+    const auto number = at + 1 < words.size() ? parse_unsigned(words[at + 1]).value_or(0) : 0;
+    if (is(at, "uses") && number > 0 && number <= identity::passes_uses_max) {
+      wanted.uses = static_cast<std::uint16_t>(number);
+    } else if (is(at, "seconds") && number > 0 && number <= seconds_max) {
+      wanted.valid_for = std::chrono::seconds{number};
+    } else {
+      return std::nullopt;
+    }
+  }
+  return wanted;
+}
+
 }
 
 std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Reply& reply) {
@@ -108,27 +137,17 @@ std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Repl
       });
 }
 
-void starling_invite(Caller caller, const Request& request, Reply& reply) {
-  const auto& words = request.arguments;
-  constexpr std::uint64_t seconds_max = 30 * 24 * 60 * 60;
-  std::uint64_t uses = 1;
-  std::uint64_t seconds = 60 * 60;
-  for (std::size_t at = 2; at < words.size(); at += 2) {
-    const auto number = at + 1 < words.size() ? parse_unsigned(words[at + 1]) : std::nullopt;
-    if (number && core::equals_ignoring_case(words[at], "uses") && *number > 0 &&
-        *number <= identity::passes_uses_max) {
-      uses = *number;
-    } else if (number && core::equals_ignoring_case(words[at], "seconds") && *number > 0 &&
-               *number <= seconds_max) {
-      seconds = *number;
-    } else {
-      return reply.error("ERR usage: STARLING INVITE [USES 1 to 4096] [SECONDS 1 to 2592000]");
-    }
+std::unique_ptr<Operation> starling_invite(Caller caller, Request& request, Reply& reply) {
+  const auto wanted = invitation_request_of(request);
+  if (!wanted) {
+    return refuse(reply,
+                  "ERR usage: STARLING INVITE [USES 1 to 4096] [SECONDS 1 to 2592000], or LIST, or "
+                  "REVOKE id");
   }
-  const auto line =
-      caller.service.world.invite(static_cast<std::uint16_t>(uses), std::chrono::seconds{seconds});
-  if (!line) return reply.error("ERR " + line.error().detail);
-  reply.bulk(*line);
+  return std::make_unique<MembershipOperation>(
+      caller, [wanted](const World& world, const node::ReplyTo& reply_to) {
+        world.invite(reply_to.answer, *wanted);
+      });
 }
 
 std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply& reply) {
@@ -260,8 +279,10 @@ Rows membership_rows() {
        "0.1.0",
        "NODE [EXPEL]: removes a member from the cluster for good, with EXPEL also if it is alive.",
        starling_forget},
-      {"starling|invite", -2, flag_admin | flag_operator, no_keys, "starling", "0.1.0",
-       "[USES n] [SECONDS s]: returns an invitation with which hosts can join this cluster.",
+      {"starling|invite", -2, flag_admin | flag_operator | flags_steps, no_keys, "starling",
+       "0.1.0",
+       "[USES n] [SECONDS s]: returns an invitation with which hosts can join this cluster. LIST: "
+       "those of this node, as JSON. REVOKE id: ends one.",
        starling_invite},
       {"starling|join", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
        "INVITATION [KEEPDATA]: joins the cluster of the member that made the invitation.",

@@ -124,17 +124,20 @@ TEST_CASE("a node changes its key and keeps its id, and each key vouches for the
   CHECK(present.vouchers.size() == 4 * identity::voucher_bytes);
 }
 
-TEST_CASE("an invitation that was used stays used after a restart") {
+TEST_CASE("a restored store knows its cluster until it has joined, also under a new id") {
   Home home;
-  const auto ours = home.recall();
-  const auto pass = identity::Passes{ours.key, {}}.make(1, {1000});
-  const auto joiner = identity::sha256("joiner");
-  const auto voucher = admit(home.folder, ours, pass, joiner, {5});
-  REQUIRE(voucher);
-  CHECK(identity::signer_of(*voucher, joiner)->id == ours.id);
-  CHECK(admit(home.folder, ours, pass, identity::sha256("another"), {5})
-            .error()
-            .detail.contains("used already"));
+  REQUIRE(set_restored_from(home.folder, core::ClusterId{7}));
+  home.recall();
+  REQUIRE(keep_next_secret(home.folder, std::string(32, 's'), 4));  // This join is abandoned.
+  REQUIRE(renew_identity(home.store));
+  CHECK(home.recall().restored_from == core::ClusterId{7});
+  CHECK(home.recall().invitation == 0);
+
+  const auto shown = next_key(home.folder).value();
+  REQUIRE(keep_next_secret(home.folder, std::string(32, 's'), 5));
+  REQUIRE(join_as(home.store, shown.hash(), {}, "a:1", ""));
+  CHECK_FALSE(home.recall().restored_from);
+  CHECK(home.recall().invitation == 5);
 }
 
 }

@@ -32,9 +32,12 @@ TEST_CASE("a roster keeps contacts of members, and only the ids of forgotten one
   CHECK(Roster::from(contents).value() == roster);
 }
 
-TEST_CASE("a roster that was stored before expulsions were noted is read") {
+TEST_CASE("a roster that was stored before invitations or expulsions were noted is read") {
   const auto roster = Roster::from({{1}, {{{.id = {1}}}}, {{.id = {2}, .until = {50}}}}).value();
   auto stored = roster.encode();
+  stored.front() = 6;
+  stored.resize(stored.size() - 8 - 2);
+  CHECK(Roster::decode(stored).value() == roster);
   stored.front() = 5;
   stored.pop_back();
   CHECK(Roster::decode(stored).value() == roster);
@@ -87,7 +90,7 @@ TEST_CASE("the stored form decodes to the same roster") {
   const auto roster = Roster::from(contents).value();
   CHECK(Roster::decode(roster.encode()).value() == roster);
   CHECK(Roster::decode(Roster{}.encode()).value() == Roster{});
-  CHECK(Roster{}.encode() == std::string("\x06\0\0\0\0\0\0\0\0\0\0\0\0", 13));
+  CHECK(Roster{}.encode() == std::string("\x07\0\0\0\0\0\0\0\0\0\0\0\0\0\0", 15));
 }
 
 TEST_CASE("a malformed stored form is refused") {
@@ -156,6 +159,22 @@ TEST_CASE("newer keys of members are taken from the other roster") {
   CHECK(roster.hash_of_keys() == theirs.hash_of_keys());
   CHECK(roster.hash_of_keys() != hash);
   CHECK_FALSE(roster.set_contact({{1}, "a", "", first}));
+}
+
+TEST_CASE("a host that joined with the invitation of an expelled node counts as its invitee") {
+  const auto host = [](std::uint64_t id, std::uint64_t inviter, std::uint64_t invitation) {
+    return Contact{.id = {id}, .inviter = {inviter}, .invitation = invitation};
+  };
+  auto aware = make_roster({host(1, 0, 0), host(2, 1, 77), host(3, 1, 77)});
+  // 5 has another invitation, and 6 is a new id of 3.
+  auto unaware = aware.with(make_roster({host(4, 1, 77), host(5, 1, 88), host(6, 3, 77)}));
+  auto history = aware.membership_history();
+  history.forget({2}, {50}, true);
+  REQUIRE(aware.follow(history));
+  aware.add_removal({{2}, {3}});
+  CHECK(invitees_of_expelled(aware, unaware) == std::vector{core::NodeId{4}});
+  CHECK(Roster::decode(aware.encode()).value() == aware);
+  CHECK(unaware.with(aware).forgotten_by({2}) == core::NodeId{3});
 }
 
 }

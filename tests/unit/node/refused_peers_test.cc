@@ -44,15 +44,24 @@ TEST_CASE("each reason has a text that names the remedy, for both sides") {
     peers.on_refused({"10.0.0.2:7381", {}, reason, is_by_peer}, "", noon);
     return peers.list(noon)[0].reason;
   };
-  CHECK(text(LinkRefusal::other_cluster, false).contains("type starling invite there"));
+  CHECK(text(LinkRefusal::other_cluster, false).contains("type starling invite here"));
   CHECK(text(LinkRefusal::other_version, false).contains("the same release of starlingd"));
   CHECK(text(LinkRefusal::not_encrypted, false).contains("of the same release"));
   CHECK(text(LinkRefusal::stranger, false).contains("type starling invite here"));
-  CHECK(text(LinkRefusal::stranger, true).contains("type starling invite there"));
+  CHECK(text(LinkRefusal::stranger, true).contains("reaches no member at all"));
   CHECK(text(LinkRefusal::other_key, false).contains("type starling invite on the one"));
   CHECK(text(LinkRefusal::other_key, true).contains("type starling forget"));
   CHECK(text(LinkRefusal::forgotten, false).contains("type starling invite here"));
   CHECK(text(LinkRefusal::forgotten, true).contains("type starling invite there"));
+}
+
+TEST_CASE("no stranger can make a node advise to join it") {
+  for (const auto reason : {LinkRefusal::other_cluster, LinkRefusal::stranger,
+                            LinkRefusal::other_key, LinkRefusal::forgotten}) {
+    const PeerRefused refused{"10.0.0.9", {}, reason};
+    CHECK_FALSE(text_of(refused, false).contains("join here"));
+    CHECK_FALSE(text_of(refused, true).contains("invite there"));
+  }
 }
 
 TEST_CASE("nodes that dial this one from many addresses fill neither log, memory nor the list") {

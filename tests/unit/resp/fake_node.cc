@@ -25,10 +25,11 @@ World FakeNode::world() {
       .measure = [this] { return views::Measurements{status, daemon}; },
       .back_up = [this](node::OnReply answer,
                         const std::string& folder) { say(std::move(answer), "BACKUP " + folder); },
-      .invite = [](std::uint16_t uses,
-                   std::chrono::seconds valid_for) -> core::Result<std::string> {
-        return std::to_string(uses) + " for " + std::to_string(valid_for.count());
-      },
+      .invite =
+          [this](node::OnReply answer, const InvitationRequest& request) {
+            say(std::move(answer),
+                std::to_string(request.uses) + " for " + std::to_string(request.valid_for.count()));
+          },
       .join =
           [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
                  bool keeps_data) {

@@ -311,7 +311,8 @@ TEST_CASE("strangers leave room for the handshakes of members") {
   Node b{loop, 1};
   a.accept(b);
   b.accept(a);
-  a.pool.dial("127.0.0.1:1");  // So members are expected to come from there.
+  a.security.secret = b.security.secret = "secret";  // Only its token shows that b is a member.
+  b.security.key = b.key.hash();
   std::vector<std::unique_ptr<net::ByteStream>> silent;
   std::vector<std::unique_ptr<net::Connecting>> connecting;
   for (int i = 0; i < 200; ++i) {
@@ -321,13 +322,16 @@ TEST_CASE("strangers leave room for the handshakes of members") {
         net::ConnectOptions{.timeout = 5s,
                             .limits = {.queue_bytes_max = 100},
                             .from = net::SocketAddress::parse(from).value()},
-        [&](auto outcome) { silent.push_back(std::move(outcome.value())); }));
+        [&](auto outcome) {
+          silent.push_back(std::move(outcome.value()));
+          CHECK(silent.back()->write("\x16"));  // The first byte of TLS.
+        }));
   }
-  const auto half = transport::limits::links_half_open_max / 2;
-  REQUIRE(run_until(loop, [&] { return a.pool.counters().half_open_refused == 200 - half; }));
+  const auto places = transport::limits::source_half_open_max;
+  REQUIRE(run_until(loop, [&] { return a.pool.counters().half_open_refused == 200 - places; }));
   b.pool.dial(a.address);
   REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
-  CHECK(a.pool.counters().half_open_refused == 200 - half);
+  CHECK(a.pool.counters().half_open_refused == 200 - places);
 }
 
 TEST_CASE("two processes with copies of one directory are both told by a member") {
@@ -565,6 +569,37 @@ TEST_CASE("an invitation is shown to the member that made it, and to no other") 
   invitation.addresses = {"127.0.0.1:1"};
   enrol(invitation);
   CHECK(outcome->error().code == core::Errc::unavailable);
+}
+
+TEST_CASE(
+    "a host that cannot dial its inviter shows the pass when that member dials, and to no "
+    "impostor") {
+  net::EventLoop loop;
+  Node inviter{loop, 0};
+  Node host{loop, 1};
+  Node impostor{loop, 2};
+  std::optional<Enrolment::Outcome> outcome;
+  Enrolment enrolment{loop,
+                      host.workers,
+                      *host.tls,
+                      {ours, inviter.key.hash(), "the pass", {"127.0.0.1:1"}},
+                      {.node = host.key.id()},
+                      core::Prng{1},
+                      [&](auto result) { outcome = std::move(result); },
+                      60s};
+  int taken = 0;
+  host.security.take_inviter = [&](auto& stream, auto first) {
+    return enrolment.take(stream, first) && ++taken > 0;
+  };
+  inviter.security.secret = impostor.security.secret = "secret";
+  inviter.security.key = impostor.security.key = inviter.key.hash();
+  impostor.pool.dial(host.address);
+  REQUIRE(run_until(loop, [&] { return taken >= 2; }));
+  CHECK(impostor.passes_shown == 0);
+  impostor.pool.undial(host.address);
+  inviter.pool.dial(host.address);
+  REQUIRE(run_until(loop, [&] { return outcome.has_value(); }));
+  CHECK(outcome->value().roster == host.key.hash());
 }
 
 TEST_CASE("datagrams of a replaced channel are accepted for a minute") {

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <bit>
 #include <chrono>
 #include <functional>
 #include <nlohmann/json.hpp>
@@ -140,6 +141,24 @@ TEST_CASE("nobody is told to forget a member that was heard within the last days
   CHECK(is_told_to_forget(from));
   from.node.held_by->acknowledged = {};
   CHECK_FALSE(is_told_to_forget(from));
+}
+
+TEST_CASE("exactly one side of any partition is told to forget the other") {
+  const auto is_told = [](unsigned side) {
+    auto from = healthy();
+    auto& members = from.node.members;
+    members.push_back(member(4, "edge-d"));
+    for (unsigned i = 0; i < members.size(); ++i) {
+      members[i] = member(i + 1, "edge");
+      members[i].is_self = static_cast<int>(i) == std::countr_zero(side);
+      if ((side >> i & 1) != 0) continue;
+      members[i].state = MemberState::dead;
+      members[i].heard_ago = 200h;
+    }
+    return std::ranges::any_of(members,
+                               [&](const auto& one) { return is_long_gone(one, from.node); });
+  };
+  for (unsigned side = 1; side < 15; ++side) CHECK(is_told(side) != is_told(15 - side));
 }
 
 TEST_CASE("each cause that holds the purge back has its own remedy") {

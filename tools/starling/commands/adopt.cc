@@ -16,6 +16,14 @@ std::string instant_text(const std::string& stamp) {
 
 std::string warning_of(const Json& status) {
   const auto name = escaped(text_field(status, "name"));
+  if (status.contains("restored")) {
+    return name +
+           " was restored from a backup. adopt declares that all other members are lost,\n"
+           "and begins a new cluster. Changes since the backup are lost, and keys that were "
+           "deleted\n"
+           "since are back. If any member is left, type starling invite there, and\n"
+           "starling join --keep-data INVITATION here.";
+  }
   return name + " is behind (complete up to: " + instant_text(text_field(status, "completeness")) +
          "; horizon: " + instant_text(text_field(status, "horizon")) +
          ").\n"
@@ -36,7 +44,7 @@ Outcome<Exit> run(const Adopt& command, Context context) {
   const auto& status = asked->object;
   auto& output = context.output;
   bool was_behind = false;
-  if (!is_true(status, "current")) {
+  if (!is_true(status, "current") || status.contains("restored")) {
     output.note(warning_of(status));
     const auto meant = agreed(command.has_yes, "That cannot be undone.", "starling adopt");
     if (!meant) return std::unexpected(meant.error());

@@ -181,6 +181,8 @@ struct Forget {
 struct Invite {
   unsigned uses = 1;
   Milliseconds valid_for{std::chrono::hours{1}};
+  bool lists = false;
+  std::optional<std::string> revoked{};  // An id, or a whole invitation.
 };
 struct Join {
   std::string invitation;

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <thread>
 
+#include "tools/starling/client/ask.h"
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/invocation.h"
@@ -17,6 +18,9 @@ namespace {
 
 constexpr Milliseconds member_timeout{30'000};
 constexpr Milliseconds data_timeout{10'000};
+constexpr Milliseconds wait_explained_after{3'000};
+// The node waits 45 s for its inviter, and a large roster needs time on a slow link.
+constexpr Milliseconds welcome_timeout{120'000};
 constexpr Milliseconds try_again_after{100};
 
 // The state of the node as soon as `holds` accepts it. The node may be starting.
@@ -59,9 +63,57 @@ Outcome<void> start_service(Context context) {
   return {};
 }
 
+// Sends STARLING JOIN, and explains a long wait.
+Outcome<Reply> ask_to_join(Context context, const std::vector<std::string>& words) {
+  auto access = context.access;
+  access.timeout += welcome_timeout;
+  auto client = Client::connect(access);
+  if (!client) return std::unexpected(client.error());
+  if (auto sent = client->send(words); !sent) return std::unexpected(sent.error());
+  const auto early = client->receive_within(wait_explained_after);
+  if (!early) return std::unexpected(early.error());
+  if (!*early) {
+    context.output.note(
+        "the inviting member has not answered yet; this node waits up to 45 s for that member to "
+        "dial it, which it does if a member had this address");
+  }
+  auto reply = *early ? Outcome<Reply>{**early} : client->receive();
+  if (!reply || reply->kind != Reply::Kind::error) return reply;
+  return std::unexpected(trouble_of_error(reply->text));
+}
+
+Outcome<Exit> list_invitations(Context context) {
+  const auto asked = ask_for_object(context.access, {"STARLING", "INVITE", "LIST"});
+  if (!asked) return std::unexpected(asked.error());
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& one : part(asked->object, "invitations")) {
+    std::string hosts;
+    for (const auto& host : part(one, "hosts")) {
+      if (host.is_string()) hosts += (hosts.empty() ? "" : " ") + escaped(host.get<std::string>());
+    }
+    const auto end = number_field(one, "expires_ms");
+    rows.push_back({escaped(text_field(one, "id")), escaped(text_field(one, "state")),
+                    date_text(end) + " " + clock_text(end, false),
+                    grouped(number_field(one, "uses_left")), hosts});
+  }
+  if (context.output.is_json()) {
+    context.output.line(asked->text);
+  } else if (rows.empty()) {
+    context.output.note("this node has no invitation that has not expired");
+  } else {
+    context.output.table({"ID", "STATE", "EXPIRES (UTC)", "USES LEFT", "USED BY"}, rows);
+  }
+  return Exit::yes;
+}
+
 }
 
 Outcome<Exit> run(const Invite& command, Context context) {
+  if (command.lists) return list_invitations(context);
+  if (command.revoked) {
+    return carry_out(context, {"STARLING", "INVITE", "REVOKE", *command.revoked}, "revoke",
+                     "starling invite --list");
+  }
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(command.valid_for).count();
   const auto reply =
       ask(context.access, {"STARLING", "INVITE", "USES", std::to_string(command.uses), "SECONDS",
@@ -91,7 +143,7 @@ Outcome<Exit> run(const Join& command, Context context) {
   }
   std::vector<std::string> words{"STARLING", "JOIN", command.invitation};
   if (command.keeps_data) words.emplace_back("KEEPDATA");
-  const auto reply = ask(context.access, words);
+  const auto reply = ask_to_join(context, words);
   if (!reply) return std::unexpected(reply.error());
   const bool was_member = reply->text.ends_with("already");
   if (was_member && !context.output.is_json()) {

@@ -42,6 +42,10 @@ std::string horizon_text(const Json& status, const Output& output) {
     const auto advice = text(held, "advice");
     return advice.empty() ? shown : shown + "   fix: " + advice;
   }
+  if (const auto& restored = part(status, "restored"); restored.is_object()) {
+    return shown + ", and cannot move: this node was restored from a backup   fix: " +
+           text(restored, "advice");
+  }
   const auto& homes = part(status, "rejoin_addresses");
   if (homes.is_array() && !homes.empty() && homes.front().is_string()) {
     return shown + ", and cannot move before this node has found its cluster, for instance at " +

@@ -1,0 +1,16 @@
+#pragma once
+// Sentences for operators about members that are forgotten.
+
+#include <string>
+
+#include "membership/roster.h"
+
+namespace starling::node {
+
+// Says who has forgotten `member`. `roster` is the one after that.
+std::string removal_text(const membership::Contact& member, const membership::Roster& roster);
+// Says that the invitation of an expelled member ends, and names its other users. Begins with the
+// full stop of the sentence before; empty if that member has used no invitation.
+std::string invitation_text(const membership::Contact& expelled, const membership::Roster& roster);
+
+}

@@ -1,0 +1,107 @@
+#include "transport/admission.h"
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "core/ids.h"
+#include "identity/dial_token.h"
+#include "net/address.h"
+#include "transport/limits.h"
+
+namespace starling::transport {
+namespace {
+
+constexpr pacing::BucketOptions rate_of_source{limits::source_handshakes_per_second_max,
+                                               limits::source_handshakes_at_once_max};
+
+// One IPv6 host can use all addresses that share its first 64 bits.
+std::string network_of(const std::string& peer) {
+  const auto address = net::SocketAddress::parse(peer).value_or(net::SocketAddress{});
+  return {address.ip().begin(), address.ip().begin() + (address.is_ipv4() ? 16 : 8)};
+}
+
+}
+
+SilentConnections::SilentConnections(net::EventLoop& loop, std::size_t count_max,
+                                     core::Duration timeout, OnEnd on_end)
+    : loop_{loop},
+      count_max_{count_max},
+      timeout_{timeout},
+      on_end_{std::move(on_end)},
+      timer_{loop, [this] { on_time(); }} {}
+
+void SilentConnections::add(std::unique_ptr<net::ByteStream> stream) {
+  const auto network = counts_.try_emplace(network_of(stream->peer())).first;
+  ++network->second;
+  const auto entry = entries_.insert(
+      entries_.end(), Entry{std::move(stream), network, loop_.now().instant + timeout_});
+  entry->stream->peek([this, entry](core::BytesView first) {
+    end(entry, first.empty() ? End::closed : End::spoke, first);
+  });
+  if (entries_.size() == 1) timer_.arm(entry->deadline);
+  if (entries_.size() <= count_max_) return;
+  const auto count_of = [](const Entry& one) { return one.network->second; };
+  end(std::ranges::max_element(entries_, {}, count_of), End::displaced);
+}
+
+void SilentConnections::end(std::list<Entry>::iterator entry, End how, core::BytesView first) {
+  auto stream = std::move(entry->stream);
+  if (--entry->network->second == 0) counts_.erase(entry->network);
+  entries_.erase(entry);
+  on_end_(std::move(stream), how, first);
+}
+
+void SilentConnections::on_time() {
+  while (!entries_.empty() && entries_.front().deadline <= loop_.now().instant) {
+    end(entries_.begin(), End::timed_out);
+  }
+  if (!entries_.empty()) timer_.arm(entries_.front().deadline);
+}
+
+HandshakeLimiter::HandshakeLimiter(core::Instant now)
+    : members_{{{limits::handshakes_per_second_max, limits::handshakes_at_once_max}, now},
+               rate_of_source},
+      strangers_{
+          {rate_of_source, now},
+          {limits::stranger_handshakes_per_second_max, limits::stranger_handshakes_at_once_max}} {}
+
+bool HandshakeLimiter::take_token(core::BytesView first, core::BytesView secret) {
+  const auto token = identity::DialToken::find(first);
+  if (!token || !token->is_of_cluster(secret)) return false;
+  const auto nonce = core::from_hex(token->nonce()).value_or(0);
+  if (!nonces_.insert(nonce).second) return false;
+  nonces_by_age_.push_back(nonce);
+  if (nonces_.size() > limits::dial_tokens_remembered_max) {
+    nonces_.erase(nonces_by_age_.front());
+    nonces_by_age_.pop_front();
+  }
+  return true;
+}
+
+bool HandshakeLimiter::begin(std::uint64_t connection, const std::string& peer, bool is_member,
+                             core::Instant now) {
+  const auto running_for = [this](const std::string& source) {
+    return static_cast<std::size_t>(std::ranges::count(std::views::values(running_), source));
+  };
+  const auto host = is_member ? peer.substr(0, peer.rfind(':')) : std::string{};
+  if (running_for(host) >= limits::source_half_open_max) return false;
+  if (is_member && running_.size() - running_for({}) >= limits::links_half_open_max) return false;
+  if (!(is_member ? members_.take(host, now) : strangers_.take(network_of(peer), now)))
+    return false;
+  running_.emplace(connection, host);
+  return true;
+}
+
+bool HandshakeLimiter::is_of_member(std::uint64_t connection) const {
+  const auto found = running_.find(connection);
+  return found != running_.end() && !found->second.empty();
+}
+
+bool HandshakeLimiter::Rates::take(const std::string& host, core::Instant now) {
+  // The table may be cleared: the common rate still holds.
+  if (by_host.size() >= limits::rated_hosts_max) by_host.clear();
+  return by_host.try_emplace(host, for_each, now).first->second.take(1, now) && of_all.take(1, now);
+}
+
+}
