@@ -3,7 +3,7 @@ restarts, moves the file aside, reports it, serves the remaining records and fet
 keeps all records, and deleted keys stay deleted.
 
 Tested with three files: damaged in the middle, where only a listing reads it; damaged at the end, so that the file
-cannot be opened; and the saved Merkle tree, which is computed again.
+cannot be opened; and the saved Merkle tree, which is computed again. Then with all tables of the node's own metadata.
 """
 import contextlib
 import http.client
@@ -85,6 +85,27 @@ def damage_live_table(node, family, where):
             return name
 
 
+def lose_metadata(cluster):
+    """The node returns under a new id, without an invitation, and with a write that only it had."""
+    a, b = cluster.nodes
+    old = b.status()["id"]
+    a.stop()
+    b.redis("SET", "unsent", "v")
+    b.stop()
+    b.start().wait_ready().stop()
+    for table in (b.folder / "data").glob("*.sst"):
+        if b"namemeta" in table.read_bytes():
+            flip(table, table.stat().st_size - 3)
+    a.start().wait_ready()
+    b.start().wait_ready(60)
+    cluster.wait_linked().wait_equal()
+    contains(b.log(), "rejoins its cluster under a new id")
+    contains(b.cli("doctor").stdout, f"starling forget {old}")
+    b.cli("forget", old, "--yes", check=True)
+    equal(a.redis("GET", "unsent"), b"v")
+    check(b)
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
             Cluster(pathlib.Path(folder, "cluster"), 2) as cluster:
@@ -107,6 +128,7 @@ def main():
                 check_tree(node)
             equal(a.metrics()['starling_corrupt_records_total{where="received"}'], 0, "rot that was sent")
             wait_until(lambda: b.metrics()["starling_current"] == 1, 60, "edge-b current again")
+        lose_metadata(cluster)
         print(f"{KEYS:,} keys: three damaged tables moved aside; {b.name} fetched the records again, {a.name} kept all")
 
 

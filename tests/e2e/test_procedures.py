@@ -4,9 +4,7 @@ The harness stands in for systemd and `starling init`. With --purge, the test al
 """
 import pathlib
 import re
-import shlex
 import shutil
-import subprocess
 import sys
 import tempfile
 
@@ -15,37 +13,9 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, Node, wait_until  # noqa: E402
+from procedures import follow  # noqa: E402
 
 checks = Checks()
-
-
-def follow(hosts, page, heading):
-    """Runs the commands of one section. A comment "# On HOST:" says where."""
-    section = (TOP / "deploy/manual/operations" / page).read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    invitation = ""
-    for line in filter(None, "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL)).splitlines()):
-        if host := re.fullmatch(r"# On (\S+):", line):
-            node = hosts[host[1]]
-            continue
-        for written, meant in (("/var/lib/starling", node.folder / "data"), ("/var/backups", node.cluster.folder),
-                               ("-o starling -g starling", ""), ("INVITATION", invitation)):
-            line = line.replace(written, str(meant))
-        match shlex.split(line):
-            case ["systemctl", "stop" | "disable", *_]:
-                node.stop()
-            case ["systemctl", "start" | "enable", *_]:
-                node.start().wait_ready()
-            case ["starling", "init"]:
-                node.write_config()
-            case ["starling", "invite"]:
-                invitation = node.invitation()
-            case ["starling", *words]:
-                if words[0] == "join" and not node.config_path.exists():  # As with the package.
-                    node.start().wait_ready()
-                done = node.cli(*words)
-                equal(done.returncode, 0, f"{line}: {done.stdout}{done.stderr}")
-            case words:
-                subprocess.run(words, check=True)
 
 
 def destroy(node):
@@ -92,15 +62,14 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         follow(hosts, "members.md", "Remove a host")
         a.redis("DEL", "price:salt")
         await_purge([a, b])
-        follow(hosts, "members.md", "Let a forgotten host return")
+        stolen = follow(hosts, "members.md", "Let a forgotten host return")
         expect([a, b, c], b"1", None, b"2")
-    with checks.case("an expelled host cannot return with an earlier invitation"):
-        stolen = a.invitation(20)
+    with checks.case("an expelled host cannot return with its invitation"):
         follow(hosts, "members.md", "Expel a stolen host")
         destroy(c)
         refused = c.start().wait_ready().cli("join", stolen)
         equal(refused.returncode, 2)
-        contains(refused.stderr, "invitation")
+        contains(refused.stderr, "was expelled")
         expect([a, b], b"1", None, b"2")
     with checks.case("a lost cluster is restored"):
         for node in (a, b, c):

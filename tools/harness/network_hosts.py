@@ -90,21 +90,26 @@ class Host(Namespace):
         super().__init__()
         self.name, self.folder, self.process = name, folder / name, None
         (self.folder / "data").mkdir(parents=True, mode=0o700)
+        self.config_path = self.folder / "starling.toml"
         self.settings = {"name": name, "data_dir": self.folder / "data", "resp.socket": self.folder / "s"}
         self.address, self.gateway = (BEHIND_NAT, ROUTER) if is_behind_nat else (f"{NETWORK}.{number}", GATEWAY)
         self.router = make_router(f"{NETWORK}.{number}", f"inner{number}") if is_behind_nat else None
         self.cable = self.plug("eth0", f"inner{number}" if is_behind_nat else "switch")
         self.set_address(self.address, self.gateway)
 
+    def write_config(self):
+        self.config_path.write_text(config_text(self.settings))
+
     def start(self, wait=True):
-        config = self.folder / "starling.toml"
-        if not config.exists():
-            config.write_text(config_text(self.settings))
+        if not self.config_path.exists():
+            self.write_config()
         with open(self.folder / "log", "ab") as log:
-            self.process = subprocess.Popen([*self.enter, BIN / "starlingd", "--config", config],
+            self.process = subprocess.Popen([*self.enter, BIN / "starlingd", "--config", self.config_path],
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        if wait:
-            wait_until(lambda: self.cli("health").returncode == 0, 60, f"{self.name} ready", interval=0.1)
+        return self.wait_ready() if wait else self
+
+    def wait_ready(self):
+        wait_until(lambda: self.cli("health").returncode == 0, 60, f"{self.name} ready", interval=0.1)
         return self
 
     def stop(self, how=signal.SIGTERM):
@@ -119,8 +124,14 @@ class Host(Namespace):
         with Connection(self.folder / "s") as connection:
             return connection.command(*words)
 
+    def status(self):
+        return json.loads(self.redis("STARLING", "STATUS"))
+
+    def invitation(self):
+        return self.cli("invite", check=True).stdout.split()[0]
+
     def join(self, member):
-        self.cli("join", member.cli("invite", check=True).stdout.split()[0], check=True)
+        self.cli("join", member.invitation(), check=True)
 
     def others(self):
         return [one for one in json.loads(self.redis("STARLING", "MEMBERS"))["members"] if not one["self"]]

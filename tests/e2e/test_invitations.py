@@ -1,0 +1,88 @@
+"""Invitations are listed and revoked, and an expulsion ends the one that the host has used."""
+import json
+import pathlib
+import shutil
+import sys
+import tempfile
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+
+checks = Checks()
+
+
+def listed(node):
+    return json.loads(node.cli("invite", "--list", "--json", check=True).stdout)["invitations"]
+
+
+def wiped(node):
+    node.kill()
+    shutil.rmtree(node.folder)
+    return node.start().wait_ready()
+
+
+def run(cluster):
+    a, b, c, d = checks.nodes = cluster.nodes
+    with checks.case("an invitation is revoked by its id or its line, and stays so after a crash"):
+        lines = a.invitation(), a.invitation()
+        for name in (listed(a)[0]["id"], lines[1]):
+            contains(b.cli("invite", "--revoke", name).stderr, "on the member that made it")
+            a.cli("invite", "--revoke", name, check=True)
+        a.kill()
+        a.start().wait_ready()
+        for line in lines:
+            contains(b.cli("join", line).stderr, "was revoked")
+        a.cli("rotate-key", check=True)
+        wait_until(lambda: not listed(a), 20, "no invitation of the old key")
+    with checks.case("the list names the hosts that have used an invitation"):
+        shared = a.invitation(20)
+        for node, line in ((b, a.invitation()), (c, shared), (d, shared)):
+            node.cli("join", line, check=True)
+        cluster.wait_linked().wait_equal()
+        equal([(one["state"], one["uses_left"], sorted(one["hosts"])) for one in listed(a)],
+              [("open", 18, [c.name, d.name]), ("used", 0, [b.name])])
+        contains(a.cli("invite", "--list").stdout, "USED BY", c.name)
+    with checks.case("an expulsion on another member names the other users of the invitation"):
+        a.stop()
+        others = b.cli("forget", d.name, "--expel", "--yes", check=True).stdout.partition("have used it too")[2]
+        equal([node.name for node in cluster.nodes if node.name in others], [c.name])
+        wait_until(lambda: c.status()["roster_members"] == 3, 20, "the roster of edge-c")
+    with checks.case("a thief who reaches the inviter before that news is removed, and the invitation ends"):
+        b.stop()
+        c.stop()
+        wiped(d)
+        a.start().wait_ready()
+        d.cli("join", shared, check=True)
+        c.start().wait_ready()
+        wait_until(lambda: a.status()["roster_members"] == 3, 30, "the roster of edge-a")
+        contains(wiped(d).cli("join", shared).stderr, "was expelled")
+        equal(listed(a)[0]["state"], "ended by expulsion")
+    with checks.case("the log says who has forgotten whom, also at second hand"):
+        for node in (a, b, c):
+            wait_until(lambda: any(b.name in line and "has forgotten edge-d" in line for line in node.log().splitlines()), 10, "the line")
+    with checks.case("a host that was just forgotten joins, although its old link still seems alive"):
+        cluster.wait_linked([a.name, c.name])
+        old = c.status()["id"]
+        cluster.partition([a.name], [c.name])  # A join dials from 127.0.0.1, and so gets through.
+        a.cli("forget", c.name, "--expel", "--yes", check=True)
+        contains(c.cli("redis", "STARLING", "JOIN", a.invitation(), "KEEPDATA", check=True).stdout, "has accepted this node")
+        cluster.heal()
+        wait_until(lambda: a.members().get(c.name, {"id": old})["id"] != old, 30, "the new id")
+    with checks.case("a member that knows neither a new host nor its inviter gets a link as that host advises"):
+        d.cli("join", c.wait_ready().invitation(), check=True)
+        a.stop()
+        c.stop()
+        b.start().wait_ready().redis("SET", "written:alone", 1)
+        wait_until(lambda: "if one of the two hosts reaches no member at all" in d.cli("doctor").stdout, 30, "the advice", 0.2)
+        b.cli("join", "--keep-data", d.invitation(), check=True)
+        wait_until(lambda: d.redis("GET", "written:alone"), 30, "the key on edge-d")
+
+
+with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+    four = Cluster(pathlib.Path(folder, "c"), 4)
+    try:
+        run(four.start(wait=False).wait_ready())
+    finally:
+        four.destroy()
+checks.end()
