@@ -39,9 +39,4 @@ OWN_FAULT = Exemption(  # The plan "storm" keeps all nodes down for most of its 
 LATE_REPAIR = Exemption(
     "late repair", 0.2, "heals", "If a link drops pushed writes, their writer may wait 25 s before it reconnects and repairs.")
 
-SALVAGED_ALONE = Exemption(
-    "salvaged alone", 0.75, "heals", "If the damage hits the node's own metadata, the node leaves its cluster.", is_defect=True)
-JOIN_IGNORED = Exemption(
-    "join ignored", 0.1, "heals", "`join` can do nothing on a host that was just forgotten.", is_defect=True)
-
 ALL = [value for value in list(globals().values()) if isinstance(value, Exemption)]
