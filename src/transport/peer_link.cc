@@ -391,7 +391,6 @@ Verdict PeerLink::judge(bool may_be_asked) {
   node::Greeting greeting{.id = peer_.node, .run = peer_.run, .alive_after = began_at_};
   const auto& key = tls().peer_key();
   greeting.trust = terms_.security.trust_of(peer_.node, key);
-  greeting.is_id_of_key = identity::id_of_key(key) == peer_.node;
   greeting.is_vouched_for = is_vouched_for(greeting.trust);
   greeting.may_be_asked = may_be_asked;
   return terms_.greetings.judge(greeting, loop_.now().instant);

@@ -46,9 +46,9 @@ Verdict Greetings::judge(const Greeting& theirs, core::Instant now) {
     case PeerTrust::stranger:
       if (theirs.is_vouched_for) break;
       if (theirs.may_be_asked) return {.act = Verdict::Reaction::ask_for_voucher};
-      return refuse(theirs.trust == PeerTrust::stranger && theirs.is_id_of_key
-                        ? LinkRefusal::stranger
-                        : LinkRefusal::other_key);
+      // A stranger may have changed its key. On `other_key` it would take its disk for an old copy.
+      return refuse(theirs.trust == PeerTrust::stranger ? LinkRefusal::stranger
+                                                        : LinkRefusal::other_key);
     case PeerTrust::member:
       break;
   }

@@ -44,10 +44,9 @@ struct Greeting {
   std::uint64_t run = 0;  // The number of its process, as it claims.
   // The roster's view of the proven key under this id.
   PeerTrust trust = PeerTrust::member;
-  // For a stranger: whether the id was made from its key; whether a member vouches for it; whether
+  // For a stranger: whether a member vouches for it; whether
   // it can still be asked for vouchers. For another key of a member, only signatures with the known
   // key count: otherwise the voucher of its invitation would be valid for ever.
-  bool is_id_of_key = true;
   bool is_vouched_for = false;
   bool may_be_asked = false;
   // The hello answers a message that was sent at this time, so the peer was alive after it.

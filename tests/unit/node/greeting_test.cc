@@ -46,8 +46,6 @@ TEST_CASE("a peer that is no member is refused, whatever it claims, and leaves n
       Greeting theirs{.id = id, .run = run, .trust = PeerTrust::stranger};
       const auto verdict = [&] { return judge.greetings.judge(theirs, core::Instant{5s}); };
       CHECK(verdict() == Verdict{Reaction::refuse, LinkRefusal::stranger});
-      theirs.is_id_of_key = false;
-      CHECK(verdict() == Verdict{Reaction::refuse, LinkRefusal::other_key});
       theirs.may_be_asked = true;
       CHECK(verdict() == Verdict{.act = Reaction::ask_for_voucher});
       theirs.trust = PeerTrust::forgotten;

@@ -284,8 +284,8 @@ TEST_CASE("a refusal by a stranger is not believed, one by a member is") {
     REQUIRE(run_until(loop, [&] { return stranger.is_closed; }));
   }
   REQUIRE(a.refusals.size() == 2);
-  CHECK(a.refusals[0].reason == LinkRefusal::other_key);
-  CHECK(a.refusals[1].reason == LinkRefusal::other_key);
+  CHECK(a.refusals[0].reason == LinkRefusal::stranger);
+  CHECK(a.refusals[1].reason == LinkRefusal::stranger);
   CHECK(a.copies_found == 0);
 
   a.members[{5}] = key_of(2).hash();
