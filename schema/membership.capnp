@@ -142,4 +142,6 @@ struct Introduction {
   # from its own roster. If one of them has another hash, it sends an introduction with these parts.
   partsSent @11 :UInt64;
   # Bit i: part i.
+  formerId @12 :UInt64;
+  # The id that the sender's store had before; 0: none.
 }

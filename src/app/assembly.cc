@@ -68,6 +68,11 @@ constexpr core::Duration probe_timeout = 30s;
 constexpr core::Duration stop_timeout = 10s;
 constexpr core::Duration anew_timeout = 1s;
 constexpr core::Duration join_pause = 2s;  // Before another try to reach the inviting member.
+constexpr auto join_undoes_deletes =
+    "nothing has changed, because deleted keys could come back: this node has purged deletes that "
+    "the inviting member may never have seen. Records that only this node holds could be set "
+    "aside, "
+    "too. To join anyway, and list both: starling join --keep-data --force INVITATION";
 
 std::string name_of_host() {
   std::array<char, 256> name{};
@@ -142,7 +147,8 @@ struct Assembly::Inside {
   void look_at_addresses();
   wire::Hello hello() const;
   core::Result<std::string> invite(std::uint16_t uses, std::chrono::seconds valid_for) const;
-  void join(const node::ReplyTo& reply_to, const identity::Invitation& invitation, bool keeps_data);
+  void join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
+            resp::JoinOptions options);
   void rotate_key(const node::ReplyTo& reply_to);
 
   const config::Surroundings surroundings;
@@ -374,7 +380,7 @@ core::Result<std::string> Assembly::Inside::invite(std::uint16_t uses,
 }
 
 void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                            bool keeps_data) {
+                            resp::JoinOptions options) {
   const auto refuse = [answer = reply_to.answer](const std::string& why) {
     answer(node::AdminResult{false, why});
   };
@@ -391,7 +397,7 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
   const auto status = node->status(loop.now());
   const auto& live = status.live_records;
   const auto records = std::accumulate(live.begin(), live.end(), std::uint64_t{0});
-  if (records > 0 && !keeps_data) {
+  if (records > 0 && !options.keeps_data) {
     // No member refuses this node, so the inviting member is probably just down.
     if (is_return && std::ranges::none_of(status.refused_peers, &node::RefusedPeer::was_dialled)) {
       return reply_to.answer(node::AdminResult{
@@ -402,14 +408,19 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
         " records): to take it into the cluster, type starling join --keep-data INVITATION; "
         "otherwise start with an empty data directory");
   }
-  secure_peers->join(invitation, hello(), prng.fork("join"),
-                     [this, reply_to, refuse, is_return](core::Result<SecurePeers::Joined> joined) {
-                       if (!joined) return refuse(joined.error().detail);
-                       auto& [key, welcome, address] = *joined;
-                       driver->deliver(node::Welcomed{
-                           reply_to, identity::id_of_key(key), key, std::move(welcome.voucher),
-                           std::move(welcome.roster), address, is_return});
-                     });
+  secure_peers->join(
+      invitation, hello(), prng.fork("join"),
+      [this, reply_to, refuse, is_return, options](core::Result<SecurePeers::Joined> joined) {
+        if (!joined) return refuse(joined.error().detail);
+        auto& [key, welcome, address] = *joined;
+        if (!options.is_forced && node->may_undo_deletes(welcome.roster, is_return)) {
+          secure_peers->abandon_join();
+          return refuse(join_undoes_deletes);
+        }
+        driver->deliver(node::Welcomed{reply_to, identity::id_of_key(key), key,
+                                       std::move(welcome.voucher), std::move(welcome.roster),
+                                       address, is_return});
+      });
 }
 
 void Assembly::Inside::rotate_key(const node::ReplyTo& reply_to) {
@@ -428,6 +439,7 @@ void Assembly::Inside::make_node() {
   node::NodeOptions options;
   options.id = identity.id;
   options.name = settings.name;
+  options.series = merkle::value_hash(settings.name);
   options.address = told.text;
   const auto& [id, key, secret, vouchers] = secure_peers->credentials();
   options.key = key.hash();
@@ -549,7 +561,7 @@ core::Result<void> Assembly::Inside::open_clients() {
             return invite(uses, valid_for);
           },
           [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                 bool keeps_data) { join(reply_to, invitation, keeps_data); },
+                 resp::JoinOptions options) { join(reply_to, invitation, options); },
           [this](const node::ReplyTo& reply_to) { rotate_key(reply_to); },
           [this] { return look(); }, [this] { return monitor.history().json(); },
           [this] {

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <random>
 #include <set>
@@ -12,6 +13,7 @@
 #include "core/prng.h"
 #include "core/range.h"
 #include "membership/roster.h"
+#include "stability/former_position.h"
 #include "store/set_aside.h"
 
 namespace starling::app {
@@ -112,6 +114,8 @@ core::Result<Identity> recall_identity(ports::Store& store) {
       acknowledged ? core::Hlc{node::decode_meta_number(*acknowledged)} : persisted.completeness;
   persisted.rescued_records = facts.take(store.count_rescued());
   persisted.delivered = facts.bytes(ports::Meta::delivered);
+  persisted.former_position = facts.bytes(ports::Meta::former_position);
+  persisted.heard = facts.bytes(ports::Meta::heard);
   persisted.tree = facts.bytes(ports::Meta::tree);
   persisted.leaves = facts.take(store.read_leaves());
   persisted.live_records = core::decode_by_space(facts.bytes(ports::Meta::live_records));
@@ -134,6 +138,23 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   return identity;
 }
 
+core::Result<void> keep_former_position(const ports::Store& store, ports::Batch& batch) {
+  Facts facts{store};
+  stability::FormerPosition position{.self = {facts.number(ports::Meta::origin)},
+                                     .history = facts.take(read_roster(store)).membership_history(),
+                                     .complete = {facts.number(ports::Meta::completeness)},
+                                     .left_at = {facts.number(ports::Meta::clock_lease)}};
+  if (position.left_at == core::Hlc{}) return facts.outcome;  // It has never held a record.
+  position.purged = std::min(position.complete, core::Hlc{facts.number(ports::Meta::horizon)});
+  position.complete =
+      std::max(position.complete, core::Hlc{facts.number(ports::Meta::acknowledged)});
+  // Only a running node knows closer bounds.
+  for (const auto& one : position.history.intervals()) position.newest[one.id] = position.left_at;
+  position.inherit(stability::FormerPosition::decode(facts.bytes(ports::Meta::former_position)));
+  batch.meta.emplace_back(ports::Meta::former_position, position.encode());
+  return facts.outcome;
+}
+
 core::Result<void> renew_identity(ports::Store& store) {
   const auto old = read_number(store, ports::Meta::origin);
   if (!old) return std::unexpected(old.error());
@@ -152,6 +173,7 @@ core::Result<void> renew_identity(ports::Store& store) {
   batch.meta = node::facts_of_new_id({*old}, {}, {*lease}, rejoin_addresses,
                                      membership::Roster::of_forgotten(*roster));
   batch.meta.emplace_back(ports::Meta::introducers, roster->with(*introducers).encode());
+  if (auto kept = keep_former_position(store, batch); !kept) return kept;
   return write_durably(store, batch);
 }
 
@@ -164,6 +186,9 @@ core::Result<void> note_loss(ports::Store& store) {
   if (!roster) return std::unexpected(roster.error());
   ports::Batch batch;
   batch.meta.emplace_back(ports::Meta::completeness, core::little_endian(0));
+  // Records that it lacks now were not deleted, and are not held.
+  batch.meta.emplace_back(ports::Meta::former_position, core::Bytes{});
+  batch.meta.emplace_back(ports::Meta::heard, core::Bytes{});
   if (roster->contains({*id})) {
     auto membership_history = roster->membership_history();
     // No record in this store is stamped above the clock lease.

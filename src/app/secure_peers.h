@@ -49,6 +49,9 @@ class SecurePeers {
   // store take over what `done` receives, and restarts. `self`: name and address of this node.
   void join(const identity::Invitation& invitation, const wire::Hello& self, const core::Prng& prng,
             Joining done);
+  // The caller does not take over what `done` has received. The next attempt has the same key, so
+  // the invitation is still good for it.
+  void abandon_join() { has_joined_ = false; }
 
   // Makes another key for this node. The node stores what `done` receives, then asks for use_key().
   using Rotating = std::move_only_function<void(core::Result<node::KeyRotated>)>;

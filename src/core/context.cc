@@ -6,6 +6,13 @@
 #include "core/record.h"
 
 namespace starling::core {
+namespace {
+
+bool is_dot(const Context& context, std::size_t at) {
+  return at > 0 && context[at - 1].origin == context[at].origin;
+}
+
+}
 
 void add_to(Context& context, const Stamp& stamp) {
   const auto at = std::ranges::lower_bound(context, stamp.origin, {}, &Stamp::origin);
@@ -17,7 +24,9 @@ void add_to(Context& context, const Stamp& stamp) {
 }
 
 Context join(const Record& record, Context other) {
-  for (const auto& seen : record.context) add_to(other, seen);
+  for (std::size_t at = 0; at < record.context.size(); ++at) {
+    if (!is_dot(record.context, at)) add_to(other, record.context[at]);
+  }
   add_to(other, record.head.stamp);
   return other;
 }
@@ -32,12 +41,32 @@ void shorten(Context& context, NodeId writer,
   }
 }
 
+std::vector<Stamp> dots_of(const Context& context) {
+  std::vector<Stamp> dots;
+  for (std::size_t at = 0; at < context.size(); ++at) {
+    if (is_dot(context, at)) dots.push_back(context[at]);
+  }
+  return dots;
+}
+
+void add_dot(Context& context, const Stamp& stamp) {
+  if (context.size() + 2 > limits::ruled_context_entries_max) return;
+  const auto entries = std::ranges::equal_range(context, stamp.origin, {}, &Stamp::origin);
+  if (entries.empty()) {
+    if (context.size() - dots_of(context).size() >= limits::context_entries_max) return;
+    context.insert(entries.begin(), {Stamp{{}, stamp.origin}, stamp});
+  } else if (entries.front() < stamp && !std::ranges::binary_search(entries, stamp)) {
+    context.insert(std::ranges::lower_bound(entries, stamp), stamp);
+  }
+}
+
 bool has_seen(const Record& record, const Stamp& stamp) {
   if (record.head.stamp.origin == stamp.origin) return record.head.stamp >= stamp;
   const auto& context = record.context;
   if (is_ruled(record) && stamp.hlc <= context.front().hlc) return true;
-  const auto at = std::ranges::lower_bound(context, stamp.origin, {}, &Stamp::origin);
-  return at != context.end() && at->origin == stamp.origin && *at >= stamp;
+  const auto entries = std::ranges::equal_range(context, stamp.origin, {}, &Stamp::origin);
+  return !entries.empty() &&
+         (entries.front() >= stamp || std::ranges::binary_search(entries, stamp));
 }
 
 // ---- under a conflict rule ----------------------------------------------------------------------

@@ -24,6 +24,9 @@ struct Record;
 // Each entry is the newest write of one node that the record has replaced, directly or indirectly.
 // Entries are ordered by origin. There are at most limits::context_entries_max, or
 // limits::ruled_context_entries_max under a conflict rule.
+//
+// The SET or DEL of a collection may have seen elements of a writer without all earlier ones. Such
+// single writes follow the entry of their origin, in order: the dots of a dotted version vector.
 using Context = std::vector<Stamp>;
 
 // Keeps the newer one of `stamp` and the entry of its origin.
@@ -34,6 +37,11 @@ Context join(const Record& record, Context other);
 // holds this write, or a newer one, and knows that.
 void shorten(Context& context, NodeId writer,
              const std::function<bool(const Stamp&)>& is_known_to_all);
+
+// The functions above leave dots out, and change only contexts that have none.
+std::vector<Stamp> dots_of(const Context& context);
+// Adds a single write, unless the context covers it already or is full.
+void add_dot(Context& context, const Stamp& stamp);
 
 // Whether the writer of `record` had seen the write or delete with this stamp. Wrong only if the
 // context had more entries than it may keep; then the answer is false.

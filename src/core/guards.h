@@ -21,6 +21,8 @@ enum class Guard : std::uint8_t {
   invited_is_shared,  // A store that returns by invitation assumes that there was such a copy.
   hidden_tombstones,  // It drops a passed tombstone if a current member has an older record.
   joiner_fence,       // Records that a joiner wrote before it joined are judged the same way.
+  diverged_rescues,   // A joiner whose history has diverged from that of the members drops nothing.
+  undone_listed,      // It journals its purged deletes whose values come back.
   // ---- what is known to be complete
   roster_restart,       // A new roster resets frontiers and acknowledgements, unless it only grows.
   kept_up_to_since,     // If it only grows, they stay up to the `since` of each newcomer.

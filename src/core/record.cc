@@ -43,14 +43,18 @@ Result<void> decode_context(BytesView bytes, RecordHeader& header) {
   ++header.bytes;
   const bool is_there = count > 0 && bytes.size() >= header.bytes + count * stamp_bytes;
   if (!is_there) return fail(Errc::malformed, "a context of an impossible size");
+  std::size_t origins = 0;
   for (std::size_t i = 0; i < count; ++i, header.bytes += stamp_bytes) {
     const auto seen = stamp_at(bytes, header.bytes);
     // Only the mark has no origin.
     const bool is_next = header.context.empty() || header.context.back().origin < seen.origin;
-    if (!is_next) return fail(Errc::malformed, "a context out of order");
+    const bool is_dot = !is_next && header.context.front().origin &&
+                        header.context.back().origin == seen.origin && header.context.back() < seen;
+    if (!is_next && !is_dot) return fail(Errc::malformed, "a context out of order");
+    if (is_next) ++origins;
     header.context.push_back(seen);
   }
-  if (header.context.front().origin && count > limits::context_entries_max) {
+  if (header.context.front().origin && origins > limits::context_entries_max) {
     return fail(Errc::malformed, "a context of an impossible size");
   }
   return {};

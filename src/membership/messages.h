@@ -153,6 +153,7 @@ struct Introduction {
   // entries of `parts_sent`.
   PartHashes parts{};
   PartSet parts_sent = 0;
+  core::NodeId former_id{};  // The id that the sender's store had before; zero: none.
   friend bool operator==(const Introduction&, const Introduction&) = default;
 };
 

@@ -93,6 +93,8 @@ enum class Meta : std::uint8_t {
   former_origin,     // 8 bytes: the node id that this store had before `origin`.
   shared_since,      // 8 bytes: a copy of this store was in use under `shared_origin` from here on.
   shared_origin,     // 8 bytes: a former node id of this store, which a copy may have used, too.
+  former_position,   // The cluster that this store was in before: stability/former_position.h.
+  heard,             // How far it holds the elements of each writer: replica/state/heard_writes.h.
   acknowledged,      // 8 bytes: the largest acknowledgement given, under any id: stability.h.
   rejoin_addresses,  // Where to ask for admission under a new node id.
   tree,              // The tree that the saved leaves belong to: replica/jobs/leaf_saver.h.
@@ -189,6 +191,7 @@ struct Listing {
   std::vector<Listed> records;       // In key order.
   std::vector<core::Bytes> corrupt;  // Keys whose stored bytes do not decode or fail their check.
   core::Range covered;               // The range that was read; shorter if a limit was reached.
+  std::vector<Listed> corrupt_heads{};  // Of those in `corrupt` whose head is known.
 };
 
 struct ConflictListing {

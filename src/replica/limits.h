@@ -77,6 +77,13 @@ inline constexpr std::size_t purge_batch_records_max = 512;
 // A context omits the writes that every member has held for this long. By then, the other members
 // have learnt that all hold them.
 inline constexpr std::uint64_t context_margin_ms = 30'000;
+// Elements of peers that a node remembers one by one, 64 bytes each, until it is known to hold all
+// earlier writes of their writers. That takes some seconds after a gap.
+inline constexpr std::size_t heard_dots_max = 8 * 1024;
+// How often it saves how far it has heard each writer of elements. A crash loses as much.
+inline constexpr std::uint64_t heard_saved_every_ms = 2'000;
+// Keys that a joiner has removed, 48 bytes each. Further ones may be journaled as undone deletes.
+inline constexpr std::size_t given_up_keys_max = 32 * 1024;
 // Contexts of our own writes that were replaced by other nodes, kept in memory.
 inline constexpr std::size_t lost_contexts_bytes_max = 1024 * 1024;
 // The journal keeps the value of the winner, too, if it is not larger than this.

@@ -40,6 +40,7 @@ void Replica::begin_serving() {
 bool Replica::begin_renewing() {
   if (storage.is_renewing()) return false;
   writer.save_delivered();
+  writer.former_cluster().leave();
   storage.set_lifecycle(Lifecycle::renewing);
   return true;
 }
@@ -48,6 +49,7 @@ void Replica::begin_stopping(Outbox::Continuation done) {
   // A node that takes a new id restarts anyway.
   if (!storage.is_renewing()) {
     writer.save_delivered();
+    writer.save_heard();
     storage.set_lifecycle(Lifecycle::stopping);
   }
   leaf_saver_.finish(std::move(done));

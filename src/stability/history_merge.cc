@@ -61,6 +61,14 @@ bool is_within(const MembershipHistory& inner, const MembershipHistory& outer) {
   });
 }
 
+// Whether the horizon of `one` has moved with a member of which `other` has never heard.
+bool has_moved_without(const Position& one, const Position& other) {
+  return std::ranges::any_of(one.membership_history.intervals(), [&](const auto& interval) {
+    return interval.is_member() && interval.since < one.horizon &&
+           other.membership_history.find(interval.id) == nullptr;
+  });
+}
+
 // Whether both are first members of one history that chose different ids because they did not know
 // each other yet.
 bool are_both_first_members(const Position& a, const Position& b) {
@@ -81,6 +89,10 @@ MergedHistory merge_histories(const Position& ours, const Position& theirs) {
   if (!have_we_past) {
     if (!theirs.membership_history.contains(ours.self)) return {Relation::awaits_host};
     return as_joiner_of(theirs, ours);
+  }
+  // Each side would make the members of the other one joiners, and none would stay current.
+  if (has_moved_without(ours, theirs) && has_moved_without(theirs, ours)) {
+    return {Relation::separate};
   }
   const bool are_kin =
       ours.membership_history.history_id() == theirs.membership_history.history_id();

@@ -4,6 +4,7 @@
 // meet and however late messages are.
 //
 //   neither has a past (has_past())          one history; both are first members
+//   each has purged with members of its own  separate, as copies of one disk may be
 //   both have the same history id            one history, under the larger horizon
 //   only one has a past                      that node is the host, the other its joiner
 //   one knows all members of the other       the other was admitted already: it is a joiner

@@ -26,9 +26,12 @@ void Stability::set_membership_history(MembershipHistory membership_history) {
   latest_since_ = {};
   for (const auto& interval : membership_history_.intervals()) {
     latest_since_ = std::max(latest_since_, interval.since);
-    if (!interval.is_member()) continue;
-    auto& member = members.emplace_back(interval.id);
     const auto* const old = find(interval.id);
+    if (!interval.is_member()) {
+      if (old != nullptr) held_with_forgotten_[interval.id] = std::max(old->held, held_);
+      continue;
+    }
+    auto& member = members.emplace_back(interval.id);
     if (old == nullptr) continue;
     member.held = std::max(old->held, held_);
     // A member whose interval begins later than before is a joiner again.
@@ -53,13 +56,16 @@ Stability::Member* Stability::find(core::NodeId id) {
   return const_cast<Member*>(std::as_const(*this).find(id));
 }
 
-// The horizon counts only if it has moved since the node joined: then the node had acknowledged it.
+// The horizon counts only as far as it has moved while the node was a member: then the node had
+// acknowledged it.
 core::Hlc Stability::held_with(core::NodeId id) const {
   const auto* interval = membership_history_.find(id);
-  const bool counts = interval == nullptr || horizon_ > interval->since;
-  const auto* member = find(id);
-  const auto held = member == nullptr ? core::Hlc{} : std::max(member->held, held_);
-  return std::max(counts ? horizon_ : core::Hlc{}, held);
+  if (interval == nullptr) return {};
+  const auto passed = std::min(horizon_, interval->until);
+  auto held = passed > interval->since ? passed : core::Hlc{};
+  if (const auto* member = find(id)) held = std::max({held, member->held, held_});
+  const auto forgotten = held_with_forgotten_.find(id);
+  return forgotten == held_with_forgotten_.end() ? held : std::max(held, forgotten->second);
 }
 
 void Stability::on_own_cut(core::Cut cut) {

@@ -16,6 +16,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <vector>
@@ -200,6 +201,7 @@ class Stability {
   core::Cut acknowledgement_;
   core::Hlc held_;          // All members of this roster held everything up to here.
   core::Hlc latest_since_;  // The largest `since` of all intervals.
+  std::map<core::NodeId, core::Hlc> held_with_forgotten_;  // Their last Member::held.
   std::uint64_t collection_ = 0;
   std::uint64_t revision_ = 0;
 };

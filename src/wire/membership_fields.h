@@ -95,6 +95,7 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
   pass(FIELD(Uptime), ours.uptime_ms);
   part_hashes(pass, FIELD(Parts), ours.parts);
   pass(FIELD(PartsSent), ours.parts_sent);
+  pass(FIELD(FormerId), ours.former_id, or_none);
 }
 
 }

@@ -136,6 +136,10 @@ void Cluster::write(Host& host, Action::Kind kind) {
 }
 
 void Cluster::merge(Host& host, int version) {
+  if (host.held == 0 && host.former.may_have_deleted(head_of(version).stamp) &&
+      host.former.diverges_from(host.membership_history())) {
+    host.undone |= bit(version);
+  }
   if (is_newer(version, newest(host.held))) host.stability.on_stored(head_of(version).made());
   host.held |= bit(version);
   host.clock = std::max(host.clock, versions_[static_cast<std::size_t>(version)].reading);
@@ -205,8 +209,30 @@ void Cluster::notice_loss(Host& host) {
   host.stability.set_membership_history(std::move(membership_history));
 }
 
+stability::FormerPosition Cluster::position_of(const Host& host) const {
+  stability::FormerPosition position{
+      .self = {host.id},
+      .history = host.membership_history(),
+      .complete = std::max(host.stability.completeness(), host.stability.acknowledged()),
+      .purged = host.stability.known_to_all(),
+      .left_at = hlc_of(host.clock)};
+  for (int i = 0; i < static_cast<int>(versions_.size()); ++i) {
+    const auto [hlc, origin] = head_of(i).stamp;
+    if (is_in(host.seen, i)) position.newest[origin] = std::max(position.newest[origin], hlc);
+  }
+  return position;
+}
+
+void Cluster::leave(Host& host) {
+  if ((host.held | host.seen) == 0) return;
+  auto position = position_of(host);
+  position.inherit(host.former);
+  host.former = std::move(position);
+}
+
 // Continues under a new id with the same store. Everything that the host was told before is void.
 void Cluster::renew(Host& host) {
+  leave(host);
   host.id = next_id_++;
   give_up_standing(host);
 }
@@ -492,9 +518,10 @@ bool Cluster::must_wait(Action action) const {
   switch (action.kind) {
     case Kind::rumour: {
       const auto has_sent = [&](const Host& host) {
-        return !host.is_cut_off && is_in(host.held | host.seen, action.b);
+        return !host.is_cut_off && !are_apart(number_of_host(host), action.a) &&
+               is_in(host.held | host.seen, action.b);
       };
-      const bool is_any_cut_off = std::ranges::any_of(hosts_, &Host::is_cut_off);
+      const bool is_any_cut_off = away_ != 0 || std::ranges::any_of(hosts_, &Host::is_cut_off);
       return is_cut_off(action.a) || (is_any_cut_off && std::ranges::none_of(hosts_, has_sent));
     }
     case Kind::heartbeat:
@@ -505,7 +532,7 @@ bool Cluster::must_wait(Action action) const {
     case Kind::keep_record:
     case Kind::keep_left:
     case Kind::repair:
-      return is_cut_off(action.a) || is_cut_off(action.b);
+      return is_cut_off(action.a) || is_cut_off(action.b) || are_apart(action.a, action.b);
     case Kind::keep_heartbeat:
     case Kind::keep_standing:
     case Kind::listen:
@@ -650,6 +677,10 @@ void Cluster::apply(Action action) {
       break;
     case Kind::find_copy:
       find_copy(hosts_[a]);
+      break;
+    case Kind::split:
+      away_ = action.a;
+      ++used;
       break;
     case Kind::let_in:
       let_in(hosts_[a], hosts_[b]);

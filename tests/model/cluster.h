@@ -16,6 +16,7 @@
 #include "core/record.h"
 #include "core/stamp.h"
 #include "stability/clock_vote.h"
+#include "stability/former_position.h"
 #include "stability/history_merge.h"
 #include "stability/stability.h"
 
@@ -77,6 +78,8 @@ struct Host {
   bool is_cut_off = false;  // No message reaches it or leaves it.
   std::uint8_t shared = 0;  // The former id, if a copy may have been in use under it.
   stability::Stability stability{{}, {}, {}};
+  stability::FormerPosition former;
+  Mask undone = 0;  // Versions that came back here, and whose delete is in the journal.
 
   const stability::MembershipHistory& membership_history() const {
     return stability.membership_history();
@@ -149,13 +152,14 @@ struct Action {
     come_back,  // Host a is no longer cut off.
     find_copy,  // Another member notices that host a and a copy of it run.
     let_in,     // Host a, which is alone, lets host b in, which starts now and may not reach it.
+    split,      // The hosts of the mask a lose all others. In the end they join host 0.
   };
   Kind kind;
   std::uint8_t a = 0;
   std::uint8_t b = 0;
 };
 
-inline constexpr std::size_t action_kinds = 37;
+inline constexpr std::size_t action_kinds = 38;
 
 struct Copy {  // A backup.
   bool exists = false;
@@ -268,6 +272,11 @@ class Cluster {
   std::optional<Message> left_by(const Host& behind, const Host& current) const;
   void on_left(Host& host, const Message& message);
   void drop_or_rescue(Host& host, int version);
+  stability::FormerPosition position_of(const Host& host) const;
+  void leave(Host& host);
+  bool are_apart(int a, int b) const { return is_in(away_, a) != is_in(away_, b); }
+  void join_sides();
+  bool is_listed_as_undone(int version) const;
   void give_up_standing(Host& host);
   void restore(Host& host);
   void wipe(Host& host);
@@ -301,6 +310,8 @@ class Cluster {
   Mask excused_ = 0;            // Versions of which every copy was destroyed.
   std::uint8_t copied_id_ = 0;  // The id of a disk that was copied.
   Mask copied_ = 0;             // Versions that were ever durable on that disk before the copy.
+  Mask away_ = 0;               // Hosts: see Action::Kind::split.
+  Mask seen_away_ = 0;          // The versions that these had seen when they joined.
   const char* broken_ = nullptr;
 };
 

@@ -32,8 +32,7 @@ void Cluster::compare_current() {
 }
 
 // The current member with the largest horizon that no host has forgotten. All other hosts join
-// through it. If two members have forgotten each other, no promise holds: neither knows what the
-// other has deleted and purged since.
+// through it.
 Host* Cluster::furthest() {
   Host* best = nullptr;
   const auto is_forgotten = [this](core::NodeId id) {
@@ -103,8 +102,38 @@ void Cluster::look_for_current() {
     break_promise("no member is current any more");
 }
 
+// Each host of the other side gets an invitation of host 0.
+void Cluster::join_sides() {
+  auto& inviter = hosts_.front();
+  for (auto& host : hosts_) {
+    host.belongs_to_cluster = true;
+    if (!is_in(away_, number_of_host(host))) continue;
+    sync(host);
+    seen_away_ |= host.seen;
+    host.shared = host.id;
+    host.unmet = 1;
+    renew(host);
+    // Whom it has forgotten counts again.
+    stability::MembershipHistory alone;
+    alone.add({{host.id}});
+    restart(host, alone, {}, {});
+    meet(inviter, host);
+  }
+  away_ = 0;
+}
+
+// A host that joined from the other side has listed the delete of this value, or that side had
+// never held the value.
+bool Cluster::is_listed_as_undone(int version) const {
+  if (used(Action::Kind::split) == 0) return false;
+  return std::ranges::any_of(hosts_,
+                             [&](const Host& host) { return is_in(host.undone, version); }) ||
+         !is_in(seen_away_, version);
+}
+
 void Cluster::heal(bool forgets_first) {
   message_count_ = 0;
+  if (away_ != 0) join_sides();
   for (auto& host : hosts_) {
     host.is_cut_off = false;
     if (auto* twin = twin_of(host)) {
@@ -192,6 +221,11 @@ void Cluster::look_at_the_end() {
     const auto& version = versions_[static_cast<std::size_t>(i)];
     const bool counts = is_in(acknowledged_, i) && !is_in(excused_, i) && !is_set_aside(i);
     if (!counts || left == i || is_newer(left, i)) continue;
+    // The delete that the other side has purged stands for all that it had replaced there.
+    const int last_away = newest(seen_away_);
+    if (is_value && is_in(seen_away_, i) && head_of(last_away).tombstone &&
+        is_listed_as_undone(left))
+      continue;
     if (version.is_tombstone) {
       if (is_value) break_promise("a deleted value came back");
       continue;

@@ -205,7 +205,9 @@ void Cluster::on_left(Host& host, const Message& message) {
 void Cluster::drop_or_rescue(Host& host, int version) {
   const auto [hlc, origin] = head_of(version).stamp;
   const auto given = host.stability.acknowledged();
-  const bool is_known = host.membership_history().covers(origin, hlc) &&
+  const bool is_of_other_line = host.former.may_be_unknown({hlc, origin}) &&
+                                host.former.diverges_from(host.membership_history());
+  const bool is_known = host.membership_history().covers(origin, hlc) && !is_of_other_line &&
                         !stability::is_unheard({hlc, origin}, {host.shared}, given);
   const auto fence = fence_of(host, host.stability.since(), version);
   switch (stability::fate_of(fence, hlc, is_known)) {
@@ -257,6 +259,11 @@ void Cluster::on_standing(Host& host, const Message& message) {
   auto& stability = host.stability;
   const auto since = met.membership_history.find({host.id})->since;
   if (!has_acknowledged(host, met.horizon, since)) return;
+  if (stability::starts_from_nothing({host.id}, host.membership_history(),
+                                     met.membership_history) &&
+      position_of(host).diverges_from(met.membership_history)) {
+    leave(host);
+  }
   if (met.horizon < stability.horizon()) {
     // The host's own horizon was void.
     restart(host, met.membership_history, met.horizon, {});
@@ -310,6 +317,7 @@ void Cluster::talk() {
       if (from.is_cut_off) continue;
       const auto heartbeat = heartbeat_of(from, true);
       for (auto& to : hosts_) {
+        if (are_apart(number_of_host(from), number_of_host(to))) continue;
         if (heartbeat && &to != &from && !to.is_cut_off) on_heartbeat(to, *heartbeat);
       }
     }

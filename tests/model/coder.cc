@@ -51,6 +51,19 @@ class Coder {
     return narrow;
   }
 
+  void former(stability::FormerPosition& position) {
+    position.self = {count(position.self.value)};
+    membership_history(position.history);
+    for (auto* value : {&position.complete, &position.purged, &position.left_at}) hlc(*value);
+    std::vector<std::pair<core::NodeId, core::Hlc>> newest{position.newest.begin(),
+                                                           position.newest.end()};
+    newest.resize(count(newest.size()));
+    for (auto& [origin, reading] : newest) {
+      origin = {count(origin.value)};
+      hlc(reading);
+    }
+    if (is_reading_) position.newest = {newest.begin(), newest.end()};
+  }
   void host(Host& host) {
     number(host.id);
     number(host.belongs_to_cluster);
@@ -65,6 +78,8 @@ class Coder {
     number(host.seen);
     number(host.is_cut_off);
     number(host.shared);
+    former(host.former);
+    number(host.undone);
     if (is_reading_) {
       read_stability(host);
     } else {
@@ -118,6 +133,7 @@ class Coder {
     number(cluster.excused_);
     number(cluster.copied_id_);
     number(cluster.copied_);
+    number(cluster.away_);
   }
 
  private:
@@ -216,7 +232,7 @@ constexpr const char* names[] = {"write",     "erase",         "expire",        
                                  "restore",   "wipe",          "tick_all",        "talk",
                                  "repair",    "write_ahead",   "set_right",       "ahead_together",
                                  "listen",    "clone",         "come_back",       "find_copy",
-                                 "let_in"};
+                                 "let_in",    "split"};
 
 }
 

@@ -37,7 +37,31 @@ inline const std::vector<Action> one_member_is_ahead = [] {
                              {short_heartbeat, 2, 1}};
 }();
 
-inline const std::array<Play, 27> plays{{
+// Four members hold a value. Then two sites lose each other, and each forgets the other one.
+inline const std::vector<Action> sites_forget_each_other = [] {
+  using enum Action::Kind;
+  return std::vector<Action>{{write, 0},      {sync, 0},      {repair, 0, 1}, {repair, 0, 2},
+                             {repair, 0, 3},  {sync, 1},      {sync, 2},      {sync, 3},
+                             {split, 0b1100}, {forget, 0, 3}, {forget, 0, 4}, {forget, 2, 1},
+                             {forget, 2, 2},  {meet, 0, 1},   {meet, 2, 3}};
+}();
+
+// Hosts 0 and 2 are made from one image with a value. Each lets another host in.
+inline const std::vector<Action> sites_of_one_image = [] {
+  using enum Action::Kind;
+  return std::vector<Action>{{write, 0},      {sync, 0},      {clone, 0, 2}, {come_back, 0},
+                             {split, 0b1100}, {repair, 0, 1}, {repair, 2, 3}};
+}();
+
+// Host 0 begins a cluster from its backup, which has a value. The two other members go on.
+inline const std::vector<Action> cluster_from_a_backup = [] {
+  using enum Action::Kind;
+  return std::vector<Action>{{write, 0},   {sync, 0},      {repair, 0, 1}, {repair, 0, 2},
+                             {sync, 1},    {sync, 2},      {copy, 0},      {split, 0b110},
+                             {restore, 0}, {forget, 1, 1}, {meet, 1, 2}};
+}();
+
+inline const std::array<Play, 30> plays{{
     {"power fails", {.power_losses = 1, .messages = 2}},
     {"deleted and written again", {.erasures = 2, .cuts = 4, .power_losses = 1, .messages = 1}},
     {"forgotten members come back", {.power_losses = 1, .forgets = 2, .messages = 2}},
@@ -90,6 +114,11 @@ inline const std::array<Play, 27> plays{{
       .messages = 1,
       .before = one_member_is_ahead}},
     {"four members", {.hosts = 4, .members = 4, .forgets = 2}},
+    {"two sites forget each other",
+     {.hosts = 4, .members = 4, .writes = 3, .before = sites_forget_each_other}},
+    {"two sites come from one image",
+     {.hosts = 4, .members = 1, .writes = 3, .before = sites_of_one_image}},
+    {"members join a backup", {.writes = 3, .before = cluster_from_a_backup}},
 }};
 
 }

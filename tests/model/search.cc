@@ -34,8 +34,8 @@ Cluster begin(const Bounds& bounds) {
 }
 
 // Operators do not contradict each other. A forgotten host gives no orders, and a host is forgotten
-// only by one that knows about all members that it has forgotten itself. If two hosts forgot each
-// other, neither would know what the other has deleted and purged since.
+// only by one that knows about all members that it has forgotten itself. Sites that forget each
+// other have a play of their own.
 bool may_be_forgotten(const Cluster& cluster, const Host& host, int id) {
   if (id == host.id || !host.membership_history().contains({static_cast<std::uint64_t>(id)}))
     return false;
@@ -131,7 +131,7 @@ std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds) {
     if (is_apart && cluster.used(Kind::join_order) < bounds.joins) add(Kind::join_order, a);
     if (host.is_cut_off) add(Kind::come_back, a);
     const bool has_twin = std::ranges::count(hosts, host.id, &Host::id) > 1;
-    if (has_twin && !host.is_cut_off) add(Kind::find_copy, a);
+    if (has_twin && !host.is_cut_off && cluster.used(Kind::split) == 0) add(Kind::find_copy, a);
     for (std::size_t b = 0; b < hosts.size(); ++b) {
       if (a == b) continue;
       const bool may_clone = cluster.used(Kind::clone) < bounds.clones && host.belongs_to_cluster;
@@ -218,7 +218,7 @@ Outcome walk(const Bounds& bounds, std::uint64_t seed, int steps) {
   auto cluster = begin(bounds);
   // Each walk prefers other actions; otherwise all walks would be alike.
   std::array<std::uint64_t, action_kinds> weights{};
-  // A play can only begin with `let_in`, the last kind (Bounds::before).
+  // A play can only begin with `let_in` and `split`, the last kinds (Bounds::before).
   for (auto& weight : std::span{weights}.first(static_cast<std::size_t>(Action::Kind::let_in))) {
     weight = random.chance(1, 4) ? 0 : 1 + random.below(8);
   }

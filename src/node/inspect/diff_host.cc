@@ -44,7 +44,7 @@ void DiffHost::look_up(diff::Look look, std::move_only_function<void(diff::Looke
     diff::Looked looked;
     for (const auto& [key, writer] : sought) {
       auto& version = looked.versions.emplace_back();
-      if (writer) version.heard = shared_.replica.writer.heard_up_to(writer);
+      if (writer) version.heard = shared_.replica.writer.heard().up_to(writer);
       const auto& stored = storage_.records.pinned(key);
       if (stored.presence != ports::Presence::found) continue;
       const auto& record = stored.record;

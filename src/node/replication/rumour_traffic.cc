@@ -38,7 +38,7 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
     links_[peer] = {};
     log_.on_link_up(peer);
     intake_.on_link_up(peer);
-    replica_.writer.on_rumours_missed(peer);
+    replica_.writer.heard().on_rumours_missed(peer, clock_.hlc());
   }
   links_[peer].may_warn_at = clock_.instant() + limits::backlog_warned_after;
   catch_up_.on_sign(clock_.instant());
@@ -63,7 +63,7 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
   auto arrival = intake_.on_rumours(peer, rumours);
   if (!arrival) return std::unexpected{arrival.error()};
   counters_.rumours_missed += arrival->missed;
-  if (arrival->missed > 0) replica_.writer.on_rumours_missed(peer);
+  if (arrival->missed > 0) replica_.writer.heard().on_rumours_missed(peer, clock_.hlc());
   const auto count = rumours.records->size();
   if (count == 0) {
     storage_.outbox.sync_soon();
@@ -74,8 +74,8 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
       gossip::has_all_successors(rumours) ? gossip::newest_of(rumours) : core::Hlc{};
   take(peer, std::move(rumours),
        [this, receipt = arrival->receipt, newest, is_refused = refuses()](std::uint64_t refused) {
-         refused > 0 ? replica_.writer.on_rumours_missed(receipt.peer)
-                     : replica_.writer.on_rumours_taken(receipt.peer, newest);
+         refused > 0 ? replica_.writer.heard().on_rumours_missed(receipt.peer, clock_.hlc())
+                     : replica_.writer.heard().on_rumours_taken(receipt.peer, newest, clock_.hlc());
          if (is_refused) return intake_.on_kept(receipt, refused);
          storage_.outbox.after_sync_of_written([this, receipt, refused] {
            intake_.on_kept(receipt, refused);
@@ -90,8 +90,13 @@ core::Result<void> RumourTraffic::on_forwarded(core::NodeId peer, gossip::Rumour
   if (rumours.records->empty()) {
     return core::fail(core::Errc::malformed, "a forwarded message without records");
   }
-  auto done = [this, peer, number = rumours.first_sequence, bytes = gossip::size_of(rumours)](
-                  std::uint64_t) { forwarding_.on_handled(peer, number, bytes); };
+  const auto writer = !rumours.thinned ? writer_of(rumours, peer) : core::NodeId{};
+  auto done = [this, peer, number = rumours.first_sequence, bytes = gossip::size_of(rumours),
+               writer, follows = rumours.follows,
+               newest = gossip::newest_of(rumours)](std::uint64_t refused) {
+    if (refused == 0) replica_.writer.heard().on_forwarded(writer, follows, newest);
+    forwarding_.on_handled(peer, number, bytes);
+  };
   take(peer, std::move(rumours), std::move(done));
   return {};
 }

@@ -177,7 +177,7 @@ PeerTrust Joining::trust_of(core::NodeId id, core::BytesView key) const {
 bool Joining::is_linked_to(core::BytesView key) const {
   const bool reaches_all = is_large() && !neighbours_.linked().empty();
   return std::ranges::any_of(rosters_.committed().ids(), [&](core::NodeId peer) {
-    if (!reaches_all && !links_.is_up(peer)) return false;
+    if ((!reaches_all && !links_.is_up(peer)) || apart_.contains(peer)) return false;
     const auto* const contact = rosters_.committed().find(peer);
     const auto* const member = members_.members().find(peer);
     return contact != nullptr && contact->key == key && member != nullptr &&
@@ -257,6 +257,7 @@ void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
                     .seen = storage_.origins.newest(peer),
                     .wants_answer = wants_answer,
                     .uptime_ms = uptime_ms()};
+  ours.former_id = former_origin_;
   if (is_large()) {
     ours.parts = rosters_.parts();
     ours.parts_sent = parts;
@@ -358,6 +359,8 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   }
   auto news = theirs.members;
   news.insert(news.begin(), theirs.self);
+  // In a large cluster nobody would probe the nodes of another roster, so they would stay alive.
+  if (met.relation == Relation::separate) news.clear();
   if (auto added = members_.add(news, clock_.instant(), effects); !added) return added;
 
   // Every check has passed. From here on nothing can fail.
@@ -368,7 +371,11 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
     return {};
   }
   if (met.relation == Relation::separate) log_separate(peer);
-  if (met.relation == Relation::one) unite(met, std::move(next));
+  if (met.relation == Relation::one) {
+    apart_.erase(peer);
+    rejoin_.note_successor(theirs.former_id, peer);
+    unite(met, std::move(next));
+  }
   answer(peer, theirs, met.relation);
   return {};
 }
@@ -396,8 +403,8 @@ void Joining::log_separate(core::NodeId peer) {
   if (logged_separate_at_ && now < *logged_separate_at_ + alarm_pause) return;
   logged_separate_at_ = now;
   const auto* member = members_.members().find(peer);
-  const auto whom =
-      member != nullptr ? member->name + " at " + member->address : core::to_text(peer);
+  const auto whom = member != nullptr ? member->name + " at " + member->address
+                                      : core::to_text(peer) + " at " + links_.met_at(peer);
   out_.notice(core::Severity::alarm, "roster",
               "this node and " + whom +
                   " belong to separate rosters and exchange no data. To unite them, type on each "
@@ -484,6 +491,11 @@ void Joining::unite(const stability::MergedHistory& met, std::optional<membershi
                         *before.find(id) == *met.membership_history.find(id) &&
                         before.history_id() == met.membership_history.history_id() &&
                         before.forgotten() == met.membership_history.forgotten();
+  // The node becomes a joiner, and keeps its id.
+  if (stability::starts_from_nothing(id, before, met.membership_history)) {
+    auto& former = replica_.writer.former_cluster();
+    if (former.present().diverges_from(met.membership_history)) former.leave();
+  }
   if (next) take_members(*std::move(next));
   if (met.horizon < tracker_.horizon_to_be()) return start_over(met.horizon);
   tracker_.raise_horizon(met.horizon);

@@ -269,7 +269,8 @@ void Joining::on_meet(const LocalMeet& request) {
     return;
   }
   const auto whom = core::to_text(*peer) + " at " + request.address;
-  if (rosters_.committed().contains(*peer) && !clock_.are_stamps_far_ahead()) {
+  if (rosters_.committed().contains(*peer) && !apart_.contains(*peer) &&
+      !clock_.are_stamps_far_ahead()) {
     return reply(request.reply_to, true,
                  "this node has a link to " + whom + ", which is a member with it");
   }

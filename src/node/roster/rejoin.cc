@@ -31,6 +31,7 @@ Rejoin::Rejoin(Shared& shared, const RosterStore& rosters, const Persisted& pers
   for (auto& [id, address] : decode_places_met(persisted.places_met)) {
     met_before_.push_back(std::move(address));
   }
+  successors_.emplace(persisted.former_origin, shared_.options.id);
   if (shared.replica.has_begun()) finish_rejoin();
 }
 
@@ -81,6 +82,12 @@ void Rejoin::note_address(const membership::Address& address, core::NodeId peer)
   finish_rejoin();
 }
 
+void Rejoin::note_successor(core::NodeId former, core::NodeId peer) {
+  if (!introducers_.contains(former)) return;
+  successors_.insert_or_assign(former, peer);
+  finish_rejoin();
+}
+
 void Rejoin::finish_rejoin() {
   if (has_rejoined()) end_search();
 }
@@ -113,8 +120,9 @@ bool Rejoin::has_rejoined() const {
   return std::ranges::any_of(roster_.ids(), is_introducer) || has_successors();
 }
 
-// Whether each introducer has come back under another id: there is a member at its address, or one
-// of its name for each that had this name. Hosts move, and many are made from one image.
+// Whether each introducer is forgotten, or has come back under another id: a member says so, or is
+// at its address, or there is one of its name for each that had this name. Hosts move, and many are
+// made from one image.
 bool Rejoin::has_successors() const {
   if (roster_.size() == 1) return false;
   std::multiset<std::string> names;
@@ -128,6 +136,8 @@ bool Rejoin::has_successors() const {
     const auto name = names.find(former.name);
     const bool has_namesake = name != names.end();
     if (has_namesake) names.erase(name);
+    if (roster_.membership_history().is_forgotten(id)) return true;
+    if (successors_.contains(id) && roster_.contains(successors_.at(id))) return true;
     return has_namesake || (!former.address.empty() && addresses.contains(former.address));
   });
 }

@@ -39,6 +39,8 @@ class Rejoin {
   void stop_dialling();
   // `peer` was reached at this address.
   void note_address(const membership::Address& address, core::NodeId peer);
+  // `peer` says that its store had the id `former` before.
+  void note_successor(core::NodeId former, core::NodeId peer);
   // Ends the search if the committed roster is that of the cluster. The newest roster is not
   // enough: this node would start to acknowledge under the old one.
   void finish_rejoin();
@@ -62,6 +64,7 @@ class Rejoin {
   std::deque<membership::Address> dialled_;
   std::optional<core::Instant> dial_more_at_;
   std::map<membership::Address, core::NodeId> found_;  // The node last reached at an address.
+  std::map<core::NodeId, core::NodeId> successors_;    // The present ids of introducers.
 };
 
 }

@@ -52,8 +52,15 @@ void OfferJob::take_chunk(const ports::Listing& listing) {
   for (const auto& [key, record, bytes] : listing.records) {
     if (!index_.has_passed(key, record.head)) keep(key, &record.head);
   }
-  // A record that we hold but cannot read must not make the peer drop its copy.
-  for (const auto& key : listing.corrupt) keep(key, nullptr);
+  // A record that we hold but cannot read must not make the peer drop its copy. An older version
+  // is no copy: we would refuse it in every repair.
+  for (const auto& key : listing.corrupt) {
+    const auto ours = std::ranges::find(listing.corrupt_heads, key, &ports::Listed::key);
+    const auto offered = std::ranges::lower_bound(offer_.heads, key, {}, &merkle::KeyHead::key);
+    const bool is_older = ours != listing.corrupt_heads.end() && offered != offer_.heads.end() &&
+                          offered->head < ours->record.head;
+    if (!is_older) keep(key, nullptr);
+  }
 }
 
 // Lets the peer keep its record, unless ours is older. Null: our version is unknown.

@@ -11,6 +11,16 @@ bool holds(core::Writes siblings, const core::Stamp& stamp) {
   return std::ranges::any_of(siblings, [&](const auto* one) { return one->head.stamp == stamp; });
 }
 
+// The mark of a context is the horizon of its writer. That may have moved in another cluster, or
+// after the writer had forgotten the members of this one.
+bool is_mark_in_doubt(const stability::Stability& stability, const core::Record& winner,
+                      const core::Stamp& loser) {
+  const auto writer = winner.head.stamp.origin;
+  if (!core::is_ruled(winner) || loser.hlc > winner.context.front().hlc || loser.origin == writer)
+    return false;
+  return loser.hlc > stability.horizon() || !stability.membership_history().contains(writer);
+}
+
 // There is no conflict if the winner's writer had seen the loser, or if both values are equal. Nor
 // if all members held the loser: then it met the winner on the node of the winner's writer.
 // `is_unseen`: the winner's context does not tell, but its writer had not seen the loser.
@@ -21,10 +31,15 @@ bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core
   const bool is_covered = stability.membership_history().covers(stamp.origin, stamp.hlc);
   // The mark of a context covers only what nodes wrote while they were members.
   const bool is_seen = !is_unseen && core::has_seen(winner, stamp);
-  if (is_seen && (is_covered || !core::is_ruled(winner))) return false;
+  const bool is_in_doubt =
+      (core::is_ruled(winner) && !is_covered) || is_mark_in_doubt(stability, winner, stamp);
+  if (is_seen && !is_in_doubt) return false;
   if (value_hash == winner.head.value_hash && tombstone == winner.head.tombstone) return false;
+  // A context leaves out no recent value, whatever a copy of its writer has acknowledged.
+  const bool is_recent = !is_seen && !tombstone && &winner == &facts.incoming &&
+                         stamp.hlc.ms() + limits::context_margin_ms > winner.head.stamp.hlc.ms();
   const bool was_held_by_all =
-      !is_unseen && is_covered &&
+      !is_unseen && !is_recent && is_covered &&
       stamp.hlc <= stability.held_by_all(winner.head.stamp.origin, stamp.origin);
   // A node that joins passes at once what it has deleted before, although no other node knew that.
   const bool has_passed = is_covered && facts.has_passed(loser.head);
@@ -40,6 +55,12 @@ bool is_by_copy(const MergeFacts& facts) {
          core::has_seen(facts.incoming, {core::Hlc{ours.hlc.value + 1}, ours.origin});
 }
 
+}
+
+bool may_be_unseen(const stability::Stability& stability, const core::Record& winner,
+                   const core::Stamp& sibling) {
+  return is_mark_in_doubt(stability, winner, sibling) &&
+         sibling.hlc > stability.held_by_all(winner.head.stamp.origin, sibling.origin);
 }
 
 MergeDecision decide_merge(const MergeFacts& facts) {

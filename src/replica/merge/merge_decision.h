@@ -34,4 +34,8 @@ struct MergeDecision {
 
 MergeDecision decide_merge(const MergeFacts& facts);
 
+// Whether a write under a conflict rule replaces this sibling by a mark that proves nothing here.
+bool may_be_unseen(const stability::Stability& stability, const core::Record& winner,
+                   const core::Stamp& sibling);
+
 }

@@ -304,6 +304,9 @@ bool Merger::take_share(Work& work, ports::KeyedRecord incoming) {
   if (storage_.records.pinned(key).presence == ports::Presence::found) {
     storage_.records.write_joined(key, std::move(record));
   } else {
+    if (storage_.records.pinned(key).presence == ports::Presence::absent) {
+      writer_.former_cluster().on_gained(key, record);
+    }
     storage_.records.merge_in(key, std::move(record));
   }
   return true;
@@ -319,13 +322,18 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_no_con
   const auto places =
       core::is_element(key) ? std::vector<core::Bytes>{} : records.siblings().of(key);
   const auto siblings = siblings_at(records, places);
+  // The context of a base record also names elements, which this node may have written later.
+  const auto& held = stored.record.head.stamp;
+  const bool is_our_last =
+      writer_.has_written(held) && (held.origin != storage_.options.id || core::is_element(key) ||
+                                    !records.metadata_filter().may_have(key));
   const auto [wins, journals_loser, keeps_loser, needs_stored_value] = decide_merge(
       {.incoming = record,
        .stored = stored,
        .siblings = siblings,
        .stability = storage_.stability,
        .has_passed = [&](const auto& head) { return storage_.index.has_passed(key, head); },
-       .has_written_stored = writer_.has_written(stored.record.head.stamp),
+       .has_written_stored = is_our_last,
        .now_ms = clock_.expiry_now().ms(),
        .is_no_conflict = is_no_conflict});
   const auto& winner = wins ? record : stored.record;
@@ -360,6 +368,10 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_no_con
   }
   work.merged.has_lost_to_passed |=
       is_found && !wins && storage_.index.has_passed(key, winner.head);
+  if (stored.presence == ports::Presence::absent) writer_.former_cluster().on_gained(key, record);
+  if (core::is_element(key) && !record.head.tombstone && !core::is_ttl_record(key)) {
+    writer_.heard().on_element(merkle::value_hash(core::key_for_users(key)), record.head.stamp);
+  }
   if (keeps_loser) keep_as_sibling(key, loser);
   remove_replaced(record, places);
   if (stored.presence == ports::Presence::corrupt) storage_.note_corrupt(key, stored.record.head);
@@ -442,7 +454,20 @@ void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
 void Merger::remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings) {
   auto& records = storage_.records;
   for (const auto& key : siblings) {
-    if (core::replaces(record, records.pinned(key).record.head.stamp)) records.remove_pinned(key);
+    const auto& stored = records.pinned(key);
+    if (!core::replaces(record, stored.record.head.stamp)) continue;
+    if (stored.presence == ports::Presence::found &&
+        may_be_unseen(storage_.stability, record, stored.record.head.stamp)) {
+      ports::Conflict conflict{core::Bytes{core::key_for_users(key)},
+                               stored.record,
+                               {record.head, {}, true},
+                               clock_.expiry_now(),
+                               stored.value_bytes()};
+      conflict.loser.is_bare = stored.bytes_left_out > 0;
+      records.journal(std::move(conflict));
+      ++storage_.counters.conflicts;
+    }
+    records.remove_pinned(key);
   }
 }
 

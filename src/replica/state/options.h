@@ -38,6 +38,9 @@ struct Options {
   DiskWatch::Bounds disk;
   // The scrub reads and checks the whole store once per period; zero: never.
   core::Duration scrub_period = std::chrono::days{7};
+  // The lasting series of this node's shares (types/README.md): a hash of the host's name, so that
+  // copies of a disk on other hosts do not continue the same sums.
+  std::uint64_t series = 0;
 
   // How much later our writes reach peers than with the default `sync_delay`.
   std::uint16_t sync_later_ms() const {
@@ -67,6 +70,8 @@ struct Persisted {
   bool needs_sweeps = false;
   core::BySpace max_ttl_seconds{};  // See Meta::max_ttl.
   core::Bytes delivered{};          // See Meta::delivered.
+  core::Bytes former_position{};    // See Meta::former_position.
+  core::Bytes heard{};              // See Meta::heard.
 
   // Call it for each entry of the key metadata, after `horizon` is set.
   void note_entry(core::BytesView key, core::BytesView value) {

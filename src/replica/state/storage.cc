@@ -54,6 +54,7 @@ void Storage::list(const core::Range& range, ports::ListOptions list_options, On
     std::erase_if(listing.records, [&](const ports::Listed& listed) {
       if (!records.is_missing(listed.key)) return false;
       listing.corrupt.push_back(listed.key);
+      listing.corrupt_heads.push_back({listed.key, {listed.record.head}});
       return true;
     });
     done(std::move(listing));

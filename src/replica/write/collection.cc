@@ -611,7 +611,7 @@ void Collection::replace(core::Record base) {
   needs_sweep ? transaction_.answer_after_sweep(key_) : take_shares(range_of_shares());
   // A write of which this node may lack earlier ones does not count as seen.
   for (const auto& [hlc, origin] : entry_.writers) {
-    base.context.push_back({std::min(hlc, writer_.heard_up_to(origin)), origin});
+    base.context.push_back({std::min(hlc, writer_.heard().up_to(origin)), origin});
   }
   if (!core::holds(core::Guard::delete_leaves_ttl)) amend(0);
   const auto* const written = transaction_.write(key_, std::move(base), stamps_above());

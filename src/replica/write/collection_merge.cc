@@ -89,8 +89,7 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
   if (!base_ || stamp >= base_->stamp || dead.head.is_expired(now_ms_)) return;
   // A context leaves out what all members hold. Such a write has met the delete on the node that
   // made it, or on its own.
-  const auto held =
-      std::max(stability.horizon(), stability.held_by_all(base_->stamp.origin, stamp.origin));
+  const auto held = stability.held_by_all(base_->stamp.origin, stamp.origin);
   if (stamp.hlc <= held && stability.membership_history().covers(stamp.origin, stamp.hlc)) return;
   auto base = record_at(key_);
   if (!core::has_seen(base, stamp)) journal(key, dead, std::move(base));
@@ -99,7 +98,12 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
 void Collection::journal_if_dead(core::BytesView key) {
   const auto* const stored = transaction_.hold(key, ports::Want::values);
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
-  if (const auto ender = ended_by(key, stored->record)) journal_dead(key, stored->record, *ender);
+  const auto ender = ended_by(key, stored->record);
+  // A delete of this node has seen what is stored here. Its context is complete only at the commit.
+  const bool is_seen = ender == key_ && !core::is_share(key) && base_ &&
+                       base_->stamp.origin == storage_.options.id &&
+                       writer_.has_written(base_->stamp);
+  if (ender && !is_seen) journal_dead(key, stored->record, *ender);
 }
 
 // Increments that a text hides: the text is no number, and its writer had not seen them.

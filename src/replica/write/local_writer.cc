@@ -1,6 +1,8 @@
 #include "replica/write/local_writer.h"
 
 #include <algorithm>
+#include <chrono>
+#include <iterator>
 #include <utility>
 
 #include "core/guards.h"
@@ -26,6 +28,8 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
       clock_{clock},
       shared_since_{persisted.shared_since},
       former_deliveries_{Deliveries::decode(persisted.delivered)},
+      former_cluster_{storage, clock, persisted},
+      heard_{storage.options.id, storage.stability, persisted.heard},
       durable_below_{persisted.clock_lease} {}
 
 std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
@@ -71,7 +75,7 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
 std::uint64_t LocalWriter::series() {
   has_incremented_ = true;
   is_confirmed_ |= core::end_of(stability_.acknowledgement()) >= clock_.first_reading();
-  return is_confirmed_ ? 0 : clock_.first_reading().value;
+  return storage_.options.series + (is_confirmed_ ? 0 : clock_.first_reading().value);
 }
 
 void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead& head,
@@ -92,12 +96,14 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
   const auto fence =
       stability::fence_for(stability_.horizon(), stability_.since(), covers(head.stamp));
   const bool is_unheard =
-      stability::is_unheard(written, shared_since_.origin, stability_.acknowledged());
+      stability::is_unheard(written, shared_since_.origin, stability_.acknowledged()) ||
+      former_cluster_.may_be_unknown(written);
   const auto fate = stability::fate_of(fence, head.stamp.hlc, is_covered && !is_unheard);
   if (fate == stability::Fate::stays) return;
   auto record = stored.record;
   if (!records_.remove(key, head)) return;
   storage_.note_dropped(key);
+  former_cluster_.on_given_up(key);
   if (core::space_of(key) == core::documents) {
     storage_.outbox.after_written([this] { storage_.max_ttl.set_stale(true); });
   }
@@ -121,27 +127,28 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
   records_.rescue(key, std::move(record));
 }
 
-void LocalWriter::on_rumours_taken(core::NodeId peer, core::Hlc newest) {
-  auto& heard = heard_.try_emplace(peer, Heard{clock_.hlc()}).first->second;
-  heard.newest = std::max(heard.newest, newest);
+void LocalWriter::save_heard() {
+  save_heard_at_ = clock_.instant() + std::chrono::milliseconds{limits::heard_saved_every_ms};
+  if (auto bounds = heard_.settle()) records_.write_meta(ports::Meta::heard, *std::move(bounds));
 }
 
-void LocalWriter::on_rumours_missed(core::NodeId peer) {
-  heard_.insert_or_assign(peer, Heard{clock_.hlc()});
+bool LocalWriter::is_known_to_all(const core::Stamp& write) const {
+  const auto held_ms = stability_.held_by_all(storage_.options.id, write.origin).ms();
+  return write.hlc <= core::Hlc::from_ms(held_ms - std::min(held_ms, limits::context_margin_ms)) &&
+         stability_.membership_history().covers(write.origin, write.hlc);
 }
 
-core::Hlc LocalWriter::heard_up_to(core::NodeId origin) const {
-  const auto frontier = stability_.frontier_of(origin);
-  if (!frontier || origin == storage_.options.id) return {~std::uint64_t{0}};
-  const auto held = std::max(core::end_of(*frontier), stability_.completeness());
-  const auto heard = heard_.find(origin);
-  if (heard == heard_.end() || held < heard->second.gap_at) return held;
-  return std::max(held, heard->second.newest);
-}
-
-core::Hlc LocalWriter::context_bound(core::NodeId origin) const {
-  const auto held_ms = stability_.held_by_all(storage_.options.id, origin).ms();
-  return core::Hlc::from_ms(held_ms - std::min(held_ms, limits::context_margin_ms));
+void LocalWriter::add_dots(core::Context& context, core::BytesView key,
+                           std::span<const core::Record* const> seen) const {
+  if (core::is_element(key)) return;
+  std::vector<core::Stamp> dots;
+  if (heard_.has_dots()) dots = heard_.dots_of(merkle::value_hash(key));
+  for (const auto* before : seen) {
+    std::ranges::copy(core::dots_of(before->context), std::back_inserter(dots));
+  }
+  for (const auto& dot : dots) {
+    if (dot.origin != storage_.options.id && !is_known_to_all(dot)) core::add_dot(context, dot);
+  }
 }
 
 core::Context LocalWriter::context_of(const RecordTable::Pin& pin,
@@ -158,17 +165,17 @@ core::Context LocalWriter::context_of(const RecordTable::Pin& pin,
   if (!has_others && beside.empty()) return context;
   for (const auto& stamp : beside) core::add_to(context, stamp);
   for (const auto* before : seen) context = core::join(*before, std::move(context));
-  const auto& members = stability_.membership_history();
-  core::shorten(context, storage_.options.id, [&](const core::Stamp& one) {
-    return one.hlc <= context_bound(one.origin) && members.covers(one.origin, one.hlc);
-  });
+  core::shorten(context, storage_.options.id,
+                [this](const auto& one) { return is_known_to_all(one); });
+  add_dots(context, pin.key(), seen);
   return context;
 }
 
 void LocalWriter::keep_context(const core::Bytes& key, const core::Record& ours) {
-  if (ours.context.empty()) return;
-  take_lost_context(key);
-  lost_context_bytes_ += cost_of(*lost_contexts_.emplace(key, ours.context).first);
+  if (ours.context.empty() && ours.head.stamp.origin == storage_.options.id) return;
+  auto context = core::join(ours, take_lost_context(key));
+  core::shorten(context, storage_.options.id, [](const core::Stamp&) { return false; });
+  lost_context_bytes_ += cost_of(*lost_contexts_.emplace(key, std::move(context)).first);
   while (lost_context_bytes_ > limits::lost_contexts_bytes_max) {
     // Evicts any entry but the new one.
     const auto other = lost_contexts_.upper_bound(key);
@@ -176,6 +183,11 @@ void LocalWriter::keep_context(const core::Bytes& key, const core::Record& ours)
     lost_context_bytes_ -= cost_of(*victim);
     lost_contexts_.erase(victim);
   }
+}
+
+void LocalWriter::keep_context_of_removed(const core::Bytes& key, const core::Record& removed) {
+  const auto& stamp = removed.head.stamp;
+  if (stamp.origin && !core::is_share(key) && !is_known_to_all(stamp)) keep_context(key, removed);
 }
 
 core::Context LocalWriter::take_lost_context(const core::Bytes& key) {
@@ -219,6 +231,8 @@ std::size_t LocalWriter::take_call_bytes(core::Hlc made) {
 }
 
 void LocalWriter::end_turn() {
+  if (clock_.instant() >= save_heard_at_ && storage_.lifecycle() == Lifecycle::serving)
+    save_heard();
   if (oldest_in_batch_) {
     renew_lease();
     note_when_durable({last_stamp_.value + 1});
@@ -256,6 +270,9 @@ bool LocalWriter::has_written(const core::Stamp& stamp) const {
   const auto& first = clock_.first_stamp();
   if (stamp.origin == storage_.options.id) return first && stamp.hlc >= *first;
   const auto since = shared_since_.hlc;
+  // The other copy may have kept the id.
+  const auto left_at = former_cluster_.left_at();
+  if (left_at >= since && stamp.hlc > left_at) return false;
   return since != core::Hlc{} && stamp.origin == shared_since_.origin && stamp.hlc >= since;
 }
 

@@ -15,8 +15,10 @@
 #include "core/context.h"
 #include "replica/state/clock.h"
 #include "replica/state/deliveries.h"
+#include "replica/state/heard_writes.h"
 #include "replica/state/refusal.h"
 #include "replica/state/storage.h"
+#include "replica/write/former_cluster.h"
 
 namespace starling::replica {
 
@@ -45,17 +47,19 @@ class LocalWriter {
   // store, or moves it to the rescue list. Does nothing if the record has changed or `horizon` is
   // no longer in force. Requires that the key is pinned.
   void drop_or_rescue(const core::Bytes& key, const core::RecordHead& head, core::Hlc horizon);
+  FormerCluster& former_cluster() { return former_cluster_; }
 
   // ---- what this node has seen ------------------------------------------------------------------
-  // This node has taken all rumours of `peer` since the last gap, up to the reading `newest`.
-  void on_rumours_taken(core::NodeId peer, core::Hlc newest);
-  void on_rumours_missed(core::NodeId peer);
-  // This node holds all writes of `origin` up to this reading, or the records that replaced them.
-  core::Hlc heard_up_to(core::NodeId origin) const;
+  HeardWrites& heard() { return heard_; }
+  // Saves it with this turn's batch.
+  void save_heard();
   // A record of a peer replaces `ours`. The next own write of the key inherits the context of
   // `ours`. Such contexts are dropped at a restart, and when there are too many; then some
   // overwrites count as conflicts.
   void keep_context(const core::Bytes& key, const core::Record& ours);
+  // Likewise for an element that is removed for the delete of its key. That delete may reach a peer
+  // after the next write of the element.
+  void keep_context_of_removed(const core::Bytes& key, const core::Record& removed);
 
   // ---- what the members have got ----------------------------------------------------------------
   // All other members hold the writes of this process up to here.
@@ -89,17 +93,13 @@ class LocalWriter {
   bool has_written(const core::Stamp& stamp) const;
 
  private:
-  struct Heard {
-    core::Hlc gap_at;
-    core::Hlc newest{};
-  };
-
   // `beside`: further writes that the record replaces.
   core::Context context_of(const RecordTable::Pin& pin, std::span<const core::Record* const> seen,
                            const core::Context& beside);
-  // All members have held the writes of `origin` up to here for a while, so the contexts of own
-  // writes leave them out.
-  core::Hlc context_bound(core::NodeId origin) const;
+  // All members have held this write for a while, so the contexts of own writes leave it out.
+  bool is_known_to_all(const core::Stamp& write) const;
+  void add_dots(core::Context& context, core::BytesView key,
+                std::span<const core::Record* const> seen) const;
   core::Context take_lost_context(const core::Bytes& key);
   void renew_lease();
   void note_when_durable(core::Hlc bound);
@@ -116,7 +116,9 @@ class LocalWriter {
   bool is_confirmed_ = false;  // This node has held all that the members held when it started.
 
   std::vector<const core::Record*> seen_;  // A buffer of store_own(), kept to save allocations.
-  std::map<core::NodeId, Heard> heard_;
+  FormerCluster former_cluster_;
+  HeardWrites heard_;
+  core::Instant save_heard_at_{};
   std::map<core::Bytes, core::Context> lost_contexts_;  // See keep_context().
   std::size_t lost_context_bytes_ = 0;
 

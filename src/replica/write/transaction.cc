@@ -535,7 +535,10 @@ core::Hlc Transaction::apply() {
   }
   if (element_slots_ > 0) {
     for (auto& [pin, how, after, bytes, is_deferred] : slots_) {
-      if (how == How::removed) records_.remove_pinned(pin.key(), after.record.head.stamp.hlc);
+      if (how == How::removed) {
+        writer_.keep_context_of_removed(pin.key(), pin.stored().record);
+        records_.remove_pinned(pin.key(), after.record.head.stamp.hlc);
+      }
       if (how == How::derived) records_.write_derived(pin, std::move(after));
     }
   }

@@ -81,6 +81,11 @@ struct RespSettings {
   }
 };
 
+struct JoinOptions {
+  bool keeps_data = false;
+  bool is_forced = false;  // Also if deletes can be undone.
+};
+
 // Access to the node and to the host.
 struct World {
   // The node has handled the event when this returns. Replies come later.
@@ -95,7 +100,7 @@ struct World {
       invite;
   // Joins the cluster of the member that made the invitation. Refused if this node holds keys,
   // unless `keeps_data`. Answered later, by node::AdminResult.
-  std::function<void(node::ReplyTo, const identity::Invitation& invitation, bool keeps_data)> join;
+  std::function<void(node::ReplyTo, const identity::Invitation& invitation, JoinOptions)> join;
   // Changes the key of this node. Answered later, by node::AdminResult.
   std::function<void(node::ReplyTo)> rotate_key;
   // The data for the web page, and the last 24 hours: JSON.

@@ -133,16 +133,24 @@ void starling_invite(Caller caller, const Request& request, Reply& reply) {
 
 std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply& reply) {
   const auto& words = request.arguments;
-  const bool keeps_data = words.size() == 4 && core::equals_ignoring_case(words[3], "keepdata");
+  JoinOptions options;
+  std::size_t known = 3;
+  const auto takes = [&](std::string_view word) {
+    const bool is_next = known < words.size() && core::equals_ignoring_case(words[known], word);
+    if (is_next) ++known;
+    return is_next;
+  };
+  options.keeps_data = takes("keepdata");
+  options.is_forced = takes("force");
   auto invitation = identity::parse_invitation(words[2]);
-  if (!invitation || (words.size() > 3 && !keeps_data)) {
-    return refuse(reply, "ERR " + (invitation ? "usage: STARLING JOIN INVITATION [KEEPDATA]"
+  if (!invitation || words.size() > known) {
+    return refuse(reply, "ERR " + (invitation ? "usage: STARLING JOIN INVITATION [KEEPDATA] [FORCE]"
                                               : invitation.error().detail));
   }
   return std::make_unique<MembershipOperation>(
-      caller, [keeps_data, invitation = *std::move(invitation)](const World& world,
-                                                                node::ReplyTo reply_to) {
-        world.join(std::move(reply_to), invitation, keeps_data);
+      caller,
+      [options, invitation = *std::move(invitation)](const World& world, node::ReplyTo reply_to) {
+        world.join(std::move(reply_to), invitation, options);
       });
 }
 
@@ -264,7 +272,7 @@ Rows membership_rows() {
        "[USES n] [SECONDS s]: returns an invitation with which hosts can join this cluster.",
        starling_invite},
       {"starling|join", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
-       "INVITATION [KEEPDATA]: joins the cluster of the member that made the invitation.",
+       "INVITATION [KEEPDATA] [FORCE]: joins the cluster of the member that made the invitation.",
        starling_join},
       {"starling|rotatekey", 2, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.1.0", "Changes the key with which this node proves its id to others.",

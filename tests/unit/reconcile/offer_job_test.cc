@@ -80,6 +80,21 @@ TEST_CASE("the peer keeps its copy of a record that we hold but cannot read") {
   CHECK(job.take_reply().leave.empty());
 }
 
+TEST_CASE("a version that is older than our unreadable one leaves the peer's tree") {
+  const Filled ours{3};
+  OfferJob job{ours.index(), {.heads = {stored(ours, 0), shifted(stored(ours, 1), -1)}}, above_all};
+  Effects effects;
+  job.ask(effects, testing::no_next_step);
+  for (const auto& list : only<List>(effects)) {
+    auto listing = ours.side.list(list.range, list.options);
+    for (const auto& one : listing.records) listing.corrupt.push_back(one.key);
+    listing.corrupt_heads.swap(listing.records);
+    testing::answer(list, listing);
+    job.take_answers(noon);
+  }
+  CHECK(job.take_reply().leave == std::vector<std::uint32_t>{1});
+}
+
 TEST_CASE("the keys of one leaf are read with one listing") {
   const Filled ours{3000};
   Offer offer;

@@ -31,9 +31,9 @@ World FakeNode::world() {
       },
       .join =
           [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                 bool keeps_data) {
+                 JoinOptions join) {
             say(reply_to.answer,
-                (keeps_data ? "KEEP, JOIN " : "JOIN ") + invitation.addresses.front());
+                (join.keeps_data ? "KEEP, JOIN " : "JOIN ") + invitation.addresses.front());
           },
       .rotate_key = [this](const node::ReplyTo& reply_to) { say(reply_to.answer, "ROTATE"); },
       .monitor = [] { return std::string{R"({"type":"monitor"})"}; },

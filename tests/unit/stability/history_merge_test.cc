@@ -72,7 +72,7 @@ TEST_CASE("a node that was admitted without knowing it is a joiner, whatever it 
 TEST_CASE("in one history, a member unknown to the other side counts from that side's reach on") {
   auto left = standing(ann, {ann, bob}, {50});
   auto right = standing(bob, {ann, bob}, {80});
-  left.membership_history.add({.id = cat, .since = {40}});
+  left.membership_history.add({.id = cat, .since = {50}});
   right.membership_history.add({.id = dan, .since = {60}});
   const auto met = merge_histories(left, right);
   CHECK(met.horizon == Hlc{80});
@@ -82,7 +82,8 @@ TEST_CASE("in one history, a member unknown to the other side counts from that s
 }
 
 TEST_CASE("first members that chose different ids before they met share one history") {
-  const auto left = standing(bob, {bob, cat, dan}, {50});
+  auto left = standing(bob, {bob, cat, dan}, {50});
+  left.horizon = {};  // It cannot have moved without `dan`.
   const auto right = standing(dan, {ann, bob, dan}, {60});
   const auto met = merge_histories(left, right);
   CHECK(met.relation == Relation::one);

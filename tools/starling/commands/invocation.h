@@ -185,6 +185,7 @@ struct Invite {
 struct Join {
   std::string invitation;
   bool keeps_data = false;
+  bool is_forced = false;
 };
 struct RotateKey {};
 struct Meet {

@@ -91,6 +91,7 @@ Outcome<Exit> run(const Join& command, Context context) {
   }
   std::vector<std::string> words{"STARLING", "JOIN", command.invitation};
   if (command.keeps_data) words.emplace_back("KEEPDATA");
+  if (command.is_forced) words.emplace_back("FORCE");
   const auto reply = ask(context.access, words);
   if (!reply) return std::unexpected(reply.error());
   const bool was_member = reply->text.ends_with("already");
@@ -113,6 +114,9 @@ Outcome<Exit> run(const Join& command, Context context) {
   });
   const bool has_data = after.has_value();
   const auto rescued = has_data ? number_field(*after, "rescued_records") : 0;
+  // The node has restarted, so it has counted only these.
+  const auto lost =
+      has_data ? number_field(after->value("counters", Json::object()), "conflicts") : 0;
   if (context.output.is_json()) {
     Json result{{"type", "join"}, {"id", (*status)["id"]}, {"others", others}};
     result["equal"] = has_data;
@@ -128,6 +132,14 @@ Outcome<Exit> run(const Join& command, Context context) {
     context.output.line(plural(rescued, "key", "keys") +
                         " of this node were set aside, because the other members may have deleted "
                         "them; to take them into the cluster: starling rescue apply --all");
+  }
+  if (lost > 0) {
+    context.output.line(plural(lost, "write or delete has", "writes or deletes have") +
+                        " lost to the other side: starling conflicts list");
+  }
+  if (command.is_forced && !has_data) {
+    context.output.line(
+        "when it has arrived, read starling conflicts list and starling rescue list");
   }
   context.output.next(rescued > 0 ? "starling rescue list"
                       : has_data  ? "starling members"

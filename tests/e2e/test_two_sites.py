@@ -1,0 +1,60 @@
+"""Two sites forget each other, and are joined again. `join` stops, and the command that it prints lists what is lost."""
+import json
+import pathlib
+import sys
+import tempfile
+import time
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(TOP / "tools/harness"))
+
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+
+TROUBLE = 2
+checks = Checks()
+
+
+def journaled(node):
+    lines = map(json.loads, node.cli("conflicts", "list", "--json").stdout.splitlines())
+    return sorted(line["key"] for line in lines if "key" in line)
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 2) as cluster:
+        a, b = checks.nodes = cluster.nodes
+        a.redis("SET", "session", "valid")
+        a.redis("HSET", "user", "token", "secret")
+        a.redis("INCR", "visits")
+        deleted = ["session", "user", "visits"]
+        wait_until(lambda: b.redis("EXISTS", *deleted) == 3, 20, "the keys on edge-b")
+        a.stop()
+        b.cli("forget", a.name, "--expel", "--yes", check=True)
+        a.start().wait_ready()
+        a.cli("forget", b.name, "--expel", "--yes", check=True)
+        a.redis("SET", "new", "of the other site")
+        b.redis("DEL", *deleted)
+        now_ms = time.time() * 1000
+        wait_until(lambda: int(b.status()["horizon"].split("+")[0]) > now_ms, 150, "the purge", interval=0.5)
+        time.sleep(3)
+        invitation = a.invitation()
+        with checks.case("a join that would undo deletes stops, and changes nothing"):
+            before = b.status()["id"]
+            stopped = b.cli("join", "--keep-data", invitation)
+            equal(stopped.returncode, TROUBLE)
+            contains(stopped.stderr, "deleted keys could come back")
+            equal((b.status()["id"], b.redis("EXISTS", *deleted), a.status()["roster_members"]), (before, 0, 1))
+        with checks.case("the command that it prints joins, and lists exactly the undone deletes"):
+            words = stopped.stderr[stopped.stderr.index("starling join"):].splitlines()[0].replace("INVITATION", invitation).split()[1:]
+            contains(b.cli(*words, check=True).stdout, "starling conflicts list")
+            cluster.wait_equal()
+            equal(journaled(b), deleted)
+        with checks.case("restoring these entries deletes the keys again, on both sites"):
+            for place in (["session"], ["user", "token"], ["visits"]):
+                b.cli("conflicts", "restore", *place, check=True)
+            wait_until(lambda: a.redis("EXISTS", *deleted) == 0, 20, "the deletes on edge-a")
+            equal(b.redis("EXISTS", "new"), 1)
+    checks.end()
+
+
+main()
