@@ -15,6 +15,7 @@ void ConflictBook::on_new_disk(std::size_t host, const Contents& contents) {
   const auto is_of_host = [host](const auto& entry) { return entry.first.second == host; };
   std::erase_if(newest_, is_of_host);
   std::erase_if(held_, is_of_host);
+  std::erase_if(swept_, is_of_host);
   std::erase_if(elements_, is_of_host);
   std::erase_if(floors_, is_of_host);
   ports::Batch all;
@@ -31,6 +32,9 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     newest_here = std::max(newest_here, change.after.head.made().hlc);
   }
   const auto soon_ms = newest_here.ms() + 1000;
+  for (const auto& [key, head] : batch.removals) {
+    if (core::is_element(key)) swept_[{key, host}].insert(head.stamp);
+  }
   for (const auto& change : batch.records) {
     const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours,
                  may_end_elements] = change;
@@ -54,6 +58,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       };
       // The last record may have been purged.
       if (held_.contains({key, host})) add(held_.at({key, host}));
+      for (const auto& stamp : swept_[{key, host}]) add(stamp);
       // Power loss may have taken the last record.
       if (before) add(before->stamp);
       auto& newest = newest_[{key, host}];

@@ -49,6 +49,8 @@ class ConflictBook {
   std::set<Write> ended_;  // Some host has replaced them knowingly, or given them a TTL.
   std::set<Write> stale_;  // Of these, losers that a host still held below its horizon.
   std::map<Write, core::Stamp> false_ones_;  // Loser to winner.
+  // Elements that a host has removed. Its later writes have seen them.
+  std::map<std::pair<core::Bytes, std::size_t>, std::set<core::Stamp>> swept_;
 };
 
 }

@@ -30,6 +30,7 @@ enum class Exemption {
   outside_under_rule,
   false_conflict,
   false_typed_conflict,
+  false_delete_conflict,
   hidden_type,
   ttl_before_value,
   ttl_from_outside,
@@ -44,14 +45,7 @@ enum class Exemption {
   repair_after_delete,
   correction_while_joining,
   // Expected failures: defects that are not fixed yet.
-  false_loser_of_delete,
-  joined_backup,
-  unjournaled_on_return,
-  joined_copy,
   conflict_of_copies,
-  share_of_copies,
-  endless_search,
-  behind_corrupt_record,
   delay_as_clock,
   saturated_host,
 };

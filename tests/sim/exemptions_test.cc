@@ -7,6 +7,7 @@
 #include <chrono>
 #include <fstream>
 
+#include "core/key.h"
 #include "sim/world.h"
 
 namespace starling::sim::exemptions_test {
@@ -80,17 +81,53 @@ Plan with_rot_and_backup() {
   return plan;
 }
 
+TEST_CASE("plans with joins, copies and backups that once lost data keep all promises") {
+  for (const auto& plan : {drawn(9000049), drawn(9000618), drawn(7020297), with_restored_inviter(),
+                           drawn(7020827), with_counting_copies(), drawn(7021309),
+                           with_rot_and_backup(), drawn(7021971), drawn(7024290)}) {
+    const auto outcome = World{plan, false}.run();
+    INFO(outcome.plan.text(), outcome.text());
+    CHECK(outcome.violations.empty());
+  }
+}
+
+TEST_CASE("two sites that are joined again list the deletes that this undoes") {
+  auto plan = with_restored_inviter();
+  plan.knobs.keys = 200;
+  plan.knobs.think_time = 100ms;
+  SUBCASE("after they have forgotten each other") {
+    plan.faults = {{FaultKind::mutual_forget, 12s, 27s, {1}}};
+  }
+  SUBCASE("if they come from one image") {
+    plan.spares = 2;
+    plan.faults = {{FaultKind::copied_image, 12s, 27s, {2, 3}}};
+  }
+  const auto outcome = World{plan, false}.run();
+  INFO(outcome.text());
+  CHECK(outcome.violations.empty());
+  CHECK(outcome.stats.deletes_undone > 0);
+}
+
+TEST_CASE("a value that returns after its tombstone was purged must be listed") {
+  const auto key = core::encode_key("k");
+  const core::Record value{{.stamp = {{10}, {1}}}, "v"};
+  const core::Record tombstone{{.stamp = {{20}, {1}}, .tombstone = true}};
+  ports::Batch batch;
+  batch.records.push_back({key, {}, value});
+  JoinBook book;
+  book.on_batch(0, batch, {});
+  batch.removals.push_back({key, tombstone.head});
+  book.on_batch(0, batch, {30});
+  CHECK(book.violations().size() == 1);
+  batch.conflicts.push_back({key, tombstone, value});
+  book.on_batch(1, batch, {});
+  CHECK(book.violations().empty());
+}
+
 TEST_CASE("each expected failure still occurs in its plan") {
   using enum Exemption;
   const std::map<Exemption, Plan> plans{
-      {false_loser_of_delete, drawn(9000049)},
-      {unjournaled_on_return, drawn(9000618)},
-      {joined_backup, with_restored_inviter()},
-      {joined_copy, drawn(7020827)},
-      {conflict_of_copies, drawn(9000011)},
-      {share_of_copies, with_counting_copies()},
-      {endless_search, drawn(7021309)},
-      {behind_corrupt_record, with_rot_and_backup()},
+      {conflict_of_copies, drawn(7020159)},
       {delay_as_clock, with_long_delays()},
       {saturated_host, make_plan({.seed = 54200203, .hosts = 4, .is_steady = true})},
   };

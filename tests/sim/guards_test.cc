@@ -143,14 +143,17 @@ Plan with_applications(std::uint64_t seed) {
   plan.knobs.typed_think_time = 80ms;
   return plan;
 }
-TEST_CASE("without a rule for generations or replacements, a promise is broken") {
+TEST_CASE("without a rule for generations, a promise is broken") {
   using enum core::Guard;
   for (const auto guard :
        {longest_generation, new_generation, reuse_removes_ttl, share_per_generation, expire_all,
-        delete_leaves_ttl, late_writes_journaled, increment_copies_ttl, replacement_held}) {
+        delete_leaves_ttl, late_writes_journaled, increment_copies_ttl}) {
     CAPTURE(guard);
     CHECK(found_without(guard, with_applications, 1) != "");
   }
+}
+TEST_CASE("if a repair does not hold a replacement back, a promise is broken") {
+  CHECK(found_without(core::Guard::replacement_held, with_applications, 48, 5 * plans_max) != "");
 }
 
 // While a host is forgotten, keys that it holds are deleted, and the deletes are purged.
@@ -223,17 +226,16 @@ TEST_CASE("if each new process of a member counts as a copy, a promise is broken
   CHECK(found_without(core::Guard::only_overlap_is_copy, with_restart, 1) != "");
 }
 
-// A disk is copied, and the only other member is forgotten. Both copies run alone until one invites
-// the other.
-Plan with_lone_copies(std::uint64_t seed) {
-  auto plan = quiet_but(seed, {{FaultKind::isolation, 6s, 22s, {0}},
-                               {FaultKind::clone, 7s, 10s, {0, 2}},
-                               {FaultKind::wipe, 10s, 16s, {1}}});
-  plan.hosts = 2;
+// A disk is copied. Both copies go on with a member of their own, until one site joins the other.
+Plan with_two_sites(std::uint64_t seed) {
+  auto plan = quiet_but(seed, {{FaultKind::copied_image, 8s, 21s, {2, 3}}});
+  plan.hosts = plan.spares = 2;
+  plan.knobs.think_time = 150ms;
   return plan;
 }
-TEST_CASE("if an invited store assumes that it has no copy, a promise is broken") {
-  CHECK(found_without(core::Guard::invited_is_shared, with_lone_copies, 1) != "");
+TEST_CASE("if a joiner ignores that its history has diverged, a promise is broken") {
+  CHECK(found_without(core::Guard::diverged_rescues, with_two_sites, 1) != "");
+  CHECK(found_without(core::Guard::undone_listed, with_two_sites, 1) != "");
 }
 
 constexpr std::int64_t hour_ms = 3'600'000;

@@ -120,6 +120,8 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
   if (has_passed(node.horizon, head)) {
     if (has_passed(node.completeness, head)) {
       node.purged.insert(key);
+      if (node.newest.contains(key))
+        node.unsynced.push_back({batch, key, node.newest.at(key), true});
       return;
     }
     if (!is_swept && !was_dropped(id, removal)) {
@@ -284,10 +286,11 @@ void Holdings::cut_back(Node& node, std::uint64_t batches) {
     node.marks.pop_back();
   }
   while (!node.unsynced.empty() && node.unsynced.back().batch > batches) {
+    if (node.unsynced.back().is_purge) node.purged.erase(node.unsynced.back().key);
     node.unsynced.pop_back();
   }
   node.newest = node.durable;
-  for (const auto& [batch, key, version] : node.unsynced) {
+  for (const auto& [batch, key, version, is_purge] : node.unsynced) {
     if (version) {
       node.newest[key] = *version;
     } else {
@@ -374,7 +377,8 @@ void Holdings::on_twin_left_alone(core::NodeId book) {
   nodes_.insert_or_assign(id, std::move(twin.mapped()));
 }
 
-void Holdings::forget_purged(core::NodeId id, Exemption why) {
+void Holdings::forget_purged(core::NodeId id) {
+  constexpr auto why = Exemption::purged_before_join;
   auto& node = nodes_[id];
   for (const auto& key : std::exchange(node.purged, {})) {
     if (node.newest.contains(key)) forgotten_.insert({key, {node.newest.at(key).rank, why}});

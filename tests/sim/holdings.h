@@ -55,9 +55,9 @@ class Holdings {
   // The second host is the only one under that id from now on.
   void on_twin_left_alone(core::NodeId book);
   // The node joins a cluster that may not know which keys it has purged.
-  void forget_purged(core::NodeId node, Exemption why = Exemption::purged_before_join);
-  // The reason that forget_purged() got for a later version of this record, of its shares or of its
-  // base record; or for a TTL of its key.
+  void forget_purged(core::NodeId node);
+  // The excuse if forget_purged() has taken a later version of this record, of its shares or of its
+  // base record; or a TTL of its key.
   Excuse why_forgotten(const core::Bytes& key, const core::Stamp& after) const;
   // A thief begins or ceases to run under this id, and to acknowledge what the node does not hold.
   void on_impersonated(core::NodeId node, bool has_ended);
@@ -88,6 +88,7 @@ class Holdings {
     std::uint64_t batch;
     core::Bytes key;
     std::optional<Version> version;  // None: the record was dropped.
+    bool is_purge = false;           // The version has left the disk, and stays in this book.
   };
   struct Node {
     Versions newest;

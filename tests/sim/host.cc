@@ -90,6 +90,7 @@ void Host::start() {
   id_ = identity.id;
   node_options.id = id_;
   node_options.name = "n" + std::to_string(options_.index);
+  node_options.series = merkle::value_hash(node_options.name);
   node_options.address = address();
   node_options.site = options_.site;
   // Small, so that thousands of hosts fit into memory.
@@ -131,16 +132,6 @@ void Host::renew() {
 
 bool Host::is_blank() {
   return !store::MemoryStore{disk_}.read_meta(ports::Meta::origin).value().has_value();
-}
-
-core::Hlc Host::acknowledged() {
-  const auto stored = store::MemoryStore{disk_}.read_meta(ports::Meta::acknowledged).value();
-  return {stored ? node::decode_meta_number(*stored) : 0};
-}
-
-bool Host::is_searching() {
-  const auto addresses = store::MemoryStore{disk_}.read_meta(ports::Meta::rejoin_addresses).value();
-  return !node::decode_meta_lines(addresses.value_or(core::Bytes{})).empty();
 }
 
 membership::Contact Host::enrol(const Host& first) {
@@ -278,7 +269,6 @@ node::Verdict Host::judge(const Host& peer) {
   return process_->greetings.judge({.id = peer.id(),
                                     .run = peer.run(),
                                     .trust = process_->node.trust_of(peer.id(), theirs.key.hash()),
-                                    .is_id_of_key = theirs.key.id() == peer.id(),
                                     .is_vouched_for = !accepted_keys(peer).empty(),
                                     .alive_after = timeline_.time()},
                                    timeline_.time());
@@ -289,7 +279,6 @@ node::Verdict Host::judge_stranger(core::NodeId id, std::uint64_t run) {
   return process_->greetings.judge({.id = id,
                                     .run = run,
                                     .trust = process_->node.trust_of(id, key),
-                                    .is_id_of_key = false,
                                     .alive_after = timeline_.time()},
                                    timeline_.time());
 }

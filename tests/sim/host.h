@@ -87,10 +87,6 @@ class Host {
   void renew();
   // True until the first start with this data directory.
   bool is_blank();
-  // It has a new id, and still looks for the members that it knew before.
-  bool is_searching();
-  // The largest acknowledgement that its store has given to another member.
-  core::Hlc acknowledged();
   // Gives a blank host its id, in the cluster of `first`. With put_roster() it starts as a member,
   // which saves a large cluster the time to grow.
   membership::Contact enrol(const Host& first);

@@ -234,6 +234,27 @@ void add_edge_fault(core::Prng prng, FaultKind kind, Plan& plan) {
   plan.faults.push_back(fault);
 }
 
+// Only where no other member, disk or clock changes, and all hosts can dial each other.
+void add_second_site(core::Prng prng, Plan& plan) {
+  const auto changes_ids = [](const Fault& one) {
+    return is_act(one.kind) || is_attack(one.kind) || one.kind == FaultKind::clocks_ahead;
+  };
+  if (plan.is_calm || !plan.shut.empty() || std::ranges::any_of(plan.faults, changes_ids) ||
+      !prng.chance(1, 4))
+    return;
+  Fault fault{FaultKind::mutual_forget,
+              between(prng, 5s, plan.trouble / 3),
+              {},
+              some_hosts(prng, plan.hosts, plan.hosts / 2)};
+  fault.lasts = plan.trouble - fault.from - between(prng, 0s, 4s);
+  if (prng.chance(1, 2)) {
+    fault.kind = FaultKind::copied_image;
+    fault.hosts = {plan.hosts, plan.hosts + 1};
+    plan.spares = 2;
+  }
+  plan.faults.push_back(fault);
+}
+
 // If no member, address or clock changes, all hosts reach each other only through the first one.
 void add_steady_writes(core::Prng prng, Plan& plan) {
   auto& steady = plan.steady.emplace();
@@ -262,7 +283,10 @@ void add_steady_writes(core::Prng prng, Plan& plan) {
 
 }
 
-bool is_act(FaultKind kind) { return kind >= FaultKind::forget && kind <= FaultKind::join; }
+bool is_act(FaultKind kind) {
+  return (kind >= FaultKind::forget && kind <= FaultKind::join) ||
+         kind == FaultKind::mutual_forget || kind == FaultKind::copied_image;
+}
 bool is_attack(FaultKind kind) { return kind >= FaultKind::stranger && kind <= FaultKind::thief; }
 
 const char* name_of(FaultKind kind) {
@@ -305,6 +329,10 @@ const char* name_of(FaultKind kind) {
       return "a cloned disk";
     case FaultKind::join:
       return "a new host";
+    case FaultKind::mutual_forget:
+      return "two sites that forget each other";
+    case FaultKind::copied_image:
+      return "two sites from one image";
     case FaultKind::stranger:
       return "a stranger";
     case FaultKind::expel:
@@ -379,6 +407,7 @@ Plan make_plan(const PlanOptions& options) {
                           FaultKind::thin_links, FaultKind::full_disks}) {
     add_edge_fault(core::Prng{options.seed}.fork(name_of(kind)), kind, plan);
   }
+  if (!options.is_steady) add_second_site(core::Prng{options.seed}.fork("second site"), plan);
   std::ranges::stable_sort(plan.faults, {}, &Fault::from);
   // Corruption is found only when the stored bytes are read, so a plan with rot gets no record
   // cache.

@@ -49,6 +49,9 @@ enum class FaultKind {
   late_addresses,   // `hosts` reboot, and their nodes start long before there is an address.
   thin_links,       // What `hosts` send and receive passes at 100 kbit/s.
   full_disks,       // The disks of all hosts have hardly any room left.
+  // ---- acts that make two sites, which are joined again after the fault ------------------------
+  mutual_forget,  // `hosts` and the others are cut off from each other, and forget each other.
+  copied_image,   // The first of `hosts` runs apart on a copy of host 0, and invites the second.
 };
 const char* name_of(FaultKind kind);
 bool is_act(FaultKind kind);

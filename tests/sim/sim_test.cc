@@ -102,7 +102,7 @@ TEST_CASE("140 clusters of four hosts keep all promises and reach every rare pat
   CHECK(sum.stats.typed_commands > 10'000);
   CHECK(sum.stats.typed_reads_judged > 10'000);
   CHECK(sum.stats.elements > 500);
-  CHECK(sum.tally.of(Basis::delete_entries) > sum.tally.of(Exemption::false_loser_of_delete) + 50);
+  CHECK(sum.tally.of(Basis::delete_entries) > sum.tally.of(Exemption::false_delete_conflict) + 50);
   CHECK(sum.stats.keys_changed > 100);
 }
 

@@ -373,7 +373,7 @@ void TypeBook::on_conflict(const ports::Conflict& conflict) {
   by_deletes_.insert(loser);
   if ((won->held & lost->amount) == 0 || !false_ones_.insert(loser).second) return;
   violations_.push_back({"journals are true", text_of(*lost) + " was seen by the delete of its key",
-                         Exemption::false_loser_of_delete});
+                         Exemption::false_delete_conflict});
 }
 
 void TypeBook::on_rot(core::BytesView place) {

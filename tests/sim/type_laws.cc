@@ -579,7 +579,8 @@ Violations TypeBook::check_losers(const core::Bytes& name, const KeyView& view,
     if (write.act != Act::put) continue;
     if (!write.replaces_key() && judge.has_lost_unseen(write)) {
       violations.push_back({"no loser in silence",
-                            text_of(write) + " lost to a delete of its key",
+                            text_of(write) + " lost to a delete of its key" +
+                                (Judge::counts_in(view, write) ? ", and counts" : ""),
                             {},
                             write.place,
                             *write.stamp,

@@ -230,7 +230,7 @@ TEST_CASE("a field that loses to a delete or to another type must be in a journa
   batch.conflicts = {{loser.key, loser.record, winner.record}};
   story.book.on_batch(0, 9, batch, {});
   CHECK(story.book.check_journals(base, view, 100).empty());
-  CHECK(first_of(story.book.violations()) == (is_seen ? "false_loser_of_delete" : ""));
+  CHECK(first_of(story.book.violations()) == (is_seen ? "false_delete_conflict" : ""));
 }
 
 TEST_CASE(

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdio>
 #include <format>
+#include <ranges>
 #include <utility>
 
 #include "membership/roster.h"
@@ -542,7 +543,9 @@ void World::read_rotten() {
 
 void World::add(const Violations& violations) {
   for (const auto& violation : violations) {
-    const auto& excuse = violation.excuse;
+    // Without a fault no entry of a journal may be false.
+    const bool is_strict = plan_.is_calm && violation.invariant == "journals are true";
+    const auto excuse = is_strict ? Excuse{} : violation.excuse;
     if (has_story_) {
       const auto verdict =
           excuse ? std::format("excused ({})", terms_of(*excuse).name) : "VIOLATED";
@@ -979,12 +982,16 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   for (const auto& [key, head] : changes.removals) {
     has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);
   }
+  joins_.on_batch(host, changes, holdings_.is_behind(book_of(host)) ? core::Hlc{} : horizon);
   holdings_.on_batch(book_of(host), next_batch_[host], changes);
+  // It becomes a joiner, perhaps under the same id.
+  if (std::ranges::contains(changes.meta | std::views::keys, ports::Meta::former_position)) {
+    excuse_purged(book_of(host));
+  }
   typed_.book().on_batch(host, next_batch_[host], changes, core::hlc_of(hosts_[host]->wall()));
   typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
   stamps_.on_batch(host, hosts_[host]->id(), next_batch_[host]++, changes);
   clients_.history().on_batch(host, changes);
-  note_shares(host, changes);
   outcome_.stats.purged += changes.removals.size();
   outcome_.stats.horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
       changes.meta, ports::Meta::horizon, &std::pair<ports::Meta, core::Bytes>::first));

@@ -22,6 +22,7 @@
 #include "sim/conflict_book.h"
 #include "sim/holdings.h"
 #include "sim/host.h"
+#include "sim/join_book.h"
 #include "sim/leaks.h"
 #include "sim/metadata_check.h"
 #include "sim/network.h"
@@ -62,6 +63,7 @@ struct RunStats {
   std::uint64_t purged = 0;         // Records, summed over the hosts.
   std::uint64_t corrections = 0;    // Of hosts that violated their rules.
   std::uint64_t keys_changed = 0;
+  std::uint64_t deletes_undone = 0;  // By joins.
   std::uint64_t ids_changed = 0;
   core::Duration equal_after{};  // Time from the end of the faults.
 };
@@ -128,6 +130,8 @@ class World final : private Receiver, private Surroundings {
   Holdings::Image held_by(std::size_t host) const;
   void put_image(const Fault& fault);
   void begin_clone(std::size_t host, std::size_t twin);
+  void begin_second_site(const Fault& fault);
+  void forget_other_site(const Fault& fault, std::size_t host);
   void on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book);
   core::NodeId linked_as(std::size_t host, std::size_t peer) const;
   void begin_sharing(std::size_t twin);
@@ -142,20 +146,15 @@ class World final : private Receiver, private Surroundings {
   // world_excuses.cc
   void excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk);
   void excuse_forgotten_writes(core::NodeId id);
-  void excuse_purged(core::NodeId book, Exemption why);
-  Exemption excuse_for_join(std::size_t host, std::size_t through);
+  void excuse_purged(core::NodeId book);
   Excuse excuse_for_repair(const node::Status& before, node::Status after,
                            bool was_interrupted) const;
   bool has_wrong_clocks() const;
   bool may_change_ids() const;
   Excuse excuse_for_refusal(std::size_t host, node::Refusal why) const;
   Excuse excuse_for_gain(std::uint64_t records) const;
-  Excuse excuse_for_difference();
-  Excuse excuse_for_unpurged();
   bool is_forked(const core::Stamp& stamp) const;
   void note_fork(std::size_t host);
-  void note_shares(std::size_t host, const ports::Batch& changes);
-  void note_joining_copy(std::size_t host);
   void note_heartbeat(std::size_t host, const std::optional<gossip::Heartbeat>& heartbeat);
   bool is_outside(const core::Stamp& stamp) const;
   Excuse excuse_in_hindsight(const Violation& violation);
@@ -186,7 +185,7 @@ class World final : private Receiver, private Surroundings {
   bool sees(std::size_t host, std::size_t other);
   void forget_retired();
   void look_for_intruder(const std::string& notice);
-  void adopt_fullest();
+  void adopt_fullest(int looks = 4);
   // world_steady.cc
   void run_steady();
   // Runs until `what_lacks` finds nothing. After `limit` the invariant is violated.
@@ -300,10 +299,6 @@ class World final : private Receiver, private Surroundings {
   std::set<core::NodeId> copied_;  // Ids under which two hosts have run at once.
   // Ids that were used with a second disk, and their newest stamp that both disks have.
   std::map<core::NodeId, core::Hlc> forked_;
-  std::map<core::Bytes, std::set<std::size_t>> counters_of_share_;  // The hosts that add to it.
-  // Ids of which one copy has joined another group, and what it had acknowledged in its own.
-  std::map<core::NodeId, core::Hlc> joined_copies_;
-  std::set<core::ClusterId> restored_;                     // Clusters that began with a backup.
   std::map<std::size_t, std::uint64_t> early_heartbeats_;  // By host, since its start.
   std::map<std::size_t, std::uint64_t> refused_invitees_;  // Likewise.
   bool has_repaired_values_ = false;                // Other records than tombstones of elements.
@@ -324,6 +319,7 @@ class World final : private Receiver, private Surroundings {
   std::map<std::size_t, policy::Corrector> correctors_;  // Of the hosts that run.
   StampBook stamps_;
   ConflictBook conflicts_;
+  JoinBook joins_;
   SiblingBook siblings_;
   Holdings holdings_;
   Leaks leaks_;

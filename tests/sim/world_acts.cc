@@ -36,6 +36,13 @@ void World::begin_act(const Fault& fault) {
       return timeline_.after(fault.lasts / 4, [this] { forget_retired(); });
     case FaultKind::clone:
       return begin_clone(host, fault.hosts.back());
+    case FaultKind::mutual_forget:
+      partition(fault, true);
+      for (const auto each : fault.hosts) retire(hosts_[each]->id());
+      for (std::size_t each = 0; each < plan_.hosts; ++each) forget_other_site(fault, each);
+      return;
+    case FaultKind::copied_image:
+      return begin_second_site(fault);
     case FaultKind::join:
       ++members_;
       return start(host);
@@ -56,9 +63,10 @@ void World::end_act(const Fault& fault) {
     case FaultKind::restore:
       put_image(fault);
       hosts_[host]->renew();
-      start(host);
-      restored_.insert(hosts_[host]->cluster());
-      return;
+      return start(host);
+    case FaultKind::mutual_forget:
+    case FaultKind::copied_image:
+      return partition(fault, false);
     default:
       return;
   }
@@ -100,6 +108,7 @@ void World::put_image(const Fault& fault) {
 void World::forget_past(std::size_t host) {
   stamps_.on_new_disk(host);
   clients_.on_new_disk(host);
+  joins_.on_new_disk(host);
   conflicts_.on_new_disk(host, contents_of(host));
   roster_members_[host].clear();
 }
@@ -118,6 +127,28 @@ void World::begin_clone(std::size_t host, std::size_t twin) {
   holdings_.on_twin(book_of(twin), held_by(host), hosts_[twin]->id());
   ++members_;
   start(twin);
+}
+
+void World::begin_second_site(const Fault& fault) {
+  const auto twin = fault.hosts.front();
+  partition(fault, true);
+  begin_clone(0, twin);
+  ++members_;
+  timeline_.after(1s, [this, &fault, twin, invitee = fault.hosts.back()] {
+    forget_other_site(fault, twin);
+    if (is_ready(twin)) hosts_[invitee]->join(*hosts_[twin]);
+    start(invitee);
+  });
+}
+
+// One site consists of the hosts of the fault.
+void World::forget_other_site(const Fault& fault, std::size_t host) {
+  for (std::size_t other = 0; other < plan_.hosts; ++other) {
+    if (std::ranges::contains(fault.hosts, other) == std::ranges::contains(fault.hosts, host))
+      continue;
+    hosts_[host]->deliver(node::LocalForget{hosts_[host]->reply_to(operator_id, ++orders_),
+                                            core::to_text(hosts_[other]->id()), true});
+  }
 }
 
 // `twin` runs under the id of another host.
@@ -145,7 +176,7 @@ bool World::is_held(core::NodeId id) const {
 void World::on_restart_process(std::size_t host, const std::string& reason) {
   tell(std::format("host {} restarts: {}", host, reason));
   if (!is_thief(host) && reason.contains("under their horizon")) {
-    excuse_purged(book_of(host), Exemption::purged_before_join);  // It was alone until now.
+    excuse_purged(book_of(host));  // It was alone until now.
   }
   // Not within the host's own turn: it must not be taken down while it runs.
   timeline_.after(0s, [this, host] {
@@ -163,7 +194,7 @@ void World::on_restart_process(std::size_t host, const std::string& reason) {
 // The host has a new id. The checkers continue under that id, and no host will write under the
 // former one.
 void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book) {
-  excuse_purged(former_book, Exemption::purged_before_join);
+  excuse_purged(former_book);
   twins_.erase(host);
   // A host whose clock was far ahead goes on below the stamps that it has set aside.
   if (std::ranges::contains(plan_.faults, FaultKind::clocks_ahead, &Fault::kind)) {

@@ -73,10 +73,8 @@ bool World::wait_until_equal() {
     outcome_.stats.equal_after = timeline_.time() - healed;
     return true;
   }
-  add({{"convergence",
-        std::format("not equal {} s after healing: {}", seconds_of(equal_within),
-                    what_differs().value_or("just now")),
-        excuse_for_difference()}});
+  add({{"convergence", std::format("not equal {} s after healing: {}", seconds_of(equal_within),
+                                   what_differs().value_or("just now"))}});
   for (const auto& status : statuses()) {
     std::string members;
     for (const auto& member : status.members) {
@@ -164,7 +162,7 @@ void World::check_quiet() {
     }
   }
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    add(with_excuse(check_purged(i, contents_of(i), horizon), excuse_for_unpurged()));
+    add(check_purged(i, contents_of(i), horizon));
     if (const auto status = hosts_[i]->status()) add(check_counts(*status, contents_of(i)));
   }
   check_final_roots();
@@ -212,7 +210,9 @@ World::TypedSnapshots World::read_typed_keys() {
 
 void World::check_types(const TypedSnapshots& early) {
   auto& book = typed_.book();
-  book.excuse_removals([this](const core::Stamp& stamp) { return is_outside(stamp); });
+  // One of two copies of a disk is outside, too, although its id is that of a member.
+  book.excuse_removals(
+      [this](const core::Stamp& stamp) { return is_outside(stamp) || is_forked(stamp); });
   for (const auto& host : hosts_) book.on_synced(host->index(), host->batches_written());
   const auto last = read_typed_keys();
   std::set<std::string> reported;  // What several answers show counts once.
@@ -295,6 +295,7 @@ void World::audit() {
   add(stamps_.violations());
   add_in_hindsight(holdings_.violations());
   add_in_hindsight(clients_.reads().violations());
+  add(joins_.violations());
   add(leaks_.violations());
   add(typed_.violations());
   add(typed_.book().violations());
@@ -306,7 +307,11 @@ void World::audit() {
   }
   add_in_hindsight(siblings_.check(contents_of(0), set_aside));
   if (!set_aside.empty() && !may_change_ids()) {
-    add({{"no write lost", "a rescue list has records, but no member, disk or clock has changed"}});
+    // A new host may have been cut off before it reached a member.
+    const bool are_from_before_join =
+        std::ranges::all_of(set_aside, [this](const auto& one) { return is_outside(one.second); });
+    add({{"no write lost", "a rescue list has records, but no member, disk or clock has changed",
+          excuse_if(are_from_before_join && !plan_.is_calm, Exemption::rescue_list)}});
   }
   const bool were_all_ahead = plan_.faults.size() == 1 &&
                               plan_.faults.front().kind == FaultKind::clocks_ahead &&
@@ -319,6 +324,7 @@ void World::audit() {
 void World::count() {
   auto& stats = outcome_.stats;
   const auto contents = contents_of(0);
+  stats.deletes_undone = joins_.undone();
   stats.siblings = siblings_.siblings();
   stats.conflicts = conflicts_.journaled();
   stats.typed_reads_judged = typed_.book().reads_judged();

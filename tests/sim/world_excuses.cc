@@ -36,19 +36,14 @@ void World::excuse_forgotten_writes(core::NodeId id) {
   });
 }
 
-// The node joins others, and cannot pass on the deletes that it has purged.
-void World::excuse_purged(core::NodeId book, Exemption why) {
-  clients_.history().lose(why, [&](const Write& write) {
+// The node joins others, and cannot pass on the deletes that it has purged. JoinBook checks that
+// it lists them.
+void World::excuse_purged(core::NodeId book) {
+  clients_.history().lose(Exemption::purged_before_join, [&](const Write& write) {
     return holdings_.has_purged(book, write.intent.key, *write.at_least) &&
            !holdings_.is_safe(write.intent.key, *write.at_least, {book});
   });
-  holdings_.forget_purged(book, why);
-}
-
-Exemption World::excuse_for_join(std::size_t host, std::size_t through) {
-  const auto cluster = hosts_[through]->cluster();
-  const bool joins_backup = cluster != hosts_[host]->cluster() && restored_.contains(cluster);
-  return joins_backup ? Exemption::joined_backup : Exemption::purged_before_join;
+  holdings_.forget_purged(book);
 }
 
 // The host has got a copy of a disk, with its id.
@@ -60,24 +55,6 @@ void World::note_fork(std::size_t host) {
   }
   auto& since = forked_.try_emplace(id, newest).first->second;
   since = std::min(since, newest);
-}
-
-void World::note_shares(std::size_t host, const ports::Batch& changes) {
-  for (const auto& change : changes.records) {
-    const bool is_own = change.is_ours && change.after.head.stamp.origin == hosts_[host]->id();
-    if (is_own && core::is_share(change.key)) counters_of_share_[change.key].insert(host);
-  }
-}
-
-void World::note_joining_copy(std::size_t host) {
-  const auto roster = hosts_[host]->roster();
-  for (const auto id : roster.ids()) {
-    if (!forked_.contains(id)) continue;
-    // The host knows only its own id as copied. For the others it believes the cluster's horizon.
-    const auto up_to = id == hosts_[host]->id() ? hosts_[host]->acknowledged()
-                                                : core::hlc_of(hosts_[host]->wall());
-    joined_copies_[id] = std::max(joined_copies_[id], up_to);
-  }
 }
 
 void World::note_heartbeat(std::size_t host, const std::optional<gossip::Heartbeat>& heartbeat) {
@@ -157,57 +134,37 @@ bool World::is_forked(const core::Stamp& stamp) const {
   return forked_.contains(stamp.origin) && stamp.hlc > forked_.at(stamp.origin);
 }
 
-// A host that is behind has records that a current one lacks, and all of them are corrupt there.
-Excuse World::excuse_for_difference() {
-  bool has_corrupt = false;
-  for (const auto& behind : hosts_) {
-    if (!behind->is_up() || behind->status()->is_current) continue;
-    for (const auto& current : hosts_) {
-      if (!current->is_up() || !current->status()->is_current) continue;
-      const auto held = contents_of(current->index());
-      const auto corrupt = current->everything().corrupt;
-      for (const auto& [key, record] : contents_of(behind->index())) {
-        if (held.contains(key)) continue;
-        if (!std::ranges::contains(corrupt, key)) return {};
-        has_corrupt = true;
-      }
-    }
-  }
-  return excuse_if(has_corrupt, Exemption::behind_corrupt_record);
-}
-
-Excuse World::excuse_for_unpurged() {
-  return excuse_if(std::ranges::any_of(hosts_, &Host::is_searching), Exemption::endless_search);
-}
-
 Excuse World::excuse_in_hindsight(const Violation& violation) {
   const auto& [invariant, detail, excuse, key, stamp, other] = violation;
   if (invariant == "no loser in silence" || invariant == "rules see what no other write had seen") {
     if (is_forked(stamp) || is_forked(other)) return Exemption::conflict_of_copies;
+    // Without a journal entry, the book of siblings does not know the winner.
+    const auto is_later_by_copy = [&](const Write& write) {
+      return write.intent.key == key && write.rank && write.rank->stamp > stamp &&
+             is_forked(write.rank->stamp);
+    };
+    if (is_ruled(key) && !other.origin &&
+        std::ranges::any_of(clients_.history().writes(), is_later_by_copy)) {
+      return Exemption::conflict_of_copies;
+    }
     if (is_ruled(key))
-      return excuse_if(other.origin && is_outside(stamp) && detail.contains("is lost"),
-                       Exemption::outside_under_rule);
-    return excuse_if(other.origin && is_outside(other), Exemption::unjournaled_on_return);
+      return excuse_if(
+          other.origin &&
+              (is_outside(stamp) || !last_history_.contains(other.origin) || is_outside(other)) &&
+              detail.contains("is lost"),
+          Exemption::outside_under_rule);
   }
   if (invariant == "nothing expired comes back" && typed_.book().has_stray_write(key)) {
     return Exemption::write_before_catching_up;
+  }
+  if (invariant == "the later TTL holds") {  // Only a purged TTL record is a reason.
+    return holdings_.why_forgotten(key, {stability::MembershipInterval::still, {}});
   }
   // A write to a typed key counts again, because the command that ended it was not passed on.
   if (detail.ends_with(", and counts")) {
     if (const auto why = holdings_.why_forgotten(key, stamp)) return why;
   }
-  const auto is_shared = [&](const auto& share) {
-    return share.first.starts_with(key) && share.second.size() > 1;
-  };
-  if (invariant == "every increment counts once" && copied_.contains(stamp.origin) &&
-      std::ranges::any_of(counters_of_share_, is_shared)) {
-    return Exemption::share_of_copies;
-  }
-  const auto is_of_joined_copy = [this](const core::Stamp& one) {
-    return is_forked(one) && joined_copies_.contains(one.origin) &&
-           one.hlc <= joined_copies_.at(one.origin);
-  };
-  return excuse_if(is_of_joined_copy(stamp) || is_of_joined_copy(other), Exemption::joined_copy);
+  return {};
 }
 
 }

@@ -143,10 +143,8 @@ void World::invite_missing() {
 }
 
 void World::join_again(std::size_t host, std::size_t through) {
-  const auto why = excuse_for_join(host, through);
-  if (!hosts_[host]->join(*hosts_[through])) return;
-  excuse_purged(book_of(host), why);
-  note_joining_copy(host);
+  // With --force, if `join` asks for it.
+  if (hosts_[host]->join(*hosts_[through])) excuse_purged(book_of(host));
 }
 
 // Two clusters with separate histories have met: the operator tells every host of one cluster to
@@ -162,8 +160,7 @@ void World::meet_apart() {
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (i == *through || !is_ready(i) || knows(i, *through) || knows(*through, i)) continue;
     is_done = false;
-    excuse_purged(book_of(i), Exemption::purged_before_join);
-    note_joining_copy(i);
+    excuse_purged(book_of(i));
     hosts_[i]->deliver(
         node::LocalMeet{hosts_[i]->reply_to(operator_id, ++orders_), hosts_[*through]->place()});
   }
@@ -214,8 +211,10 @@ void World::look_for_intruder(const std::string& notice) {
 // ---- lost data ----------------------------------------------------------------------------------
 
 // No member is current any more, because disks and ids were lost. The operator declares the host
-// with the most data complete.
-void World::adopt_fullest() {
+// with the most data complete. The last current host may still join again, so the operator looks
+// several times.
+void World::adopt_fullest(int looks) {
+  if (looks > 1) timeline_.after(meet_again_after, [this, looks] { adopt_fullest(looks - 1); });
   std::optional<std::size_t> fullest;
   const auto count_of = [&](std::size_t host) { return hosts_[host]->status()->live_records; };
   for (std::size_t i = 0; i < hosts_.size(); ++i) {

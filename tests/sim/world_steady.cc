@@ -185,9 +185,7 @@ void World::run_steady() {
   if (hosts_[plan_.steady->writer]->is_up()) clients_.put(plan_.steady->writer, deleted_key);
   watch();
   bool goes_on =
-      await(
-          "hosts settle", settled_within, [this] { return what_is_unsettled(); },
-          excuse_for_difference()) &&
+      await("hosts settle", settled_within, [this] { return what_is_unsettled(); }) &&
       await(
           "hosts catch up", settled_within, [&, cut = now_cut()] { return what_is_unproven(cut); },
           excuse_for_saturation());
@@ -215,8 +213,7 @@ void World::run_steady() {
       return std::nullopt;
     };
     await("deletes are purged", began + purged_within * (is_large() ? 2 : 1) - timeline_.time(),
-          what_is_unpurged,
-          excuse_for_unpurged().or_else([this] { return excuse_for_saturation(); }));
+          what_is_unpurged, excuse_for_saturation());
     is_healthy_ = false;
   }
   if (goes_on && plan_.steady->deprived) check_deprived(*plan_.steady->deprived);
