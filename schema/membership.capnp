@@ -163,4 +163,6 @@ struct Introduction {
   # Bit i: part i.
   removals @12 :List(Removal);
   # For at most 256 ids of `forgotten`.
+  formerId @13 :UInt64;
+  # The id that the sender's store had before; 0: none.
 }

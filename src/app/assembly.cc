@@ -78,6 +78,10 @@ constexpr core::Duration inviter_wait = 45s;
 constexpr core::Duration inviter_wait_at_start = 2s;
 // Addresses in the copy of the identity may be this old. Changes of members are copied at once.
 constexpr core::Duration identity_copy_interval = 60s;
+constexpr auto join_undoes_deletes =
+    "nothing has changed, because deleted keys could come back: this node has purged deletes that "
+    "the inviting member may never have seen. Records that only this node holds could be set "
+    "aside, too. To join anyway, and list both: starling join --keep-data --force INVITATION";
 
 std::string name_of_host() {
   std::array<char, 256> name{};
@@ -158,8 +162,9 @@ struct Assembly::Inside {
   void follow_roster();
   void end_restore_with(node::LocalAdmin& request);
   void join_unless_member(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                          bool keeps_data);
-  void join(const node::ReplyTo& reply_to, const identity::Invitation& invitation, bool keeps_data);
+                          resp::JoinOptions options);
+  void join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
+            resp::JoinOptions options);
   void rotate_key(const node::ReplyTo& reply_to);
 
   const config::Surroundings surroundings;
@@ -435,18 +440,19 @@ void Assembly::Inside::end_restore_with(node::LocalAdmin& request) {
 // A script may repeat its join. Only the inviting member knows whether it has forgotten this node:
 // a link that it has ended during a partition still looks alive here.
 void Assembly::Inside::join_unless_member(const node::ReplyTo& reply_to,
-                                          const identity::Invitation& invitation, bool keeps_data) {
+                                          const identity::Invitation& invitation,
+                                          resp::JoinOptions options) {
   const bool seems_member =
       invitation.cluster == secure_peers->cluster() &&
       invitation.key != secure_peers->credentials().key.hash() &&
-      (node->is_linked_to(invitation.key) || (!keeps_data && node->roster().size() > 1));
-  if (!seems_member) return join(reply_to, invitation, keeps_data);
+      (node->is_linked_to(invitation.key) || (!options && node->roster().size() > 1));
+  if (!seems_member) return join(reply_to, invitation, options);
   const auto on_answer = [=, this](core::Result<bool> is_member) {
-    if (is_member && !*is_member) return join(reply_to, invitation, keeps_data);
+    if (is_member && !*is_member) return join(reply_to, invitation, options);
     const std::string text = "this node is a member of that cluster already";
     if (is_member) return reply_to.answer(node::AdminResult{true, text});
     const auto refusals = node->status(loop.now()).refused_peers;
-    if (!keeps_data && std::ranges::none_of(refusals, &node::RefusedPeer::was_dialled)) {
+    if (!options && std::ranges::none_of(refusals, &node::RefusedPeer::was_dialled)) {
       return reply_to.answer(node::AdminResult{true, "as far as it knows, " + text});
     }
     reply_to.answer(node::AdminResult{
@@ -456,7 +462,7 @@ void Assembly::Inside::join_unless_member(const node::ReplyTo& reply_to,
 }
 
 void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                            bool keeps_data) {
+                            resp::JoinOptions options) {
   const auto refuse = [answer = reply_to.answer](const std::string& why) {
     answer(node::AdminResult{false, why});
   };
@@ -467,20 +473,25 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
   const auto status = node->status(loop.now());
   const auto& live = status.live_records;
   const auto records = std::accumulate(live.begin(), live.end(), std::uint64_t{0});
-  if (records > 0 && !keeps_data) {
+  if (records > 0 && !options.keeps_data) {
     return refuse(
         "this node holds data (" + std::to_string(records) +
         " records): to take it into the cluster, type starling join --keep-data INVITATION; "
         "otherwise start with an empty data directory");
   }
-  secure_peers->join(invitation, hello(), prng.fork("join"), inviter_wait,
-                     [this, reply_to, refuse, is_return](core::Result<SecurePeers::Joined> joined) {
-                       if (!joined) return refuse(joined.error().detail);
-                       auto& [key, welcome, address] = *joined;
-                       driver->deliver(node::Welcomed{
-                           reply_to, identity::id_of_key(key), key, std::move(welcome.voucher),
-                           std::move(welcome.roster), address, is_return});
-                     });
+  secure_peers->join(
+      invitation, hello(), prng.fork("join"), inviter_wait,
+      [this, reply_to, refuse, is_return, options](core::Result<SecurePeers::Joined> joined) {
+        if (!joined) return refuse(joined.error().detail);
+        auto& [key, welcome, address] = *joined;
+        if (!options.is_forced && node->may_undo_deletes(welcome.roster, is_return)) {
+          secure_peers->abandon_join();
+          return refuse(join_undoes_deletes);
+        }
+        driver->deliver(node::Welcomed{reply_to, identity::id_of_key(key), key,
+                                       std::move(welcome.voucher), std::move(welcome.roster),
+                                       address, is_return});
+      });
 }
 
 void Assembly::Inside::rotate_key(const node::ReplyTo& reply_to) {
@@ -499,6 +510,7 @@ void Assembly::Inside::make_node() {
   node::NodeOptions options;
   options.id = identity.id;
   options.name = settings.name;
+  options.series = merkle::value_hash(settings.name);
   options.address = told.text;
   const auto& [id, key, secret, vouchers, invitation, restored_from] = secure_peers->credentials();
   options.invitation = invitation;
@@ -625,7 +637,7 @@ core::Result<void> Assembly::Inside::open_clients() {
             invite(answer, request);
           },
           [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                 bool keeps_data) { join_unless_member(reply_to, invitation, keeps_data); },
+                 resp::JoinOptions options) { join_unless_member(reply_to, invitation, options); },
           [this](const node::ReplyTo& reply_to) { rotate_key(reply_to); },
           [this] { return look(); }, [this] { return monitor.history().json(); },
           [this] {

@@ -104,6 +104,7 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
   pass(FIELD(PartsSent), ours.parts_sent);
   pass.optional(FIELD(Removals), ours.roster.removals,
                 AtMost{membership::limits::roster_removals_max, "removals"});
+  pass(FIELD(FormerId), ours.former_id, or_none);
 }
 
 }
