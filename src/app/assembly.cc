@@ -445,14 +445,14 @@ void Assembly::Inside::join_unless_member(const node::ReplyTo& reply_to,
   const bool seems_member =
       invitation.cluster == secure_peers->cluster() &&
       invitation.key != secure_peers->credentials().key.hash() &&
-      (node->is_linked_to(invitation.key) || (!options && node->roster().size() > 1));
+      (node->is_linked_to(invitation.key) || (!options.keeps_data && node->roster().size() > 1));
   if (!seems_member) return join(reply_to, invitation, options);
   const auto on_answer = [=, this](core::Result<bool> is_member) {
     if (is_member && !*is_member) return join(reply_to, invitation, options);
     const std::string text = "this node is a member of that cluster already";
     if (is_member) return reply_to.answer(node::AdminResult{true, text});
     const auto refusals = node->status(loop.now()).refused_peers;
-    if (!options && std::ranges::none_of(refusals, &node::RefusedPeer::was_dialled)) {
+    if (!options.keeps_data && std::ranges::none_of(refusals, &node::RefusedPeer::was_dialled)) {
       return reply_to.answer(node::AdminResult{true, "as far as it knows, " + text});
     }
     reply_to.answer(node::AdminResult{
