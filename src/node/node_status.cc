@@ -242,7 +242,9 @@ void Node::add_members(Status& status) {
   for (const auto& member : members_.members().rows()) {
     auto row = status_of(member);
     add_age(row, member, trusts_reports);
-    const bool is_there = row.state == membership::MemberState::alive || row.is_linked;
+    // In a large cluster nobody probes a node outside the roster.
+    const bool is_there =
+        row.is_linked || (row.state == membership::MemberState::alive && !neighbours_.is_large());
     if (row.is_in_roster || is_there) status.members.push_back(std::move(row));
   }
   for (const auto& [id, contact] : roster.contacts()) {
