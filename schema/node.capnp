@@ -108,6 +108,8 @@ struct LinkUse {
   # From a spoke to a hub: another hub to which the spoke has a link.
   wantsRelay @3 :Bool;
   # From a hub to a spoke: the hub cannot reach that other hub, and needs its messages.
+  dependants @4 :List(UInt64);
+  # At most 64 spokes that reach a hub only through the sender. They are suspected when it dies.
 }
 
 struct DialTest {

@@ -79,9 +79,10 @@ constexpr core::Duration inviter_wait_at_start = 2s;
 // Addresses in the copy of the identity may be this old. Changes of members are copied at once.
 constexpr core::Duration identity_copy_interval = 60s;
 constexpr auto join_undoes_deletes =
-    "nothing has changed, because deleted keys could come back: this node has purged deletes that "
-    "the inviting member may never have seen. Records that only this node holds could be set "
-    "aside, too. To join anyway, and list both: starling join --keep-data --force INVITATION";
+    "nothing has changed, because deleted keys could come back: this node or the inviting member "
+    "may have purged deletes that the other has never seen. Records that only this node holds "
+    "could be set aside, too. If two sites say this, let only the hosts of one of them join. "
+    "To join anyway, and list both: starling join --keep-data --force INVITATION";
 
 std::string name_of_host() {
   std::array<char, 256> name{};
@@ -322,7 +323,10 @@ core::Result<void> Assembly::Inside::join_before_start() {
     notice({core::Severity::info, "join",
             "[peers] join is ignored, because this node belongs to that cluster; if it was "
             "forgotten or restored, type: starling join --keep-data INVITATION"});
-    return {};
+    // It must stay ignored when this node is in another cluster, as after `adopt`.
+    ports::Batch batch;
+    batch.meta.emplace_back(ports::Meta::invitation, hash);
+    return write_durably(*store, batch);
   }
   const auto listed = store->snapshot()->list(
       core::all_keys(), {.want = ports::Want::heads, .records_max = 1, .bytes_max = 1});
@@ -481,7 +485,8 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
   }
   secure_peers->join(
       invitation, hello(), prng.fork("join"), inviter_wait,
-      [this, reply_to, refuse, is_return, options](core::Result<SecurePeers::Joined> joined) {
+      [this, reply_to, refuse, is_return, options,
+       inviter_key = invitation.key](core::Result<SecurePeers::Joined> joined) {
         if (!joined) return refuse(joined.error().detail);
         auto& [key, welcome, address] = *joined;
         if (!options.is_forced && node->may_undo_deletes(welcome.roster, is_return)) {
@@ -490,7 +495,7 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
         }
         driver->deliver(node::Welcomed{reply_to, identity::id_of_key(key), key,
                                        std::move(welcome.voucher), std::move(welcome.roster),
-                                       address, is_return});
+                                       address, is_return, inviter_key});
       });
 }
 

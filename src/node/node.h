@@ -73,11 +73,10 @@ class Node {
   bool is_linked_to(core::BytesView key) const { return joining_.is_linked_to(key); }
   core::Result<void> may_rotate_key() const { return joining_.may_rotate_key(); }
   const membership::Roster& roster() const { return joining_.roster(); }
-  // Whether joining this roster, in its stored form, can undo deletes that this node has purged.
+  // Whether joining this roster, in its stored form, can undo purged deletes.
   bool may_undo_deletes(core::BytesView roster, bool is_return) {
     const auto there = membership::Roster::decode(roster).value_or(membership::Roster{});
-    return replica_.writer.former_cluster().present().needs_consent(there.membership_history(),
-                                                                    is_return);
+    return replica_.writer.former_cluster().may_undo_deletes(there.membership_history(), is_return);
   }
   // The roster in its stored form, for a new member.
   core::Bytes encoded_roster() const { return joining_.roster().encode(); }
@@ -185,6 +184,7 @@ class Node {
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, LinkUse&& use) {
+    if (use.wants_relay) publications_.on_relay_wanted(peer);
     neighbours_.on_link_use(peer, use);
     return {};
   }

@@ -146,6 +146,7 @@ core::Result<void> Reconcile::on_reply(core::NodeId from, Message message, core:
   }
   if (good) scheduler_.on_heard(from);
   reap(now);
+  if (!was_bulk) spare_costly(from, now, effects);
   return good;
 }
 
@@ -161,7 +162,9 @@ std::vector<Bulk> Reconcile::bulks_beside(core::NodeId peer) const {
 
 // In a mesh the next peer would bring the same records. In a star each spoke has its own.
 Responder::Objection Reconcile::objection_of_bulks(core::NodeId peer, core::Instant now) const {
-  const auto bulks = bulks_beside(peer);
+  auto bulks = bulks_beside(peer);
+  if (!options_.is_costly(peer))
+    std::erase_if(bulks, [this](const Bulk& one) { return options_.is_costly(one.peer); });
   bool has_room = bulks.size() < limits::bulks_max;
   for (const auto& bulk : bulks) {
     const auto are_alike = options_.are_alike(peer, bulk.peer);
@@ -170,6 +173,14 @@ Responder::Objection Reconcile::objection_of_bulks(core::NodeId peer, core::Inst
     has_room &= are_alike.has_value() && is_slow;
   }
   return has_room ? Responder::Objection::none : Responder::Objection::if_bulk;
+}
+
+void Reconcile::spare_costly(core::NodeId giver, core::Instant now, Effects& effects) {
+  if (options_.is_costly(giver) || !std::ranges::contains(bulks_beside({}), giver, &Bulk::peer))
+    return;
+  for (const auto& bulk : bulks_beside(giver)) {
+    if (options_.is_costly(bulk.peer)) leave_to_others(bulk.peer, now, effects);
+  }
 }
 
 void Reconcile::end_turn_of_bulk(core::NodeId waiting, core::Instant now, Effects& effects) {
@@ -196,6 +207,7 @@ void Reconcile::on_probe(core::NodeId from, const Probe& probe, core::Instant no
   const auto verdict =
       responder_.on_probe(from, probe, objection_to(from, probe, now), now, effects);
   if (verdict == Verdict::busy) end_turn_of_bulk(from, now, effects);
+  if (verdict == Verdict::differ) spare_costly(from, now, effects);
   if (verdict == Verdict::behind) on_root_heard(from, probe.basis.cut, probe.root, now);
 }
 

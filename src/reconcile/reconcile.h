@@ -104,6 +104,8 @@ class Reconcile {
   Session& open(SessionOptions options, core::Instant now, Effects& effects);
   bool may_open(core::NodeId peer, core::Instant now) const;
   void open_due(core::Instant now, Effects& effects);
+  // Ends the bulk repairs of costly peers, if `giver` is none.
+  void spare_costly(core::NodeId giver, core::Instant now, Effects& effects);
   std::vector<Bulk> bulks_beside(core::NodeId peer) const;
   // What the running bulk repairs with other peers mean for a repair with this one.
   Responder::Objection objection_of_bulks(core::NodeId peer, core::Instant now) const;

@@ -55,8 +55,14 @@ bool FormerPosition::may_have_deleted(const core::Stamp& lacking) const {
 }
 
 bool FormerPosition::needs_consent(const MembershipHistory& there, bool is_return) const {
-  // A store that was always alone shares records only with its copies.
-  if (!history.has_past() && there.find(self) == nullptr) return false;
+  // A store that was always alone shares records only with its copies, or with the cluster of its
+  // backup.
+  const auto is_known_there = [&](const auto& origin) {
+    return there.find(origin.first) != nullptr;
+  };
+  if (!history.has_past() && there.find(self) == nullptr &&
+      std::ranges::none_of(newest, is_known_there))
+    return false;
   const bool has_forgotten = std::ranges::any_of(history.forgotten(), [&](const auto& ours) {
     const auto* const theirs = there.find(ours.id);
     return theirs == nullptr || ours.until < theirs->until;

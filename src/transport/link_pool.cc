@@ -528,7 +528,7 @@ struct LinkPool::Inside final : LinkOwner {
     link->close();
     if (auto* const entry = dialled_by(*link)) {
       entry->link = nullptr;
-      if (misses_peer(*entry)) entry->dialler->try_later();
+      misses_peer(*entry) ? entry->dialler->try_later() : entry->dialler->rest();
     }
     closed.push_back(std::move(link));
     free_closed.request();

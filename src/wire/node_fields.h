@@ -51,6 +51,8 @@ void fields(auto& pass, Is<node::LinkUse> auto& use) {
   pass(FIELD(Hops), use.hops);
   pass(FIELD(OtherHub), use.other_hub, or_none);
   pass(FIELD(WantsRelay), use.wants_relay);
+  pass.optional(FIELD(Dependants), use.dependants,
+                AtMost{node::LinkUse::dependants_max, "dependants"});
 }
 
 void fields(auto& pass, Is<node::DialTest> auto& test) {

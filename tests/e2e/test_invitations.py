@@ -77,6 +77,14 @@ def run(cluster):
         wait_until(lambda: "if one of the two hosts reaches no member at all" in d.cli("doctor").stdout, 30, "the advice", 0.2)
         b.cli("join", "--keep-data", d.invitation(), check=True)
         wait_until(lambda: d.redis("GET", "written:alone"), 30, "the key on edge-d")
+    with checks.case("a host that was forgotten first can be expelled later"):
+        line = d.invitation(5)
+        wiped(a).cli("join", line, check=True)
+        stolen = a.status()["id"]
+        a.stop()
+        wait_until(lambda: d.cli("forget", stolen, "--yes").returncode == 0, 60, "forget", 0.5)
+        contains(d.cli("forget", stolen, "--expel", "--yes", check=True).stdout, "expelled now")
+        contains(wiped(a).cli("join", line).stderr, "was expelled")
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder:

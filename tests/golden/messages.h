@@ -210,7 +210,7 @@ inline std::vector<NamedFrame> frames() {
   add("membership/introduction_by_parts",
       membership::Introduction{
           .self = claim, .roster = roster(), .parts = parts, .parts_sent = 90});
-  add("node/link_use", node::LinkUse{true, 1, {98}, true});
+  add("node/link_use", node::LinkUse{true, 1, {98}, true, {{102}}});
   add("node/dial_test", node::DialTest{true, true});
   add("node/clock_probe", node::ClockProbe{99, true, true, {{100}, {101}}});
   add("node/survey",

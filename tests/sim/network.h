@@ -73,6 +73,7 @@ class Network {
   void shut(std::size_t from, std::size_t to) { shut_.insert({from, to}); }
   // The same for all other hosts.
   void shut_in(std::size_t to) { shut_in_.insert(to); }
+  void open_in(std::size_t to) { shut_in_.erase(to); }
   bool can_dial(std::size_t from, std::size_t to) const {
     return !shut_.contains({from, to}) && !shut_in_.contains(to);
   }

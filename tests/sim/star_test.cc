@@ -85,6 +85,40 @@ TEST_CASE_FIXTURE(Star, "a shop that dies while its office is away is found dead
   CHECK(fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 3min));
 }
 
+TEST_CASE_FIXTURE(Star, "a host that dies with its only neighbour is found dead") {
+  fleet.network().block(11, 0);
+  fleet.network().block(0, 11);
+  fleet.network().open_in(10);
+  fleet.network().shut(0, 10);
+  fleet.run_for(5min);
+  REQUIRE(view(0, 11).is_distant);
+  REQUIRE(view(0, 11).is_equal());
+  for (const std::size_t host : {10U, 11U}) fleet.lose_power(host);
+  CHECK(fleet.run_until([&] { return !view(0, 11).is_equal(); }, 2min));
+}
+
+TEST_CASE("a host that cannot dial out does not make the office a spoke") {
+  Fleet fleet{{.hosts = 12, .offices = 2}};
+  fleet.network().shut(1, 0);
+  fleet.found(12);
+  fleet.run_for(10min);
+  CHECK(fleet.host(0).status()->members.front().role == Role::hub);
+}
+
+TEST_CASE("an office that returns gets its backlog from the other office, not from a shop") {
+  Star star{{.hosts = 12, .offices = 2}};
+  auto& fleet = star.fleet;
+  fleet.lose_power(1);
+  star.fill(0, 0, 3'000, 1'000);
+  fleet.run_for(6min);
+  for (std::size_t shop = 2; shop < fleet.size(); ++shop) fleet.network().narrow(shop);
+  fleet.network().block(0, 1);
+  fleet.start(1);
+  fleet.run_for(30s);
+  fleet.network().unblock(0, 1);
+  CHECK(fleet.run_until([&] { return fleet.is_equal(); }, 45s));
+}
+
 TEST_CASE("a site that returns declares no healthy member dead") {
   Star mesh{{.hosts = 15}};
   mesh.fleet.split(13);
@@ -137,6 +171,15 @@ TEST_CASE_FIXTURE(Star, "the members behind a single link outvote a clock") {
     fleet.split(0);
     CHECK(fleet.run_until([&] { return fleet.host(11).status()->clock_lead_ms == 0; }, 1min));
     CHECK(fleet.host(0).status()->clock_lead_ms == 0);
+  }
+  SUBCASE("that is a little ahead, although its writes pull the stamps of the others") {
+    fleet.host(11).step_clock(3'000);
+    for (int step = 0; step < 40; ++step) {
+      fleet.write(11, 1);
+      fleet.run_for(2s);
+      if (step > 10) CHECK(refuses(fleet.host(11)));
+    }
+    CHECK(fleet.count(refuses) == 1);
   }
   SUBCASE("that is ahead now, and only that host refuses writes") {
     for (const std::size_t host : {11U, 0U}) {
@@ -247,6 +290,22 @@ TEST_CASE("a large value crosses a slow link once, while records age") {
   for (const std::size_t host : {0U, 1U}) fleet.start(host);
   CHECK(fleet.run_until([&] { return pair.holds(1, 1); }, 4min));
   CHECK(fleet.traffic[1].bytes_received < 3'000'000);
+}
+
+TEST_CASE("no message is lost between offices when their link is cut, or their relay freezes") {
+  Star star{{.hosts = 12, .offices = 2}};
+  auto& fleet = star.fleet;
+  fleet.deliver(1, node::Listen{.to_publications = true});
+  const auto relay = std::ranges::min(std::views::iota(2UZ, fleet.size()), {},
+                                      [&](auto host) { return fleet.host(host).id(); });
+  for (int second = 0; second < 120; ++second) {
+    if (second == 5) fleet.network().block(0, 1);
+    if (second == 60)
+      fleet.deliver(relay, node::LocalAdmin{fleet.reply_to(relay), node::LocalAdmin::Act::freeze});
+    fleet.deliver(0, node::Publish{"news", "1"});
+    fleet.run_for(1s);
+  }
+  CHECK(fleet.published.size() == 120);
 }
 
 TEST_CASE("no message is lost behind a host that dies") {

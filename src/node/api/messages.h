@@ -71,10 +71,13 @@ struct Interest {
 
 // What the sender, a node of a large cluster, needs this link for. Sent when that changes.
 struct LinkUse {
+  static constexpr std::size_t dependants_max = 64;  // The hosts of a large site.
+
   bool is_wanted = false;
   std::uint8_t hops = 0;     // Links to the nearest hub; 0: the sender reaches none, or is one.
   core::NodeId other_hub{};  // From a spoke to a hub: the spoke has a link to this one, too.
   bool wants_relay = false;  // From a hub to a spoke: it needs the messages of that other hub.
+  std::vector<core::NodeId> dependants{};  // Spokes that reach a hub only through the sender.
 
   friend bool operator==(const LinkUse&, const LinkUse&) = default;
 };

@@ -30,7 +30,7 @@ void ClockWatch::on_heard(core::NodeId peer, core::Hlc theirs, const core::Clock
   auto& heard = heard_[peer];
   const auto before = heard.clock.offset({}, now).least;
   heard.clock.on_heard(theirs, over_wall, now);
-  if (distance_of(heard.clock.offset({}, now).least - before) <= bound_ms_) return;
+  if (distance_of(heard.clock.offset({}, now).least - before) <= 2 * bound_ms_) return;
   // Its clock may have jumped.
   heard.witnesses.clear();
   if (heard.probed_at <= heard.answered_at) heard.probed_at.reset();

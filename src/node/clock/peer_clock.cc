@@ -10,6 +10,8 @@ namespace {
 constexpr core::Duration fresh_for = std::chrono::seconds{10};
 // An HLC follows the readings of its peers, so it does not run quite evenly.
 constexpr std::int64_t jitter_ms = 100;
+// It also jumps to the stamps of a member that is ahead, by less than this.
+constexpr std::int64_t pull_ms = 1000;
 
 std::int64_t lead_of(core::Hlc hlc, core::Instant now) {
   return static_cast<std::int64_t>(hlc.ms()) -
@@ -26,7 +28,10 @@ void PeerClock::on_heard(core::Hlc theirs, const core::ClockLead& over_wall, cor
   reading_ = theirs;
   heard_at_ = now;
   over_wall_ = over_wall;
-  if (!was_fresh || (most_ && lead > *most_ + jitter_ms)) return start_over();
+  if (!was_fresh || (most_ && lead > *most_ + pull_ms)) return start_over();
+  if (most_ && lead > *most_) {
+    most_ = lead + std::max<std::int64_t>(0, *most_ - std::max(least_, least_before_));
+  }
   if (has_gone_back) {
     least_ = least_before_ = lead;
   } else if (now - period_began_ > fresh_for) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ranges>
 #include <utility>
 #include <vector>
 
@@ -72,6 +73,11 @@ void DialTests::poll(membership::Effects& effects) {
   auto role = tested_role();
   // A spoke may have spokes of its own, behind a second router. It stands in if no hub is left.
   if (has_found_spoke && (role == Role::unknown || neighbours_.isolated_since())) role = Role::hub;
+  // One member that cannot dial out must not demote the office that many others dial.
+  if (role == Role::spoke && (has_found_spoke || members_.self().role == Role::hub)) {
+    const auto diallers = std::ranges::count(std::views::values(can_dial_us_), true);
+    if (std::cmp_greater(4 * diallers, members_.members().alive_count())) role = Role::hub;
+  }
   if (role == members_.self().role) return;
   members_.set_role(role, effects);
   shared_.replica.storage.records.write_meta(ports::Meta::role,

@@ -137,7 +137,10 @@ void Neighbours::on_link_use(core::NodeId id, LinkUse use) {
   if (peer == peers_.end()) return;
   const auto before = std::exchange(peer->second.theirs, use);
   peer->second.was_wanted |= use.is_wanted;
-  must_update_ |= before.hops != use.hops || before.other_hub != use.other_hub;
+  must_update_ |= before.hops != use.hops || before.other_hub != use.other_hub ||
+                  before.dependants != use.dependants;
+  dependants_of_.erase(id);
+  if (!use.dependants.empty()) dependants_of_[id] = std::move(use.dependants);
 }
 
 void Neighbours::visit(core::NodeId id) {
@@ -318,6 +321,7 @@ void Neighbours::send_link_uses(const std::set<core::NodeId>& wanted) {
     if (acts_as_spoke_ && hubs_.contains(id) && linked_hubs_.size() > 1) {
       use.other_hub = linked_hubs_[linked_hubs_[0] == id ? 1 : 0];
     }
+    if (leads_out(id)) use.dependants = dependants();
     peer.was_wanted |= use.is_wanted || chosen_.empty();
     // The spoke has kept back claims.
     if (use.wants_relay && !peer.ours.wants_relay) peer.knows_our_parts = false;
@@ -399,7 +403,8 @@ void Neighbours::end_watches(membership::Effects& effects) {
   must_update_ |= 0 < std::erase_if(watched_, [&](const auto& watch) {
                     const auto& [id, until] = watch;
                     if (instant() < until) return false;
-                    if (role_ != Role::hub || !is_alive(id)) return true;
+                    if ((role_ != Role::hub && role_of(id) != Role::spoke) || !is_alive(id))
+                      return true;
                     if (may_suspect) members_.suspect(id, instant(), effects);
                     return may_suspect = !is_alive(id);
                   });

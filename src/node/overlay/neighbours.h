@@ -68,6 +68,8 @@ class Neighbours {
   // False if this node is a spoke between two hubs, and the second one has another path.
   bool may_pass(core::NodeId from, core::NodeId to) const;
   membership::Role role_of(core::NodeId id) const;
+  // Whether the member is a spoke, and this node is not on its network.
+  bool is_remote_spoke(core::NodeId id) const;
   // This node is a spoke, or may be one: it has no role yet, and hubs exist.
   bool acts_as_spoke() const { return acts_as_spoke_; }
   // No member has a role, and none has been out of reach lately.
@@ -130,6 +132,7 @@ class Neighbours {
   Choices choose_hubs() const;
   std::vector<core::NodeId> missing_hubs() const;
   std::set<core::NodeId> choose_relays() const;
+  std::vector<core::NodeId> dependants() const;
   void save_reached();
   void suspect_missing_spokes(membership::Effects& effects);
 
@@ -164,6 +167,8 @@ class Neighbours {
   std::set<core::NodeId> hubs_;                 // Other members, dead ones too.
   std::optional<membership::Rings> hub_rings_;  // None: `hubs_` has changed.
   std::vector<core::NodeId> linked_hubs_;
+  // As in LinkUse, by member. Kept when its link ends.
+  std::map<core::NodeId, std::vector<core::NodeId>> dependants_of_;
   std::uint8_t hops_ = 0;              // As in LinkUse.
   std::vector<core::NodeId> reached_;  // Dialled with success; the newest is last.
   bool is_reached_saved_ = true;

@@ -22,6 +22,10 @@ Role Neighbours::role_of(core::NodeId id) const {
   return member == nullptr ? Role::unknown : member->role;
 }
 
+bool Neighbours::is_remote_spoke(core::NodeId id) const {
+  return role_ != Role::spoke && role_of(id) == Role::spoke;
+}
+
 bool Neighbours::seems_meshed() const {
   return role_ == Role::unknown && hubs_.empty() && skipped_.empty();
 }
@@ -45,8 +49,15 @@ void Neighbours::note_role(const membership::Changed& change) {
     hub_rings_.reset();
     must_update_ = true;
   }
-  must_update_ |= is_hub || (acts_as_spoke_ && links_.is_up(change.id));
-  if (is_hub && is_gone(change.id)) spokes_due_at_ = instant() + limits::spokes_return_within;
+  must_update_ |= is_hub || links_.is_up(change.id);
+  if (!is_gone(change.id)) return;
+  if (is_hub) spokes_due_at_ = instant() + limits::spokes_return_within;
+  // Nobody else would notice if these have died with it.
+  const auto orphans = dependants_of_.extract(change.id);
+  if (orphans.empty()) return;
+  for (const auto id : orphans.mapped()) {
+    if (!links_.is_up(id)) watched_.emplace(id, instant() + limits::neighbour_timeout);
+  }
 }
 
 void Neighbours::update_hubs() {
@@ -116,10 +127,25 @@ std::set<core::NodeId> Neighbours::choose_relays() const {
   for (const auto& [id, peer] : peers_) {
     const auto hub = peer.theirs.other_hub;
     if (!hub || links_.is_up(hub) || !links_.is_up(id)) continue;
+    const auto* const member = members_.members().find(id);
+    if (member == nullptr || (member->condition & membership::condition::frozen) != 0) continue;
     const bool is_missed = linked_hubs_.empty() || chosen_.contains(hub) || skipped_.contains(hub);
     if (is_missed && bridged.insert(hub).second) relays.insert(id);
   }
   return relays;
+}
+
+std::vector<core::NodeId> Neighbours::dependants() const {
+  std::vector<core::NodeId> ids;
+  if (hops_ == 0) return ids;
+  for (const auto id : linked_) {
+    const auto& theirs = peers_.at(id).theirs;
+    if (theirs.hops <= hops_) continue;
+    ids.push_back(id);
+    std::ranges::copy(theirs.dependants, std::back_inserter(ids));
+  }
+  ids.resize(std::min(ids.size(), LinkUse::dependants_max));
+  return ids;
 }
 
 void Neighbours::on_dialled(core::NodeId id) {
@@ -140,16 +166,18 @@ void Neighbours::save_reached() {
   storage.records.write_meta(ports::Meta::dialled, encode_meta_lines(lines));
 }
 
-// A spoke may have died while its hubs were away. If there are so few hubs that each spoke links to
-// all of them, this one can tell.
+// A spoke may have died while its hubs were away. This hub expects those that it has met, and all
+// if there are so few hubs that each spoke links to each.
 void Neighbours::suspect_missing_spokes(membership::Effects& effects) {
   if (role_ != Role::hub || is_isolated_ || !spokes_due_at_ || instant() < *spokes_due_at_) return;
   spokes_due_at_.reset();
   const auto others =
       std::ranges::count_if(hubs_, [this](core::NodeId id) { return !is_gone(id); });
-  if (std::cmp_greater_equal(others, limits::spoke_links)) return;
   for (const auto id : members_.alive_peers()) {
-    if (!links_.is_up(id) && role_of(id) != Role::hub) watched_.emplace(id, instant());
+    const bool is_expected =
+        std::cmp_less(others, limits::spoke_links) || !links_.met_at(id).empty();
+    if (is_expected && !links_.is_up(id) && role_of(id) != Role::hub)
+      watched_.emplace(id, instant());
   }
   end_watches(effects);
 }

@@ -160,6 +160,7 @@ void HeartbeatExchange::send_root(core::Cut cut) {
       if (member == nullptr) continue;
       // No long run ends at an odd cut.
       if (cut.second % 2 != 0 && rumours_.is_saturated(peer)) continue;
+      if (cut.second % core::limits::cuts_kept != 0 && sessions_.is_stalled(peer)) continue;
       ++shared_.counters.heartbeats_sent;
       heartbeat->catching_up = rumours_.is_catching_up_with(peer);
       router_.send(peer, member->address, {.heartbeat = heartbeat});

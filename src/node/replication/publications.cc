@@ -132,15 +132,29 @@ void Publications::on_tree_update(core::NodeId peer, const gossip::TreeUpdate& u
   }
   // An earlier process of the peer may have got the messages from before this link.
   const auto linked_since = neighbours_.linked_since(peer);
-  const auto written = core::cut_of(shared_.replica.storage.index.largest_hlc());
   for (const auto& [message, from, since] : kept_) {
     const auto last = heard.find(message.origin);
     if (last == heard.end() || message.number <= last->second) continue;
     if ((last->second == 0 && since < linked_since) || !neighbours_.may_pass(from, peer)) continue;
-    Queued again{.message = message, .since = shared_.clock.instant(), .repaired = written};
-    again.message.route = gossip::Route::detour;
-    enqueue(again, peer);
+    replay(message, peer);
   }
+}
+
+void Publications::on_relay_wanted(core::NodeId hub) {
+  if (shared_.is_frozen()) return;
+  const auto linked_since = neighbours_.linked_since(hub);
+  for (const auto& [message, from, since] : kept_) {
+    if (from != hub && since >= linked_since && !neighbours_.may_pass(from, hub))
+      replay(message, hub);
+  }
+}
+
+void Publications::replay(const Publication& message, core::NodeId to) {
+  Queued again{.message = message,
+               .since = shared_.clock.instant(),
+               .repaired = core::cut_of(shared_.replica.storage.index.largest_hlc())};
+  again.message.route = gossip::Route::detour;
+  enqueue(again, to);
 }
 
 void Publications::set_interest(bool is_interested) {

@@ -50,6 +50,8 @@ class Publications {
   // A peer that has lost its parent in a tree gets the messages that it has missed. Call it before
   // the trees get the update.
   void on_tree_update(core::NodeId peer, const gossip::TreeUpdate& update);
+  // A hub gets the messages that this spoke has kept back. Call it before Neighbours learns of it.
+  void on_relay_wanted(core::NodeId hub);
 
  private:
   // A message, and the rumours that must leave before it.
@@ -82,6 +84,7 @@ class Publications {
   void send_queued(core::NodeId to, Peer& peer);
   bool forward(core::NodeId from, const Publication& message);
   void drop_kept();
+  void replay(const Publication& message, core::NodeId to);
   void on_taken(core::NodeId from, std::uint64_t bytes);
   void deliver(core::NodeId from, Publication message);
   void send_interest(core::NodeId peer);

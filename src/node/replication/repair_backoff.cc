@@ -51,6 +51,14 @@ core::Duration RepairBackoff::wait_for(core::NodeId id, std::uint64_t changes,
   return std::max(peer.ended_at + std::min(paid_after, most) - now, core::Duration{});
 }
 
+bool RepairBackoff::is_quiet(core::NodeId id, std::uint64_t changes, core::Instant now) const {
+  constexpr core::Duration probed_within = 30s;
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) return false;
+  return found->second.refused_at > now - probed_within ||
+         wait_for(id, changes, now) > core::Duration{};
+}
+
 Obstacle RepairBackoff::obstacle_of(core::NodeId id) const {
   const auto found = peers_.find(id);
   return found == peers_.end() ? Obstacle::none : found->second.obstacle;

@@ -27,12 +27,16 @@ class RepairBackoff {
   // The repair has sent or received this many bytes. Negative: they have brought records.
   void on_spent(core::NodeId peer, std::int64_t bytes, core::Instant now);
   void on_obstacle(core::NodeId peer, Obstacle obstacle, core::Instant now);
+  // The peer has refused a repair, because it backs off.
+  void on_peer_stalled(core::NodeId peer, core::Instant now) { peers_[peer].refused_at = now; }
   // The obstacle may have ended.
   void reset(core::NodeId peer) { peers_.erase(peer); }
   void reset() { peers_.clear(); }
 
   // How long the next repair must still wait. Changes shorten that, since they can move.
   core::Duration wait_for(core::NodeId peer, std::uint64_t changes, core::Instant now) const;
+  // Neither side is about to begin a repair.
+  bool is_quiet(core::NodeId peer, std::uint64_t changes, core::Instant now) const;
   // The last obstacle since reset().
   Obstacle obstacle_of(core::NodeId peer) const;
 
@@ -45,6 +49,7 @@ class RepairBackoff {
     std::int64_t waste = 0;
     std::uint64_t changes = 0;
     core::Instant ended_at{};
+    std::optional<core::Instant> refused_at{};
   };
 
   std::map<core::NodeId, Peer> peers_;

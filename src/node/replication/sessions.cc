@@ -37,8 +37,9 @@ auto* records_in(Message& message) {
 
 }
 
-Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, const RumourTraffic& rumours,
-                   Forwarding& forwarding, CoverageProofs& proofs, core::Prng prng)
+Sessions::Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
+                   const RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
+                   core::Prng prng)
     : shared_{shared},
       replica_{shared.replica},
       storage_{shared.replica.storage},
@@ -51,6 +52,7 @@ Sessions::Sessions(Shared& shared, gossip::Heartbeats& heartbeats, const RumourT
       forwarding_{forwarding},
       proofs_{proofs},
       reconcile_{{options_.id, options_.repair_bytes_per_second,
+                  std::bind_front(&Neighbours::is_remote_spoke, &neighbours),
                   std::bind_front(&gossip::Heartbeats::are_alike, &heartbeats)},
                  storage_.index,
                  prng},
@@ -215,6 +217,8 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
   }
   charge(from, message);
   if (const auto* const reply = std::get_if<reconcile::ProbeReply>(&message)) {
+    if (reply->verdict == reconcile::Verdict::stalled)
+      backoff_.on_peer_stalled(from, clock_.instant());
     if (reply->takes_deletes_only) {
       note_obstacle(from, Obstacle::no_room_there);
     } else if (reply->verdict == reconcile::Verdict::stalled) {

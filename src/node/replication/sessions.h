@@ -23,8 +23,9 @@ namespace starling::node {
 
 class Sessions {
  public:
-  Sessions(Shared& shared, gossip::Heartbeats& heartbeats, const RumourTraffic& rumours,
-           Forwarding& forwarding, CoverageProofs& proofs, core::Prng prng);
+  Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
+           const RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
+           core::Prng prng);
 
   // Ends all open repairs if the roster, the horizon or the state of this node has changed.
   // `is_ready`: its roots may be compared.
@@ -55,6 +56,10 @@ class Sessions {
   // The two nodes have been found equal.
   void on_equal(core::NodeId peer) { backoff_.reset(peer); }
   Obstacle obstacle_of(core::NodeId peer) const { return backoff_.obstacle_of(peer); }
+  // One of the two nodes backs off, so another root would start no repair.
+  bool is_stalled(core::NodeId peer) const {
+    return backoff_.is_quiet(peer, changes(), clock_.instant());
+  }
 
  private:
   // The keys of which this node has refused an element in one session.

@@ -72,7 +72,10 @@ class Joining {
   // sets aside the records that it stamped ahead.
   void on_clock_set_back();
   // An operator has declared this node complete, so it stops waiting for its rejoin addresses.
-  void on_adopted() { rejoin_.end_search(); }
+  void on_adopted() {
+    rejoin_.end_search();
+    rejoin_.stop_dialling();
+  }
   void on_time();
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
@@ -151,6 +154,7 @@ class Joining {
   membership::Contact with_keys(core::NodeId peer, std::span<const core::Bytes> keys) const;
   void on_committed();
   void note_loss();
+  void expel_forgotten(core::NodeId id, const ReplyTo& reply_to);
   void drop_member(core::NodeId id);
 
   bool misses_member() const;

@@ -105,6 +105,18 @@ bool Joining::may_be_alive(core::NodeId id) const {
          });
 }
 
+// A host that was given up may turn out to be stolen.
+void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
+  auto history = rosters_.newest().membership_history();
+  history.forget(id, history.find(id)->until, true);
+  if (auto fine = rosters_.newest().follow(std::move(history)); !fine)
+    return reply(reply_to, false, fine.error().detail);
+  commit();
+  reply(reply_to, true,
+        core::to_text(id) +
+            " was forgotten already, and is expelled now: the invitation that it has used ends");
+}
+
 void Joining::on_forget(const LocalForget& request) {
   const auto refuse = [&](std::string why) { reply(request.reply_to, false, std::move(why)); };
   if (!replica_.has_begun() || storage_.is_renewing()) return refuse("this node has no roster yet");
@@ -112,6 +124,7 @@ void Joining::on_forget(const LocalForget& request) {
   if (named.empty()) {
     const auto id = core::from_hex(request.member);
     if (id && rosters_.newest().membership_history().is_forgotten({*id})) {
+      if (request.is_expulsion) return expel_forgotten({*id}, request.reply_to);
       return refuse(request.member + " is forgotten already");
     }
     return refuse("no member is called " + request.member);
@@ -175,13 +188,21 @@ void Joining::on_welcomed(Welcomed&& event) {
   membership::Roster forgotten;
   std::string doubts;
   if (event.is_return) {
-    forgotten = membership::Roster::of_forgotten(rosters_.newest(), there);
+    // If neither side has forgotten the other, the inviter may only have missed an expulsion.
+    const auto is_known_inviter = [&](const auto& member) {
+      return member.second.key == event.inviter_key && !is_forgotten(member.first);
+    };
+    const bool is_inviter_late = (there.contains(options_.id) || there.contains(former_origin_)) &&
+                                 std::ranges::any_of(there.contacts(), is_known_inviter);
+    forgotten = membership::Roster::of_forgotten(rosters_.newest(),
+                                                 is_inviter_late ? membership::Roster{} : there);
     for (const auto& [id, member] : there.contacts()) {
-      if (!rosters_.newest().membership_history().is_forgotten(id)) continue;
+      if (is_inviter_late || !rosters_.newest().membership_history().is_forgotten(id)) continue;
       doubts += (doubts.empty() ? "; this node had forgotten " : ", ") + membership::called(member);
     }
     if (!doubts.empty()) {
       doubts += ", which counts there: if it must stay out, type starling forget --expel again";
+      out_.notice(core::Severity::warning, "roster", doubts.substr(2));
     }
   }
   auto facts = facts_of_new_id(known_id(), event.id, clock_.lease(),

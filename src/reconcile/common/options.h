@@ -33,6 +33,8 @@ struct ReconcileOptions {
   // limit. It protects the node's clients. Slow repair is harmless, because no data is lost by
   // waiting.
   std::uint64_t repair_bytes_per_second = 0;
+  // Whether the line of this peer should be spared if another one has the records, too.
+  std::function<bool(core::NodeId)> is_costly = [](core::NodeId) { return false; };
   // Whether two peers have lately had equal roots; none: not known.
   std::function<std::optional<bool>(core::NodeId, core::NodeId)> are_alike =
       [](core::NodeId, core::NodeId) { return true; };

@@ -35,6 +35,16 @@ stability::FormerPosition FormerCluster::present() const {
           .newest = {origins.begin(), origins.end()}};
 }
 
+bool FormerCluster::may_undo_deletes(const stability::MembershipHistory& there,
+                                     bool is_return) const {
+  // This store is a backup of a lone inviter, which purges without telling anybody.
+  if (!there.has_past() && there.intervals().size() == 1 && there.contains(former_.self))
+    return true;
+  auto position = present();
+  position.newest.insert(former_.newest.begin(), former_.newest.end());
+  return position.needs_consent(there, is_return);
+}
+
 void FormerCluster::leave() {
   auto position = present();
   // A new host has nothing to lose.

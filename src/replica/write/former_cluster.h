@@ -19,6 +19,8 @@ class FormerCluster {
 
   // The position that the store would leave now.
   stability::FormerPosition present() const;
+  // Whether joining `there` can undo purged deletes. `is_return`: both have one cluster id.
+  bool may_undo_deletes(const stability::MembershipHistory& there, bool is_return) const;
   // The store becomes a joiner with this turn's batch.
   void leave();
   core::Hlc left_at() const { return former_.left_at; }

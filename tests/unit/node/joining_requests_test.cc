@@ -331,6 +331,23 @@ TEST_CASE_FIXTURE(Keyed, "a node that returns counts the members of the other si
   CHECK(kept->membership_history().is_forgotten({4}));
 }
 
+TEST_CASE_FIXTURE(Keyed, "an inviter that has only missed an expulsion does not undo it") {
+  host.start();
+  said(host, "n2");
+  const auto there =
+      membership::Roster::from({{1}, {keyed_entry(1), keyed_entry(2), keyed_entry(5)}, {}});
+  host.deliver(Welcomed{host.make_reply_to(++host.tickets),
+                        {9},
+                        key(9),
+                        {},
+                        there->encode(),
+                        "host-5:1",
+                        true,
+                        key(5)});
+  const auto kept = membership::Roster::decode(host.store.meta.at(ports::Meta::roster));
+  CHECK(kept->membership_history().is_forgotten({2}));
+}
+
 TEST_CASE_FIXTURE(Keyed, "whoever has seen a newer key of a member refuses the older ones") {
   host.start();
   link(2, {key(2)});

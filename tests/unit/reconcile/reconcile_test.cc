@@ -82,17 +82,17 @@ TEST_CASE("freezing a node ends its open repairs on both sides") {
   }
 }
 
-TEST_CASE("any change of the local state ends the open repairs") {
+TEST_CASE("other terms end the open repairs, and a moment without roots does not") {
   const LocalState before{.is_ready = true, .is_current = true};
   auto after = before;
   SUBCASE("horizon") { after.horizon = {1}; }
   SUBCASE("roster") { after.roster_hash = 1; }
   SUBCASE("currency") { after.is_current = false; }
-  SUBCASE("readiness") { after.is_ready = false; }
   auto pair = unequal_pair({.one_way = 5s});
   pair.set_local_state(pair.a, before);
   pair.heartbeat(pair.a);
   pair.run_for(1s);
+  pair.set_local_state(pair.a, {.is_current = true});
   REQUIRE(pair.a.reconcile.sessions_open() == 1);
   pair.set_local_state(pair.a, after);
   CHECK(pair.a.reconcile.sessions_open() == 0);

@@ -365,6 +365,24 @@ TEST_CASE("two processes with copies of one directory that meet each other both 
   REQUIRE(run_until(loop, [&] { return first.copies_found > 0 && second.copies_found > 0; }));
 }
 
+TEST_CASE("a linked peer can be dialled for a test, again and again, and the link stays") {
+  net::EventLoop loop;
+  Node a{loop, 0};
+  Node b{loop, 1};
+  a.accept(b);
+  b.accept(a);
+  b.pool.dial(a.address);
+  REQUIRE(run_until(loop, [&] { return !a.story.empty() && !b.story.empty(); }));
+  const auto story = b.story;
+  for (int times = 0; times < 2; ++times) {
+    a.answered.clear();
+    a.pool.test(b.address);
+    REQUIRE(run_until(loop, [&] { return !a.answered.empty(); }));
+    CHECK(a.answered.front().address == b.address);
+  }
+  CHECK(b.story == story);
+}
+
 TEST_CASE("a voucher of a member opens the link; one of a forgotten member does not") {
   net::EventLoop loop;
   Node a{loop, 0};

@@ -169,17 +169,21 @@ Outcome<Exit> run(const Join& command, Context context) {
   // The node has restarted, so it has counted only these.
   const auto lost =
       has_data ? number_field(after->value("counters", Json::object()), "conflicts") : 0;
+  const auto warning =
+      reply->text.substr(std::min(reply->text.find("this node had forgotten"), reply->text.size()));
   if (context.output.is_json()) {
     Json result{{"type", "join"}, {"id", (*status)["id"]}, {"others", others}};
     result["equal"] = has_data;
     result["set_aside"] = rescued;
     result["changed"] = !was_member;
+    if (!warning.empty()) result["warning"] = warning;
     context.output.line(result.dump());
     return Exit::yes;
   }
   context.output.line(escaped(text_field(*status, "name")) + " is a member, with " +
                       plural(others, "other node", "other nodes") +
                       (has_data ? ", and holds the same data" : "; their data is on its way"));
+  if (!warning.empty()) context.output.line(escaped(warning));
   if (rescued > 0) {
     context.output.line(plural(rescued, "key", "keys") +
                         " of this node were set aside, because the other members may have deleted "
