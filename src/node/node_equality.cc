@@ -3,7 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdlib>
+#include <utility>
 
 #include "node/limits.h"
 #include "node/node.h"
@@ -80,8 +80,9 @@ Obstacle Node::obstacle_of(const MemberStatus& row) const {
   // Rosters and horizons differ for a moment at each change.
   if (row.unproven_for <= limits::equality_counts_for)
     return row.differs ? of_repairs : Obstacle::none;
-  const auto offset = clock_guard_.watch().offset_ms(row.id, clock_.hlc(), clock_.instant());
-  if (std::cmp_greater(std::abs(offset.value_or(0)), options_.clock_ahead_ms_max))
+  const auto offset =
+      clock_guard_.watch().offset_ms(row.id, clock_.hlc(), clock_.instant()).value_or(0);
+  if (std::cmp_greater(std::max(offset, -offset), options_.clock_ahead_ms_max))
     return Obstacle::other_clock;
   if (const auto* const peer = heartbeats_.peer(row.id); peer != nullptr && peer->heard) {
     if (peer->heard->roster_hash != storage_.stability.roster_hash()) return Obstacle::other_roster;

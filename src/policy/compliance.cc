@@ -5,7 +5,7 @@
 #include <limits>
 
 #include "core/limits.h"
-#include "node/limits.h"
+#include "node/api/options.h"
 
 namespace starling::policy {
 namespace {

@@ -6,7 +6,7 @@
 #include <map>
 #include <ranges>
 
-#include "node/limits.h"
+#include "node/api/options.h"
 
 namespace starling::views {
 namespace {
