@@ -486,14 +486,21 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
   secure_peers->join(
       invitation, hello(), prng.fork("join"), inviter_wait,
       [this, reply_to, refuse, is_return, options,
-       inviter_key = invitation.key](core::Result<SecurePeers::Joined> joined) {
+       inviter_key = options.is_forced ? core::Bytes{}
+                                       : invitation.key](core::Result<SecurePeers::Joined> joined) {
         if (!joined) return refuse(joined.error().detail);
         auto& [key, welcome, address] = *joined;
         if (!options.is_forced && node->may_undo_deletes(welcome.roster, is_return)) {
           secure_peers->abandon_join();
           return refuse(join_undoes_deletes);
         }
-        driver->deliver(node::Welcomed{reply_to, identity::id_of_key(key), key,
+        auto watched = reply_to;
+        watched.answer = [this, answer = reply_to.answer](node::LocalReply reply) {
+          const auto& [is_done, text] = std::get<node::AdminResult>(reply);
+          if (!is_done) secure_peers->abandon_join();
+          answer(std::move(reply));
+        };
+        driver->deliver(node::Welcomed{watched, identity::id_of_key(key), key,
                                        std::move(welcome.voucher), std::move(welcome.roster),
                                        address, is_return, inviter_key});
       });

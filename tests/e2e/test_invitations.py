@@ -85,6 +85,22 @@ def run(cluster):
         wait_until(lambda: d.cli("forget", stolen, "--yes").returncode == 0, 60, "forget", 0.5)
         contains(d.cli("forget", stolen, "--expel", "--yes", check=True).stdout, "expelled now")
         contains(wiped(a).cli("join", line).stderr, "was expelled")
+    with checks.case("a join stops if its inviter has missed an expulsion, and goes on after the advice"):
+        for node in cluster.nodes:
+            wiped(node)
+        for node in (b, c):
+            node.cli("join", a.invitation(), check=True)
+        cluster.wait_linked([a.name, b.name, c.name])
+        a.stop()
+        c.stop()
+        b.cli("forget", c.name, "--expel", "--yes", check=True)
+        b.stop()
+        a.start().wait_ready().cli("forget", b.name, "--expel", "--yes", check=True)
+        line = a.invitation()
+        contains(b.start().wait_ready().cli("join", "--keep-data", line).stderr, "has forgotten: edge-c", "--expel there")
+        a.cli("forget", c.name, "--expel", "--yes", check=True)
+        b.cli("join", "--keep-data", line, check=True)
+        equal(b.status()["roster_members"], 2)
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder:

@@ -165,11 +165,11 @@ def check_interrupted_watch(cluster, folder):
         return json.loads(lines[-1]).get("value") if lines else None
 
     node.redis("SET", "back:key", "first")
-    running = watch(f"trap 'sleep 0.5; touch {folder}/ended; exit' TERM; sleep 60 & wait")
+    running = watch(f"trap 'sleep 0.5; touch {folder}/ended; exit' TERM; touch {folder}/trapped; sleep 60 & wait")
     wait_until(state.exists, 10, "the watcher has begun")
     running.send_signal(signal.SIGHUP)  # Ignored, as after nohup.
     node.redis("SET", "back:key", "second")
-    wait_until(lambda: last() == "second", 10, "the command runs")
+    wait_until(lambda: last() == "second" and (folder / "trapped").exists(), 10, "the command runs")
     running.terminate()
     assert running.wait(10) == -signal.SIGTERM
     assert (folder / "ended").exists(), "the command was left behind"

@@ -93,7 +93,8 @@ void Sessions::update_local_state(bool is_ready) {
   if (local_state == before) return;
   const bool has_other_terms =
       local_state.is_current != before.is_current || local_state.roster_hash != before.roster_hash;
-  if (local_state.has_room && (!before.has_room || has_other_terms)) backoff_.reset();
+  if (before.is_frozen || (local_state.has_room && (!before.has_room || has_other_terms)))
+    backoff_.reset();
   proofs_.on_terms_changed();
   reconcile::Effects effects;
   reconcile_.set_local_state(local_state, clock_.instant(), effects);
@@ -261,6 +262,13 @@ void Sessions::on_link_down(core::NodeId peer) {
 }
 
 void Sessions::on_time() {
+  // A frozen peer refuses pushed writes, and needs a repair as soon as it is thawed.
+  if (storage_.disk.is_tight()) {
+    for (const auto peer : std::views::keys(charged_)) {
+      const auto* const known = heartbeats_.peer(peer);
+      if (known != nullptr && known->is_frozen) backoff_.reset(peer);
+    }
+  }
   reconcile::Effects effects;
   reconcile_.on_time(clock_.instant(), effects);
   perform(std::move(effects));

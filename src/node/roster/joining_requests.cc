@@ -112,9 +112,12 @@ void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
   if (auto fine = rosters_.newest().follow(std::move(history)); !fine)
     return reply(reply_to, false, fine.error().detail);
   commit();
-  reply(reply_to, true,
-        core::to_text(id) +
-            " was forgotten already, and is expelled now: the invitation that it has used ends");
+  const auto text =
+      core::to_text(id) +
+      " was forgotten already, and is expelled now. Its invitation ends when its inviter hears of "
+      "this. Hosts that have joined meanwhile stay: look for them in starling members";
+  out_.notice(core::Severity::info, "roster", text);
+  reply(reply_to, true, text);
 }
 
 void Joining::on_forget(const LocalForget& request) {
@@ -180,24 +183,36 @@ void Joining::on_forget(const LocalForget& request) {
 }
 
 void Joining::on_welcomed(Welcomed&& event) {
+  const auto there = membership::Roster::decode(event.introducers).value_or(membership::Roster{});
+  // The inviter may have missed an expulsion, or this node may have forgotten healthy members while
+  // it was cut off. Only the operator knows.
+  std::string readmitted;
+  bool trusts_inviter = false;
+  for (const auto& [id, member] : there.contacts()) {
+    if (is_forgotten(id)) {
+      readmitted += (readmitted.empty() ? "" : ", ") + membership::called(member);
+    } else {
+      trusts_inviter |= !member.key.empty() && member.key == event.inviter_key;
+    }
+  }
+  if (event.is_return && trusts_inviter && !readmitted.empty()) {
+    return reply(event.reply_to, false,
+                 "nothing has changed, because the inviting member counts hosts that this node has "
+                 "forgotten: " +
+                     readmitted +
+                     ". To keep one out, first type starling forget ID --expel there. To let them "
+                     "in: starling join --keep-data --force INVITATION");
+  }
   if (!replica_.begin_renewing()) {
     return reply(event.reply_to, false, "this node is restarting already, try again");
   }
-  const auto there = membership::Roster::decode(event.introducers).value_or(membership::Roster{});
   log_vouched_for(there);
   membership::Roster forgotten;
   std::string doubts;
   if (event.is_return) {
-    // If neither side has forgotten the other, the inviter may only have missed an expulsion.
-    const auto is_known_inviter = [&](const auto& member) {
-      return member.second.key == event.inviter_key && !is_forgotten(member.first);
-    };
-    const bool is_inviter_late = (there.contains(options_.id) || there.contains(former_origin_)) &&
-                                 std::ranges::any_of(there.contacts(), is_known_inviter);
-    forgotten = membership::Roster::of_forgotten(rosters_.newest(),
-                                                 is_inviter_late ? membership::Roster{} : there);
+    forgotten = membership::Roster::of_forgotten(rosters_.newest(), there);
     for (const auto& [id, member] : there.contacts()) {
-      if (is_inviter_late || !rosters_.newest().membership_history().is_forgotten(id)) continue;
+      if (!rosters_.newest().membership_history().is_forgotten(id)) continue;
       doubts += (doubts.empty() ? "; this node had forgotten " : ", ") + membership::called(member);
     }
     if (!doubts.empty()) {

@@ -331,7 +331,7 @@ TEST_CASE_FIXTURE(Keyed, "a node that returns counts the members of the other si
   CHECK(kept->membership_history().is_forgotten({4}));
 }
 
-TEST_CASE_FIXTURE(Keyed, "an inviter that has only missed an expulsion does not undo it") {
+TEST_CASE_FIXTURE(Keyed, "a join stops if it would let a forgotten host in again") {
   host.start();
   said(host, "n2");
   const auto there =
@@ -344,8 +344,8 @@ TEST_CASE_FIXTURE(Keyed, "an inviter that has only missed an expulsion does not 
                         "host-5:1",
                         true,
                         key(5)});
-  const auto kept = membership::Roster::decode(host.store.meta.at(ports::Meta::roster));
-  CHECK(kept->membership_history().is_forgotten({2}));
+  CHECK(std::get<AdminResult>(*host.reply_to(host.tickets)).text.contains("has forgotten: n2"));
+  CHECK(host.node.status(host.now).refuses_writes != "taking a new id, then restarting");
 }
 
 TEST_CASE_FIXTURE(Keyed, "whoever has seen a newer key of a member refuses the older ones") {
