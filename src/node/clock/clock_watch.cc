@@ -19,6 +19,17 @@ constexpr core::Duration probe_pause_most = 10min;
 constexpr core::Duration vote_lasts = 30s;
 // A peer that seems behind by less needs no probe.
 constexpr std::int64_t negligible_ms = 20;
+constexpr std::int64_t agreement_ms = 250;
+
+// A reading that matches our clock stands in for a probe. So a later step of our clock shows at
+// once, before records age by it.
+void bound_by_agreement(PeerClock& clock, core::Hlc ours, core::Instant now) {
+  if (clock.offset(ours, now).most) return;
+  auto bounded = clock;
+  bounded.on_answered(clock.heard_at() - 1ms * negligible_ms);
+  const auto least = bounded.offset(ours, now).least;
+  if (least >= -negligible_ms && least <= agreement_ms) clock = bounded;
+}
 
 std::int64_t distance_of(std::int64_t offset) { return offset < 0 ? -offset : offset; }
 
@@ -55,6 +66,7 @@ std::vector<std::pair<core::NodeId, ClockProbe>> ClockWatch::take_probes(
   bool is_disputed = ahead_since_.has_value();
   for (auto& [peer, heard] : heard_) {
     if (!heard.clock.is_fresh(now)) continue;
+    bound_by_agreement(heard.clock, ours, now);
     const auto offset = heard.clock.offset(ours, now);
     const bool differs = distance_of(proven(offset).value_or(0)) > bound_ms_;
     is_disputed |= differs;

@@ -115,7 +115,7 @@ TEST_CASE("the clock of a peer that gives way to others counts at once") {
 TEST_CASE("a step of our own clock is noticed before the next packet") {
   ClockWatch watch{500};
   for (const std::uint64_t peer : {1, 2, 3}) hear(watch, peer, {}, noon);
-  for (const std::uint64_t peer : {1, 2, 3}) answer(watch, peer, noon, 0s);
+  CHECK(probes(watch, noon) == 0);
   CHECK_FALSE(is_off(watch, noon + 1s));
   CHECK(is_off(watch, clock_at(noon + 1s, 600ms), noon + 1s));
   CHECK(is_off(watch, clock_at(noon + 1s, -600ms), noon + 1s));
@@ -234,12 +234,13 @@ TEST_CASE("stamps agree and wall clocks do not: after ten minutes our clock coun
   const auto judge = [&](core::Instant now) {
     for (const std::uint64_t peer : {1, 2})
       watch.on_heard({peer}, clock_at(now), {3'600'000, true}, now);
+    probes(watch, now);
     watch.judge(clock_at(now), {now, {static_cast<std::int64_t>(clock_at(now).ms())}});
     return watch.off_by_ms();
   };
   CHECK_FALSE(judge(noon).has_value());
   CHECK_FALSE(judge(noon + 10min).has_value());
-  CHECK(judge(noon + 601s) == 3'600'000);
+  CHECK(judge(noon + 601s) > 3'599'900);
 }
 
 }

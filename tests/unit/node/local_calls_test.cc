@@ -656,6 +656,10 @@ TEST_CASE("after a restart, a member's first write waits for a peer that can jud
   }
   SUBCASE("the peer has another time") {
     hear(-45s);
+    CHECK_FALSE(host.reply_to(ticket));  // That may be a delay.
+    const ClockProbe probe{static_cast<std::uint64_t>(host.now.instant.time_since_epoch() / 1ms),
+                           true};
+    host.deliver(FrameReceived{{2}, {core::hlc_of({host.now.wall.ms - 45'000}), probe}});
     CHECK(answer(host.reply_to(ticket)) == refused(Refusal::clock_off));
     CHECK(host.has_noticed("clock is 45"));
   }

@@ -54,9 +54,11 @@ TEST_CASE("a host needs consent if it has purged without the members that it joi
   CHECK_FALSE(former.needs_consent(there, is_return));
 }
 
-TEST_CASE("a host that was always alone needs consent only to join its copy") {
+TEST_CASE(
+    "a host that was always alone needs consent only to join its copy, or its backup's cluster") {
   const auto former = position_in({member(1)});
-  CHECK_FALSE(former.needs_consent(history_of({member(2), member(3)}), false));
+  CHECK_FALSE(former.needs_consent(history_of({member(3), member(4)}), false));
+  CHECK(former.needs_consent(history_of({member(2), member(3)}), false));
   CHECK(former.needs_consent(history_of({member(1), member(3)}), true));
 }
 

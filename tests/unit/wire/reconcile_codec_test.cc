@@ -43,7 +43,7 @@ reconcile::ProbeReply reply_with(std::vector<Division> opening_division) {
 
 TEST_CASE("unknown verdicts are malformed") {
   auto reply = reply_with({});
-  reply.verdict = static_cast<reconcile::Verdict>(10);
+  reply.verdict = static_cast<reconcile::Verdict>(11);
   CHECK(refusal_of(reply) == Errc::malformed);
 }
 
