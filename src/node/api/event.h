@@ -116,7 +116,7 @@ struct Welcomed {
   core::Bytes introducers;      // The roster, in its stored form.
   membership::Address address;  // Of the inviting member.
   bool is_return = false;       // This node returns to the cluster that has forgotten it.
-  core::Bytes inviter_key{};    // Its hash.
+  core::Bytes inviter_key{};    // Its hash. Empty: the operator has forced the join.
 };
 
 // From now on this node has another key, for which its old key vouches. Answered by AdminResult,
