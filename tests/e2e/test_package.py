@@ -21,7 +21,7 @@ import documents  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import TOP, wait_until  # noqa: E402
 
-BUILD = pathlib.Path(os.environ["STARLING_BIN"]).parent
+BUILD = pathlib.Path(os.environ.get("STARLING_BIN") or TOP / "build/release/bin").parent
 checks = Checks()
 
 
