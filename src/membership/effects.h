@@ -19,7 +19,7 @@ struct Send {
   // over the link.
   bool by_link = false;
 };
-// A member is new (`before` is none), or its state, name, site, role, condition or address is.
+// A member is new (`before` is none), or has another state, name, site, role, condition or address.
 struct Changed {
   core::NodeId id;
   std::optional<MemberState> before;

@@ -323,7 +323,7 @@ void Neighbours::send_link_uses(const std::set<core::NodeId>& wanted) {
     }
     if (leads_out(id)) use.dependants = dependants();
     peer.was_wanted |= use.is_wanted || chosen_.empty();
-    // The spoke has kept back claims.
+    // A new relay has withheld claims. Our hashes make it send them.
     if (use.wants_relay && !peer.ours.wants_relay) peer.knows_our_parts = false;
     if (std::exchange(peer.ours, use) != use) send(id, use);
     if (!std::exchange(peer.knows_our_parts, true)) {
@@ -400,14 +400,16 @@ void Neighbours::end_watches(membership::Effects& effects) {
     return member != nullptr && member->state == membership::MemberState::alive;
   };
   bool may_suspect = true;  // Membership limits the suspicions at a time.
-  must_update_ |= 0 < std::erase_if(watched_, [&](const auto& watch) {
-                    const auto& [id, until] = watch;
-                    if (instant() < until) return false;
-                    if ((role_ != Role::hub && role_of(id) != Role::spoke) || !is_alive(id))
-                      return true;
-                    if (may_suspect) members_.suspect(id, instant(), effects);
-                    return may_suspect = !is_alive(id);
-                  });
+  const auto ended = std::erase_if(watched_, [&](const auto& watch) {
+    const auto& [id, until] = watch;
+    if (instant() < until) return false;
+    if ((role_ != Role::hub && role_of(id) != Role::spoke) || !is_alive(id)) return true;
+    if (may_suspect) members_.suspect(id, instant(), effects);
+    const bool is_suspected = !is_alive(id);
+    may_suspect = is_suspected;
+    return is_suspected;
+  });
+  must_update_ |= ended > 0;
 }
 
 // A member behind a router cannot be reached either, so that alone is no reason to suspect it. But
