@@ -112,6 +112,7 @@ def old_copy(cluster):
         wait_for_keys(c, keys)
         cluster.wait_equal(["edge-a", "edge-b", "edge-c"])
         contains(cli(a, "forget", old, "--yes"), "is forgotten")
+        wait_until(lambda: all(node.status()["roster_members"] == 3 for node in cluster.nodes[:3]), 20, "rosters without the old id")
 
 
 def restored(cluster):

@@ -31,7 +31,10 @@ inline std::uint64_t any_number() {
                          rc::gen::inRange<std::uint64_t>(0, 4));
 }
 inline bool any_bool() { return *rc::gen::arbitrary<bool>(); }
-inline int any_below(std::size_t end) { return *rc::gen::inRange(0, static_cast<int>(end)); }
+// Uniform at every size: otherwise only the last few runs could draw the last kinds of messages.
+inline int any_below(std::size_t end) {
+  return *rc::gen::resize(rc::kNominalSize, rc::gen::inRange(0, static_cast<int>(end)));
+}
 
 inline std::string any_string_of(char first, char last, std::size_t length_max) {
   auto text = *rc::gen::container<std::string>(rc::gen::inRange<char>(first, last));
@@ -151,6 +154,9 @@ class Draw {
   // Changes fields that do not match others of their message.
   static void mend(auto& message) {
     if constexpr (requires { message.finding; }) mend(message.finding);
+    if constexpr (requires { message.place %= 2; }) {
+      message.place %= std::uint32_t{core::limits::roster_members_max};
+    }
   }
   static void mend(gossip::Rumours& rumours) {
     rumours.first_sequence = (rumours.first_sequence >> 1) | 1;
@@ -167,9 +173,6 @@ class Draw {
   }
   static void mend(node::Survey& survey) {
     survey.key = survey.topic == node::Survey::Topic::key ? any_key() : core::Bytes{};
-  }
-  static void mend(node::MemberMetrics& metrics) {
-    metrics.place %= std::uint32_t{core::limits::roster_members_max};
   }
   static void mend(node::KeyFinding& finding) {
     auto& head = finding.head;
