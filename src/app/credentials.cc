@@ -71,6 +71,15 @@ core::Result<core::Bytes> read_bytes(const ports::Store& store, ports::Meta name
   return bytes->value_or(core::Bytes{});
 }
 
+core::Result<identity::NodeKey> make_next_key(const fs::path& folder, const KeyMaker& make_key) {
+  auto fresh = make_key();
+  if (!fresh) return fresh;
+  if (auto written = write_private(folder / next_key_name, fresh->stored()); !written) {
+    return std::unexpected(written.error());
+  }
+  return fresh;
+}
+
 // The next key, for a node that stays in its cluster.
 core::Result<identity::NodeKey> key_to_change_to(const fs::path& folder) {
   std::error_code error;
@@ -81,9 +90,14 @@ core::Result<identity::NodeKey> key_to_change_to(const fs::path& folder) {
 // Gives the store the id of a new key. If the old key belonged to the id that the store had before,
 // it vouches for the new one.
 core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
-                               const std::optional<identity::NodeKey>& old) {
+                               const std::optional<identity::NodeKey>& old,
+                               const KeyMaker& make_key) {
   const auto former = read_number(store, ports::Meta::former_origin);
   if (!former) return std::unexpected(former.error());
+  // A next key that a join or a rotation has left would give all copies of this disk the same id.
+  if (*former != 0) {
+    if (auto made = make_next_key(folder, make_key); !made) return std::unexpected(made.error());
+  }
   const auto fresh = key_to_change_to(folder);
   if (!fresh) return std::unexpected(fresh.error());
   core::Bytes voucher;
@@ -173,7 +187,8 @@ core::Result<void> finish_change(const std::string& data_dir, core::BytesView ke
   return put_in_place(folder, next_key_name, key_name);
 }
 
-core::Result<Credentials> recall_credentials(ports::Store& store, const std::string& data_dir) {
+core::Result<Credentials> recall_credentials(ports::Store& store, const std::string& data_dir,
+                                             const KeyMaker& make_key) {
   const fs::path folder{data_dir};
   auto hash = read_bytes(store, ports::Meta::key);
   if (!hash) return std::unexpected(hash.error());
@@ -193,7 +208,7 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
         return std::unexpected(renewed.error());
       }
     }
-    if (auto taken = take_new_id(store, folder, *key); !taken) {
+    if (auto taken = take_new_id(store, folder, *key, make_key); !taken) {
       return std::unexpected(taken.error());
     }
     key = read_key(folder / key_name);
@@ -243,15 +258,9 @@ core::Result<Credentials> prepare_rotation(const std::string& data_dir,
 }
 
 core::Result<identity::NodeKey> next_key(const std::string& data_dir) {
-  const auto path = fs::path{data_dir} / next_key_name;
-  auto kept = read_key(path);
+  auto kept = read_key(fs::path{data_dir} / next_key_name);
   if (kept && *kept) return std::move(**kept);
-  auto fresh = identity::NodeKey::make();
-  if (!fresh) return fresh;
-  if (auto written = write_private(path, fresh->stored()); !written) {
-    return std::unexpected(written.error());
-  }
-  return fresh;
+  return make_next_key(data_dir, identity::NodeKey::make);
 }
 
 core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret,

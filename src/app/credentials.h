@@ -14,6 +14,7 @@
 // All functions block.
 
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -49,9 +50,13 @@ core::Result<void> set_restored_from(const std::string& data_dir,
 // The hash of the key in node.key; empty if there is none.
 core::Bytes hash_of_key_file(const std::string& data_dir);
 
+using KeyMaker = std::function<core::Result<identity::NodeKey>()>;
+
 // Reads the credentials. Makes those that are missing, and gives the store an id that belongs to
 // the key: a new store, a restored one, and one whose node has asked for a new id.
-core::Result<Credentials> recall_credentials(ports::Store& store, const std::string& data_dir);
+// `make_key` draws the key of a store that has had an id before.
+core::Result<Credentials> recall_credentials(ports::Store& store, const std::string& data_dir,
+                                             const KeyMaker& make_key = identity::NodeKey::make);
 
 // Removes a next key that an earlier attempt has left. Somebody may have copied it since.
 core::Result<void> discard_next_key(const std::string& data_dir, const Credentials& present);

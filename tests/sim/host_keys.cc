@@ -54,7 +54,10 @@ void HostKeys::recall(ports::Store& store) {
   const auto drawn = next().hash();
   const fs::path secret = folder_.file("cluster.secret");
   if (!fs::exists(secret)) write_private(secret, draw_bytes(prng_));
-  present_ = app::recall_credentials(store, folder_.file("")).value();
+  const auto make_key = [&] {
+    return had_next ? identity::NodeKey::from_stored(draw_key(prng_)).value() : next();
+  };
+  present_ = app::recall_credentials(store, folder_.file(""), make_key).value();
   // A copy of this directory must draw a key of its own.
   if (!had_next && present_->key.hash() != drawn) fs::remove(folder_.file(next_key_name));
 }

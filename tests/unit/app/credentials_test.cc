@@ -76,6 +76,14 @@ TEST_CASE("if the node asks for a new id, its old key vouches for the new one") 
   CHECK(signer->key == old.key.hash());
 }
 
+TEST_CASE("a new id never comes from a key that a copy of the disk may have, too") {
+  Home home;
+  home.recall();
+  const auto left_over = next_key(home.folder).value();
+  REQUIRE(renew_identity(home.store));
+  CHECK(home.recall().id != left_over.id());
+}
+
 TEST_CASE("a store that was copied without its key gets a new id, for which nobody vouches") {
   Home home;
   const auto old = home.recall();
