@@ -1,6 +1,7 @@
 """Two sites forget each other, and are joined again. `join` stops, and the command that it prints lists what is lost."""
 import json
 import pathlib
+import shutil
 import sys
 import tempfile
 import time
@@ -20,7 +21,27 @@ def journaled(node):
     return sorted(line["key"] for line in lines if "key" in line)
 
 
+def old_backup(cluster):
+    a, b, c = checks.nodes = cluster.nodes
+    with checks.case("a join stops for a backup from the time when the first member was alone"):
+        a.redis("SET", "session", "valid")
+        a.cli("backup", cluster.folder / "backup", check=True)
+        b.cli("join", a.invitation(), check=True)
+        c.stop()
+        shutil.rmtree(c.folder / "data")
+        c.cli("restore", cluster.folder / "backup", "--config", c.config_path, check=True)
+        invitation = b.invitation()
+        contains(c.start().wait_ready().cli("join", "--keep-data", invitation).stderr, "deleted keys could come back")
+        c.cli("join", "--keep-data", "--force", invitation, check=True)
+
+
 def main():
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+        lone = Cluster(pathlib.Path(folder, "c"), 3)
+        try:
+            old_backup(lone.start(wait=False).wait_ready())
+        finally:
+            lone.destroy()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 2) as cluster:
         a, b = checks.nodes = cluster.nodes
         a.redis("SET", "session", "valid")

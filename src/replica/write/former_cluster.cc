@@ -37,9 +37,10 @@ stability::FormerPosition FormerCluster::present() const {
 
 bool FormerCluster::may_undo_deletes(const stability::MembershipHistory& there,
                                      bool is_return) const {
-  // This store is a backup of a lone inviter, which purges without telling anybody.
-  if (!there.has_past() && there.intervals().size() == 1 && there.contains(former_.self))
-    return true;
+  // A lone node purges without telling anybody, and this store comes from a backup of such a one.
+  const bool was_alone =
+      there.intervals().size() == 1 || (!is_return && former_.history.intervals().size() == 1);
+  if (was_alone && there.find(former_.self) != nullptr) return true;
   auto position = present();
   position.newest.insert(former_.newest.begin(), former_.newest.end());
   return position.needs_consent(there, is_return);
