@@ -5,6 +5,7 @@
 #include <format>
 
 #include "core/key.h"
+#include "core/limits.h"
 #include "sim/sibling_book.h"
 #include "sim/type_book.h"
 #include "types/element.h"
@@ -64,20 +65,15 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       auto& newest = newest_[{key, host}];
       if (newest.origin == head.stamp.origin) add(newest);
       newest = head.stamp;
+      if (!core::is_element(key)) note_elements_seen(host, {key, head.stamp});
     }
     if (head.is_amended() && head.expiry_ms != 0) ended_.insert({key, head.stamp});
     held_[{key, host}] = head.stamp;
     if (head.tombstone) deletes_.insert({key, head.stamp});
     // A corrupt record may be replaced by an older one.
     if (is_ours || !before || before->stamp >= head.stamp || before->is_expired(soon_ms)) continue;
-    // Two deletes are no conflict. So a writer that has seen the later one has replaced both.
-    const auto is_later_delete = [&](const core::Stamp& other) {
-      return other > before->stamp && deletes_.contains({key, other});
-    };
-    if (is_harmless ||
-        (before->tombstone && is_typed(key) && has_seen_any({key, head.stamp}, is_later_delete))) {
+    if (is_harmless || (before->tombstone && has_seen_effect({key, head.stamp}, before->stamp)))
       continue;
-    }
     const bool is_equal =
         before->value_hash == head.value_hash && before->tombstone == head.tombstone;
     if (!is_equal && !has_seen({key, head.stamp}, before->stamp)) {
@@ -92,8 +88,32 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     journaled_.insert({conflict.key, loser});
     if (has_seen({conflict.key, conflict.winner.head.stamp}, loser)) {
       false_ones_.try_emplace({conflict.key, loser}, conflict.winner.head.stamp);
+      if (conflict.winner.context.size() >= core::limits::context_entries_max)
+        beyond_context_.insert({conflict.key, loser});
     }
   }
+}
+
+void ConflictBook::note_elements_seen(std::size_t host, const Write& write) {
+  const auto begin = core::begin_of_elements(write.first);
+  for (auto at = held_.lower_bound({begin, 0});
+       at != held_.end() && at->first.first.starts_with(begin); ++at) {
+    if (at->first.second == host) elements_seen_[write].insert(at->second);
+  }
+}
+
+bool ConflictBook::has_seen_effect(const Write& later, const core::Stamp& deleted) const {
+  const auto& key = later.first;
+  const auto has_seen_refill = [&](const core::Stamp& write) {
+    const auto seen = elements_seen_.find({key, write});
+    return seen != elements_seen_.end() &&
+           std::ranges::any_of(seen->second, [&](const core::Stamp& element) {
+             return element.origin == deleted.origin && element > deleted;
+           });
+  };
+  return has_seen_refill(later.second) || has_seen_any(later, [&](const core::Stamp& other) {
+           return (other > deleted && deletes_.contains({key, other})) || has_seen_refill(other);
+         });
 }
 
 // TypeBook checks what deletes and TTLs end.
@@ -151,11 +171,12 @@ Violations ConflictBook::violations() const {
          winner});
   }
   for (const auto& [loser, winner] : false_ones_) {
-    violations.push_back(
-        {"journals are true",
-         std::format("{} of {} was seen by {}", text_of_key(loser.first), stamp_text(loser.second),
-                     stamp_text(winner)),
-         is_typed(loser.first) ? Exemption::false_typed_conflict : Exemption::false_conflict});
+    const auto usual =
+        is_typed(loser.first) ? Exemption::false_typed_conflict : Exemption::false_conflict;
+    violations.push_back({"journals are true",
+                          std::format("{} of {} was seen by {}", text_of_key(loser.first),
+                                      stamp_text(loser.second), stamp_text(winner)),
+                          beyond_context_.contains(loser) ? Exemption::full_context : usual});
   }
   return violations;
 }

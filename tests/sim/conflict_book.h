@@ -34,6 +34,9 @@ class ConflictBook {
   bool has_seen(const Write& later, const core::Stamp& earlier) const;
   bool has_seen_any(const Write& later,
                     const std::function<bool(const core::Stamp&)>& is_sought) const;
+  void note_elements_seen(std::size_t host, const Write& write);
+  // The writer had not seen this delete, but a later one, or what its host then wrote to the key.
+  bool has_seen_effect(const Write& later, const core::Stamp& deleted) const;
   // The element that the change replaces had ended, or differs in nothing but its generation.
   bool is_no_loss(std::size_t host, const ports::RecordChange& change, std::uint64_t now_ms);
 
@@ -49,6 +52,8 @@ class ConflictBook {
   std::set<Write> ended_;  // Some host has replaced them knowingly, or given them a TTL.
   std::set<Write> stale_;  // Of these, losers that a host still held below its horizon.
   std::map<Write, core::Stamp> false_ones_;  // Loser to winner.
+  std::set<Write> beyond_context_;           // Those of them whose winner has a full context.
+  std::map<Write, std::set<core::Stamp>> elements_seen_;  // By each SET or DEL.
   // Elements that a host has removed. Its later writes have seen them.
   std::map<std::pair<core::Bytes, std::size_t>, std::set<core::Stamp>> swept_;
 };

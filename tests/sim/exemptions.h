@@ -29,6 +29,7 @@ enum class Exemption {
   deleted_meanwhile,
   outside_under_rule,
   false_conflict,
+  full_context,
   false_typed_conflict,
   false_delete_conflict,
   hidden_type,

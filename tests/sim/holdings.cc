@@ -146,7 +146,8 @@ bool Holdings::was_dropped(core::NodeId id, const ports::Removal& removal) const
   return std::ranges::any_of(nodes_, [&](const auto& entry) {
     const auto& [other, theirs] = entry;
     const bool is_current = theirs.horizon == ours.horizon && theirs.completeness >= ours.horizon;
-    if (other == id || !is_current || !std::ranges::contains(ours.roster, other)) return false;
+    const auto member = theirs.twin_of ? theirs.twin_of : other;
+    if (other == id || !is_current || !std::ranges::contains(ours.roster, member)) return false;
     const auto element = theirs.newest.lower_bound(core::begin_of_elements(base));
     if (element != theirs.newest.end() && core::key_for_users(element->first) == base) return true;
     const auto found = theirs.newest.find(removal.key);

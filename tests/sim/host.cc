@@ -186,9 +186,9 @@ void Host::calm_down() {
 
 bool Host::join(Host& member) {
   STARLING_ASSERT(member.is_up());
-  // As Assembly::join() decides.
+  // As Assembly::Inside::join_unless_member() decides.
   const bool is_return = is_up() && member.cluster() == cluster();
-  if (is_return && process_->node.is_linked_to(member.key())) return false;
+  if (is_return && process_->node.is_linked_to(member.key()) && member.knows(*this)) return false;
   if (keys_.is_changing()) return false;
   auto [key, welcome] = keys_.join(member.keys_, member.process_->node.encoded_roster(), wall());
   member.deliver(node::HostLetIn{});

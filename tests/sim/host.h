@@ -100,7 +100,11 @@ class Host {
   membership::Address address() const;
   // Where others see it: its address, or that of its router.
   const membership::Address& place() const { return place_; }
-  void move(membership::Address place) { place_ = std::move(place); }
+  void move(membership::Address place) {
+    has_moved_ |= has_lived() && place != place_;
+    place_ = std::move(place);
+  }
+  bool has_moved() const { return has_moved_; }
   // Without an address it tells only its port.
   void set_connected(bool is_connected) { is_connected_ = is_connected; }
   void pause(core::Duration how_long);
@@ -242,6 +246,7 @@ class Host {
   bool is_slow_ = false;
   std::uint64_t lives_ = 0;  // Number of starts.
   membership::Address place_;
+  bool has_moved_ = false;
   bool is_connected_ = true;
   std::optional<std::uint64_t> room_;
   std::uint64_t outdated_bytes_ = 0;  // Written to the disk, and replaced or merged since.

@@ -182,6 +182,7 @@ class TypeBook::Ttls {
   void add_command(const Entry& command, bool is_certain) {
     Change change{{&command, command.end_ms}, origins_of(read_by(command))};
     change.certain_writes = is_certain ? command.visible : 0;
+    if (!is_certain) uncertain_.push_back(&command);
     for (const auto* write : writes_) {
       const auto origins = origins_[index_of(*write)];
       if ((change.certain_writes & write->amount) != 0 && std::has_single_bit(origins))
@@ -225,9 +226,11 @@ class TypeBook::Ttls {
            (change.certain_origins & origin.amount) != 0;
   }
 
-  // The host of the write knew this TTL, and reported a longer one.
+  // The host of the write knew this TTL, and reported a longer one that is certain.
   bool is_outlasted(const Change& change, const Entry& write) const {
-    return write.ttls_held.contains(change.command->number) && change.ms < reported_after(write);
+    const auto is_held = [&](const Entry* one) { return write.ttls_held.contains(one->number); };
+    return is_held(change.command) && change.ms < reported_after(write) &&
+           std::ranges::none_of(uncertain_, is_held);
   }
   std::uint64_t reported_after(const Entry& write) const {
     return is_of_key() ? write.after.end_ms : write.after.end_of(scope_.name);
@@ -237,6 +240,7 @@ class TypeBook::Ttls {
   const Item scope_;
   const bool may_hide_;
   std::vector<const Entry*> writes_;
+  std::vector<const Entry*> uncertain_;  // TTL commands that may have been lost or set aside.
   Writes all_ = 0;
   Writes strays_ = 0;
   Writes values_ = 0;  // SETs of the key, or of the field.

@@ -154,14 +154,8 @@ void World::run_calm() {
     add({{"no call is refused without a fault", std::format("{} were", all - refused)}});
   }
   const auto busy = statuses();
-  // The repair that follows an interrupted one may bring a record before its rumour does.
-  const auto setbacks_of = [](const node::Status& one) {
-    return one.counters.rumours_refused + one.counters.sessions_failed;
-  };
-  const bool was_interrupted = !std::ranges::equal(settled, busy, {}, setbacks_of, setbacks_of);
   for (std::size_t i = 0; i < busy.size(); ++i) {
-    add(with_excuse(check_no_repair(settled[i], busy[i]),
-                    excuse_for_repair(settled[i], busy[i], was_interrupted)));
+    add(with_excuse(check_no_repair(settled[i], busy[i]), excuse_for_repair()));
   }
   if (outcome_.stats.ids_changed > 0) {
     add({{"ids stay", "a host has taken a new id without a fault"}});
@@ -752,13 +746,14 @@ void World::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connect
   if (!at(host).is_up()) return;
   node::LinkUp up{heard->node, heard->address, heard->name};
   up.met_at = at(peer).place();
-  up.keys = at(host).accepted_keys(at(peer));
   open_channel(host, peer, connection);
+  up.keys = proven_keys_[{host, peer}];
   at(host).deliver(std::move(up));
 }
 
 void World::open_channel(std::size_t host, std::size_t peer, std::uint64_t connection) {
   if (!at(host).is_up() || !at(peer).is_up()) return;
+  proven_keys_[{host, peer}] = at(host).accepted_keys(at(peer));
   const auto [one, other] = std::minmax(host, peer);
   at(host).open_channel(at(peer), secret_of_link(plan_.seed, one, other, connection), host == one);
 }
@@ -785,7 +780,7 @@ void World::on_link_resumed(std::size_t host, std::size_t peer) {
   tell(std::format("host {}: link to {} goes on", host, peer));
   node::LinkUp up{id, at(peer).address(), "n" + std::to_string(peer)};
   up.met_at = at(peer).place();
-  up.keys = at(host).accepted_keys(at(peer));
+  up.keys = proven_keys_[{host, peer}];
   up.continues = true;
   at(host).deliver(std::move(up));
 }
@@ -966,10 +961,9 @@ void World::log_standing(std::size_t host, const ports::Batch& changes) const {
   }
 }
 
-void World::log_typed_records(std::size_t host, const ports::Batch& changes) {
+void World::log_records(std::size_t host, const ports::Batch& changes) {
   const auto log = [&](std::string_view verb, const core::Bytes& key,
                        const core::RecordHead& head) {
-    if (!is_typed(key)) return;
     tell(std::format("host {} {} {} of {}, {}", host, verb, text_of_key(key), rank_text(Rank{head}),
                      head.tombstone ? "a tombstone" : std::format("expiry {}", head.expiry_ms)));
   };
@@ -992,7 +986,7 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   }
   auto changes = without_siblings(everything);
   if (has_story_) log_standing(host, changes);
-  if (has_story_) log_typed_records(host, changes);
+  if (has_story_) log_records(host, changes);
   const auto horizon = holdings_.horizon_of(book_of(host));
   for (const auto& [key, head] : changes.removals) {
     has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);

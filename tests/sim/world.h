@@ -147,8 +147,7 @@ class World final : private Receiver, private Surroundings {
   void excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk);
   void excuse_forgotten_writes(core::NodeId id);
   void excuse_purged(core::NodeId book);
-  Excuse excuse_for_repair(const node::Status& before, node::Status after,
-                           bool was_interrupted) const;
+  Excuse excuse_for_repair() const;
   bool has_wrong_clocks() const;
   bool may_change_ids() const;
   Excuse excuse_for_refusal(std::size_t host, node::Refusal why) const;
@@ -180,6 +179,7 @@ class World final : private Receiver, private Surroundings {
   void follow_advice();
   void join_again(std::size_t host, std::size_t through);
   void meet_apart();
+  std::set<std::size_t> stranded_hosts(std::size_t through);
   void invite_missing();
   bool is_distant_member(std::size_t host, std::size_t through);
   bool sees(std::size_t host, std::size_t other);
@@ -234,7 +234,7 @@ class World final : private Receiver, private Surroundings {
   TypedSnapshots read_typed_keys();
   void check_types(const TypedSnapshots& early);
   void tell_typed_stories();
-  void log_typed_records(std::size_t host, const ports::Batch& changes);
+  void log_records(std::size_t host, const ports::Batch& changes);
   void run_calm();
   void check_counters(std::size_t host);
   void check_writes();
@@ -270,6 +270,8 @@ class World final : private Receiver, private Surroundings {
   std::vector<std::unique_ptr<Host>> thieves_;  // Hosts of attackers; see at().
   // By host: the node ids it is linked to, and the host behind each.
   std::vector<std::map<core::NodeId, std::size_t>> links_;
+  // By host and peer: what their last handshake has proved.
+  std::map<std::pair<std::size_t, std::size_t>, std::vector<core::Bytes>> proven_keys_;
   // By host: the addresses that it dials, and for which node.
   std::vector<std::set<std::pair<membership::Address, core::NodeId>>> dials_;
   std::map<membership::Address, std::size_t> host_of_address_;  // As they are now.

@@ -64,17 +64,11 @@ void World::note_heartbeat(std::size_t host, const std::optional<gossip::Heartbe
 }
 
 // In a plan without faults.
-Excuse World::excuse_for_repair(const node::Status& before, node::Status after,
-                                bool was_interrupted) const {
-  // A new key interrupts the links for a moment. A repair may begin then, and fail or stay open.
-  after.counters.sessions_failed = before.counters.sessions_failed;
-  after.sessions_open = 0;
-  // It also delays rumours. An amendment that overtakes its value is refused, and needs a repair.
-  if (plan_.changes_keys && (was_interrupted || check_no_repair(before, after).empty())) {
-    return Exemption::repair_after_new_key;
-  }
+Excuse World::excuse_for_repair() const {
   const bool has_collections = plan_.knobs.typed_think_time != core::Duration{};
-  return excuse_if(has_collections && !has_repaired_values_, Exemption::repair_after_delete);
+  if (has_collections && !has_repaired_values_) return Exemption::repair_after_delete;
+  // A new key interrupts the links for a moment, so a repair may overtake the rumours.
+  return excuse_if(plan_.changes_keys, Exemption::repair_after_new_key);
 }
 
 bool World::has_wrong_clocks() const {

@@ -3,7 +3,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <deque>
 #include <format>
+#include <map>
+#include <ranges>
+#include <set>
 #include <tuple>
 
 #include "sim/world.h"
@@ -108,23 +112,44 @@ bool World::sees(std::size_t host, std::size_t other) {
   });
 }
 
+// If every host that can be dialled has a new address, the operator expects trouble, and looks for
+// the hosts to which no chain of links leads.
+std::set<std::size_t> World::stranded_hosts(std::size_t through) {
+  std::map<core::NodeId, std::size_t> unreached;
+  for (const auto& host : hosts_) {
+    if (!host->has_lived()) continue;
+    if (is_open_to_all(host->index()) && !host->has_moved()) return {};
+    if (host->is_up() && host->index() != through) unreached[host->id()] = host->index();
+  }
+  for (std::deque open{through}; !open.empty(); open.pop_front()) {
+    const auto status = hosts_[open.front()]->status();
+    for (const auto& member : status->members) {
+      if (member.is_linked && unreached.contains(member.id))
+        open.push_back(unreached.extract(member.id).mapped());
+    }
+  }
+  const auto hosts = std::views::values(unreached);
+  return {hosts.begin(), hosts.end()};
+}
+
 // Hosts that have other disks than before, or other addresses, may know no way to each other. The
 // operator misses them in `starling members`.
 void World::invite_missing() {
   const auto through = home();
   if (!through) return timeline_.after(meet_again_after, [this] { invite_missing(); });
   bool is_done = true;
+  const auto stranded = stranded_hosts(*through);
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (i == *through || !hosts_[i]->has_lived()) continue;
     // A link can be silent for minutes before it ends.
-    if (linked_as(*through, i) && sees(*through, i)) continue;
+    if (linked_as(*through, i) && sees(*through, i) && !stranded.contains(i)) continue;
     if (!is_ready(i)) {
       is_done = false;  // It still looks for members.
       continue;
     }
     const bool is_listed = holdings_.has_in_roster(book_of(*through), hosts_[i]->id());
     if (is_listed && !is_held_by_another(i)) {
-      if (sees(*through, i) && sees(i, *through)) continue;
+      if (sees(*through, i) && sees(i, *through) && !stranded.contains(i)) continue;
       // The host runs, but is shown as dead: the manual names the command for new addresses.
       is_done = false;
       const auto goes_out = network_.can_dial(i, *through);
