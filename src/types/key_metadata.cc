@@ -185,7 +185,9 @@ void KeyMetadata::follow_within_call(const std::optional<core::RecordHead>& base
 void KeyMetadata::follow_floor(const core::Stamp& stamp) {
   // Elements that are being removed stay dead, even if their base record is purged meanwhile.
   if (stamp < floor && is_removing) return;
-  if (std::exchange(floor, stamp) >= stamp || !has_elements) return;
+  if (std::exchange(floor, stamp) >= stamp) return;
+  journaled_for = Type::none;  // The new base record may be a hidden string.
+  if (!has_elements) return;
   is_removing = restarts_removal = true;
   if (newest_element <= floor && newest_share == core::Hlc{}) return count_nothing();
   needs_recount = true;

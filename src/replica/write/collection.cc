@@ -61,6 +61,7 @@ void Collection::follow_base() { entry_.follow(base_, now_ms_, horizon()); }
 void Collection::flush() {
   is_changed_ &= is_stored_ || entry_.has_elements || entry_.has_shares || entry_.has_ttl_records;
   if (!is_changed_) return;
+  if (!entry_.is_counting && !entry_.has_two_types()) entry_.journaled_for = types::Type::none;
   if (std::exchange(has_lost_last_expiry_, false)) {
     const auto begin = begin_of_index(Kind::field);
     const auto end = types::index_key(begin, std::exchange(entry_.last_expiry_ms, 0) + 1);

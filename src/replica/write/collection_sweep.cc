@@ -271,7 +271,6 @@ void Collection::journal_hidden(SweepProgress& progress) {
 }
 
 void Collection::drop_if_unused() {
-  if (!entry_.has_two_types()) entry_.journaled_for = types::Type::none;
   if (!entry_.is_empty()) return;
   is_dropped_ = true;
   transaction_.each(core::range_beginning(core::begin_of_elements(key_)), core::Direction::forwards,
