@@ -1,6 +1,7 @@
 #include "replica/state/pending_reads.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "core/assert.h"
@@ -93,6 +94,19 @@ std::vector<core::Bytes> PendingReads::settle(std::vector<core::Bytes> keys) {
     }
   }
   return to_fetch;
+}
+
+std::vector<std::vector<core::Bytes>> PendingReads::by_operation(
+    std::vector<core::Bytes> keys) const {
+  std::vector<std::vector<core::Bytes>> groups;
+  std::map<const Waiting*, std::size_t> group_of;
+  for (auto& key : keys) {
+    const auto [group, is_new] =
+        group_of.try_emplace(places_.at(key).queue.front().get(), groups.size());
+    if (is_new) groups.emplace_back();
+    groups[group->second].push_back(std::move(key));
+  }
+  return groups;
 }
 
 bool PendingReads::is_full() const {

@@ -31,6 +31,9 @@ class PendingReads {
   // An operation waits for this key, so the stored record must not be changed or removed.
   bool is_waited_for(core::BytesView key) const { return places_.contains(key); }
 
+  // Divides results of on_fetched() by the operation that waits for them.
+  std::vector<std::vector<core::Bytes>> by_operation(std::vector<core::Bytes> keys) const;
+
   std::size_t operations() const { return operations_; }
   bool is_full() const;
 

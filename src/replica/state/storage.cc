@@ -100,15 +100,17 @@ void Storage::when_readable(std::vector<core::Bytes> keys, ports::Want want, std
 void Storage::fetch(std::vector<core::Bytes> keys, ports::Want want) {
   if (keys.empty()) return;
   counters.misses += keys.size();
-  outbox.at_once(FetchRecords{std::move(keys), want, [this](FetchRecords::Found found) {
-                                std::vector<core::Bytes> to_fetch;
-                                for (auto& [key, result] : found) {
-                                  std::ranges::move(
-                                      pending_reads_.on_fetched(key, std::move(result)),
-                                      std::back_inserter(to_fetch));
-                                }
-                                fetch(std::move(to_fetch), ports::Want::values);
-                              }});
+  auto on_found = [this](FetchRecords::Found found) {
+    std::vector<core::Bytes> to_fetch;
+    for (auto& [key, result] : found) {
+      std::ranges::move(pending_reads_.on_fetched(key, std::move(result)),
+                        std::back_inserter(to_fetch));
+    }
+    // A fetch has a limit, which the values of other operations must not use up.
+    for (auto& group : pending_reads_.by_operation(std::move(to_fetch)))
+      fetch(std::move(group), ports::Want::values);
+  };
+  outbox.at_once(FetchRecords{std::move(keys), want, on_found});
 }
 
 void Storage::read(std::vector<core::Bytes> keys, decltype(FetchRecords::done) done) {

@@ -97,6 +97,18 @@ TEST_CASE_FIXTURE(Fixture, "a large value is fetched only when an operation need
   CHECK_FALSE(table.is_pinned(a));
 }
 
+TEST_CASE_FIXTURE(Fixture, "values are fetched for each operation by itself") {
+  for (const auto& key : {a, b}) {
+    store.records[key].value = core::Bytes(testing::large_value_bytes, 'x');
+    evict(key);
+  }
+  parking.admit({a, b}, ports::Want::heads, 1, running("heads"));
+  for (const auto& key : {a, b}) parking.admit({key}, ports::Want::values, 1, running("value"));
+  parking.on_fetched(a, store.fetch(a, ports::Want::heads));
+  const auto more = parking.on_fetched(b, store.fetch(b, ports::Want::heads));
+  CHECK(parking.by_operation(more) == std::vector{std::vector{a}, std::vector{b}});
+}
+
 TEST_CASE_FIXTURE(Fixture, "pending reads are limited in number and in bytes") {
   evict(a);
   parking.admit({a}, ports::Want::values, replica::limits::pending_bytes_max - 1, running("x"));
