@@ -123,7 +123,7 @@ core::Result<void> Reconcile::on_message(core::NodeId from, Message message, cor
     on_probe(from, *probe, now, effects);
     return {};
   }
-  const auto id = std::visit([](const auto& one) { return one.session; }, message);
+  const auto id = session_of(message);
   const bool is_ours = sessions_.contains(id) && sessions_.at(id)->options().peer == from;
   if (is_ours) return on_reply(from, std::move(message), now, effects);
   if (is_answer(message)) return {};  // The session ended here while the answer was on its way.
@@ -132,7 +132,7 @@ core::Result<void> Reconcile::on_message(core::NodeId from, Message message, cor
 
 core::Result<void> Reconcile::on_reply(core::NodeId from, Message message, core::Instant now,
                                        Effects& effects) {
-  const auto id = std::visit([](const auto& one) { return one.session; }, message);
+  const auto id = session_of(message);
   auto& session = *sessions_.at(id);
   const bool was_bulk = session.is_bulk();
   const bool gave_bulk = session.gives_bulk();

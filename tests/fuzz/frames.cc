@@ -58,7 +58,7 @@ class Forgery {
     auto kind = frame.body.index();
     if (const auto* message = std::get_if<reconcile::Message>(&frame.body)) {
       kind = body_kinds + message->index();
-      session_ = std::visit([](const auto& one) { return one.session; }, *message);
+      session_ = session_of(*message);
     }
     trace(name_of_host(from) + " sends", frame_kinds[kind]);
     if (from == forger || !seen_[kind]) seen_[kind] = frame;

@@ -219,11 +219,9 @@ Violations check_gives(const node::Status& giver, std::span<const ports::KeyedRe
 
 std::span<const ports::KeyedRecord> given_records(const node::Frame& frame) {
   const auto* message = std::get_if<reconcile::Message>(&frame.body);
-  if (message == nullptr) return {};
-  if (const auto* push = std::get_if<reconcile::Push>(message)) return push->records;
-  if (const auto* reply = std::get_if<reconcile::PullReply>(message)) return reply->records;
-  if (const auto* reply = std::get_if<reconcile::SeekReply>(message)) return reply->records;
-  return {};
+  const auto* records = message == nullptr ? nullptr : records_in(*message);
+  if (records == nullptr) return {};
+  return *records;
 }
 
 Violations check_no_repair(const node::Status& before, const node::Status& after) {

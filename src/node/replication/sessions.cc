@@ -22,19 +22,6 @@ constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
 constexpr core::Duration backoff_log_interval = std::chrono::hours{1};
 constexpr core::Duration backoff_logged_from = std::chrono::seconds{10};
 
-reconcile::SessionId session_of(const reconcile::Message& message) {
-  return std::visit([](const auto& one) { return one.session; }, message);
-}
-
-// Null if the message is of a kind without records.
-template <typename Message>
-auto* records_in(Message& message) {
-  auto* const push = std::get_if<reconcile::Push>(&message);
-  auto* const pulled = std::get_if<reconcile::PullReply>(&message);
-  auto* const sought = std::get_if<reconcile::SeekReply>(&message);
-  return push ? &push->records : pulled ? &pulled->records : sought ? &sought->records : nullptr;
-}
-
 }
 
 Sessions::Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbeats& heartbeats,

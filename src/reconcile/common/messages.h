@@ -270,4 +270,16 @@ using Message =
     std::variant<Probe, ProbeReply, Descend, DescendReply, Pull, PullReply, Push, PushReply, Abort,
                  Offer, OfferReply, MoreCells, CellsReply, Seek, SeekReply>;
 
+inline SessionId session_of(const Message& message) {
+  return std::visit([](const auto& one) { return one.session; }, message);
+}
+
+// The records of a Message; null if it is of a kind without any.
+auto* records_in(auto& message) {
+  auto* const push = std::get_if<Push>(&message);
+  auto* const pulled = std::get_if<PullReply>(&message);
+  auto* const sought = std::get_if<SeekReply>(&message);
+  return push ? &push->records : pulled ? &pulled->records : sought ? &sought->records : nullptr;
+}
+
 }

@@ -265,7 +265,7 @@ std::vector<Bulk> Responder::bulks() const {
 
 core::Result<void> Responder::on_message(core::NodeId from, Message message, core::Instant now,
                                          Effects& effects) {
-  const auto session = std::visit([](const auto& one) { return one.session; }, message);
+  const auto session = session_of(message);
   auto* asker = find_asker(from, session);
   if (asker == nullptr) {
     // The session was never admitted, or was dropped here meanwhile.
