@@ -20,7 +20,10 @@ void ConflictBook::on_new_disk(std::size_t host, const Contents& contents) {
   std::erase_if(elements_, is_of_host);
   std::erase_if(floors_, is_of_host);
   ports::Batch all;
-  for (const auto& [key, record] : contents) all.records.push_back({key, {}, record});
+  for (const auto& [key, record] : contents) {
+    all.records.push_back({key, {}, record});
+    on_new_disks_.insert({key, record.head.stamp});
+  }
   on_batch(host, without_ruled_keys(std::move(all)), {});
 }
 
@@ -162,7 +165,13 @@ std::uint64_t ConflictBook::journaled(bool of_typed_keys) const {
 Violations ConflictBook::violations() const {
   Violations violations;
   for (const auto& [loser, winner] : expected_) {
-    if (journaled_.contains(loser)) continue;
+    // An old disk can bring back a write whose successor has lost, and is in a journal.
+    const auto stands_for_it = [&](const Write& other) {
+      return other.first == loser.first && has_seen(other, loser.second);
+    };
+    if (journaled_.contains(loser) ||
+        (on_new_disks_.contains(loser) && std::ranges::any_of(journaled_, stands_for_it)))
+      continue;
     violations.push_back(
         {"no loser in silence",
          std::format("{} of {} lost to {}, which had not seen it", text_of_key(loser.first),

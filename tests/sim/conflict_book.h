@@ -49,6 +49,7 @@ class ConflictBook {
   std::map<std::size_t, core::Hlc> clocks_;                               // By host.
   std::set<Write> journaled_;
   std::set<Write> deletes_;
+  std::set<Write> on_new_disks_;
   std::set<Write> ended_;  // Some host has replaced them knowingly, or given them a TTL.
   std::set<Write> stale_;  // Of these, losers that a host still held below its horizon.
   std::map<Write, core::Stamp> false_ones_;  // Loser to winner.

@@ -75,6 +75,9 @@ constexpr Terms all_terms[] = {
     {Exemption::hidden_type, "hidden_type", 1.5, Basis::typed_commands,
      "writes of another type than their key has in the end, or had when it was replaced",
      "If two hosts give one key different types concurrently, one type hides the other."},
+    {Exemption::ttl_of_whole_key, "ttl_of_whole_key", 0.01, Basis::typed_commands,
+     "a TTL that reaches writes through others which its host had got, but no longer read",
+     "A TTL belongs to the whole key. It also ends elements that its host had not seen."},
     {Exemption::ttl_before_value, "ttl_before_value", 0.05, Basis::typed_commands,
      "changes of a TTL without their full effect, on a host that lacks a SET of that key or field",
      "A host that has an increment, but not yet the value to which it was added, cannot change its "

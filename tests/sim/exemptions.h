@@ -33,6 +33,7 @@ enum class Exemption {
   false_typed_conflict,
   false_delete_conflict,
   hidden_type,
+  ttl_of_whole_key,
   ttl_before_value,
   ttl_from_outside,
   write_before_catching_up,

@@ -21,7 +21,8 @@ constexpr std::array typed_exemptions{Exemption::hidden_type,
                                       Exemption::lost_disk,
                                       Exemption::removed_outside,
                                       Exemption::write_before_catching_up,
-                                      Exemption::expired_by_wrong_clock};
+                                      Exemption::expired_by_wrong_clock,
+                                      Exemption::ttl_of_whole_key};
 
 }
 
@@ -263,8 +264,8 @@ class TypeBook::Judge {
       return is_whole(one) &&
              !((one.is_outside || one.is_set_aside) && grants(Exemption::ttl_from_outside));
     };
-    const Ttls::Options options{may_hold_more(), grants(Exemption::write_before_catching_up),
-                                is_certain_ttl};
+    const Ttls::Options options{may_hold_more() || grants(Exemption::ttl_of_whole_key),
+                                grants(Exemption::write_before_catching_up), is_certain_ttl};
     for (const auto& entry : key.entries) {
       for (const auto& scope : scopes_of(entry)) {
         ttls_.try_emplace(scope, key, scope, options);
