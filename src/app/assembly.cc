@@ -78,11 +78,6 @@ constexpr core::Duration inviter_wait = 45s;
 constexpr core::Duration inviter_wait_at_start = 2s;
 // Addresses in the copy of the identity may be this old. Changes of members are copied at once.
 constexpr core::Duration identity_copy_interval = 60s;
-constexpr auto join_undoes_deletes =
-    "nothing has changed, because deleted keys could come back: this node or the inviting member "
-    "may have purged deletes that the other has never seen. Records that only this node holds "
-    "could be set aside, too. If two sites say this, let only the hosts of one of them join. "
-    "To join anyway, and list both: starling join --keep-data --force INVITATION";
 
 std::string name_of_host() {
   std::array<char, 256> name{};
@@ -433,6 +428,7 @@ void Assembly::Inside::follow_roster() {
 void Assembly::Inside::end_restore_with(node::LocalAdmin& request) {
   if (request.act != node::LocalAdmin::Act::adopt || !secure_peers->credentials().restored_from)
     return;
+  request.is_restored = true;
   request.reply_to.answer = [this, answer = request.reply_to.answer](const node::LocalReply&) {
     if (auto begun = secure_peers->begin_new_cluster(); !begun) return give_up(begun.error());
     notice({core::Severity::warning, "adopt",
@@ -486,14 +482,9 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
   secure_peers->join(
       invitation, hello(), prng.fork("join"), inviter_wait,
       [this, reply_to, refuse, is_return, options,
-       inviter_key = options.is_forced ? core::Bytes{}
-                                       : invitation.key](core::Result<SecurePeers::Joined> joined) {
+       inviter_key = invitation.key](core::Result<SecurePeers::Joined> joined) {
         if (!joined) return refuse(joined.error().detail);
         auto& [key, welcome, address] = *joined;
-        if (!options.is_forced && node->may_undo_deletes(welcome.roster, is_return)) {
-          secure_peers->abandon_join();
-          return refuse(join_undoes_deletes);
-        }
         auto watched = reply_to;
         watched.answer = [this, answer = reply_to.answer](node::LocalReply reply) {
           const auto& [is_done, text] = std::get<node::AdminResult>(reply);
@@ -502,7 +493,7 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
         };
         driver->deliver(node::Welcomed{watched, identity::id_of_key(key), key,
                                        std::move(welcome.voucher), std::move(welcome.roster),
-                                       address, is_return, inviter_key});
+                                       address, is_return, inviter_key, options.is_forced});
       });
 }
 

@@ -165,6 +165,17 @@ core::Result<void> prepare(const fs::path& data_dir, bool holds_backup) {
   return make_durable(data_dir);
 }
 
+// The original may still run, with records that this store deletes. See Joining::on_adopted().
+core::Result<void> forget_original(ports::Store& store, membership::Roster roster,
+                                   core::NodeId original) {
+  auto history = roster.membership_history();
+  history.forget(original, {}, false);
+  if (auto fine = roster.follow(std::move(history)); !fine) return fine;
+  ports::Batch batch;
+  batch.meta.emplace_back(ports::Meta::roster, membership::Roster::of_forgotten(roster).encode());
+  return write_durably(store, batch);
+}
+
 // A restored store that had other members must join them. Any other begins a new cluster.
 core::Result<void> await_members(ports::Store& store, const std::string& data_dir,
                                  const Manifest& manifest) {
@@ -172,7 +183,8 @@ core::Result<void> await_members(ports::Store& store, const std::string& data_di
   if (!stored) return std::unexpected(stored.error());
   const auto known =
       membership::Roster::decode(stored->value_or("")).value_or(membership::Roster{});
-  if (known.size() == (known.contains(manifest.node) ? 1U : 0U)) return {};
+  if (known.size() == (known.contains(manifest.node) ? 1U : 0U))
+    return forget_original(store, known, manifest.node);
   // A node purges nothing while it has a rejoin address other than its own. This host may have the
   // address of any member, so all of them count.
   ports::Batch batch;

@@ -215,6 +215,9 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
     if (!key) return std::unexpected(key.error());
     origin = (*key)->id().value;
   }
+  // This disk may be one of many from an image, which must not all join under one key.
+  if (std::error_code error; !fs::exists(folder / next_secret_name, error))
+    fs::remove(folder / next_key_name, error);
   auto secret = recall_secret(folder, !has_key);
   if (!secret) return std::unexpected(secret.error());
   auto vouchers = read_bytes(store, ports::Meta::voucher);

@@ -65,8 +65,8 @@ core::Result<void> discard_next_key(const std::string& data_dir, const Credentia
 core::Result<Credentials> prepare_rotation(const std::string& data_dir, const Credentials& present);
 core::Result<void> finish_change(const std::string& data_dir, core::BytesView key);
 
-// The key for the next id of this node. It is kept until it is used, so that an invitation can be
-// shown again when the answer got lost.
+// The key for the next id of this node. It is kept, so that an invitation can be shown again when
+// the answer got lost. A restart removes it, unless a member has accepted it.
 core::Result<identity::NodeKey> next_key(const std::string& data_dir);
 // Keeps the secret of the cluster that this node is about to join, and the id of the invitation.
 core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret,

@@ -410,7 +410,7 @@ void Node::on(LocalAdmin&& event) {
       shared_.set_frozen(false);
       break;
     case LocalAdmin::Act::adopt: {
-      joining_.on_adopted();
+      joining_.on_adopted(event.is_restored);
       Effect reply = Reply{event.reply_to.answer, Adopted{tracker_.adopt()}};
       out_.after_synced(std::move(reply));
       return;

@@ -73,11 +73,6 @@ class Node {
   bool is_linked_to(core::BytesView key) const { return joining_.is_linked_to(key); }
   core::Result<void> may_rotate_key() const { return joining_.may_rotate_key(); }
   const membership::Roster& roster() const { return joining_.roster(); }
-  // Whether joining this roster, in its stored form, can undo purged deletes.
-  bool may_undo_deletes(core::BytesView roster, bool is_return) {
-    const auto there = membership::Roster::decode(roster).value_or(membership::Roster{});
-    return replica_.writer.former_cluster().may_undo_deletes(there.membership_history(), is_return);
-  }
   // The roster in its stored form, for a new member.
   core::Bytes encoded_roster() const { return joining_.roster().encode(); }
   // Where `key` lies in the order of this node's records, from 0 to below `parts`.

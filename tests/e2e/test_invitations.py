@@ -101,6 +101,23 @@ def run(cluster):
         a.cli("forget", c.name, "--expel", "--yes", check=True)
         b.cli("join", "--keep-data", line, check=True)
         equal(b.status()["roster_members"], 2)
+    with checks.case("it also stops if its inviter has only forgotten an expelled host"):
+        line = a.invitation(5)
+        wiped(c).cli("join", line, check=True)
+        stolen = c.status()["id"]
+        cluster.wait_linked([a.name, b.name, c.name])
+        c.stop()
+        a.stop()
+        b.cli("forget", stolen, "--expel", "--yes", check=True)
+        b.stop()
+        a.start().wait_ready()
+        for gone in (stolen, b.name):
+            wait_until(lambda: a.cli("forget", gone, "--yes").returncode == 0, 60, "forget", 0.5)
+        back = a.invitation()
+        contains(b.start().wait_ready().cli("join", "--keep-data", back).stderr, f"expulsion of {stolen}")
+        a.cli("forget", stolen, "--expel", "--yes", check=True)
+        b.cli("join", "--keep-data", back, check=True)
+        contains(wiped(c).cli("join", line).stderr, "was expelled")
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder:

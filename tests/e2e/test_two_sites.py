@@ -21,18 +21,39 @@ def journaled(node):
     return sorted(line["key"] for line in lines if "key" in line)
 
 
+def restore(node, backup):
+    node.stop()
+    shutil.rmtree(node.folder / "data")
+    node.cli("restore", backup, "--config", node.config_path, check=True)
+    node.start().wait_ready()
+
+
+def wait_for_purge(node):
+    now_ms = time.time() * 1000
+    wait_until(lambda: int(node.status()["horizon"].split("+")[0]) > now_ms, 150, "the purge", interval=0.5)
+
+
 def old_backup(cluster):
     a, b, c = checks.nodes = cluster.nodes
     with checks.case("a join stops for a backup from the time when the first member was alone"):
         a.redis("SET", "session", "valid")
         a.cli("backup", cluster.folder / "backup", check=True)
         b.cli("join", a.invitation(), check=True)
-        c.stop()
-        shutil.rmtree(c.folder / "data")
-        c.cli("restore", cluster.folder / "backup", "--config", c.config_path, check=True)
+        restore(c, cluster.folder / "backup")
         invitation = b.invitation()
-        contains(c.start().wait_ready().cli("join", "--keep-data", invitation).stderr, "deleted keys could come back")
+        contains(c.cli("join", "--keep-data", invitation).stderr, "deleted keys could come back")
         c.cli("join", "--keep-data", "--force", invitation, check=True)
+    with checks.case("a member that turns up after adopt does not bring back what was deleted since"):
+        a.cli("backup", cluster.folder / "later", check=True)
+        cluster.stop()
+        restore(a, cluster.folder / "later")
+        a.cli("adopt", "--yes", check=True)
+        a.redis("DEL", "session")
+        wait_for_purge(a)
+        b.start().wait_ready().cli("join", "--keep-data", "--force", a.invitation(), check=True)
+        cluster.wait_equal([a.name, b.name])
+        equal(a.redis("GET", "session"), None)
+        contains(b.cli("rescue", "list").stdout, "session")
 
 
 def main():
@@ -55,8 +76,7 @@ def main():
         a.cli("forget", b.name, "--expel", "--yes", check=True)
         a.redis("SET", "new", "of the other site")
         b.redis("DEL", *deleted)
-        now_ms = time.time() * 1000
-        wait_until(lambda: int(b.status()["horizon"].split("+")[0]) > now_ms, 150, "the purge", interval=0.5)
+        wait_for_purge(b)
         time.sleep(3)
         invitation = a.invitation()
         with checks.case("a join that would undo deletes stops, and changes nothing"):

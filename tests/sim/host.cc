@@ -196,7 +196,7 @@ bool Host::join(Host& member) {
   if (is_up()) {
     deliver(node::Welcomed{reply_to({}, 0), identity::id_of_key(key), key,
                            std::move(welcome.voucher), std::move(welcome.roster), address,
-                           is_return});
+                           is_return, member.key(), true});
     return true;
   }
   store::MemoryStore store{disk_};

@@ -783,9 +783,9 @@ class CommandLine {
     join->add_flag("--keep-data", join_.keeps_data,
                    "Bring this node's keys into the cluster; otherwise the node must be empty. Old "
                    "keys are set aside: see starling rescue list");
-    join->add_flag(
-        "--force", join_.is_forced,
-        "Join although deleted keys can come back. They are listed: see starling conflicts list");
+    join->add_flag("--force", join_.is_forced,
+                   "Join although deleted keys or forgotten hosts can come back. For the keys, see "
+                   "starling conflicts list");
     command("rotate-key", RotateKey{}, "Change the key with which this node proves its id",
             "  starling rotate-key\n"
             "The id, the links and the data stay, and clients notice nothing. Invitations of this\n"

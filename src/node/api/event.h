@@ -116,7 +116,8 @@ struct Welcomed {
   core::Bytes introducers;      // The roster, in its stored form.
   membership::Address address;  // Of the inviting member.
   bool is_return = false;       // This node returns to the cluster that has forgotten it.
-  core::Bytes inviter_key{};    // Its hash. Empty: the operator has forced the join.
+  core::Bytes inviter_key{};    // Its hash.
+  bool is_forced = false;
 };
 
 // From now on this node has another key, for which its old key vouches. Answered by AdminResult,

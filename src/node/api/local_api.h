@@ -356,6 +356,7 @@ struct LocalAdmin {
   };
   ReplyTo reply_to;
   Act act;
+  bool is_restored = false;  // For adopt: the store is a backup, whose members are all lost.
 };
 
 // Removes a member from the roster for good. Answered by AdminResult.

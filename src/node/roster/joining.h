@@ -72,10 +72,7 @@ class Joining {
   // sets aside the records that it stamped ahead.
   void on_clock_set_back();
   // An operator has declared this node complete, so it stops waiting for its rejoin addresses.
-  void on_adopted() {
-    rejoin_.end_search();
-    rejoin_.stop_dialling();
-  }
+  void on_adopted(bool is_restored);
   void on_time();
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
@@ -111,6 +108,8 @@ class Joining {
 
   stability::Position position() const;
   std::uint64_t uptime_ms() const;
+  // Why this join needs --force; empty: it does not.
+  std::string objections_to(const Welcomed& join, const membership::Roster& there) const;
   bool has_past() const { return rosters_.newest().membership_history().has_past(); }
   membership::PartSet parts_to_send(core::NodeId peer) const;
   // Sends our introduction, as a request for the peer's or as the answer to it.

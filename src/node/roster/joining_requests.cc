@@ -182,30 +182,50 @@ void Joining::on_forget(const LocalForget& request) {
   reply(request.reply_to, true, text);
 }
 
+// The members of a backup stay known as forgotten ids. So the new cluster has a past, and does not
+// take back from one of them what it has purged (stability/history_merge.h).
+void Joining::on_adopted(bool is_restored) {
+  if (is_restored) {
+    auto history = rosters_.newest().membership_history();
+    for (const auto id : rejoin_.introducers().ids()) {
+      if (id != options_.id) history.forget(id, {}, false);
+    }
+    if (rosters_.newest().follow(std::move(history))) commit();
+    host_expected_ = {};
+    storage_.records.write_meta(ports::Meta::host_expected, core::little_endian(0));
+  }
+  rejoin_.end_search();
+  rejoin_.stop_dialling();
+}
+
+// All at once, because --force overrides all.
+std::string Joining::objections_to(const Welcomed& join, const membership::Roster& there) const {
+  std::string text;
+  if (replica_.writer.former_cluster().may_undo_deletes(there.membership_history(),
+                                                        join.is_return)) {
+    text +=
+        "If it joins, deleted keys could come back: this node or the inviting member may have "
+        "purged deletes that the other has never seen. Records that only this node holds could be "
+        "set aside, too. Both would be listed. If two sites say this, let only the hosts of one of "
+        "them join. ";
+  }
+  return text + missed_removals_text(rosters_.newest().with(rejoin_.introducers()), there,
+                                     join.inviter_key);
+}
+
 void Joining::on_welcomed(Welcomed&& event) {
   const auto there = membership::Roster::decode(event.introducers).value_or(membership::Roster{});
-  // The inviter may have missed an expulsion, or this node may have forgotten healthy members while
-  // it was cut off. Only the operator knows.
-  std::string readmitted;
-  bool trusts_inviter = false;
-  for (const auto& [id, member] : there.contacts()) {
-    if (is_forgotten(id)) {
-      readmitted += (readmitted.empty() ? "" : ", ") + membership::called(member);
-    } else {
-      trusts_inviter |= !member.key.empty() && member.key == event.inviter_key;
-    }
-  }
-  if (event.is_return && trusts_inviter && !readmitted.empty()) {
+  if (const auto objections = objections_to(event, there);
+      !objections.empty() && !event.is_forced) {
     return reply(event.reply_to, false,
-                 "nothing has changed, because the inviting member counts hosts that this node has "
-                 "forgotten: " +
-                     readmitted +
-                     ". To keep one out, first type starling forget ID --expel there. To let them "
-                     "in: starling join --keep-data --force INVITATION");
+                 "nothing has changed on this node. " + objections +
+                     "To join anyway: starling join --keep-data --force INVITATION");
   }
   if (!replica_.begin_renewing()) {
     return reply(event.reply_to, false, "this node is restarting already, try again");
   }
+  // A member needs no invitation, unless it has no way to the others or they know a copy of it.
+  if (there.contains(options_.id)) replica_.writer.former_cluster().distrust_witnesses();
   log_vouched_for(there);
   membership::Roster forgotten;
   std::string doubts;

@@ -29,4 +29,33 @@ std::string invitation_text(const membership::Contact& expelled, const membershi
                      : "These members have used it too, and stay: " + names);
 }
 
+// The inviter may have missed a removal, or this node may have forgotten healthy members while it
+// was cut off. Only the operator knows.
+std::string missed_removals_text(const membership::Roster& ours, const membership::Roster& there,
+                                 core::BytesView inviter_key) {
+  std::string members;
+  std::string unexpelled;
+  const auto add = [](std::string& list, const std::string& one) {
+    list += (list.empty() ? "" : ", ") + one;
+  };
+  for (const auto& removed : ours.membership_history().forgotten()) {
+    const auto* const theirs = there.membership_history().find(removed.id);
+    if (const auto* const member = there.find(removed.id)) {
+      if (member->key != inviter_key) add(members, membership::called(*member));
+    } else if (removed.is_expelled && theirs != nullptr && !theirs->is_expelled) {
+      add(unexpelled, core::to_text(removed.id));
+    }
+  }
+  std::string text;
+  if (!members.empty())
+    text += "The inviting member counts hosts that this node has forgotten: " + members + ". ";
+  if (!unexpelled.empty())
+    text += "The inviting member has not heard of the expulsion of " + unexpelled + ". ";
+  if (text.empty()) return text;
+  return text +
+         "Use the invitation of a member that is up to date. If there is none, type starling "
+         "forget ID there for a lost host. Only for a stolen host add --expel there, which also "
+         "removes the invitees that this member does not know. ";
+}
+
 }

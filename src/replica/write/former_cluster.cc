@@ -58,6 +58,12 @@ void FormerCluster::leave() {
   storage_.records.write_meta(ports::Meta::former_position, former_.encode());
 }
 
+void FormerCluster::distrust_witnesses() {
+  former_.history = {};
+  storage_.records.write_meta(ports::Meta::delivered, {});
+  storage_.records.write_meta(ports::Meta::former_position, former_.encode());
+}
+
 bool FormerCluster::has_diverged() {
   const auto& stability = storage_.stability;
   if (std::exchange(judged_roster_, stability.roster_hash()) != stability.roster_hash()) {

@@ -23,6 +23,9 @@ class FormerCluster {
   bool may_undo_deletes(const stability::MembershipHistory& there, bool is_return) const;
   // The store becomes a joiner with this turn's batch.
   void leave();
+  // After leave(): members of the new cluster may be copies of the former ones, so their
+  // acknowledgements say nothing about this store.
+  void distrust_witnesses();
   core::Hlc left_at() const { return former_.left_at; }
 
   // Whether the members may never have heard of this record, whatever their horizon says.

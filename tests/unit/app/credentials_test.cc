@@ -76,6 +76,14 @@ TEST_CASE("if the node asks for a new id, its old key vouches for the new one") 
   CHECK(signer->key == old.key.hash());
 }
 
+TEST_CASE("the key of a failed join does not outlive a restart") {
+  Home home;
+  home.recall();
+  const auto shown = next_key(home.folder).value();
+  home.recall();
+  CHECK(next_key(home.folder)->id() != shown.id());
+}
+
 TEST_CASE("a new id never comes from a key that a copy of the disk may have, too") {
   Home home;
   home.recall();
