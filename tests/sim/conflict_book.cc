@@ -79,6 +79,8 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       continue;
     const bool is_equal =
         before->value_hash == head.value_hash && before->tombstone == head.tombstone;
+    if (is_equal)
+      equalled_by_[{key, before->stamp}] = std::max(equalled_by_[{key, before->stamp}], head.stamp);
     if (!is_equal && !has_seen({key, head.stamp}, before->stamp)) {
       expected_.try_emplace({key, before->stamp}, head.stamp);
       const Write loser{key, before->stamp};
@@ -165,6 +167,7 @@ std::uint64_t ConflictBook::journaled(bool of_typed_keys) const {
 Violations ConflictBook::violations() const {
   Violations violations;
   for (const auto& [loser, winner] : expected_) {
+    if (equalled_by_.contains(loser) && equalled_by_.at(loser) > winner) continue;
     // An old disk can bring back a write whose successor has lost, and is in a journal.
     const auto stands_for_it = [&](const Write& other) {
       return other.first == loser.first && has_seen(other, loser.second);

@@ -50,6 +50,7 @@ class ConflictBook {
   std::set<Write> journaled_;
   std::set<Write> deletes_;
   std::set<Write> on_new_disks_;
+  std::map<Write, core::Stamp> equalled_by_;  // The last equal record that has replaced it.
   std::set<Write> ended_;  // Some host has replaced them knowingly, or given them a TTL.
   std::set<Write> stale_;  // Of these, losers that a host still held below its horizon.
   std::map<Write, core::Stamp> false_ones_;  // Loser to winner.

@@ -148,6 +148,7 @@ class Host {
   node::Verdict judge_stranger(core::NodeId id, std::uint64_t run);
   // Whether that hello proves that the peer is a member.
   bool knows(const Host& peer) const;
+  bool is_changing_key() const { return keys_.is_changing(); }
   // Queues an event for the node; drops it if the host is down.
   void deliver(node::Event event);
   std::optional<node::Status> status(node::Node::Members members = node::Node::Members::all);

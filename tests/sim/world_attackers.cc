@@ -95,7 +95,8 @@ void World::pester(const Fault& fault) {
 void World::steal_key(const Fault& fault) {
   const auto host = fault.hosts.front();
   const auto thief = fault.hosts.back();
-  if (!is_ready(host)) return;
+  // In the middle of a change the thief would get the new key, too.
+  if (!is_ready(host) || hosts_[host]->is_changing_key()) return;
   const auto loot = hosts_[host]->image();
   at(thief).put_image(&loot);
   note_fork(thief);

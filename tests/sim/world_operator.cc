@@ -118,7 +118,8 @@ std::set<std::size_t> World::stranded_hosts(std::size_t through) {
   std::map<core::NodeId, std::size_t> unreached;
   for (const auto& host : hosts_) {
     if (!host->has_lived()) continue;
-    if (is_open_to_all(host->index()) && !host->has_moved()) return {};
+    const bool is_known = host->index() < plan_.hosts;  // Others may have joined too late.
+    if (is_known && is_open_to_all(host->index()) && !host->has_moved()) return {};
     if (host->is_up() && host->index() != through) unreached[host->id()] = host->index();
   }
   for (std::deque open{through}; !open.empty(); open.pop_front()) {
