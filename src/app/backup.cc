@@ -173,6 +173,7 @@ core::Result<void> forget_original(ports::Store& store, membership::Roster roste
   if (auto fine = roster.follow(std::move(history)); !fine) return fine;
   ports::Batch batch;
   batch.meta.emplace_back(ports::Meta::roster, membership::Roster::of_forgotten(roster).encode());
+  batch.meta.emplace_back(ports::Meta::host_expected, core::little_endian(0));
   return write_durably(store, batch);
 }
 

@@ -15,6 +15,7 @@
 #include "app/limits.h"
 #include "config/text_file.h"
 #include "core/little_endian.h"
+#include "membership/roster.h"
 #include "node/api/options.h"
 #include "store/durable_files.h"
 
@@ -82,8 +83,7 @@ core::Result<identity::NodeKey> make_next_key(const fs::path& folder, const KeyM
 
 // The next key, for a node that stays in its cluster.
 core::Result<identity::NodeKey> key_to_change_to(const fs::path& folder) {
-  std::error_code error;
-  fs::remove(folder / next_secret_name, error);  // Left by an attempt to join another cluster.
+  discard_next_secret(folder);
   return next_key(folder);
 }
 
@@ -112,6 +112,18 @@ core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
   batch.meta.emplace_back(ports::Meta::voucher, std::move(voucher));
   if (auto written = write_durably(store, batch); !written) return written;
   return finish_change(folder, fresh->hash());
+}
+
+// `starling adopt` forgets the members of the backup, and then removes the mark of the restore.
+core::Result<void> finish_adoption(const ports::Store& store, const std::string& data_dir) {
+  const auto former = read_number(store, ports::Meta::former_origin);
+  if (!former) return std::unexpected(former.error());
+  const auto stored = read_bytes(store, ports::Meta::roster);
+  if (!stored) return std::unexpected(stored.error());
+  const auto roster = membership::Roster::decode(*stored);
+  if (!roster || roster->size() != 1 || !roster->membership_history().is_forgotten({*former}))
+    return {};
+  return set_restored_from(data_dir, std::nullopt);
 }
 
 // A node that has its key once had the secret, too.
@@ -224,6 +236,7 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
   if (!vouchers) return std::unexpected(vouchers.error());
   const auto invitation = read_id_file(folder / joined_name);
   if (!invitation) return std::unexpected(invitation.error());
+  if (auto done = finish_adoption(store, data_dir); !done) return std::unexpected(done.error());
   const auto restored = read_id_file(folder / restored_name);
   if (!restored) return std::unexpected(restored.error());
   Credentials credentials{{*origin},
@@ -233,6 +246,11 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
                           invitation->value_or(0)};
   if (*restored) credentials.restored_from = core::ClusterId{**restored};
   return credentials;
+}
+
+void discard_next_secret(const std::string& data_dir) {
+  std::error_code error;
+  fs::remove(fs::path{data_dir} / next_secret_name, error);
 }
 
 core::Result<void> discard_next_key(const std::string& data_dir, const Credentials& present) {

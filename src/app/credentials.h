@@ -58,6 +58,8 @@ using KeyMaker = std::function<core::Result<identity::NodeKey>()>;
 core::Result<Credentials> recall_credentials(ports::Store& store, const std::string& data_dir,
                                              const KeyMaker& make_key = identity::NodeKey::make);
 
+// Removes the secret of a cluster that this node does not join after all.
+void discard_next_secret(const std::string& data_dir);
 // Removes a next key that an earlier attempt has left. Somebody may have copied it since.
 core::Result<void> discard_next_key(const std::string& data_dir, const Credentials& present);
 // Makes the next key of this node, for which the present one vouches. It is in use when the store

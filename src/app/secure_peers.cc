@@ -160,6 +160,11 @@ void SecurePeers::on_welcome(core::Result<wire::Welcome> welcome) {
   if (!is_taken) end_attempt(core::fail(core::Errc::refused, "this node is busy, try again"));
 }
 
+void SecurePeers::abandon_join() {
+  has_joined_ = false;
+  discard_next_secret(data_dir_);
+}
+
 void SecurePeers::end_attempt(core::Result<Joined> outcome) {
   const auto attempt = std::exchange(attempt_, nullptr);
   has_joined_ = outcome.has_value();

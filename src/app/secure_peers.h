@@ -62,7 +62,7 @@ class SecurePeers {
             core::Duration wait, Joining done);
   // The caller does not take over what `done` has received. The next attempt has the same key, so
   // the invitation is still good for it.
-  void abandon_join() { has_joined_ = false; }
+  void abandon_join();
 
   // Makes another key for this node. The node stores what `done` receives, then asks for use_key().
   using Rotating = std::move_only_function<void(core::Result<node::KeyRotated>)>;

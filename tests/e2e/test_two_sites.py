@@ -47,7 +47,11 @@ def old_backup(cluster):
         a.cli("backup", cluster.folder / "later", check=True)
         cluster.stop()
         restore(a, cluster.folder / "later")
+        mark = shutil.copy(a.folder / "data/restored-from", cluster.folder)
         a.cli("adopt", "--yes", check=True)
+        a.kill()
+        shutil.copy(mark, a.folder / "data")  # As after a crash in the middle of adopt.
+        a.start().wait_ready()
         a.redis("DEL", "session")
         wait_for_purge(a)
         b.start().wait_ready().cli("join", "--keep-data", "--force", a.invitation(), check=True)
@@ -84,6 +88,7 @@ def main():
             stopped = b.cli("join", "--keep-data", invitation)
             equal(stopped.returncode, TROUBLE)
             contains(stopped.stderr, "deleted keys could come back")
+            assert not (b.folder / "data/cluster.secret.next").exists()
             equal((b.status()["id"], b.redis("EXISTS", *deleted), a.status()["roster_members"]), (before, 0, 1))
         with checks.case("the command that it prints joins, and lists exactly the undone deletes"):
             words = stopped.stderr[stopped.stderr.index("starling join"):].splitlines()[0].replace("INVITATION", invitation).split()[1:]

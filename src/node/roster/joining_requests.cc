@@ -209,8 +209,12 @@ std::string Joining::objections_to(const Welcomed& join, const membership::Roste
         "set aside, too. Both would be listed. If two sites say this, let only the hosts of one of "
         "them join. ";
   }
-  return text + missed_removals_text(rosters_.newest().with(rejoin_.introducers()), there,
-                                     join.inviter_key);
+  const auto removals =
+      missed_removals_text(rosters_.newest().with(rejoin_.introducers()), there, join.inviter_key);
+  if (removals.empty() || join.is_return) return text + removals;
+  return text + removals +
+         "A cluster that began from a backup has forgotten all members of that backup, and may let "
+         "the healthy ones in. ";
 }
 
 void Joining::on_welcomed(Welcomed&& event) {
