@@ -484,6 +484,18 @@ TEST_CASE("of two types the newest write decides, and its last removal deletes t
   CHECK(hosts.read_both() == "none");
 }
 
+TEST_CASE("each string that another type hides is in the journal") {
+  Hosts hosts;
+  for (const std::string text : {"first", "second"}) {
+    hosts.partition();
+    hosts.a.set("k", text);
+    hset(hosts.then(hosts.b), text, "1");
+    hosts.rejoin();
+    CHECK(std::ranges::any_of(hosts.a.store.conflicts,
+                              [&](const auto& one) { return one.loser.value == text; }));
+  }
+}
+
 TEST_CASE("a field with a TTL of its own leaves the count when that ends") {
   Hosts hosts;
   hset(hosts.a, "stays", "1");

@@ -259,7 +259,8 @@ TEST_CASE_FIXTURE(Keyed, "a node that takes a new id still knows which ids were 
                           .voucher = {},
                           .introducers = there->encode(),
                           .address = "host-2:1",
-                          .is_return = true});
+                          .is_return = true,
+                          .is_forced = true});
   }
   REQUIRE(host.starts_anew.size() == 1);
 
@@ -323,7 +324,8 @@ TEST_CASE_FIXTURE(Keyed, "a node that returns counts the members of the other si
                         .voucher = {},
                         .introducers = there->encode(),
                         .address = "host-2:1",
-                        .is_return = true});
+                        .is_return = true,
+                        .is_forced = true});
   CHECK(
       std::get<AdminResult>(*host.reply_to(host.tickets)).text.contains("had forgotten n2 (0000"));
   const auto kept = membership::Roster::decode(host.store.meta.at(ports::Meta::roster));
@@ -421,7 +423,8 @@ TEST_CASE_FIXTURE(Keyed, "the operator learns who has joined with the key of thi
                           .voucher = {},
                           .introducers = membership::Roster::from(roster)->encode(),
                           .address = "host-2:1",
-                          .is_return = true});
+                          .is_return = true,
+                          .is_forced = true});
     CHECK(host.has_noticed("type starling forget 0000000000000005"));
   }
   CHECK_FALSE(host.has_noticed("forget 0000000000000006"));
@@ -454,7 +457,8 @@ TEST_CASE_FIXTURE(Keyed, "a node that returns by invitation assumes a copy under
                         .voucher = {},
                         .introducers = there->encode(),
                         .address = "host-2:1",
-                        .is_return = true});
+                        .is_return = true,
+                        .is_forced = true});
   CHECK(decode_meta_number(host.store.meta.at(ports::Meta::shared_origin)) == 1);
   CHECK(decode_meta_number(host.store.meta.at(ports::Meta::shared_since)) == 0);
 }
