@@ -124,8 +124,9 @@ TEST_CASE("a node changes its key and keeps its id, and each key vouches for the
   const auto first = home.recall();
   auto present = first;
   for (int round = 0; round < 5; ++round) {
-    const auto next = prepare_rotation(home.folder, present).value();
+    REQUIRE(prepare_rotation(home.folder, present));
     CHECK(home.recall().key.hash() == present.key.hash());  // Nothing has changed yet.
+    const auto next = prepare_rotation(home.folder, present).value();
     ports::Batch batch;
     batch.meta.emplace_back(ports::Meta::key, next.key.hash());
     batch.meta.emplace_back(ports::Meta::voucher, next.vouchers);
