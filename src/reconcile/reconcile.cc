@@ -229,7 +229,7 @@ void Reconcile::on_messages_lost(core::NodeId peer, core::Instant now, Effects& 
 }
 
 void Reconcile::leave_to_others(core::NodeId peer, core::Instant now, Effects& effects) {
-  responder_.on_link_down(peer);
+  responder_.close_repairs(effects, peer);
   for (auto& [id, session] : sessions_) {
     if (session->options().peer == peer) session->leave_to_others(now, effects);
   }

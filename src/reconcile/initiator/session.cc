@@ -342,7 +342,10 @@ void Session::leave_to_others(core::Instant now, Effects& effects) {
 
 void Session::end(Outcome outcome, std::string trouble, SendAbort send_abort, core::Instant now,
                   Effects& effects) {
-  if (send_abort == SendAbort::yes && probes_ > 0) say(Abort{options_.id}, now, effects);
+  // The peer's half would not time out while the link carries other messages.
+  const bool is_open_there = outcome == Outcome::refused && (has_walked_all_ || has_used_sketch_);
+  if ((send_abort == SendAbort::yes && probes_ > 0) || is_open_there)
+    say(Abort{options_.id}, now, effects);
   state_ = State::finished;
   outcome_ = outcome;
   stats_.cut = basis_.cut;

@@ -4,6 +4,7 @@
 
 #include "config/limits.h"
 #include "core/limits.h"
+#include "reconcile/reconcile.h"
 #include "unit/reconcile/fixture.h"
 
 namespace starling::reconcile::responder_test {
@@ -125,6 +126,15 @@ TEST_CASE("in a large cluster a node pauses after it has given three copies, but
   for (int copy = 0; copy < 9; ++copy) CHECK(verdict_after(15s) == Verdict::differ);
   for (int copy = 0; copy < 3; ++copy) CHECK(verdict_after(1h) == Verdict::differ);
   CHECK(verdict_after(1h) == Verdict::busy);
+}
+
+TEST_CASE("a peer hears that its repair is left to others, since a busy link has no timeout") {
+  Host host;
+  Reconcile reconcile{{.self = {1}}, host.filled.index(), core::Prng{1}};
+  reconcile.set_local_state(host.local_state, noon, host.effects);
+  REQUIRE(reconcile.on_message(peer, host.probe(), noon, host.effects));
+  reconcile.leave_to_others(peer, noon, host.effects);
+  CHECK(sent<Abort>(host.effects) == std::vector{Abort{session}});
 }
 
 TEST_CASE("an estimate makes a repair count as bulk only until its records can tell") {
