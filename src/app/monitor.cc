@@ -50,8 +50,8 @@ void Monitor::on_time(const views::Measurements& measured, core::Now now) {
     has_listed_ = true;
     conflicts_listed_ = conflicts;
     const auto show = [this](node::LocalReply reply) {
-      auto* const listing = std::get_if<node::ConflictListing>(&reply);
-      if (listing != nullptr) sights_.conflicts = std::move(listing->conflicts);
+      auto* const listing = std::get_if<node::KeptListing>(&reply);
+      if (listing != nullptr) sights_.conflicts = std::move(listing->records);
     };
     callbacks_.submit(node::LocalConflicts{{{}, show}, {}, conflicts_max});
   }

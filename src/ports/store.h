@@ -123,16 +123,22 @@ struct SavedLeaf {
   friend bool operator==(const SavedLeaf&, const SavedLeaf&) = default;
 };
 
-// Two writes of one key that had not seen each other. The later one won; the journal keeps the
-// other.
-struct Conflict {
-  core::Bytes key;
-  core::Record loser;   // Bare if only heads were listed, or if its value could not be read.
-  core::Record winner;  // Bare likewise.
-  core::Hlc found{};    // When this node held both.
-  std::size_t value_bytes = 0;  // Length of the loser's value, listed or not.
+// The lists of records that a node keeps for an operator. They are not replicated.
+enum class KeptList : std::uint8_t {
+  rescue,     // Records that were set aside, in key order. The store never drops one.
+  conflicts,  // The journal of writes that lost to a concurrent write, the newest loser first.
+};
 
-  friend bool operator==(const Conflict&, const Conflict&) = default;
+// An entry of either list. Only the journal has `winner` and `found`. Its records are bare if only
+// heads were listed, or if their values could not be read.
+struct Kept {
+  core::Bytes key;
+  core::Record record;  // Without its value if only heads were listed.
+  core::Record winner{};
+  core::Hlc found{};            // When this node held both.
+  std::size_t value_bytes = 0;  // Length of the value of `record`, listed or not.
+
+  friend bool operator==(const Kept&, const Kept&) = default;
 };
 
 // All changes of one turn of the event loop, applied completely or not at all. Removals are applied
@@ -149,7 +155,7 @@ struct Batch {
   // one written. Drops are applied first.
   std::vector<core::Bytes> rescues_dropped;
   std::vector<KeyedRecord> rescues;
-  std::vector<Conflict> conflicts;  // For the journal, which the store limits in size and age.
+  std::vector<Kept> conflicts;  // For the journal, which the store limits in size and age.
   std::vector<std::pair<Meta, core::Bytes>> meta;
   // Applied in this order: drop all saved leaves, save some, drop some.
   bool drops_all_leaves = false;
@@ -196,9 +202,20 @@ struct Listing {
   std::vector<Listed> corrupt_heads{};  // Of those in `corrupt` whose head is known.
 };
 
-struct ConflictListing {
-  std::vector<Conflict> conflicts;  // The newest loser first.
-  core::Bytes rest;                 // Where to continue; empty: at the end.
+struct KeptListing {
+  std::vector<Kept> records;
+  core::Bytes rest;                    // Where to continue; empty: at the end.
+  std::vector<core::Bytes> corrupt{};  // As in Listing. The journal skips unreadable rows.
+
+  // `listing` has read `range` of the rescue list, forwards.
+  static KeptListing of(Listing listing, const core::Range& range) {
+    KeptListing kept{{}, {}, std::move(listing.corrupt)};
+    if (listing.covered.end < range.end) kept.rest = std::move(listing.covered.end);
+    for (auto& [key, record, bytes] : listing.records) {
+      kept.records.push_back({std::move(key), std::move(record), {}, {}, bytes});
+    }
+    return kept;
+  }
 };
 
 struct Purgeable {
@@ -241,12 +258,10 @@ class Snapshot {
   // index, but at least one, and no record: a record that has become unreadable is listed too.
   virtual core::Result<PurgeListing> list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
                                                     std::size_t entries_max) const = 0;
-  // Blocks. As `list`, for the rescue list.
-  virtual core::Result<Listing> list_rescued(const core::Range& range,
-                                             ListOptions options) const = 0;
-  // Blocks. The journal from `from` on, which is empty or the `rest` of another listing.
-  virtual core::Result<ConflictListing> list_conflicts(core::BytesView from,
-                                                       ListOptions options) const = 0;
+  // Blocks. Lists forwards. The journal is not in key order: there `range.begin` is empty or the
+  // `rest` of another listing, and `range.end` is ignored.
+  virtual core::Result<KeptListing> list_kept(KeptList which, const core::Range& range,
+                                              ListOptions options) const = 0;
 };
 
 // The part of the store that pure code may use.

@@ -22,8 +22,8 @@ void put_big_endian(core::Bytes& out, std::uint64_t number) {
 
 }
 
-core::Bytes conflict_key(const ports::Conflict& conflict) {
-  const auto& [hlc, origin] = conflict.loser.head.stamp;
+core::Bytes conflict_key(const ports::Kept& conflict) {
+  const auto& [hlc, origin] = conflict.record.head.stamp;
   core::Bytes out;
   out.reserve(stamp_bytes + conflict.key.size());
   put_big_endian(out, ~hlc.value);
@@ -31,15 +31,15 @@ core::Bytes conflict_key(const ports::Conflict& conflict) {
   return out += conflict.key;
 }
 
-core::Bytes conflict_value(const ports::Conflict& conflict) {
+core::Bytes conflict_value(const ports::Kept& conflict) {
   const auto winner = core::encode_record(conflict.winner);
   core::Bytes out;
   core::append_little_endian(out, conflict.found.value, number_bytes);
   core::append_little_endian(out, winner.size() | has_generations, row_length_bytes);
-  return out += winner + core::encode_record(conflict.loser);
+  return out += winner + core::encode_record(conflict.record);
 }
 
-std::optional<ports::Conflict> decode_conflict(core::BytesView key, core::BytesView value) {
+std::optional<ports::Kept> decode_conflict(core::BytesView key, core::BytesView value) {
   constexpr auto fixed_bytes = number_bytes + row_length_bytes;
   if (key.size() < stamp_bytes || value.size() <= fixed_bytes) return std::nullopt;
   const auto length = core::from_little_endian(value.substr(number_bytes, row_length_bytes));
@@ -54,11 +54,11 @@ std::optional<ports::Conflict> decode_conflict(core::BytesView key, core::BytesV
   if ((length & has_generations) == 0 && is_former_element(place))
     convert_kept_record(place, *loser);
   const auto bytes = loser->value.size();
-  return ports::Conflict{.key = std::move(place),
-                         .loser = *std::move(loser),
-                         .winner = *std::move(winner),
-                         .found = {found},
-                         .value_bytes = bytes};
+  return ports::Kept{.key = std::move(place),
+                     .record = *std::move(loser),
+                     .winner = *std::move(winner),
+                     .found = {found},
+                     .value_bytes = bytes};
 }
 
 // The first row always fits.
@@ -73,14 +73,14 @@ bool ConflictListingBuilder::add(core::BytesView key, core::BytesView value) {
   auto conflict = decode_conflict(key, value);
   if (!conflict) return true;
   if (options_.want == ports::Want::heads) {
-    for (auto* record : {&conflict->loser, &conflict->winner}) {
+    for (auto* record : {&conflict->record, &conflict->winner}) {
       record->value = {};
       record->is_bare = !record->head.tombstone;
     }
   }
-  bytes_ += key.size() + conflict->loser.value.size() + conflict->winner.value.size() +
+  bytes_ += key.size() + conflict->record.value.size() + conflict->winner.value.size() +
             core::record_header_bytes_max;
-  listing_.conflicts.push_back(*std::move(conflict));
+  listing_.records.push_back(*std::move(conflict));
   return true;
 }
 

@@ -12,10 +12,10 @@
 
 namespace starling::store {
 
-core::Bytes conflict_key(const ports::Conflict& conflict);
-core::Bytes conflict_value(const ports::Conflict& conflict);
+core::Bytes conflict_key(const ports::Kept& conflict);
+core::Bytes conflict_value(const ports::Kept& conflict);
 // None for bytes that the functions above cannot have made.
-std::optional<ports::Conflict> decode_conflict(core::BytesView key, core::BytesView value);
+std::optional<ports::Kept> decode_conflict(core::BytesView key, core::BytesView value);
 
 // Collects rows up to the limits of a listing.
 class ConflictListingBuilder {
@@ -24,11 +24,11 @@ class ConflictListingBuilder {
 
   // False: the row does not fit, and the listing ends before it.
   bool add(core::BytesView key, core::BytesView value);
-  ports::ConflictListing take() { return std::move(listing_); }
+  ports::KeptListing take() { return std::move(listing_); }
 
  private:
   ports::ListOptions options_;
-  ports::ConflictListing listing_;
+  ports::KeptListing listing_;
   std::size_t rows_ = 0;
   std::size_t bytes_ = 0;
 };

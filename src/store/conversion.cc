@@ -81,13 +81,12 @@ class Conversion {
     horizon_ = {core::from_little_endian(fact(ports::Meta::horizon))};
     live_ = core::decode_by_space(fact(ports::Meta::live_records));
     const auto bases = core::all_databases();
-    using ports::Snapshot;
-    walk('0', &Snapshot::list, core::metadata_of(bases), &Conversion::on_metadata);
-    walk('1', &Snapshot::list, core::elements_of(bases), &Conversion::on_element);
-    walk('2', &Snapshot::list, bases, &Conversion::on_base);
+    walk('0', core::metadata_of(bases), &Conversion::on_metadata);
+    walk('1', core::elements_of(bases), &Conversion::on_element);
+    walk('2', bases, &Conversion::on_base);
     // Its base records may become TTL records, which must not be converted again.
-    walk('3', &Snapshot::list_rescued, core::elements_of(bases), &Conversion::on_rescued);
-    walk('4', &Snapshot::list_rescued, bases, &Conversion::on_rescued);
+    walk('3', core::elements_of(bases), &Conversion::on_rescued);
+    walk('4', bases, &Conversion::on_rescued);
     write({});
     return outcome_ ? store_.sync() : outcome_;
   }
@@ -114,16 +113,25 @@ class Conversion {
     return key;
   }
 
-  void walk(char phase, decltype(&ports::Snapshot::list) list, core::Range rest,
-            void (Conversion::*convert)(Group&)) {
+  ports::Listing list_rescued(const core::Range& range, ports::ListOptions options) {
+    auto kept = take(store_.snapshot()->list_kept(ports::KeptList::rescue, range, options));
+    ports::Listing listing{{}, {}, {range.begin, kept.rest.empty() ? range.end : kept.rest}};
+    for (auto& one : kept.records) {
+      listing.records.push_back({std::move(one.key), std::move(one.record), one.value_bytes});
+    }
+    return listing;
+  }
+
+  void walk(char phase, core::Range rest, void (Conversion::*convert)(Group&)) {
     if (cursor_.front() != phase) return;
     rest.begin = std::max(rest.begin, cursor_.substr(1));
     const auto want = convert == &Conversion::on_base ? ports::Want::heads : ports::Want::values;
+    const ports::ListOptions options{want, converted_at_once, core::limits::listing_bytes_max};
     Group group;
     while (outcome_ && !rest.is_empty()) {
       // A snapshot of the whole walk would keep all former records on the disk.
-      auto part = take((*store_.snapshot().*list)(
-          rest, {want, converted_at_once, core::limits::listing_bytes_max}));
+      auto part = convert == &Conversion::on_rescued ? list_rescued(rest, options)
+                                                     : take(store_.snapshot()->list(rest, options));
       if (convert == &Conversion::on_element) drop_corrupt_shares(part.corrupt);
       for (auto& listed : part.records) {
         if (!group.empty() && group_of(group[0].key) != group_of(listed.key)) {

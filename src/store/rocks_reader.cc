@@ -25,14 +25,14 @@ class RocksSnapshot final : public ports::Snapshot {
     return reader_.list(records, range, list_options, instant_);
   }
 
-  core::Result<ports::Listing> list_rescued(const core::Range& range,
-                                            ports::ListOptions list_options) const override {
-    return reader_.list(rescue, range, list_options, instant_);
-  }
-
-  core::Result<ports::ConflictListing> list_conflicts(core::BytesView from,
-                                                      ports::ListOptions options) const override {
-    return reader_.list_conflicts(from, options, instant_);
+  core::Result<ports::KeptListing> list_kept(ports::KeptList which, const core::Range& range,
+                                             ports::ListOptions options) const override {
+    if (which == ports::KeptList::conflicts) {
+      return reader_.list_conflicts(range.begin, options, instant_);
+    }
+    auto listing = reader_.list(rescue, range, options, instant_);
+    if (!listing) return std::unexpected(listing.error());
+    return ports::KeptListing::of(*std::move(listing), range);
   }
 
   core::Result<ports::PurgeListing> list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
@@ -170,7 +170,7 @@ core::Result<ports::PurgeListing> RocksReader::list_purgeable(
   return listing.take(true);
 }
 
-core::Result<ports::ConflictListing> RocksReader::list_conflicts(
+core::Result<ports::KeptListing> RocksReader::list_conflicts(
     core::BytesView from, ports::ListOptions options, const rocksdb::Snapshot* instant) const {
   rocksdb::ReadOptions read_options;
   read_options.snapshot = instant;

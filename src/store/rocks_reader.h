@@ -41,9 +41,8 @@ class RocksReader {
   core::Result<ports::PurgeListing> list_purgeable(PurgeListingBuilder listing,
                                                    const rocksdb::Snapshot* instant) const;
   // Blocks.
-  core::Result<ports::ConflictListing> list_conflicts(core::BytesView from,
-                                                      ports::ListOptions options,
-                                                      const rocksdb::Snapshot* instant) const;
+  core::Result<ports::KeptListing> list_conflicts(core::BytesView from, ports::ListOptions options,
+                                                  const rocksdb::Snapshot* instant) const;
   // Blocks. Visits every entry of the range without filling the cache.
   using Visit = std::function<void(core::BytesView key, core::BytesView value)>;
   core::Result<void> walk(Family family, const core::Range& range, const Visit& visit) const;

@@ -8,7 +8,6 @@
 #include <string_view>
 
 #include "core/hex.h"
-#include "core/siblings.h"
 #include "membership/member_table.h"
 #include "views/catalogue.h"
 #include "views/findings.h"
@@ -298,31 +297,6 @@ std::string survey_json(const node::MetricsReport& report, const MemberNames& na
 
 std::string adopted_json(const node::Adopted& adopted) {
   return dump({{"type", "adopt"}, {"adopted", adopted.was_behind}});
-}
-
-std::string conflict_json(const ports::Conflict& conflict, const MemberNames& names,
-                          const Clocks& now) {
-  const auto& [key, loser, winner, found, value_bytes] = conflict;
-  Json json{{"type", "conflict"}};
-  // An element may have lost against the base record of its key, or against a key of another type.
-  const bool is_element = core::is_element(key);
-  put_key(json, key, names, loser.value);
-  json["lost"] = side_object(key, loser.head, value_bytes, names, now.common);
-  json["won"] =
-      side_object(core::key_for_users(key), winner.head, winner.value.size(), names, now.common);
-  // It was written after the end of its key or field.
-  if (is_element && winner.head.expiry_ms != 0 && !winner.is_bare && winner.value.empty())
-    json["won"]["life_time_only"] = true;
-  if (winner.is_bare) json["won"].erase("bytes");  // Not known here.
-  json["rule"] = winner.head.stamp.hlc == loser.head.stamp.hlc ? "origin" : "hlc";
-  json["kept"] = !is_element && core::stays_as_sibling(winner, loser, {});
-  json["found_age_ms"] = now.wall.ms() - std::min(now.wall.ms(), found.ms());
-  if (!loser.is_bare && !loser.head.tombstone) {
-    put_bytes(json, "value", readable_value(key, loser));
-  }
-  if (!is_element && !winner.is_bare && !winner.head.tombstone)
-    put_bytes(json, "won_value", winner.value);
-  return dump(json);
 }
 
 std::string conflict_summary_json(const ConflictSummary& summary) {

@@ -54,10 +54,6 @@ std::string adopted_json(const node::Adopted& adopted);
 // the member has it. Ages and expiry are those at `now`.
 std::string why_json(const node::WhyReport& report, const MemberNames& names, const Clocks& now);
 
-// A write that lost, with its value if `conflict` has it. Ages are those at `now`.
-std::string conflict_json(const ports::Conflict& conflict, const MemberNames& names,
-                          const Clocks& now);
-
 struct ConflictSummary {
   std::uint64_t shown = 0;
   bool has_more = false;     // The journal has more entries.

@@ -172,7 +172,7 @@ Json conflicts_array(const Sights& sights, const MemberNames& names) {
     Json row = Json::object();
     put_key(row, conflict.key, names);
     row["found_ms"] = conflict.found.ms();
-    row["lost_origin"] = name_in(names, conflict.loser.head.stamp.origin);
+    row["lost_origin"] = name_in(names, conflict.record.head.stamp.origin);
     row["won_origin"] = name_in(names, conflict.winner.head.stamp.origin);
     array.push_back(std::move(row));
   }

@@ -37,7 +37,7 @@ struct Difference {
 
 struct Sights {
   std::map<core::NodeId, Difference> differences;
-  std::vector<ports::Conflict> conflicts;  // The newest first.
+  std::vector<ports::Kept> conflicts;  // The newest first.
   const policy::Enforcer* rules = nullptr;
 };
 

@@ -94,13 +94,13 @@ std::optional<policy::Decision> parse_decision(std::string_view text) {
   return decision;
 }
 
-policy::Decision decision_on(const ports::Conflict& conflict,
+policy::Decision decision_on(const ports::Kept& conflict,
                              const std::optional<core::Bytes>& chosen) {
   policy::Decision decision{
       core::space_of(conflict.key), core::decode_key(conflict.key).value_or(core::Bytes{}), {}};
-  const core::Record* const writes[] = {&conflict.winner, &conflict.loser};
+  const core::Record* const writes[] = {&conflict.winner, &conflict.record};
   const core::ConflictRules rules{{}, combine};
-  const bool has_both = !conflict.winner.is_bare && !conflict.loser.is_bare;
+  const bool has_both = !conflict.winner.is_bare && !conflict.record.is_bare;
   const auto gives = [&](const core::ConflictRule& rule) {
     const auto read = rules.read(rule, writes, 0);
     return read.has_value() == chosen.has_value() && (!read || read->value == *chosen);

@@ -20,8 +20,7 @@ std::optional<policy::Decision> parse_decision(std::string_view text);
 std::string decision_text(const policy::Decision& decision);
 // The rules that would have given `chosen`, or a delete, in this conflict, the most specific first:
 // "union", "merge-json", "max", "min", or "prefer" with the id of a node.
-policy::Decision decision_on(const ports::Conflict& conflict,
-                             const std::optional<core::Bytes>& chosen);
+policy::Decision decision_on(const ports::Kept& conflict, const std::optional<core::Bytes>& chosen);
 
 // All precedents, and advice derived from the decisions of operators.
 std::string precedents_json(const policy::Documents& documents, const node::Status& status,

@@ -86,20 +86,14 @@ ports::PurgeListing list_purgeable(const ports::Store& store, const core::PurgeP
   return *std::move(listing);
 }
 
-ports::Listing list_rescued(const ports::Store& store, const core::Range& range,
-                            ports::ListOptions options) {
-  auto listing = store.snapshot()->list_rescued(range, options);
+ports::KeptListing list_rescued(const ports::Store& store, const core::Range& range,
+                                ports::ListOptions options) {
+  auto listing = store.snapshot()->list_kept(ports::KeptList::rescue, range, options);
   REQUIRE(listing.has_value());
   return *std::move(listing);
 }
 
-std::vector<core::Bytes> keys_of(const ports::PurgeListing& listing) {
-  std::vector<core::Bytes> keys;
-  for (const auto& [key, head] : listing.records) keys.push_back(key);
-  return keys;
-}
-
-std::vector<core::Bytes> keys_of(const ports::Listing& listing) {
+std::vector<core::Bytes> keys_of(const auto& listing) {
   std::vector<core::Bytes> keys;
   for (const auto& listed : listing.records) keys.push_back(listed.key);
   return keys;
@@ -428,8 +422,7 @@ TEST_CASE_TEMPLATE("the conflict journal lists the newest loser first, and each 
   const auto winner = make_value(9, "won");
   const auto lost = [&](const char* key, core::Record loser) {
     const auto bytes = loser.value.size();
-    return ports::Conflict{encode_key(key), std::move(loser), winner, core::Hlc::from_ms(10),
-                           bytes};
+    return ports::Kept{encode_key(key), std::move(loser), winner, core::Hlc::from_ms(10), bytes};
   };
   const std::vector expected{lost("b", make_tombstone(5)), lost("a", make_value(3, "three")),
                              lost("c", make_value(1, make_noise(9000, 1)))};
@@ -438,13 +431,13 @@ TEST_CASE_TEMPLATE("the conflict journal lists the newest loser first, and each 
   REQUIRE(home.store().write(batch).value() == ports::WriteOutcome::written);
   home.restart();
   const auto snapshot = home.store().snapshot();
-  CHECK(snapshot->list_conflicts({}, all_values)->conflicts == expected);
-  const auto first = snapshot->list_conflicts({}, {Want::heads, 2, plenty});
-  REQUIRE(first->conflicts.size() == 2);
-  CHECK(first->conflicts[1].loser.is_bare);
-  CHECK(first->conflicts[1].value_bytes == 5);
-  const auto rest = snapshot->list_conflicts(first->rest, all_values);
-  CHECK(rest->conflicts == std::vector{expected[2]});
+  CHECK(snapshot->list_kept(ports::KeptList::conflicts, {}, all_values)->records == expected);
+  const auto first = snapshot->list_kept(ports::KeptList::conflicts, {}, {Want::heads, 2, plenty});
+  REQUIRE(first->records.size() == 2);
+  CHECK(first->records[1].record.is_bare);
+  CHECK(first->records[1].value_bytes == 5);
+  const auto rest = snapshot->list_kept(ports::KeptList::conflicts, {first->rest, {}}, all_values);
+  CHECK(rest->records == std::vector{expected[2]});
   CHECK(rest->rest.empty());
 }
 
@@ -632,9 +625,9 @@ TEST_CASE_TEMPLATE("the rescue list is separate from the records", Home, MemoryH
   REQUIRE(heads.records.size() == 2);
   CHECK(heads.records[1].record.value.empty());
   CHECK(heads.records[1].value_bytes == 50'000);
-  CHECK(heads.covered.end == encode_key("large") + '\0');
-  CHECK(keys_of(list_rescued(home.store(), {heads.covered.end, core::Bytes{core::keys_end}},
-                             all_heads)) == std::vector{encode_key("small")});
+  CHECK(heads.rest == encode_key("large") + '\0');
+  CHECK(keys_of(list_rescued(home.store(), {heads.rest, core::Bytes{core::keys_end}}, all_heads)) ==
+        std::vector{encode_key("small")});
   // Rescued records are not read or listed as records, and no horizon purges them.
   CHECK(fetch(home.store(), "large").presence == Presence::absent);
   CHECK(keys_of(list(home.store(), core::all_keys(), all_heads)) ==
@@ -650,7 +643,8 @@ TEST_CASE_TEMPLATE("the rescue list is separate from the records", Home, MemoryH
   REQUIRE(keys_of(left) == std::vector{encode_key("large"), encode_key("small")});
   CHECK(left.records[1].record.value == "newer");
   CHECK(*home.store().count_rescued() == 2);
-  CHECK(snapshot->list_rescued(core::all_keys(), all_heads)->records.size() == 3);
+  CHECK(snapshot->list_kept(ports::KeptList::rescue, core::all_keys(), all_heads)->records.size() ==
+        3);
   CHECK(fetch(home.store(), "small").record.value == "another");
 }
 

@@ -294,7 +294,7 @@ class World {
     }
     purging.move_horizon(core::Hlc::from_ms(now_ms() - tick_ms));
     for (const auto& host : hosts_) {
-      for (const auto& lost : host.store.conflicts) view.writes |= bits_of(lost.key, lost.loser);
+      for (const auto& lost : host.store.conflicts) view.writes |= bits_of(lost.key, lost.record);
     }
     require(false, laws.broken_in_the_end(view.writes));
     const std::size_t documents = play_.max_ttl_seconds > 0 ? 1 : 0;

@@ -89,7 +89,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     }
   }
   for (const auto& conflict : batch.conflicts) {
-    const auto& loser = conflict.loser.head.stamp;
+    const auto& loser = conflict.record.head.stamp;
     journaled_.insert({conflict.key, loser});
     if (has_seen({conflict.key, conflict.winner.head.stamp}, loser)) {
       false_ones_.try_emplace({conflict.key, loser}, conflict.winner.head.stamp);

@@ -495,10 +495,12 @@ ports::Listing Host::derived() {
   return listing;
 }
 
-ports::Listing Host::rescued() {
+ports::KeptListing Host::rescued() {
   const store::MemoryStore store{disk_};
   constexpr auto all = std::numeric_limits<std::size_t>::max();
-  return store.snapshot()->list_rescued(core::all_keys(), {ports::Want::values, all, all}).value();
+  return store.snapshot()
+      ->list_kept(ports::KeptList::rescue, core::all_keys(), {ports::Want::values, all, all})
+      .value();
 }
 
 std::set<std::pair<core::Bytes, core::Stamp>> Host::set_aside() {
@@ -508,8 +510,9 @@ std::set<std::pair<core::Bytes, core::Stamp>> Host::set_aside() {
   }
   const store::MemoryStore store{disk_};
   constexpr auto most = std::numeric_limits<std::size_t>::max();
-  const auto journal = store.snapshot()->list_conflicts({}, {ports::Want::heads, most, most});
-  for (const auto& [key, loser, winner, found, bytes] : journal.value().conflicts) {
+  const auto journal =
+      store.snapshot()->list_kept(ports::KeptList::conflicts, {}, {ports::Want::heads, most, most});
+  for (const auto& [key, loser, winner, found, bytes] : journal.value().records) {
     // It has lost to no other write.
     if (winner.head == loser.head) all.insert({key, loser.head.stamp});
   }

@@ -164,7 +164,7 @@ class Host {
   ports::Listing everything();
   // The directory and the orders.
   ports::Listing derived();
-  ports::Listing rescued();
+  ports::KeptListing rescued();
   // By the key that users know: what is on the rescue list, and siblings that were set aside.
   std::set<std::pair<core::Bytes, core::Stamp>> set_aside();
   bool rot(core::BytesView key) { return disk_.corrupt(key); }

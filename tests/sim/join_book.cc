@@ -21,7 +21,7 @@ void JoinBook::on_batch(std::size_t host, const ports::Batch& batch, core::Hlc p
     if (was_held && head.stamp < purged) undone_[{change.key, head.stamp}] = purged;
   }
   for (const auto& conflict : batch.conflicts) {
-    if (conflict.loser.head.tombstone) listed_.insert({conflict.key, conflict.winner.head.stamp});
+    if (conflict.record.head.tombstone) listed_.insert({conflict.key, conflict.winner.head.stamp});
   }
 }
 

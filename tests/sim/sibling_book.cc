@@ -79,7 +79,7 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
   for (const auto& removal : batch.removals) held.erase(removal.key);
   for (const auto& conflict : batch.conflicts) {
     if (is_ruled(conflict.key))
-      journaled_[{conflict.key, conflict.loser.head.stamp}] = conflict.winner.head.stamp;
+      journaled_[{conflict.key, conflict.record.head.stamp}] = conflict.winner.head.stamp;
   }
   for (const auto& change : batch.records) {
     const core::Bytes key{core::key_for_users(change.key)};

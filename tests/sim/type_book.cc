@@ -354,15 +354,15 @@ void TypeBook::on_own_record(Entry& entry, const Piece& piece) {
   entry.stamp = head.stamp;
 }
 
-void TypeBook::on_conflict(const ports::Conflict& conflict) {
+void TypeBook::on_conflict(const ports::Kept& conflict) {
   const auto found = keys_.find(core::key_for_users(conflict.key));
   if (found == keys_.end()) return;
-  const Loser loser{conflict.key, conflict.loser.head.stamp};
+  const Loser loser{conflict.key, conflict.record.head.stamp};
   for (auto& entry : found->second.entries)
-    entry.is_journaled |= is_in(entry, conflict.key, conflict.loser);
+    entry.is_journaled |= is_in(entry, conflict.key, conflict.record);
   const auto& entries = found->second.entries;
   const auto lost = std::ranges::find_if(entries, [&](const Entry& entry) {
-    return entry.act == Act::put && is_in(entry, conflict.key, conflict.loser);
+    return entry.act == Act::put && is_in(entry, conflict.key, conflict.record);
   });
   const auto won = std::ranges::find(entries, conflict.winner.head.stamp, &Entry::stamp);
   // A winner without a hash stands for the type that hides the others.

@@ -204,7 +204,7 @@ class TypeBook {
 
   void on_record(std::size_t host, std::uint64_t batch, const ports::RecordChange& change);
   void on_own_record(Entry& entry, const Piece& piece);
-  void on_conflict(const ports::Conflict& conflict);
+  void on_conflict(const ports::Kept& conflict);
   void check_staying(std::size_t host, Key& key);
   void note_knowledge(Key& key, Entry& command);
   bool has_all_commands(std::size_t host, const Key& key) const;

@@ -202,7 +202,7 @@ void World::start(std::size_t host) {
 // A host whose clock was far ahead sets records aside before its node starts.
 void World::note_set_aside(std::size_t host) {
   const auto held = contents_of(host);
-  for (const auto& [key, record, bytes] : hosts_[host]->rescued().records) {
+  for (const auto& [key, record, winner, found, bytes] : hosts_[host]->rescued().records) {
     typed_.book().on_set_aside(host, key, record);
     if (held.contains(key)) continue;
     if (!holdings_.on_set_aside(book_of(host), key, Rank{record.head})) continue;
@@ -971,7 +971,7 @@ void World::log_records(std::size_t host, const ports::Batch& changes) {
   for (const auto& one : changes.records)
     log(one.is_ours ? "writes" : "takes", one.key, one.after.head);
   for (const auto& [key, record] : changes.rescues) log("sets aside", key, record.head);
-  for (const auto& one : changes.conflicts) log("journals", one.key, one.loser.head);
+  for (const auto& one : changes.conflicts) log("journals", one.key, one.record.head);
 }
 
 void World::on_batch(std::size_t host, const ports::Batch& everything) {

@@ -30,7 +30,7 @@ class FakeStore final : public ports::StoreView {
 
   std::map<core::Bytes, core::Record> records;
   std::map<core::Bytes, core::Record> rescued;
-  std::vector<ports::Conflict> conflicts;  // In order of writing.
+  std::vector<ports::Kept> conflicts;  // In order of writing.
   std::map<ports::Meta, core::Bytes> meta;
   std::map<core::Bytes, core::Bytes> leaves;
   std::set<core::Bytes> evicted;

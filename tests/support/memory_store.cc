@@ -87,15 +87,13 @@ class MemorySnapshot final : public ports::Snapshot {
     return store::list(records_, range, options);
   }
 
-  core::Result<ports::Listing> list_rescued(const core::Range& range,
-                                            ports::ListOptions options) const override {
-    return store::list(rescued_, range, options);
-  }
-
-  core::Result<ports::ConflictListing> list_conflicts(core::BytesView from,
-                                                      ports::ListOptions options) const override {
+  core::Result<ports::KeptListing> list_kept(ports::KeptList which, const core::Range& range,
+                                             ports::ListOptions options) const override {
+    if (which == ports::KeptList::rescue) {
+      return ports::KeptListing::of(store::list(rescued_, range, options), range);
+    }
     ConflictListingBuilder listing{options};
-    conflicts_.walk(from,
+    conflicts_.walk(range.begin,
                     [&](const auto& key, const auto& value) { return listing.add(key, value); });
     return listing.take();
   }

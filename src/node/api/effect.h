@@ -52,10 +52,9 @@ struct DropLink {
 
 // Requests to the store.
 using replica::FetchRecords;
-using replica::ListConflicts;
+using replica::ListKept;
 using replica::ListPurgeable;
 using replica::ListRange;
-using replica::ListRescued;
 using replica::SyncStore;
 using replica::WriteBatch;
 
@@ -117,8 +116,8 @@ struct Reply {
 
 using Effect =
     std::variant<SendDatagram, SendFrame, Dial, Undial, SendBeacon, DropLink, WriteBatch, SyncStore,
-                 FetchRecords, ListRange, ListPurgeable, ListRescued, ListConflicts, RestartProcess,
-                 KeyInForce, Reply, AnswersDue, Published, KeysChanged, core::Notice>;
+                 FetchRecords, ListRange, ListPurgeable, ListKept, RestartProcess, KeyInForce,
+                 Reply, AnswersDue, Published, KeysChanged, core::Notice>;
 using Effects = std::vector<Effect>;
 
 }

@@ -73,7 +73,7 @@ struct Scanned {
   std::uint64_t cursor = 0;
   std::size_t looked_at = 0;  // Records read, deleted ones included.
 };
-using ports::ConflictListing;
+using ports::KeptListing;
 using replica::Verified;
 struct Done {};
 // The result of an operator's command, as a sentence.
@@ -112,7 +112,7 @@ struct RescueChunk {
 
 using LocalReply =
     std::variant<Answer, Refused, Scanned, diff::Page, WhyReport, Holders, Done, AdminResult,
-                 Adopted, RescueChunk, ConflictListing, Verified, Ran, MetricsReport>;
+                 Adopted, RescueChunk, KeptListing, Verified, Ran, MetricsReport>;
 
 // Takes an answer of the node. Some calls are answered several times.
 using OnReply = std::function<void(LocalReply)>;
@@ -310,7 +310,7 @@ struct LocalSurvey {
   ReplyTo reply_to;
 };
 
-// Lists the conflict journal, the newest loser first. Answered by one ConflictListing, which names
+// Lists the conflict journal, the newest loser first. Answered by one KeptListing, which names
 // the rest.
 struct LocalConflicts {
   ReplyTo reply_to;

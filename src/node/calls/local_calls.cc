@@ -409,14 +409,11 @@ void LocalCalls::on_conflicts(LocalConflicts call) {
   const ports::ListOptions limits{call.want,
                                   std::min(call.records_max, core::limits::scan_records_max),
                                   core::limits::listing_bytes_max};
-  // After the batch is written, so that the listing has everything that clients have seen.
-  out_.after_written([this, call = std::move(call), limits]() mutable {
-    out_.at_once(ListConflicts{std::move(call.from), limits,
-                               [this, answer = call.reply_to.answer](ConflictListing listing) {
-                                 --scans_;
-                                 out_.at_once(Reply{answer, std::move(listing)});
-                               }});
-  });
+  auto done = [this, answer = call.reply_to.answer](KeptListing listing) {
+    --scans_;
+    out_.at_once(Reply{answer, std::move(listing)});
+  };
+  shared_.read_kept({ports::KeptList::conflicts, {call.from, {}}, limits, std::move(done)});
 }
 
 void LocalCalls::on_verify(LocalVerify call) {

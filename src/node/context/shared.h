@@ -63,6 +63,13 @@ struct Shared {
     out.at_once(Reply{reply_to.answer, Refused{why, replica.writer.amount_of(why)}});
   }
 
+  // The node's only reader of the rescue list and the conflict journal. It waits until the batch is
+  // written, so that the listing has all entries made so far.
+  void read_kept(ListKept request) {
+    out.after_written(
+        [this, request = std::move(request)]() mutable { out.at_once(std::move(request)); });
+  }
+
   const NodeOptions options;
   gossip::RumourLog rumours;  // Own writes, until every peer has acknowledged or declined them.
   Counters counters;

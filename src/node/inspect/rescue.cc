@@ -42,16 +42,14 @@ void Rescue::begin(LocalRescue call) {
   const auto number = ++jobs_begun_;
   const auto range = call.range;
   jobs_.emplace(number, Job{std::move(call), version()});
-  // After the batch is written, so that the snapshot holds all records set aside so far. perform()
-  // notices records that are set aside later.
-  out_.after_written([this, number, range, options] {
-    out_.at_once(ListRescued{range, options, [this, number](ports::Listing listing) {
-                               auto job = jobs_.extract(number);
-                               if (job.empty()) return;
-                               job.mapped().listing = std::move(listing);
-                               on_listed(std::move(job.mapped()));
-                             }});
-  });
+  auto done = [this, number](KeptListing listing) {
+    auto job = jobs_.extract(number);
+    if (job.empty()) return;
+    job.mapped().listing = std::move(listing);
+    on_listed(std::move(job.mapped()));
+  };
+  // perform() notices records that are set aside after this listing.
+  shared_.read_kept({ports::KeptList::rescue, range, options, std::move(done)});
 }
 
 void Rescue::on_listed(Job job) {
@@ -106,7 +104,8 @@ void Rescue::answer(Job job) {
   auto& [entries, rest, left] = job.chunk;
   const auto& records = job.listing.records;
   const bool is_done = entries.size() == records.size();
-  rest = {is_done ? job.listing.covered.end : records[entries.size()].key, call.range.end};
+  const auto& listed_end = job.listing.rest.empty() ? call.range.end : job.listing.rest;
+  rest = {is_done ? listed_end : records[entries.size()].key, call.range.end};
   for (auto& key : job.listing.corrupt) {
     if (key >= rest.begin) continue;
     const bool discards = call.act == LocalRescue::Act::discard && is_done;
@@ -123,7 +122,7 @@ void Rescue::answer(Job job) {
   }
 }
 
-std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Listed& listed,
+std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kept& listed,
                                           replica::Lacks& lacks) {
   RescueEntry entry{.key = listed.key, .rescued = listed.record.head, .bytes = listed.value_bytes};
   auto& transaction = replica_.transaction;
@@ -162,7 +161,7 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Lis
 }
 
 // The rescued share without the increments that the cluster counts, or has counted.
-core::Record Rescue::uncounted_part_of(const ports::Listed& listed) {
+core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
   const auto key = core::split_element(listed.key);
   auto record = listed.record;
   if (!types::is_well_formed(key, record)) return record;
@@ -214,7 +213,7 @@ RescueOutcome Rescue::judge(const RescueEntry& entry) {
 }
 
 // Gives the record a new stamp.
-RescueOutcome Rescue::write(const ports::Listed& listed) {
+RescueOutcome Rescue::write(const ports::Kept& listed) {
   if (core::is_element(listed.key)) return write_element(listed);
   auto& transaction = replica_.transaction;
   auto& collection = transaction.collection(listed.key);
@@ -231,7 +230,7 @@ RescueOutcome Rescue::write(const ports::Listed& listed) {
   return RescueOutcome::written;
 }
 
-RescueOutcome Rescue::write_element(const ports::Listed& listed) {
+RescueOutcome Rescue::write_element(const ports::Kept& listed) {
   auto& transaction = replica_.transaction;
   const auto key = core::split_element(listed.key);
   if (!types::is_well_formed(key, listed.record)) return RescueOutcome::corrupt;
@@ -270,14 +269,12 @@ void Rescue::drop(const core::Bytes& key) {
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {
   if (storage_.records.rescued() == 0 || looks_ >= limits::rescue_jobs_max) return done(false);
   ++looks_;
-  out_.after_written([this, range = range_of_key(key), done = std::move(done)]() mutable {
-    out_.at_once(ListRescued{range,
-                             {ports::Want::heads, 1, core::limits::listing_bytes_max},
-                             [this, done = std::move(done)](const ports::Listing& listing) mutable {
-                               --looks_;
-                               done(!listing.records.empty() || !listing.corrupt.empty());
-                             }});
-  });
+  auto look = [this, done = std::move(done)](const KeptListing& listing) mutable {
+    --looks_;
+    done(!listing.records.empty() || !listing.corrupt.empty());
+  };
+  const ports::ListOptions options{ports::Want::heads, 1, core::limits::listing_bytes_max};
+  shared_.read_kept({ports::KeptList::rescue, range_of_key(key), options, std::move(look)});
 }
 
 void Rescue::on_client_gone(ClientId client) {

@@ -43,7 +43,7 @@ class Rescue {
   struct Job {
     LocalRescue call;
     std::uint64_t version;  // The version() of the list that this job has seen.
-    ports::Listing listing{};
+    ports::KeptListing listing{};
     RescueChunk chunk{};  // Has an entry for each record that is done.
     // The keys and ranges that the next record has waited for.
     std::vector<core::Bytes> keys{};
@@ -58,12 +58,12 @@ class Rescue {
   void wait_for(replica::Lacks lacks, Job job);
   void answer(Job job);
   // Returns none if the transaction lacked something; `lacks` then says what.
-  std::optional<RescueEntry> act_on(LocalRescue::Act act, const ports::Listed& listed,
+  std::optional<RescueEntry> act_on(LocalRescue::Act act, const ports::Kept& listed,
                                     replica::Lacks& lacks);
   RescueOutcome judge(const RescueEntry& entry);
-  RescueOutcome write(const ports::Listed& listed);
-  RescueOutcome write_element(const ports::Listed& listed);
-  core::Record uncounted_part_of(const ports::Listed& listed);
+  RescueOutcome write(const ports::Kept& listed);
+  RescueOutcome write_element(const ports::Kept& listed);
+  core::Record uncounted_part_of(const ports::Kept& listed);
   void drop(const core::Bytes& key);
   void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.reply_to, why); }
 

@@ -353,8 +353,8 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_no_con
     writer_.keep_context(key, stored.record);
   }
   if (journals_loser) {
-    ports::Conflict conflict{key, loser, winner, clock_.expiry_now(), loser.value.size()};
-    if (!is_found) conflict.loser.is_bare = true;
+    ports::Kept conflict{key, loser, winner, clock_.expiry_now(), loser.value.size()};
+    if (!is_found) conflict.record.is_bare = true;
     if ((wins ? record.value.size() : stored.value_bytes()) > limits::conflict_winner_bytes_max) {
       conflict.winner.value = {};
       conflict.winner.is_bare = true;
@@ -458,12 +458,12 @@ void Merger::remove_replaced(const core::Record& record, const std::vector<core:
     if (!core::replaces(record, stored.record.head.stamp)) continue;
     if (stored.presence == ports::Presence::found &&
         may_be_unseen(storage_.stability, record, stored.record.head.stamp)) {
-      ports::Conflict conflict{core::Bytes{core::key_for_users(key)},
-                               stored.record,
-                               {record.head, {}, true},
-                               clock_.expiry_now(),
-                               stored.value_bytes()};
-      conflict.loser.is_bare = stored.bytes_left_out > 0;
+      ports::Kept conflict{core::Bytes{core::key_for_users(key)},
+                           stored.record,
+                           {record.head, {}, true},
+                           clock_.expiry_now(),
+                           stored.value_bytes()};
+      conflict.record.is_bare = stored.bytes_left_out > 0;
       records.journal(std::move(conflict));
       ++storage_.counters.conflicts;
     }

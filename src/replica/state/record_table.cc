@@ -308,9 +308,9 @@ void RecordTable::drop_rescued(const core::Bytes& key) {
   if (rescued_ > 0) --rescued_;
 }
 
-void RecordTable::journal(ports::Conflict conflict) {
-  batch_.bytes += conflict.key.size() + conflict.loser.value.size() + conflict.winner.value.size() +
-                  2 * core::record_header_bytes_max;
+void RecordTable::journal(ports::Kept conflict) {
+  batch_.bytes += conflict.key.size() + conflict.record.value.size() +
+                  conflict.winner.value.size() + 2 * core::record_header_bytes_max;
   batch_.conflicts.push_back(std::move(conflict));
 }
 

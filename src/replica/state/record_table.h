@@ -120,7 +120,7 @@ class RecordTable {
   void rescue(const core::Bytes& key, core::Record record);
   void drop_rescued(const core::Bytes& key);
   // The conflict journal is local, too.
-  void journal(ports::Conflict conflict);
+  void journal(ports::Kept conflict);
   // The stored bytes are unreadable: removes the key from the index, so that a peer's copy is
   // taken. `head` holds what could be read. False if this was known already.
   bool on_corrupt(const core::Bytes& key, const core::RecordHead& head);

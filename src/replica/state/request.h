@@ -58,25 +58,17 @@ struct ListPurgeable {
     return from.list_purgeable(after, up_to, entries_max);
   }
 };
-struct ListRescued {
+struct ListKept {
+  ports::KeptList list;
   core::Range range;
   ports::ListOptions options;
-  std::move_only_function<void(ports::Listing)> done{};
+  std::move_only_function<void(ports::KeptListing)> done{};
 
-  auto read(const ports::Snapshot& from) const { return from.list_rescued(range, options); }
-};
-struct ListConflicts {
-  core::Bytes from;
-  ports::ListOptions options;
-  std::move_only_function<void(ports::ConflictListing)> done{};
-
-  auto read(const ports::Snapshot& snapshot) const {
-    return snapshot.list_conflicts(from, options);
-  }
+  auto read(const ports::Snapshot& from) const { return from.list_kept(list, range, options); }
 };
 
 using Request = std::variant<WriteBatch, SyncStore, FetchRecords, ListRange, ListPurgeable,
-                             ListRescued, ListConflicts, core::Notice>;
+                             ListKept, core::Notice>;
 using Requests = std::vector<Request>;
 
 // Written and Synced carry the number of their request.

@@ -143,7 +143,7 @@ class Transaction {
   // None: removes the entry.
   void set_derived(core::BytesView key, std::optional<core::Bytes> value,
                    Known known = Known::nothing);
-  void journal(ports::Conflict conflict) { conflicts_.push_back(std::move(conflict)); }
+  void journal(ports::Kept conflict) { conflicts_.push_back(std::move(conflict)); }
 
  private:
   friend class Collection;
@@ -212,7 +212,7 @@ class Transaction {
   std::uint64_t rows_to_clear_ = 0;  // The remainder of limits::cleared_at_once_max.
   std::vector<core::Bytes> being_cleared_;
   core::BySpace bases_added_{};
-  std::vector<ports::Conflict> conflicts_;
+  std::vector<ports::Kept> conflicts_;
   std::map<core::BytesView, std::unique_ptr<Collection>> collections_;  // By their own keys.
 };
 

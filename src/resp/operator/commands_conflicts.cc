@@ -23,7 +23,7 @@
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 #include "views/combine.h"
-#include "views/json.h"
+#include "views/kept_json.h"
 #include "views/precedent_json.h"
 
 namespace starling::resp::commands {
@@ -42,7 +42,7 @@ struct ConflictOptions {
 };
 
 // The record of the element with `value`, as a user has typed it. None: it takes no such value.
-std::optional<core::Record> element_with(const ports::Conflict& lost, core::BytesView name,
+std::optional<core::Record> element_with(const ports::Kept& lost, core::BytesView name,
                                          core::BytesView value) {
   const auto key = core::split_element(lost.key);
   if (key.is_share || key.kind == core::Kind::member) return std::nullopt;
@@ -52,19 +52,27 @@ std::optional<core::Record> element_with(const ports::Conflict& lost, core::Byte
     if (!score) return std::nullopt;
     payload = types::encode_score(*score);
   }
-  const auto& stamp = lost.loser.head.stamp;
-  auto generation = types::split_value(key, lost.loser.value).generation;
+  const auto& stamp = lost.record.head.stamp;
+  auto generation = types::split_value(key, lost.record.value).generation;
   if (generation == core::Generation{}) generation.id.hlc = stamp.hlc;  // The loser has no value.
   return core::Record{{.stamp = stamp, .expiry_ms = generation.deadline_ms},
                       types::element_value(generation, name, payload)};
 }
 
-// Returns why the element was not written; empty: it was.
-core::Bytes restore_element(node::RecordAccess& records, const ports::Conflict& lost) {
+// Returns why the record was not written; empty: it was.
+core::Bytes restore_lost(node::RecordAccess& records, const ports::Kept& lost) {
+  if (!core::is_element(lost.key)) {
+    if (lost.record.head.tombstone) {
+      records.erase(lost.key);
+    } else {
+      records.put(lost.key, lost.record.value, lost.record.head.expiry_ms);
+    }
+    return {};
+  }
   const auto base = core::key_for_users(lost.key);
   std::optional<core::Record> string;
   if (const auto* found = core::is_share(lost.key) ? records.get(base) : nullptr) string = *found;
-  switch (replica::rewrite(records.collection(base), lost.key, lost.loser,
+  switch (replica::rewrite(records.collection(base), lost.key, lost.record,
                            string ? &*string : nullptr)) {
     case replica::Rewritten::other_type:
       return "the key has another type now; delete it first";
@@ -91,7 +99,7 @@ class ConflictsOperation final : public AskingOperation {
   }
 
   void ask() override {
-    if (lost_) return core::is_element(lost_->key) ? restore_of_element() : restore();
+    if (lost_) return restore();
     // With a filter a few more than wanted may be shown, so that a step need not stop at a single
     // row.
     constexpr std::size_t rows_min = 256;
@@ -112,9 +120,9 @@ class ConflictsOperation final : public AskingOperation {
                              views::decision_text(*decision_));
       return finish(reply);
     }
-    auto* listing = std::get_if<node::ConflictListing>(&answer);
+    auto* listing = std::get_if<node::KeptListing>(&answer);
     if (listing == nullptr) return fail(reply, trouble_of(answer));
-    for (auto& conflict : listing->conflicts) {
+    for (auto& conflict : listing->records) {
       if (!is_meant(conflict.key) || conflict.found < since_) continue;
       if (options_.precedent && !would_change(conflict)) continue;
       lines_.push_back(views::conflict_json(conflict, names_, clocks()));
@@ -142,13 +150,13 @@ class ConflictsOperation final : public AskingOperation {
   }
 
   // Whether the key would have read differently under the precedent.
-  bool would_change(const ports::Conflict& conflict) {
-    if (conflict.winner.is_bare || conflict.loser.is_bare) {
+  bool would_change(const ports::Kept& conflict) {
+    if (conflict.winner.is_bare || conflict.record.is_bare) {
       ++summary_.unknown;
       return false;
     }
     ++summary_.tested;
-    const core::Record* const writes[] = {&conflict.winner, &conflict.loser};
+    const core::Record* const writes[] = {&conflict.winner, &conflict.record};
     const auto* const rule = rules_.rule_for(conflict.key);
     const auto read = [&](const core::ConflictRule& one) {
       if (one.kind == core::ConflictRule::Kind::latest) {
@@ -163,7 +171,7 @@ class ConflictsOperation final : public AskingOperation {
 
   bool may_restore() {
     if (options_.value) return !core::is_element(lost_->key) || take_value_of_element();
-    const auto& loser = lost_->loser;
+    const auto& loser = lost_->record;
     if (loser.is_bare) summary_.trouble = "the lost value could not be read when it was lost";
     if (!loser.head.tombstone && loser.head.is_expired(now().ms())) {
       summary_.trouble = "the lost value has expired";
@@ -176,57 +184,43 @@ class ConflictsOperation final : public AskingOperation {
 
   bool is_loser_well_formed() const {
     return !core::is_element(lost_->key) ||
-           types::is_well_formed(core::split_element(lost_->key), lost_->loser);
+           types::is_well_formed(core::split_element(lost_->key), lost_->record);
   }
 
   bool take_value_of_element() {
     const auto name = options_.element.value_or(
-        types::name_of(core::split_element(lost_->key), lost_->loser.value));
+        types::name_of(core::split_element(lost_->key), lost_->record.value));
     const auto record = element_with(*lost_, name, *options_.value);
-    if (record) lost_->loser = *record;
+    if (record) lost_->record = *record;
     if (record && is_loser_well_formed()) return true;
     summary_.trouble = "only a field takes another value, and a member of a sorted set a score";
     return false;
   }
 
-  node::LocalCall call_for(core::BytesView base, ports::Want want) const {
+  void restore() {
+    const bool is_element = core::is_element(lost_->key);
+    if (!is_element) choose_string();
     node::LocalCall call;
     call.reply_to = reply_to_;
     call.is_write = true;
     call.may_run_again = true;
     call.ack = ack_;
-    call.keys = {core::Bytes{base}};
-    call.want = want;
-    return call;
-  }
-
-  void restore_of_element() {
-    auto call = call_for(core::key_for_users(lost_->key), ports::Want::values);
+    call.keys = {core::Bytes{core::key_for_users(lost_->key)}};
+    call.want = is_element ? ports::Want::values : ports::Want::heads;
     call.body = [lost = *std::move(lost_)](node::RecordAccess& records) {
-      return restore_element(records, lost);
+      return restore_lost(records, lost);
     };
     service_.world.submit(std::move(call));
   }
 
-  void restore() {
-    auto& loser = lost_->loser;
+  void choose_string() {
+    auto& loser = lost_->record;
     auto chosen = options_.value;
     if (!chosen && !loser.head.tombstone) chosen = loser.value;
     decision_ = views::decision_on(*lost_, chosen);
     if (loser.head.tombstone) loser.head.expiry_ms = 0;  // That of the key's elements.
     loser.head.tombstone = !chosen;
     loser.value = chosen.value_or(core::Bytes{});
-    auto call = call_for(lost_->key, ports::Want::heads);
-    call.body = [lost = *std::move(lost_)](node::RecordAccess& records) {
-      const auto& [head, value, is_bare, context] = lost.loser;
-      if (head.tombstone) {
-        records.erase(lost.key);
-      } else {
-        records.put(lost.key, value, head.expiry_ms);
-      }
-      return core::Bytes{};
-    };
-    service_.world.submit(std::move(call));
   }
 
   Step finish(Reply& reply) {
@@ -248,7 +242,7 @@ class ConflictsOperation final : public AskingOperation {
   std::size_t bytes_ = 0;
   core::Bytes from_;
   core::Hlc since_;
-  std::optional<ports::Conflict> lost_;       // To be written again.
+  std::optional<ports::Kept> lost_;           // To be written again.
   std::optional<policy::Decision> decision_;  // None for an element: rules are for strings.
 };
 

@@ -16,7 +16,7 @@
 #include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
-#include "views/rescue_json.h"
+#include "views/kept_json.h"
 
 namespace starling::resp::commands {
 namespace {

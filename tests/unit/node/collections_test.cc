@@ -153,7 +153,7 @@ TEST_CASE("DEL ends the earlier fields, and the journal has those that it had no
   REQUIRE(!hosts.a.store.conflicts.empty());
   for (auto* host : {&hosts.a, &hosts.b}) {
     for (const auto& conflict : host->store.conflicts)
-      CHECK(conflict.loser.value.substr(core::generation_bytes_min) == "2");
+      CHECK(conflict.record.value.substr(core::generation_bytes_min) == "2");
   }
   hdel(hosts.a, "later");
   hosts.expect_empty_stores();
@@ -492,7 +492,7 @@ TEST_CASE("each string that another type hides is in the journal") {
     hset(hosts.then(hosts.b), text, "1");
     hosts.rejoin();
     CHECK(std::ranges::any_of(hosts.a.store.conflicts,
-                              [&](const auto& one) { return one.loser.value == text; }));
+                              [&](const auto& one) { return one.record.value == text; }));
   }
 }
 

@@ -119,14 +119,14 @@ void FakeHost::fetch_now(FetchRecords& fetch) {
   answer(fetch, std::move(found));
 }
 
-void FakeHost::list_rescued_now(ListRescued& effect) {
+void FakeHost::list_rescued_now(ListKept& effect) {
   auto listing = store.list(store.rescued, effect.range, effect.options);
   std::erase_if(listing.records, [&](const ports::Listed& listed) {
     if (!store.corrupt_rescued.contains(listed.key)) return false;
     listing.corrupt.push_back(listed.key);
     return true;
   });
-  answer(effect, std::move(listing));
+  answer(effect, ports::KeptListing::of(std::move(listing), effect.range));
 }
 
 void FakeHost::write_now(const WriteBatch& batch) {
@@ -181,16 +181,14 @@ void FakeHost::perform(ListPurgeable& effect) {
   answer(effect, store.list_purgeable(effect.after, effect.up_to, effect.entries_max));
 }
 
-void FakeHost::perform(ListRescued& effect) {
-  if (answers_rescue_listings) {
+void FakeHost::perform(ListKept& effect) {
+  if (effect.list == ports::KeptList::conflicts) {
+    answer(effect, ports::KeptListing{store.conflicts, {}});
+  } else if (answers_rescue_listings) {
     list_rescued_now(effect);
   } else {
     unlisted.push_back(std::move(effect));
   }
-}
-
-void FakeHost::perform(ListConflicts& effect) {
-  answer(effect, ports::ConflictListing{store.conflicts, {}});
 }
 
 core::Bytes answer(const std::optional<LocalReply>& reply) {

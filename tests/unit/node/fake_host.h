@@ -53,7 +53,7 @@ class FakeHost {
   bool has_noticed(std::string_view text) const;
 
   void fetch_now(FetchRecords& fetch);
-  void list_rescued_now(ListRescued& effect);
+  void list_rescued_now(ListKept& effect);
   // Gives the node what a request has read.
   template <typename Request, typename Found>
   void answer(Request& request, Found found) {
@@ -91,7 +91,7 @@ class FakeHost {
   bool answers_listings = true;
   std::deque<ListRange> unlisted_ranges;
   bool answers_rescue_listings = true;
-  std::deque<ListRescued> unlisted;
+  std::deque<ListKept> unlisted;
   std::uint64_t tickets = 0;
 
  private:
@@ -113,8 +113,7 @@ class FakeHost {
   void perform(FetchRecords& effect);
   void perform(ListRange& effect);
   void perform(ListPurgeable& effect);
-  void perform(ListRescued& effect);
-  void perform(ListConflicts& effect);
+  void perform(ListKept& effect);
 };
 
 core::Bytes answer(const std::optional<LocalReply>& reply);

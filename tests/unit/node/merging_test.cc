@@ -148,7 +148,7 @@ TEST_CASE("what a process with a copy of the store replaces under the same id is
   hear(host, theirs);
   CHECK(answer(host.get("k")) == "theirs");
   REQUIRE(journal.size() == 1);
-  CHECK(journal[0].loser == ours);
+  CHECK(journal[0].record == ours);
 }
 
 TEST_CASE("the same after this node has taken a new id, and only for what it wrote as a copy") {

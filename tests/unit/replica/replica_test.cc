@@ -223,7 +223,7 @@ TEST_CASE("the loser of a conflict is in the journal with its value, whichever a
   }
   REQUIRE(journal.size() == 1);
   CHECK(journal[0].key == the_key);
-  CHECK(journal[0].loser == early);
+  CHECK(journal[0].record == early);
   CHECK(journal[0].winner == late);
   CHECK(bare.replica.storage.counters.conflicts == 1);
   CHECK(bare.store.records.at(the_key).value == "late");
@@ -248,8 +248,8 @@ TEST_CASE("a corrupt loser is in the journal without its value") {
   bare.store.corrupt.insert(the_key);
   bare.merge_rumour(late);
   REQUIRE(journal.size() == 1);
-  CHECK(journal[0].loser.head == early.head);
-  CHECK(journal[0].loser.is_bare);
+  CHECK(journal[0].record.head == early.head);
+  CHECK(journal[0].record.is_bare);
 }
 
 TEST_CASE("the TTL of a value from below the horizon can still change") {

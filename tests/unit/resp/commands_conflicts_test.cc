@@ -10,7 +10,7 @@ namespace {
 using testing::FakeServer;
 using testing::noon_ms;
 
-ports::Conflict lost(const char* key, core::Bytes value, std::uint64_t age_ms = 1000) {
+ports::Kept lost(const char* key, core::Bytes value, std::uint64_t age_ms = 1000) {
   const auto found = core::Hlc::from_ms(noon_ms - age_ms);
   const auto bytes = value.size();
   return {core::encode_key(key),
@@ -26,9 +26,9 @@ TEST_CASE("LIST shows what matches, and the cursor of the rest") {
   FakeServer server;
   constexpr std::uint64_t week_ms = 7 * 24 * 3'600'000;
   server.node.journal = {
-      node::ConflictListing{{lost("cart:1", "a"), lost("cfg", "b"), lost("cart:2", "c", 90'000),
-                             lost("cart:3", "d", week_ms + 1)},
-                            "more"}};
+      node::KeptListing{{lost("cart:1", "a"), lost("cfg", "b"), lost("cart:2", "c", 90'000),
+                         lost("cart:3", "d", week_ms + 1)},
+                        "more"}};
   const auto said = server.ask_words({"STARLING", "CONFLICTS", "LIST", "PREFIX", "cart:", "SINCE",
                                       std::to_string(noon_ms - 60'000), "COUNT", "1"});
   CHECK(said.starts_with("*3\r\n"));
@@ -36,7 +36,7 @@ TEST_CASE("LIST shows what matches, and the cursor of the rest") {
   CHECK_FALSE(has(said, "cart:2"));
   CHECK(has(said, "\"more\":true"));
   CHECK(said.ends_with("$4\r\nmore\r\n"));
-  server.node.journal = {node::ConflictListing{{lost("cart:3", "d", week_ms + 1)}, {}}};
+  server.node.journal = {node::KeptListing{{lost("cart:3", "d", week_ms + 1)}, {}}};
   CHECK_FALSE(has(server.ask("STARLING CONFLICTS LIST AFTER more"), "cart:3"));
   CHECK(server.node.asked_conflicts.back().from == "more");
 }
@@ -44,26 +44,26 @@ TEST_CASE("LIST shows what matches, and the cursor of the rest") {
 TEST_CASE("SHOW adds the value, and RESTORE writes it again") {
   FakeServer server;
   server.node.put_user("k", "won");
-  server.node.journal = {node::ConflictListing{{lost("j", "other"), lost("k", "old")}, {}}};
+  server.node.journal = {node::KeptListing{{lost("j", "other"), lost("k", "old")}, {}}};
   const auto said = server.ask("STARLING CONFLICTS SHOW k");
   CHECK(has(said, "\"value\":\"old\""));
   CHECK_FALSE(has(said, "other"));
   CHECK(server.node.value_of("k") == "won");
-  server.node.journal = {node::ConflictListing{{lost("k", "old"), lost("k", "older")}, {}}};
+  server.node.journal = {node::KeptListing{{lost("k", "old"), lost("k", "older")}, {}}};
   CHECK(has(server.ask("STARLING CONFLICTS RESTORE k"), "\"restored\":true"));
   CHECK(server.node.value_of("k") == "old");
   CHECK(has(server.ask("STARLING CONFLICTS RESTORE none"), "\"restored\":false"));
 
   auto unread = lost("k", "");
-  unread.loser.is_bare = true;
-  server.node.journal = {node::ConflictListing{{unread}, {}}};
+  unread.record.is_bare = true;
+  server.node.journal = {node::KeptListing{{unread}, {}}};
   CHECK(has(server.ask("STARLING CONFLICTS RESTORE k"), "could not be read"));
   CHECK(server.node.value_of("k") == "old");
 }
 
 TEST_CASE("RESTORE can write another value, and says which rules would have given it") {
   FakeServer server;
-  server.node.journal = {node::ConflictListing{{lost("k", "old")}, {}}};
+  server.node.journal = {node::KeptListing{{lost("k", "old")}, {}}};
   const auto said =
       server.ask_words({"STARLING", "CONFLICTS", "RESTORE", "k", "VALUE", "old\nwon"});
   CHECK(has(said, "\"rules\":[\"union\"]"));
@@ -76,8 +76,7 @@ TEST_CASE("TEST lists what a precedent would have decided differently") {
   number.winner.value = "5";
   auto unread = lost("n:3", "7");
   unread.winner.is_bare = true;
-  server.node.journal = {
-      node::ConflictListing{{lost("n:1", "x"), number, unread, lost("m", "9")}, {}}};
+  server.node.journal = {node::KeptListing{{lost("n:1", "x"), number, unread, lost("m", "9")}, {}}};
   const auto draft = server.ask("STARLING PRECEDENT DRAFT max PREFIX n:");
   const auto text = draft.substr(draft.find('{'), draft.rfind('}') - draft.find('{') + 1);
   const auto said = server.ask_words({"STARLING", "CONFLICTS", "TEST", text});

@@ -205,7 +205,7 @@ void FakeNode::on_event(node::Event event) {
   }
   if (auto* asked = std::get_if<node::LocalConflicts>(&event)) {
     answers.emplace_back(asked->reply_to.answer,
-                         journal.empty() ? node::ConflictListing{} : journal.front());
+                         journal.empty() ? node::KeptListing{} : journal.front());
     if (!journal.empty()) journal.pop_front();
     asked_conflicts.push_back(std::move(*asked));
     return;

@@ -22,7 +22,7 @@ constexpr ports::ListOptions all_values{ports::Want::values, plenty, plenty};
 constexpr std::uint64_t right = 1'000;
 constexpr std::uint64_t ahead = 9'000;
 
-std::vector<core::Bytes> keys_of(const ports::Listing& listing) {
+std::vector<core::Bytes> keys_of(const auto& listing) {
   std::vector<core::Bytes> keys;
   for (const auto& listed : listing.records) keys.push_back(core::decode_key(listed.key).value());
   return keys;
@@ -47,7 +47,8 @@ TEST_CASE("what was stamped above the bound goes to the rescue list, all else st
   CHECK(set_aside_above(store, Hlc::from_ms(right)).value() == 4);
   const auto left = store.snapshot()->list(core::all_keys(), all_values).value();
   CHECK(keys_of(left) == std::vector<core::Bytes>{"at the bound", "stays"});
-  const auto rescued = store.snapshot()->list_rescued(core::all_keys(), all_values).value();
+  const auto rescued =
+      store.snapshot()->list_kept(ports::KeptList::rescue, core::all_keys(), all_values).value();
   CHECK(keys_of(rescued) ==
         std::vector<core::Bytes>{"amended ahead", "deleted ahead", "written ahead", "elsewhere"});
   CHECK(rescued.records[2].record == make_value(ahead, "x", ahead + 5));

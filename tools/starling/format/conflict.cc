@@ -28,19 +28,15 @@ Outcome<ConflictItem> parse_conflict_item(const std::string& json) {
                                                  .trouble = text_field(object, "trouble"),
                                                  .rules = std::move(rules)}};
   }
-  auto key = type == "conflict" ? key_field(object) : std::nullopt;
+  auto key = kept_key_field(object, "conflict");
   const auto lost = key ? side_field(object, "lost") : std::nullopt;
   const auto won = key ? side_field(object, "won") : std::nullopt;
   if (!lost || !won) {
     return cannot_parse("the node's reply to STARLING CONFLICTS");
   }
-  Conflict conflict{.space = space_field(object),
-                    .key = *std::move(key),
-                    .element = element_field(object),
-                    .lost = *lost,
-                    .won = *won,
-                    .found_age_ms = number_field(object, "found_age_ms"),
-                    .is_kept = is_true(object, "kept")};
+  Conflict conflict{*std::move(key), *lost, *won};
+  conflict.found_age_ms = number_field(object, "found_age_ms");
+  conflict.is_kept = is_true(object, "kept");
   conflict.value = bytes_field(object, "value");
   return ConflictItem{.conflict = std::move(conflict), .totals = {}};
 }

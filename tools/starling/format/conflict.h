@@ -7,16 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "tools/starling/format/elements.h"
 #include "tools/starling/format/side.h"
 #include "tools/starling/format/trouble.h"
 
 namespace starling::cli {
 
-struct Conflict {
-  std::string space{};  // See space_field.
-  std::string key;
-  ElementName element{};
+struct Conflict : KeptKey {
   Side lost;
   Side won;
   std::uint64_t found_age_ms = 0;      // Time since this node found the conflict.

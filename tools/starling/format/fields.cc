@@ -78,6 +78,13 @@ ElementName element_field(const Json& object) {
           text_field(object, "share_of"), text_field(object, "ttl_of")};
 }
 
+std::optional<KeptKey> kept_key_field(const Json& object, std::string_view type) {
+  auto key =
+      object.is_object() && text_field(object, "type") == type ? key_field(object) : std::nullopt;
+  if (!key) return std::nullopt;
+  return KeptKey{space_field(object), *std::move(key), element_field(object)};
+}
+
 std::optional<Side> side_field(const Json& object, const char* name) {
   const auto found = object.find(name);
   if (found == object.end() || !found->is_object()) return std::nullopt;

@@ -34,6 +34,8 @@ std::optional<std::string> key_field(const Json& object);
 std::string space_field(const Json& object);
 // The element or share that a report is about.
 ElementName element_field(const Json& object);
+// The key of a conflict or a rescued record; none if `object` is not of this `type`.
+std::optional<KeptKey> kept_key_field(const Json& object, std::string_view type);
 // One side of a conflict, or one version of a rescued record.
 std::optional<Side> side_field(const Json& object, const char* name);
 

@@ -42,18 +42,14 @@ Outcome<RescueItem> parse_rescue_item(const std::string& json) {
   const auto object = parse_json(json);
   const auto type = object.is_object() ? text_field(object, "type") : "";
   if (type == "summary") return RescueItem{.rescued = {}, .totals = totals_of(object)};
-  auto key = type == "rescued" ? key_field(object) : std::nullopt;
+  auto key = kept_key_field(object, "rescued");
   if (!key) {
     return cannot_parse("the node's reply to STARLING RESCUE");
   }
-  return RescueItem{.rescued = Rescued{.space = space_field(object),
-                                       .key = *std::move(key),
-                                       .element = element_field(object),
-                                       .outcome = text_field(object, "outcome"),
-                                       .rescued = side_field(object, "rescued"),
-                                       .present = side_field(object, "present"),
-                                       .adds = text_field(object, "adds")},
-                    .totals = {}};
+  Rescued one{*std::move(key), text_field(object, "outcome"), side_field(object, "rescued"),
+              side_field(object, "present")};
+  one.adds = text_field(object, "adds");
+  return RescueItem{.rescued = std::move(one), .totals = {}};
 }
 
 std::vector<std::string> row_of(const Rescued& one) {

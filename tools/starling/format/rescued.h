@@ -6,16 +6,12 @@
 #include <string>
 #include <vector>
 
-#include "tools/starling/format/elements.h"
 #include "tools/starling/format/side.h"
 #include "tools/starling/format/trouble.h"
 
 namespace starling::cli {
 
-struct Rescued {
-  std::string space{};  // See space_field.
-  std::string key;
-  ElementName element{};
+struct Rescued : KeptKey {
   std::string outcome;  // waits newer_here ahead misfit corrupt written discarded not_listed
   std::optional<Side> rescued;
   std::optional<Side> present;

@@ -1,10 +1,18 @@
 #pragma once
-// One version of a record, as a node reports a conflict or a rescued record.
+// The key and one version of a record, as a node reports a conflict or a rescued record.
 
 #include <cstdint>
 #include <string>
 
+#include "tools/starling/format/elements.h"
+
 namespace starling::cli {
+
+struct KeptKey {
+  std::string space{};  // See space_field.
+  std::string key;
+  ElementName element{};
+};
 
 struct Side {
   std::string hlc;  // "<milliseconds>+<logical>"

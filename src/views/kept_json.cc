@@ -1,13 +1,22 @@
-#include "views/rescue_json.h"
+#include "views/kept_json.h"
 
+#include <algorithm>
 #include <string_view>
 
+#include "core/siblings.h"
 #include "views/json_parts.h"
 
 namespace starling::views {
 namespace {
 
 using Outcome = node::RescueOutcome;
+
+Json kept_object(const char* type, core::BytesView key, const MemberNames& names = {},
+                 core::BytesView value = {}) {
+  Json json{{"type", type}};
+  put_key(json, key, names, value);
+  return json;
+}
 
 std::string_view name_of(Outcome outcome) {
   switch (outcome) {
@@ -53,10 +62,33 @@ void RescueSummary::count(Outcome outcome) {
   }
 }
 
+std::string conflict_json(const ports::Kept& conflict, const MemberNames& names,
+                          const Clocks& now) {
+  const auto& [key, loser, winner, found, value_bytes] = conflict;
+  auto json = kept_object("conflict", key, names, loser.value);
+  // An element may have lost against the base record of its key, or against a key of another type.
+  const bool is_element = core::is_element(key);
+  json["lost"] = side_object(key, loser.head, value_bytes, names, now.common);
+  json["won"] =
+      side_object(core::key_for_users(key), winner.head, winner.value.size(), names, now.common);
+  // It was written after the end of its key or field.
+  if (is_element && winner.head.expiry_ms != 0 && !winner.is_bare && winner.value.empty())
+    json["won"]["life_time_only"] = true;
+  if (winner.is_bare) json["won"].erase("bytes");  // Not known here.
+  json["rule"] = winner.head.stamp.hlc == loser.head.stamp.hlc ? "origin" : "hlc";
+  json["kept"] = !is_element && core::stays_as_sibling(winner, loser, {});
+  json["found_age_ms"] = now.wall.ms() - std::min(now.wall.ms(), found.ms());
+  if (!loser.is_bare && !loser.head.tombstone) {
+    put_bytes(json, "value", readable_value(key, loser));
+  }
+  if (!is_element && !winner.is_bare && !winner.head.tombstone)
+    put_bytes(json, "won_value", winner.value);
+  return dump(json);
+}
+
 std::string rescue_entry_json(const node::RescueEntry& entry, const MemberNames& names,
                               core::Hlc now) {
-  Json json{{"type", "rescued"}};
-  put_key(json, entry.key, names);
+  auto json = kept_object("rescued", entry.key, names);
   json["outcome"] = name_of(entry.outcome);
   if (entry.share) put_bytes(json, "adds", readable_value(entry.key, *entry.share));
   json["rescued"] =
@@ -68,8 +100,7 @@ std::string rescue_entry_json(const node::RescueEntry& entry, const MemberNames&
 }
 
 std::string not_rescued_json(core::BytesView key) {
-  Json json{{"type", "rescued"}};
-  put_key(json, key);
+  auto json = kept_object("rescued", key);
   json["outcome"] = "not_listed";
   return dump(json);
 }

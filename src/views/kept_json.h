@@ -1,6 +1,6 @@
 #pragma once
-// The answer of `STARLING RESCUE`: a JSON object for each record, and a summary. Field names are
-// interface. json.h describes the form of keys and stamps.
+// The entries of the rescue list and the conflict journal, and the summary of `STARLING RESCUE`.
+// Field names are interface. json.h describes the form of keys and stamps.
 
 #include <string>
 
@@ -25,6 +25,8 @@ struct RescueSummary {
   void count(node::RescueOutcome outcome);
 };
 
+// A write that lost, with its value if `conflict` has it. Ages are those at `now`.
+std::string conflict_json(const ports::Kept& conflict, const MemberNames& names, const Clocks& now);
 // Ages are those at `now`.
 std::string rescue_entry_json(const node::RescueEntry& entry, const MemberNames& names,
                               core::Hlc now);

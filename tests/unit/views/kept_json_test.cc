@@ -1,4 +1,4 @@
-#include "views/rescue_json.h"
+#include "views/kept_json.h"
 
 #include <doctest/doctest.h>
 
@@ -6,7 +6,7 @@
 
 #include "core/key.h"
 
-namespace starling::views::rescue_json_test {
+namespace starling::views::kept_json_test {
 namespace {
 
 using Json = nlohmann::json;
