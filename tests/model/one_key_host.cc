@@ -95,6 +95,7 @@ void Host::settle(std::size_t turns) {
 
 void Host::perform(replica::Request& request) {
   if (auto* write = std::get_if<replica::WriteBatch>(&request)) {
+    if (on_batch) on_batch(write->changes);
     store.write(write->changes);
     for (const auto& change : write->changes.records) {
       if (change.is_ours) written_.push_back({change.key, change.after});

@@ -30,6 +30,8 @@ class Host {
 
   static inline const core::Bytes key = core::encode_key("k");
   testing::FakeStore store;
+  // If set, it sees each batch before the store takes it.
+  std::function<void(const ports::Batch&)> on_batch;
 
  private:
   replica::Replica& replica();
