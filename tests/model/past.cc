@@ -106,6 +106,17 @@ void Recorder::keep_floor(const core::RecordHead& base) {
   keep_until_now(Rule::bases_of_collections, {Host::key, as_delete(base)});
 }
 
+Records Recorder::versions(core::Hlc since) const {
+  Records found;
+  for (const auto& [key, record] : host.store.records) {
+    if (!core::is_derived(key)) found.push_back({key, record});
+  }
+  for (const auto& row : rows_) {
+    if (row.end > since) found.push_back(row.version);
+  }
+  return found;
+}
+
 Records Recorder::newest(core::Hlc since, Counts counts) const {
   std::map<core::Bytes, core::Record> places;
   const auto add = [&](const core::Bytes& key, const core::Record& record) {
@@ -119,12 +130,7 @@ Records Recorder::newest(core::Hlc since, Counts counts) const {
       held = record;
     }
   };
-  for (const auto& [key, record] : host.store.records) {
-    if (!core::is_derived(key)) add(key, record);
-  }
-  for (const auto& row : rows_) {
-    if (row.end > since) add(row.version.key, row.version.record);
-  }
+  for (const auto& [key, record] : versions(since)) add(key, record);
   for (const auto& row : rows_) {
     if (row.end > since && row.successor) add(row.version.key, as_delete(*row.successor));
   }

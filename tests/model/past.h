@@ -29,6 +29,8 @@ enum class Rule : std::uint8_t {
   other_member,         // A row also without a cut, if another member has replaced the record.
   ttl_before_creation,  // Likewise if the creation of a key has removed this TTL.
   ttl_of_recreated,     // Undo also restores the TTL of a key that was created again.
+  ended_shares,         // It takes the shares of others if their generation has ended.
+  ttl_of_shares,        // It gives the restored TTL to each generation that is left.
 };
 
 using Records = std::vector<ports::KeyedRecord>;
@@ -43,8 +45,9 @@ class Recorder {
 
   // Gives the host a record of a peer.
   void take(const ports::KeyedRecord& incoming);
-  // For each place, the largest version that `counts`. Uses the present records, and only those
-  // rows that end after `since`.
+  // The present records, and those of the rows that end after `since`.
+  Records versions(core::Hlc since) const;
+  // For each place, the largest of these, or of their successors, that `counts`.
   Records newest(core::Hlc since, Counts counts) const;
 
   one_key::Host host;

@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "core/prng.h"
+#include "merkle/hash.h"
 
 namespace starling::model::past {
 namespace {
@@ -89,6 +90,11 @@ class Hosts {
     for (auto& one : all[at].host.call([&](Collection& key, auto&) { command(key); })) {
       written.push_back(std::move(one));
     }
+  }
+  // Stores a record as a write of this host.
+  void write(std::size_t at, ports::KeyedRecord one) {
+    one.record.head.value_hash = merkle::value_hash(one.record.value);
+    all[at].take(written.emplace_back(std::move(one)));
   }
   // The host gets about this share of the unsettled records, in any order, perhaps once more.
   void deliver(std::size_t at, std::uint64_t percent = 100) {
@@ -261,6 +267,104 @@ bool is_undo_exact(std::uint64_t seed, Rule left_out) {
          });
 }
 
+types::Decimal number_in(const Contents& contents) {
+  return *types::Decimal::parse(contents.values.empty() ? "0" : contents.values.at("").first);
+}
+
+// The sum of the increments after `since` that are no mistakes.
+types::Decimal added_by_others(const Recorder& recorder, core::Hlc since) {
+  struct Sums {
+    types::Share then;
+    types::Share last;
+  };
+  std::map<std::pair<core::Bytes, core::Stamp>, Sums> shares;
+  for (const auto& [key, record] : recorder.versions(since)) {
+    if (!core::is_share(key) || record.head.stamp.origin.value == mistaken_host + 1) continue;
+    const auto share = *types::Share::decode(record.value);
+    auto& [then, last] = shares[{key, record.head.stamp}];
+    if (share.added_at <= since) then = types::join(then, share);
+    last = types::join(last, share);
+  }
+  types::Decimal added;
+  for (const auto& [share, sums] : shares) added = added + sums.last.sum - sums.then.sum;
+  return added;
+}
+
+// As undo_hash(), for a counter. The new base record does not depend on later increments of others.
+void undo_number(Hosts& hosts, std::size_t at, core::Hlc since, Rule left_out) {
+  auto& recorder = hosts.all[at];
+  const auto is_old = [&](const core::RecordHead& head) { return head.made().hlc <= since; };
+  const auto then = Reader{recorder.newest(since, is_old), since}.contents();
+  auto base = number_in(then) + added_by_others(recorder, since);
+  const core::Stamp now{hosts.hlc(), {at + 1}};
+  for (auto one : recorder.host.tree()) {
+    if (!core::is_share(one.key)) continue;
+    auto share = *types::Share::decode(one.record.value);
+    const auto generation = core::split_element(one.key).generation();
+    bool has_ended = false;
+    hosts.call(at, [&](Collection& key) { has_ended = key.has_ended(generation); });
+    const bool is_selected = one.record.head.stamp.origin.value == mistaken_host + 1;
+    if (!is_selected && !has_ended) {
+      base = base - share.gain();
+    } else if (share.has_gain() && (is_selected || left_out != Rule::ended_shares)) {
+      share.take_all();
+      one.record.value = share.encode();
+      one.record.head.amended = now;
+      one.record.head.expiry_ms = share.record_expiry_ms(generation);
+      hosts.write(at, std::move(one));
+    }
+  }
+  hosts.write(at, {recorder.host.key, {{.stamp = now, .expiry_ms = then.expiry_ms}, base.text()}});
+  if (left_out == Rule::ttl_of_shares) return;
+  hosts.call(at, [&](Collection& key) { key.amend(then.expiry_ms); });
+}
+
+// Two hosts undo without hearing of each other, and go on counting.
+bool is_sum_exact(std::uint64_t seed, Rule left_out) {
+  Hosts hosts{seed, left_out};
+  auto& dice = hosts.dice;
+  auto sum = types::Decimal::from_integer(7);
+  const auto expiry_ms = dice.chance(1, 2) ? 0 : hosts.hlc().ms() + 3'600'000;
+  const auto count = [&](std::size_t at) {
+    const auto amount = types::Decimal::from_integer(1 + static_cast<int>(dice.below(1'000'000)));
+    hosts.call(at, [&](Collection& key) { key.add(amount); });
+    sum = sum + amount;
+  };
+  const auto play = [&](std::uint64_t commands, bool has_mistakes) {
+    for (; commands > 0; --commands) {
+      hosts.pause();
+      const auto at = has_mistakes && dice.chance(1, 2) ? mistaken_host : dice.below(3);
+      const core::Prng choices{dice.next()};
+      const auto err = [&](Collection& key) {
+        any_command(key, Type::string, choices, hosts.hlc().ms());
+      };
+      hosts.deliver(at);
+      has_mistakes&& at == mistaken_host ? hosts.call(at, err) : count(at);
+      if (dice.chance(1, 5)) hosts.settle();
+    }
+  };
+  hosts.pause();
+  hosts.call(0, [&](Collection& key) {
+    seed % 2 == 0 ? key.add(sum) : key.replace({{}, sum.text()});
+    key.amend(expiry_ms);
+  });
+  play(dice.below(4), false);
+  const auto since = hosts.next_cut();
+  play(1 + dice.below(8), true);
+  for (const std::size_t at : {0, 2}) hosts.deliver(at);
+  for (const std::size_t at : {0, 2}) {
+    if (at == 2 && dice.chance(1, 2)) count(at);
+    hosts.pause();
+    undo_number(hosts, at, since, left_out);
+    if (dice.chance(1, 2)) count(at);
+  }
+  hosts.pass(4000);
+  hosts.settle();
+  const Contents wanted{Type::string, expiry_ms, {{"", {sum.text(), 0}}}};
+  return std::ranges::all_of(hosts.all,
+                             [&](Recorder& one) { return contents_of(one.host) == wanted; });
+}
+
 // The first seed up to `last` whose play goes wrong; 0: none does.
 std::uint64_t first_failure(bool (*play)(std::uint64_t, Rule), Rule left_out, std::uint64_t last) {
   for (std::uint64_t seed = 1; seed <= last; ++seed) {
@@ -280,10 +384,16 @@ TEST_CASE("past: undo gives a hash the fields and the TTL that it would have wit
   CHECK(first_failure(is_undo_exact, Rule::none, seeds) == 0);
 }
 
+TEST_CASE("past: after undo of a counter, each increment of others counts once") {
+  CHECK(first_failure(is_sum_exact, Rule::none, seeds) == 0);
+}
+
 TEST_CASE("past: each rule is needed") {
-  for (int number = 1; number <= static_cast<int>(Rule::ttl_of_recreated); ++number) {
+  for (int number = 1; number <= static_cast<int>(Rule::ttl_of_shares); ++number) {
     const auto rule = static_cast<Rule>(number);
-    const auto play = rule >= Rule::other_member ? is_undo_exact : are_cuts_exact;
+    const auto play = rule >= Rule::ended_shares   ? is_sum_exact
+                      : rule >= Rule::other_member ? is_undo_exact
+                                                   : are_cuts_exact;
     const auto seed = first_failure(play, rule, 10 * seeds);
     std::printf("without rule %d, seed %d fails\n", number, static_cast<int>(seed));
     CHECK(seed != 0);
@@ -294,6 +404,7 @@ TEST_CASE("past: each rule is needed") {
 TEST_CASE("past: many more plays" * doctest::test_suite("long")) {
   CHECK(first_failure(are_cuts_exact, Rule::other_member, 30 * seeds) == 0);
   CHECK(first_failure(is_undo_exact, Rule::none, 30 * seeds) == 0);
+  CHECK(first_failure(is_sum_exact, Rule::none, 30 * seeds) == 0);
 }
 
 }
