@@ -77,8 +77,23 @@ enum class Guard : std::uint8_t {
   cover_first_cut,        // It proves only its first cut.
   cover_after_removal,    // If a record was removed meanwhile, the next repair must end.
   frontier_successors,    // A frontier is passed on only at a cut that has all its successors.
-  // ---- within one node
-  value_hash,  // A record whose value does not match its hash counts as missing.
+  // ---- history and undo
+  row_of_delete,          // A tombstone that is overwritten leaves a row.
+  row_of_late_loser,      // So does a record that arrives late and loses,
+  row_of_dead_arrival,    // an element that arrives below the floor,
+  row_of_swept,           // an element that a sweep removes for a delete,
+  row_of_ended,           // an element or share of a generation that has ended,
+  row_of_purged_ttl,      // and the TTL record of that generation.
+  trace_of_base,          // The head of a base record is kept if it may have ended elements.
+  past_shares_joined,     // A past cut joins the versions of a share.
+  step_in_ledger,         // Cuts whose rows were left out under load are not read.
+  row_of_other_member,    // A record that another member replaces leaves a row even without a cut.
+  row_before_creation,    // So does a TTL that the creation of its key removes.
+  undo_ttl_of_recreated,  // Undo also restores the TTL of a key that was created again.
+  undo_takes_ended,       // It takes the shares of others if their generation has ended.
+  undo_ttl_of_shares,     // It gives the restored TTL to the shares that are left.
+                          // ---- within one node
+  value_hash,             // A record whose value does not match its hash counts as missing.
   last_of_them,
 };
 

@@ -19,6 +19,7 @@
 #include "core/range.h"
 #include "core/record.h"
 #include "core/result.h"
+#include "ports/history.h"
 
 namespace starling::ports {
 
@@ -113,6 +114,7 @@ enum class Meta : std::uint8_t {
   split_call,        // The call that runs in parts; empty: none. See node/calls/split_call.h.
   split_progress,    // How far that call has come.
   host_expected,     // 8 bytes: until then, a host that was let in may be on its way.
+  history,           // What the local history lacks: history/ledger.h.
 };
 
 // A saved leaf of the tree, as encoded by merkle/saved_leaf.h.
@@ -156,6 +158,8 @@ struct Batch {
   std::vector<core::Bytes> rescues_dropped;
   std::vector<KeyedRecord> rescues;
   std::vector<Kept> conflicts;  // For the journal, which the store limits in size and age.
+  std::vector<Row> rows;        // For the history, which the store limits, too.
+  std::vector<KeptValue> values_kept;
   std::vector<std::pair<Meta, core::Bytes>> meta;
   // Applied in this order: drop all saved leaves, save some, drop some.
   bool drops_all_leaves = false;
@@ -165,13 +169,14 @@ struct Batch {
 
   bool is_empty() const {
     return removals.empty() && records.empty() && derived.empty() && rescues_dropped.empty() &&
-           rescues.empty() && conflicts.empty() && meta.empty() && !drops_all_leaves &&
-           leaves.empty() && leaves_dropped.empty();
+           rescues.empty() && conflicts.empty() && rows.empty() && meta.empty() &&
+           !drops_all_leaves && leaves.empty() && leaves_dropped.empty();
   }
   // The batch only saves leaves. If a power loss undoes it, the next start counts them again.
   bool may_be_lost() const {
     return removals.empty() && records.empty() && derived.empty() && rescues_dropped.empty() &&
-           rescues.empty() && conflicts.empty() && !drops_all_leaves && leaves_dropped.empty() &&
+           rescues.empty() && conflicts.empty() && rows.empty() && !drops_all_leaves &&
+           leaves_dropped.empty() &&
            std::ranges::all_of(meta, [](const auto& fact) { return fact.first == Meta::tree; });
   }
 };
@@ -262,6 +267,12 @@ class Snapshot {
   // `rest` of another listing, and `range.end` is ignored.
   virtual core::Result<KeptListing> list_kept(KeptList which, const core::Range& range,
                                               ListOptions options) const = 0;
+
+  // Blocks. Lists forwards the rows in a range of positions that end after `ends_after`. It passes
+  // only a bounded number of other rows, so it may list none. With `heads`, values may be left out.
+  // Damage is no error: see Row and RowListing.
+  virtual core::Result<RowListing> list_rows(const core::Range& positions, core::Hlc ends_after,
+                                             ListOptions options) const = 0;
 };
 
 // The part of the store that pure code may use.

@@ -55,6 +55,18 @@ void Replica::begin_stopping(Outbox::Continuation done) {
   leaf_saver_.finish(std::move(done));
 }
 
+void Replica::begin_event() {
+  if (!open_since_ms_) open_since_ms_ = clock_.expiry_now().ms();
+  auto& recorder = storage.records.recorder();
+  if (!recorder.is_on()) return;
+  recorder.set_now(clock_.hlc(), storage.stability.horizon(), !storage.disk.is_tight());
+  std::uint64_t limited = 0;
+  for (const auto& [space, database] : storage.max_ttl.databases()) {
+    if (database.schedule.limit_at({~std::uint64_t{0}})) limited |= std::uint64_t{1} << space;
+  }
+  recorder.exclude(limited);
+}
+
 Requests Replica::end_turn() {
   // The store takes one batch at a time. Meanwhile the changes of further turns collect in the next
   // one. Listings wait, too: they need a store that holds exactly what the index holds.

@@ -60,9 +60,7 @@ class Replica {
 
   // ---- turns ------------------------------------------------------------------------------------
   // Call it before each event, after Clock::set_now.
-  void begin_event() {
-    if (!open_since_ms_) open_since_ms_ = clock_.expiry_now().ms();
-  }
+  void begin_event();
   void on(Written answer);
   void on(Synced answer) { storage.outbox.on_synced(answer.sync, clock_.instant()); }
   void on_time();

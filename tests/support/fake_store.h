@@ -7,6 +7,7 @@
 
 #include "ports/store.h"
 #include "replica/state/options.h"
+#include "support/row_map.h"
 
 namespace starling::testing {
 
@@ -31,12 +32,40 @@ class FakeStore final : public ports::StoreView {
   std::map<core::Bytes, core::Record> records;
   std::map<core::Bytes, core::Record> rescued;
   std::vector<ports::Kept> conflicts;  // In order of writing.
+  RowMap rows;
   std::map<ports::Meta, core::Bytes> meta;
   std::map<core::Bytes, core::Bytes> leaves;
   std::set<core::Bytes> evicted;
   std::set<core::Bytes> corrupt;
   std::set<core::Bytes> headless;  // Of the corrupt ones, those whose head does not decode.
   std::set<core::Bytes> corrupt_rescued;
+};
+
+// Reads the store as it is at each call.
+class FakeSnapshot final : public ports::Snapshot {
+ public:
+  explicit FakeSnapshot(const FakeStore& store) : store_{store} {}
+
+  core::Result<ports::Listing> list(const core::Range& range,
+                                    ports::ListOptions options) const override {
+    return store_.list(store_.records, range, options);
+  }
+  core::Result<ports::PurgeListing> list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
+                                                   std::size_t entries_max) const override {
+    return store_.list_purgeable(after, up_to, entries_max);
+  }
+  core::Result<ports::KeptListing> list_kept(ports::KeptList which, const core::Range& range,
+                                             ports::ListOptions options) const override {
+    if (which == ports::KeptList::conflicts) return ports::KeptListing{store_.conflicts, {}};
+    return ports::KeptListing::of(store_.list(store_.rescued, range, options), range);
+  }
+  core::Result<ports::RowListing> list_rows(const core::Range& positions, core::Hlc ends_after,
+                                            ports::ListOptions options) const override {
+    return testing::list_rows(store_.rows, positions, ends_after, options);
+  }
+
+ private:
+  const FakeStore& store_;
 };
 
 inline ports::ReadResult FakeStore::read(core::BytesView key, ports::Want want) const {
@@ -67,6 +96,11 @@ inline ports::ReadResult FakeStore::fetch(core::BytesView key, ports::Want want)
 }
 
 inline void FakeStore::write(const ports::Batch& batch) {
+  for (auto row : batch.rows) {
+    const auto stored = records.find(row.key);
+    copy_shared_value(row, stored == records.end() ? nullptr : &stored->second, batch);
+    rows.insert_or_assign(ports::position_of(row), row);
+  }
   for (const auto& [key, before] : batch.removals) {
     records.erase(key);
     corrupt.erase(key);
@@ -100,6 +134,7 @@ inline replica::Persisted FakeStore::tree(core::Hlc horizon) const {
   replica::Persisted found;
   found.horizon = horizon;
   if (const auto at = meta.find(ports::Meta::tree); at != meta.end()) found.tree = at->second;
+  if (const auto at = meta.find(ports::Meta::history); at != meta.end()) found.ledger = at->second;
   if (const auto at = meta.find(ports::Meta::live_records); at != meta.end()) {
     found.live_records = core::decode_by_space(at->second);
   }

@@ -53,6 +53,7 @@ struct DropLink {
 // Requests to the store.
 using replica::FetchRecords;
 using replica::ListKept;
+using replica::ListPast;
 using replica::ListPurgeable;
 using replica::ListRange;
 using replica::SyncStore;
@@ -116,8 +117,8 @@ struct Reply {
 
 using Effect =
     std::variant<SendDatagram, SendFrame, Dial, Undial, SendBeacon, DropLink, WriteBatch, SyncStore,
-                 FetchRecords, ListRange, ListPurgeable, ListKept, RestartProcess, KeyInForce,
-                 Reply, AnswersDue, Published, KeysChanged, core::Notice>;
+                 FetchRecords, ListRange, ListPurgeable, ListKept, ListPast, RestartProcess,
+                 KeyInForce, Reply, AnswersDue, Published, KeysChanged, core::Notice>;
 using Effects = std::vector<Effect>;
 
 }

@@ -20,6 +20,7 @@
 #include "core/record.h"
 #include "core/time.h"
 #include "diff/result.h"
+#include "history/query.h"
 #include "merkle/index.h"
 #include "node/api/key_report.h"
 #include "node/api/member_metrics.h"
@@ -110,9 +111,19 @@ struct RescueChunk {
   std::uint64_t left = 0;  // Length of the whole rescue list.
 };
 
+struct PastPage {
+  // A reason of the node itself not to answer. The last two only keep it from writing an undo.
+  enum class Hindrance : std::uint8_t { none, history_off, behind, frozen };
+
+  Hindrance hindrance = Hindrance::none;
+  // Null if there is a hindrance. Replies are copied, and a page is large.
+  std::shared_ptr<const history::Page> page{};
+  core::Hlc written{};  // The newest stamp that an undo has written for this page; zero: none.
+};
+
 using LocalReply =
     std::variant<Answer, Refused, Scanned, diff::Page, WhyReport, Holders, Done, AdminResult,
-                 Adopted, RescueChunk, KeptListing, Verified, Ran, MetricsReport>;
+                 Adopted, RescueChunk, KeptListing, Verified, Ran, MetricsReport, PastPage>;
 
 // Takes an answer of the node. Some calls are answered several times.
 using OnReply = std::function<void(LocalReply)>;
@@ -317,6 +328,15 @@ struct LocalConflicts {
   core::Bytes from;                    // Empty, or the `rest` of the answer before.
   std::size_t records_max = SIZE_MAX;  // Never more than core::limits::scan_records_max.
   ports::Want want = ports::Want::heads;
+};
+
+// Reads one page of the history. Answered by one PastPage, or by Refused.
+struct LocalPast {
+  ReplyTo reply_to;
+  history::Query query;
+  // Performs the plans of an undo. The answer has those that were performed, and the cursor behind
+  // them. That of the last page comes when all writes are durable.
+  bool writes = false;
 };
 
 // Lists or changes the rescue list: records that no current member held when this node was behind.

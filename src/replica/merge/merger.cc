@@ -70,6 +70,19 @@ bool is_sound(const ports::KeyedRecord& whole) {
   return !head.tombstone || head.expiry_ms == 0;
 }
 
+// An element that arrives after the delete of its key was there at the cuts in between.
+void keep_row_of_dead(history::Recorder& recorder, const ports::KeyedRecord& dead,
+                      const ports::ReadResult& stored, const core::Stamp& floor) {
+  const auto& [key, record] = dead;
+  if (core::is_share(key) || record.head.stamp > floor ||
+      !core::holds(core::Guard::row_of_dead_arrival))
+    return;
+  const history::Recorder::Leaving leaving{key, record, record.value.size(), false};
+  const auto& held = stored.record.head;
+  if (held > record.head && held.stamp < floor) return recorder.on_replaced(leaving, held);
+  recorder.on_replaced(leaving, {.stamp = floor, .tombstone = true}, ports::Ending::with_key);
+}
+
 // Two hosts that create a key independently may write the same into two generations.
 bool have_equal_payloads(const core::ElementKey& key, const core::Record& a,
                          const core::Record& b) {
@@ -274,6 +287,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
     collection.remove_deleted(incoming.key);
   }
   if (!transaction.finish()) return take_again(work, incoming);
+  keep_row_of_dead(storage_.records.recorder(), incoming, ours, collection.entry().floor);
   transaction.commit();
   // A delete or TTL that the horizon has passed is hidden from the peer. If the current members
   // hold an element that it ends, they have dropped it, or never knew it. The next session brings
@@ -467,7 +481,7 @@ void Merger::remove_replaced(const core::Record& record, const std::vector<core:
       records.journal(std::move(conflict));
       ++storage_.counters.conflicts;
     }
-    records.remove_pinned(key);
+    records.remove_pinned(key, record.head.stamp);
   }
 }
 

@@ -14,6 +14,7 @@
 #include "core/limits.h"
 #include "core/stamp.h"
 #include "core/time.h"
+#include "history/recorder.h"
 #include "ports/store.h"
 #include "replica/limits.h"
 #include "replica/state/disk_watch.h"
@@ -41,6 +42,7 @@ struct Options {
   // The lasting series of this node's shares (types/README.md): a hash of the host's name, so that
   // copies of a disk on other hosts do not continue the same sums.
   std::uint64_t series = 0;
+  history::Options history{};
 
   // How much later our writes reach peers than with the default `sync_delay`.
   std::uint16_t sync_later_ms() const {
@@ -72,6 +74,7 @@ struct Persisted {
   core::Bytes delivered{};          // See Meta::delivered.
   core::Bytes former_position{};    // See Meta::former_position.
   core::Bytes heard{};              // See Meta::heard.
+  core::Bytes ledger{};             // See Meta::history.
 
   // Call it for each entry of the key metadata, after `horizon` is set.
   void note_entry(core::BytesView key, core::BytesView value) {

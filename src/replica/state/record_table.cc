@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "core/guards.h"
 #include "core/limits.h"
 #include "replica/limits.h"
 #include "types/share.h"
@@ -34,10 +35,12 @@ void add_live(core::BySpace& live, core::BytesView key, const core::RecordHead& 
 }
 
 RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
-                         const Persisted& persisted, std::size_t recent_bytes_max)
+                         const Persisted& persisted, std::size_t recent_bytes_max,
+                         const history::Options& history)
     : store_{store},
       index_{index},
       recent_{recent_bytes_max},
+      recorder_{history, persisted.ledger},
       siblings_{persisted.siblings},
       metadata_filter_{persisted.metadata_filter},
       live_{persisted.live_records},
@@ -177,6 +180,9 @@ MergeOutcome RecordTable::merge_in(const core::Bytes& key, core::Record record) 
   }
   // The loser may still be the newest version at a cut that lies between the two stamps.
   add_move(pin.at_, held, record.head, true);
+  if (core::holds(core::Guard::row_of_late_loser)) {
+    recorder_.on_replaced({key, record, record.value.size(), false}, held);
+  }
   return is_conflict ? MergeOutcome::conflict : MergeOutcome::lost;
 }
 
@@ -246,6 +252,7 @@ bool RecordTable::remove(const core::Bytes& key, const core::RecordHead& head) {
     const bool is_changed_now = busy.batch == open_batch_;
     if (is_changed_now || presence == ports::Presence::absent || record.head != head) return false;
   }
+  recorder_.on_purged(key, head, !core::is_element(key) && metadata_filter_.may_have(key));
   take_out(at, head);
   return true;
 }
@@ -273,7 +280,7 @@ void RecordTable::take_out(BusyRecord at, const core::RecordHead& head) {
 
 // The store applies the removals of a batch before its writes, so a write of this turn is taken
 // back.
-void RecordTable::remove_pinned(const core::Bytes& key, core::Hlc ended_at) {
+void RecordTable::remove_pinned(const core::Bytes& key, const core::Stamp& replaced_by) {
   const auto pin = pin_of(key);
   const auto head = pin.stored().record.head;
   // An unreadable head has an unknown place in the purge index.
@@ -285,8 +292,19 @@ void RecordTable::remove_pinned(const core::Bytes& key, core::Hlc ended_at) {
     before = first->before;
     std::erase_if(batch_.records, [&](const auto& change) { return change.key == key; });
   }
+  const auto& stored = pin.stored();
+  const history::Recorder::Leaving leaving{key, stored.record, stored.value_bytes(),
+                                           before && before->stamp == head.stamp};
+  if (stored.presence == ports::Presence::corrupt) {
+    recorder_.on_written(key, stored, {});
+  } else if (!replaced_by.origin) {
+    recorder_.on_removed(leaving);
+  } else if (core::holds(core::Guard::row_of_swept)) {
+    recorder_.on_replaced(leaving, {.stamp = replaced_by, .tombstone = true},
+                          ports::Ending::with_key);
+  }
   take_out(pin.at_, head);
-  moves_.back().ended_at = ended_at;
+  if (core::is_element(key)) moves_.back().ended_at = replaced_by.hlc;
   if (before) {
     batch_.removals.back().before = *before;
   } else {
@@ -341,6 +359,12 @@ void RecordTable::change(Pin pin, const std::optional<core::RecordHead>& before,
   if (is_corrupt && !is_unreadable) replaced = record.head;
   std::optional<std::size_t> replaced_bytes;
   if (!is_corrupt) replaced_bytes = busy.stored.value_bytes();
+  recorder_.on_written(key, busy.stored, after.head);
+  // The context of a base record also names elements.
+  if (!is_ours && !after.context.empty() &&
+      (core::is_element(key) || !metadata_filter_.may_have(key))) {
+    recorder_.on_received(key, record.head.stamp, after);
+  }
   busy.stored = {ports::Presence::found, after};
   busy.batch = open_batch_;
   if (core::is_element(key)) note_in_ranges(pin.at_, before && !before->tombstone);
@@ -417,6 +441,7 @@ ports::Batch RecordTable::take_batch(std::uint64_t batch) {
         {at->first.key, holds_value(stored) ? std::optional{stored.record.value} : std::nullopt});
   }
   derived_.clear();
+  recorder_.end_batch(batch_);
   save_live_records();
   batch_.leaves_dropped = index_.take_outdated();
   auto taken = std::exchange(batch_, {});

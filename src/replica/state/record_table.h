@@ -64,7 +64,11 @@ class RecordTable {
 
   // `recent_bytes_max`: size of the record cache.
   RecordTable(const ports::StoreView& store, merkle::Index& index, const Persisted& persisted = {},
-              std::size_t recent_bytes_max = 0);
+              std::size_t recent_bytes_max = 0, const history::Options& history = {});
+
+  // Gets every record that leaves its place here, and adds its rows to the batch.
+  history::Recorder& recorder() { return recorder_; }
+  const history::Recorder& recorder() const { return recorder_; }
 
   // See RecentRecords::prefetch.
   void prefetch(core::BytesView key) {
@@ -114,8 +118,8 @@ class RecordTable {
   // Removes a sibling or an element that another write has replaced, even one that was written in
   // this turn. If a corrupt one is still needed, a peer will send its copy. Requires that the key
   // is pinned.
-  // `ended_at`: see merkle::Index::on_removed.
-  void remove_pinned(const core::Bytes& key, core::Hlc ended_at = {});
+  // `replaced_by`: the stamp of that write; zero if the record has ended by a TTL.
+  void remove_pinned(const core::Bytes& key, const core::Stamp& replaced_by = {});
   // The rescue list holds records that were set aside. It is local and never replicated.
   void rescue(const core::Bytes& key, core::Record record);
   void drop_rescued(const core::Bytes& key);
@@ -240,6 +244,7 @@ class RecordTable {
   ports::Batch batch_;
   BusyRecords busy_;
   RecentRecords recent_;
+  history::Recorder recorder_;
   std::deque<IndexMove> moves_;
   std::set<core::Bytes, std::less<>> missing_;  // Corrupt in the store, absent from the index.
   merkle::Watch watch_;

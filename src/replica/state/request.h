@@ -14,6 +14,7 @@
 #include "core/purge_point.h"
 #include "core/range.h"
 #include "core/stamp.h"
+#include "history/query.h"
 #include "ports/store.h"
 
 namespace starling::replica {
@@ -67,6 +68,21 @@ struct ListKept {
   auto read(const ports::Snapshot& from) const { return from.list_kept(list, range, options); }
 };
 
+struct ListPast {
+  // On the heap, so that it does not make every effect large.
+  struct Question {
+    history::Query query;
+    history::Circumstances circumstances;
+  };
+
+  std::unique_ptr<Question> question;
+  std::move_only_function<void(history::Page)> done{};
+
+  auto read(const ports::Snapshot& from) const {
+    return history::read_page(from, question->query, question->circumstances);
+  }
+};
+
 using Request = std::variant<WriteBatch, SyncStore, FetchRecords, ListRange, ListPurgeable,
                              ListKept, core::Notice>;
 using Requests = std::vector<Request>;
@@ -104,6 +120,7 @@ struct DiskMeasured {
   // The space that the store needs to flush, to compact and to delete. The maximum means unknown.
   std::uint64_t needed_bytes = ~std::uint64_t{0};
   std::uint64_t times_freed = 0;  // How often the store has tried to free space.
+  ports::HistoryUsage history{};
 };
 
 }

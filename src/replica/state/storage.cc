@@ -16,7 +16,7 @@ Storage::Storage(const Options& options_, const Persisted& persisted, const port
       index{merkle::DigestKey{options.cluster_secret},
             options.cut_sums_bytes_max,
             {.cells = options.sketch_cells}},
-      records{store, index, persisted, options.recent_records_bytes},
+      records{store, index, persisted, options.recent_records_bytes, options.history},
       outbox{std::move(emit), options.sync_delay},
       stability{options.id, persisted.horizon, persisted.completeness,
                 options.horizon_step_seconds},

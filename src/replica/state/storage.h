@@ -55,6 +55,8 @@ class Storage {
   core::BySpace keys() const;
   // The rules decide how keys with siblings are read, and which keys get new siblings.
   const core::ConflictRules& conflict_rules() const { return *conflict_rules_; }
+  // For a worker, which may outlast a change of the rules.
+  const auto& shared_conflict_rules() const { return conflict_rules_; }
   // `rules` is not null. It is shared with the policy that has made it.
   void set_conflict_rules(std::shared_ptr<const core::ConflictRules> rules) {
     conflict_rules_ = std::move(rules);

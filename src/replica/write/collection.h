@@ -11,6 +11,7 @@
 
 #include "core/function_ref.h"
 #include "core/range.h"
+#include "history/query.h"
 #include "replica/state/clock.h"
 #include "replica/state/storage.h"
 #include "replica/write/local_writer.h"
@@ -135,6 +136,17 @@ class Collection {
   // Whether the TTL record at this place concerns an element or a gain.
   bool has_data_under(core::BytesView ttl_place);
 
+  // ---- undo (collection_undo.cc) ----------------------------------------------------------------
+
+  enum class Undone : std::uint8_t {
+    done,
+    changed_since,  // Nothing is written: others have replaced the key since the plan was made.
+    outdated,       // Nothing is written: a TTL has ended. Plan again from `plan.cursor`.
+  };
+  // Leaves alone each element that others have written since the plan was made. `selection`:
+  // Query::widened().
+  Undone undo(const history::KeyPlan& plan, const history::Selection& selection);
+
   // ---- records of peers (collection_merge.cc) ---------------------------------------------------
   // The key of the record that has ended this element or share for good: a delete, or a TTL that
   // the horizon has passed. None: it may be stored.
@@ -247,11 +259,21 @@ class Collection {
   static core::Record record_of(const types::Row& row);
   core::Record record_at(core::BytesView key);
   std::optional<core::Bytes> ended_by(const types::Row& row);
+  void change_base(const core::Record& record, core::FunctionRef<void()> store);
   void stage_base(const core::Record& record);
   core::Record winning_type() const;
   void journal(core::BytesView key, core::Record loser, core::Record winner);
   void journal_if_dead(core::BytesView key);
   void journal_gains(core::BytesView element);
+
+  bool has_other_type_since(const history::KeyPlan& plan, const history::Selection& selection);
+  bool has_ttl_since(core::BytesView place, const core::Stamp& seen);
+  void take(const history::Take& planned);
+  void end_string();
+  void restore_string(const history::Restore& restore, std::uint64_t expiry_ms,
+                      const core::Stamp& seen);
+  void restore_element(const history::Restore& restore, std::uint64_t expiry_ms,
+                       const core::Stamp& seen);
 
   void clear_some(SweepProgress& progress);
   void count_some();

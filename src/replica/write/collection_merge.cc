@@ -140,20 +140,25 @@ core::Record Collection::winning_type() const {
   return {{.stamp = entry_.of(entry_.newest_type()).newest}, {}, true};
 }
 
-void Collection::stage_base(const core::Record& record) {
+// Replaces the base record by running `store`, and leaves the shares as they are.
+void Collection::change_base(const core::Record& record, core::FunctionRef<void()> store) {
   const bool had_two_types = entry_.has_two_types();
   // The generation of a string has the TTL of that string only while it is there.
   std::vector<std::pair<core::Stamp, types::End>> ends;
   for (const auto& head : {base_, std::optional{record.head}}) {
-    if (!entry_.has_shares || !head || head->tombstone) continue;
+    if (!entry_.has_shares || !head || head->tombstone || !head->stamp.origin) continue;
     if (ends.empty() || ends[0].first != head->stamp)
       ends.emplace_back(head->stamp, end_of(head->stamp));
   }
-  transaction_.stage(key_, record);
-  base_ = record.head;
+  store();
+  base_ = head_at(key_);
   for (const auto& [generation, before] : ends) follow_ttl(generation, before);
   follow_base();
   entry_.needs_recount |= !had_two_types && entry_.has_two_types();
+}
+
+void Collection::stage_base(const core::Record& record) {
+  change_base(record, [&] { transaction_.stage(key_, record); });
   if (!record.is_bare) journal_gains(core::encode_element(key_, Kind::number, {}));
 }
 

@@ -125,7 +125,7 @@ void Collection::count_some() {
   entry_.tidy();
 }
 
-void Collection::remove_deleted(core::BytesView key) { transaction_.remove(key, entry_.floor.hlc); }
+void Collection::remove_deleted(core::BytesView key) { transaction_.remove(key, entry_.floor); }
 
 // A row that a removal leaves. Notes when to look at it again, and returns its dead weight.
 std::uint64_t Collection::look_at_kept(const types::Row& row) {

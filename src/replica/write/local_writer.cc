@@ -68,7 +68,7 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
     for (const auto& place : places) see(records_.pinned(place));
     record.context = context_of(pin, seen_, record.context);
   }
-  for (const auto& place : places) records_.remove_pinned(place);
+  for (const auto& place : places) records_.remove_pinned(place, record.head.stamp);
   records_.write_local(pin, std::move(record));
 }
 
@@ -103,6 +103,7 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
   auto record = stored.record;
   if (!records_.remove(key, head)) return;
   storage_.note_dropped(key);
+  if (core::space_of(key) != core::documents) records_.recorder().begin_again();
   former_cluster_.on_given_up(key);
   if (core::space_of(key) == core::documents) {
     storage_.outbox.after_written([this] { storage_.max_ttl.set_stale(true); });

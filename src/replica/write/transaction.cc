@@ -455,9 +455,9 @@ void Transaction::stage(core::BytesView key, core::Record record) {
   if (auto* const slot = pin(key, Want::heads)) change(*slot, How::staged, std::move(record));
 }
 
-void Transaction::remove(core::BytesView key, core::Hlc ended_at) {
+void Transaction::remove(core::BytesView key, const core::Stamp& ended_at) {
   if (auto* const slot = pin(key, Want::heads))
-    change(*slot, How::removed, {{.stamp = {ended_at, {}}}}, Presence::absent);
+    change(*slot, How::removed, {{.stamp = ended_at}}, Presence::absent);
 }
 
 void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> value, Known known) {
@@ -537,7 +537,7 @@ core::Hlc Transaction::apply() {
     for (auto& [pin, how, after, bytes, is_deferred] : slots_) {
       if (how == How::removed) {
         writer_.keep_context_of_removed(pin.key(), pin.stored().record);
-        records_.remove_pinned(pin.key(), after.record.head.stamp.hlc);
+        records_.remove_pinned(pin.key(), after.record.head.stamp);
       }
       if (how == How::derived) records_.write_derived(pin, std::move(after));
     }
@@ -547,6 +547,9 @@ core::Hlc Transaction::apply() {
     records_.journal(std::move(conflict));
   }
   for (const auto& [base, collection] : collections_) {
+    // Without metadata, the purge of the base record would leave no trace.
+    if (collection->is_dropped_ && collection->base_)
+      records_.recorder().keep_trace(base, *collection->base_);
     if (collection->is_changed_ && !collection->is_dropped_ && collection->entry_.needs_sweep()) {
       sweeper_.visit(base, collection->entry_.removes_passed);
     }

@@ -139,7 +139,7 @@ class Transaction {
   // The run reads this record as if it were stored. The caller stores it.
   void stage(core::BytesView key, core::Record record);
   // Removes a record from this node, without a tombstone. `ended_at`: the stamp of its delete.
-  void remove(core::BytesView key, core::Hlc ended_at);
+  void remove(core::BytesView key, const core::Stamp& ended_at);
   // None: removes the entry.
   void set_derived(core::BytesView key, std::optional<core::Bytes> value,
                    Known known = Known::nothing);

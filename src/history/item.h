@@ -1,0 +1,123 @@
+#pragma once
+// The versions of a string or element, and what they read as at some moment.
+
+#include <optional>
+#include <vector>
+
+#include "history/query.h"
+
+namespace starling::history {
+
+struct Version : core::Record {
+  // Where it was found. Of two versions with the same stamps, the later kind counts.
+  enum class Source : std::uint8_t {
+    floor,      // It stands for the delete of the whole key.
+    successor,  // Only the head is known: it was purged, or replaced before the next kept cut.
+    row,
+    present,
+  };
+
+  Source source = Source::row;
+
+  bool has_value() const { return source >= Source::row && !head.tombstone && !is_bare; }
+  bool has_lost_value() const { return source >= Source::row && !head.tombstone && is_bare; }
+};
+
+// A time at which versions are read.
+struct Moment {
+  std::optional<core::Hlc> up_to;  // None: the present records.
+  std::uint64_t wall_ms;           // Expiries are compared with this.
+
+  static Moment at(core::Hlc up_to, const Circumstances& node) {
+    return {up_to, node.wall_ms(up_to)};
+  }
+  static Moment now(const Circumstances& node) { return {std::nullopt, node.wall_ms(node.now)}; }
+  bool has(const Version& version) const {
+    return up_to ? version.head.made().hlc <= *up_to : version.source == Version::Source::present;
+  }
+};
+
+struct Place {
+  core::Bytes key;
+  std::vector<Version> versions{};    // In merge order.
+  std::vector<core::Stamp> missed{};  // Writes that may never have come here.
+
+  // The largest version that `counts`, or that is there at the moment. Null: there is none.
+  const Version* last(core::FunctionRef<bool(const Version&)> counts) const;
+  const Version* at(const Moment& moment) const {
+    return last([&](const Version& one) { return moment.has(one); });
+  }
+  // Sorts the versions, drops copies, and gives each amendment the value of its write.
+  void tidy();
+};
+
+inline core::Stamp stamp_of(const Version* version) {
+  return version ? version->head.stamp : core::Stamp{};
+}
+
+struct Item {
+  Place value;                  // The base record, or the element.
+  std::vector<Place> ttls{};    // The TTL records of the key, or of the field. In key order.
+  std::vector<Place> shares{};  // In key order.
+  std::vector<Place> siblings{};
+  bool is_damaged = false;     // Versions are missing: unreadable, erased, or too many.
+  core::Hlc first_selected{};  // By Query::selection; zero: no change of the item is.
+  core::Stamp newest{};
+
+  bool is_string() const { return !core::is_element(value.key); }
+  types::Type type() const;
+  core::Bytes name() const;
+  core::Bytes ttl_key(const core::Stamp& generation) const;
+  // The version that has the TTL of this generation: the value itself, or a TTL record.
+  const Version* ttl_of(const core::Stamp& generation, const Moment& moment) const;
+  // 0: it never ends.
+  std::uint64_t end_of(const core::Stamp& generation, const Moment& moment) const;
+};
+
+// A whole key, or consecutive elements of a large one.
+struct KeyPart {
+  Item string;  // In every part, since it has the floor and the TTLs of the elements.
+  std::vector<Item> elements{};
+  bool is_first = true;
+  bool is_last = true;
+};
+
+struct ItemReading {
+  std::optional<Value> value{};
+  core::Stamp newest{};  // The last write or increment that counts.
+  // Of an element: the first and the last end among the key's generations that it is in.
+  std::uint64_t first_end_ms = 0;
+  std::uint64_t last_end_ms = 0;
+  bool is_unknown = false;
+  bool has_expired_since = false;
+};
+
+// `string`: that item of the same key, which may be `item` itself.
+ItemReading read_item(const Item& string, const Item& item, const Moment& moment,
+                      const Circumstances& node);
+
+// The version has a value, and is at the place of a share.
+types::Share share_in(const Place& place, const Version& version);
+
+std::optional<Value> preview_of(const std::optional<Value>& value);
+
+// Finds the type of a key from its live items: that which was written last.
+struct TypeCount {
+  std::array<core::Stamp, 5> newest{};  // By type.
+
+  void add(types::Type type, const core::Stamp& written);
+  types::Type type() const;
+  bool has_two() const;
+};
+
+// The type and TTL of a key at one moment.
+struct KeySummary : TypeCount {
+  std::uint64_t elements = 0;
+  std::uint64_t first_end_ms = 0;  // As in ItemReading.
+  std::uint64_t last_end_ms = 0;
+  core::Hlc oldest{};  // The element that has been unchanged for longest.
+
+  void add(const Item& item, const ItemReading& reading);
+};
+
+}

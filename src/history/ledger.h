@@ -1,0 +1,72 @@
+#pragma once
+// Says what the history of this node lacks, and so which cuts are kept. It is persisted in the
+// batch of the records that it concerns.
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "core/stamp.h"
+#include "ports/history.h"
+
+namespace starling::history {
+
+inline constexpr std::uint64_t hour_seconds = 3600;
+inline constexpr std::uint64_t day_seconds = 86'400;
+
+// The cuts from `first` on, and before `end`.
+struct Cuts {
+  core::Cut first;
+  core::Cut end;
+
+  bool contains(core::Cut cut) const { return first <= cut && cut < end; }
+  bool has_multiple_of(std::uint64_t seconds) const {
+    return (first.second + seconds - 1) / seconds * seconds < end.second;
+  }
+  friend bool operator==(const Cuts&, const Cuts&) = default;
+};
+
+// Under load, only the multiples of `step_seconds` among these cuts were kept.
+struct Period {
+  Cuts cuts;
+  std::uint64_t step_seconds;
+};
+
+// At these cuts this node may lack versions that the writer has replaced before they were sent.
+struct Gap {
+  core::NodeId writer;  // Zero: any other member.
+  Cuts cuts;
+};
+
+// The first cut of each family that can be read.
+using Reach = std::array<core::Cut, ports::families>;
+
+struct Ledger {
+  static constexpr core::Cut never{core::Hlc::ms_max / 1000};
+
+  core::Cut begun = never;  // Earlier cuts lack rows. `never`: rows are being left out.
+  core::Hlc void_up_to{};  // Rows that end up to here may name records that this node has given up.
+  std::uint64_t excluded = 0;     // A bit for each database that leaves no rows.
+  std::vector<Period> periods{};  // Oldest first, and so are the gaps.
+  std::vector<Gap> gaps{};
+  std::vector<core::Cut> points{};  // The restore points of which this node has heard in time.
+
+  // These return whether the ledger has changed.
+  bool add(const Period& period);
+  bool add(const Gap& gap);
+
+  Reach reach(const ports::Dropped& dropped, core::Cut now) const;
+  // The coarsest family that serves one of these cuts.
+  ports::Family family_of(const Cuts& cuts) const;
+  std::uint64_t step_at(core::Cut cut) const;
+  // Whether the rows of this cut were written, and are still there. Gaps are not considered.
+  bool has_rows_of(core::Cut cut, const Reach& reach) const;
+  // A gap of one of these writers that contains the cut. No writers means all. Null: there is none.
+  const Gap* gap_at(core::Cut cut, const std::vector<core::NodeId>& writers = {}) const;
+
+  core::Bytes encode() const;
+  // Bytes that encode() cannot have made give a ledger that has not begun.
+  static Ledger decode(core::BytesView bytes);
+};
+
+}

@@ -1,0 +1,77 @@
+#include "history/obstacles.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::history {
+namespace {
+
+// What a query needs of one cut.
+struct Needs {
+  bool all_rows = false;     // None was left out under load.
+  bool all_seconds = false;  // The rows that tell later changes apart are still there.
+  std::optional<std::vector<core::NodeId>> writers;  // These have no gap; empty: no member has.
+};
+
+std::optional<Obstacle> obstacle_at(core::Cut cut, const Needs& needs, const Circumstances& node,
+                                    const Reach& reach) {
+  using enum Obstacle::Kind;
+  const auto& ledger = node.ledger;
+  const auto family =
+      needs.all_seconds ? ports::Family::seconds : ledger.family_of({cut, {cut.second + 1}});
+  if (core::end_of(cut) > node.now) return Obstacle{future, cut};
+  if (cut < reach[std::to_underlying(family)]) return Obstacle{beyond_reach, cut};
+  if (needs.all_rows && !ledger.has_rows_of(cut, reach)) return Obstacle{thinned, cut};
+  const auto* const found = needs.writers ? ledger.gap_at(cut, *needs.writers) : nullptr;
+  if (found == nullptr) return std::nullopt;
+  return Obstacle{
+      gap, cut, {found->writer, {std::max(found->cuts.first, ledger.begun), found->cuts.end}}};
+}
+
+// The nearest good cuts lie next to the cut itself, or to a bound in the ledger, at some step.
+std::optional<Obstacle> judge(core::Cut cut, const Needs& needs, const Circumstances& node,
+                              const Reach& reach) {
+  auto obstacle = obstacle_at(cut, needs, node, reach);
+  if (!obstacle) return std::nullopt;
+  auto bounds = node.ledger.points;
+  bounds.insert(bounds.end(), {cut, core::cut_of(node.now), reach[0], reach[1], reach[2]});
+  for (const auto& one : node.ledger.periods)
+    bounds.insert(bounds.end(), {one.cuts.first, one.cuts.end});
+  for (const auto& one : node.ledger.gaps)
+    bounds.insert(bounds.end(), {one.cuts.first, one.cuts.end});
+  for (const auto bound : bounds) {
+    for (const auto step : std::array<std::uint64_t, 5>{1, 10, 60, hour_seconds, day_seconds}) {
+      if (bound == core::Cut{} || bound == Ledger::never) continue;
+      const auto below = (bound.second - 1) / step * step;
+      for (const auto other : {core::Cut{below}, core::Cut{below + step}}) {
+        if (other > core::cut_of(node.now) || obstacle_at(other, needs, node, reach)) continue;
+        if (other < cut) obstacle->earlier = std::max(other, obstacle->earlier.value_or(other));
+        if (other > cut) obstacle->later = std::min(other, obstacle->later.value_or(other));
+      }
+    }
+  }
+  return obstacle;
+}
+
+}
+
+std::optional<Obstacle> obstacle_to(const Query& query, const Circumstances& node,
+                                    const Reach& reach) {
+  if ((node.ledger.excluded >> core::space_of(query.range.begin) & 1) != 0)
+    return Obstacle{Obstacle::Kind::excluded};
+  const auto selection = query.widened();
+  if (query.kind == Query::Kind::state) {
+    return judge(selection.since, {.all_rows = true, .writers = std::vector<core::NodeId>{}}, node,
+                 reach);
+  }
+  if (query.kind != Query::Kind::undo) return std::nullopt;
+
+  Needs needs{.all_seconds = true, .writers = selection.by};
+  if (selection.by == std::vector{node.self}) needs.writers.reset();
+  const auto at_end = judge(selection.until, needs, node, reach);
+  needs.all_seconds = !query.selection.by.empty();
+  const auto at_begin = judge(selection.since, needs, node, reach);
+  return !at_begin || (at_end && at_end->kind == Obstacle::Kind::future) ? at_end : at_begin;
+}
+
+}

@@ -1,0 +1,203 @@
+#include "history/recorder.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/guards.h"
+#include "types/generations.h"
+#include "types/share.h"
+
+namespace starling::history {
+namespace {
+
+using core::Guard;
+using ports::Ending;
+
+bool is_delete(const core::RecordHead& head) {
+  return head.tombstone || head.expiry_ms == types::Share::taken_expiry_ms;
+}
+
+// A shorter TTL counts as a delete. Undo replays TTL records, so it needs them all.
+bool is_overwrite(core::BytesView key, const core::RecordHead& before,
+                  const core::RecordHead& after) {
+  const bool shortens =
+      before.stamp == after.stamp && types::ends_later(before.expiry_ms, after.expiry_ms);
+  return !is_delete(before) && !is_delete(after) && !shortens && !core::is_ttl_record(key);
+}
+
+// The value of a share changes under one stamp.
+bool shares_value(const Recorder::Leaving& one) {
+  return one.is_stored &&
+         (one.record.value.size() < one.value_bytes ||
+          (one.value_bytes >= ports::shared_value_bytes_min && !core::is_share(one.key)));
+}
+
+}
+
+void Recorder::set_now(core::Hlc now, core::Hlc horizon, bool has_room) {
+  now_ = std::max(now_, now);
+  horizon_ = horizon;
+  has_room_ = has_room;
+  if (has_room && ledger_.begun == Ledger::never) {
+    ledger_.begun = core::cut_of(now_);
+    is_changed_ = true;
+  }
+  if (now.ms() >= busy_until_ms_) step_seconds_ = 1;
+  if (now.ms() < window_ends_ms_) return;
+  window_ends_ms_ = now.ms() + limits::busy_window_ms;
+  overwrites_ = overwrites_kept_ = 0;
+}
+
+void Recorder::exclude(std::uint64_t databases) {
+  if (databases == ledger_.excluded) return;
+  if ((ledger_.excluded & ~databases) != 0) begin_again();
+  ledger_.excluded = databases;
+  is_changed_ = true;
+}
+
+void Recorder::set_points(std::vector<core::Cut> points) {
+  std::erase_if(points, [this](core::Cut point) {
+    return core::end_of(point) < now_ && !std::ranges::contains(ledger_.points, point);
+  });
+  std::ranges::sort(points);
+  points.resize(std::min(points.size(), limits::points_max));
+  is_changed_ |= is_on() && std::exchange(ledger_.points, points) != points;
+}
+
+void Recorder::begin_again() {
+  if (!is_on()) return;
+  ledger_.begun = std::max(ledger_.begun, core::cut_of(now_));
+  ledger_.void_up_to = now_;
+  is_changed_ = true;
+}
+
+bool Recorder::has_history(core::BytesView key) const {
+  if (!is_on()) return false;
+  const auto database = core::space_of(key.substr(core::space_of(key) >= core::siblings ? 1 : 0));
+  return database < core::databases && (ledger_.excluded >> database & 1) == 0;
+}
+
+void Recorder::on_written(core::BytesView key, const ports::ReadResult& before,
+                          const core::RecordHead& after) {
+  if (!is_on()) return;
+  now_ = std::max(now_, after.made().hlc);
+  const auto& head = before.record.head;
+  const bool is_found = before.presence == ports::Presence::found;
+  if (is_found && (!head.tombstone || core::holds(Guard::row_of_delete))) {
+    on_replaced({key, before.record, before.value_bytes(), true}, after);
+  } else if (before.presence == ports::Presence::corrupt && head != after) {
+    keep_until_now({key, {{head.stamp}}, 0, false}, Ending::damaged);
+  }
+  // A delete that finds no value concerns elements or shares.
+  if (after.tombstone && (!is_found || head.tombstone) && !core::is_ttl_record(key))
+    keep_trace(key, after);
+}
+
+void Recorder::on_received(core::BytesView key, const core::Stamp& before,
+                           const core::Record& after) {
+  const auto& head = after.head;
+  if (!has_history(key) || core::space_of(key) == core::siblings) return;
+  for (const auto& seen : after.context) {
+    if (!seen.origin || seen <= before || seen >= head.stamp || seen.hlc <= horizon_) continue;
+    keep({key, {{seen}}, 0, false}, Ending::missed, head, seen.hlc, head.made().hlc);
+  }
+}
+
+void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& successor,
+                           Ending ending) {
+  const auto key = leaving.key;
+  if (!has_history(key)) return;
+  const auto& head = leaving.record.head;
+  // An amended record can lose to a write that was made before the amendment.
+  const auto [first, last] = std::minmax(head.made(), successor.made());
+  // The row of the last amendment keeps the value for the rows of the earlier ones.
+  const bool ends_amended = head.is_amended() && head.stamp != successor.stamp;
+  const auto from = ends_amended ? head.stamp.hlc : first.hlc;
+  const Cuts cuts{core::cut_of(from), core::cut_of(last.hlc)};
+
+  const bool is_of_other =
+      (first.origin != last.origin || (ends_amended && head.stamp.origin != last.origin)) &&
+      core::holds(Guard::row_of_other_member);
+  const bool is_by_creation = successor.tombstone && successor.is_amended() &&
+                              core::is_ttl_record(key) && core::holds(Guard::row_before_creation);
+  if (cuts.first == cuts.end && !is_of_other && !is_by_creation) return;
+
+  const bool is_young = from.ms() + limits::young_ms > now_.ms();
+  if (is_young && !ends_amended && is_overwrite(key, head, successor) && thins_out(cuts)) return;
+  keep(leaving, ending, successor, from, last.hlc);
+}
+
+// Counts the overwrite of a young record. Returns whether its row is left out.
+bool Recorder::thins_out(const Cuts& cuts) {
+  if (++overwrites_ >= options_.busy_rows) busy_until_ms_ = now_.ms() + limits::quiet_ms;
+  if (step_seconds_ > 1 && !cuts.has_multiple_of(step_seconds_) &&
+      ledger_.family_of(cuts) == ports::Family::seconds) {
+    // The period includes the second of the successor, in which members cannot be told apart.
+    if (core::holds(Guard::step_in_ledger))
+      is_changed_ |= ledger_.add(Period{{cuts.first, {cuts.end.second + 1}}, step_seconds_});
+    return true;
+  }
+  if (++overwrites_kept_ >= options_.busy_rows) {
+    step_seconds_ = step_seconds_ == 1 ? 10 : step_seconds_ == 10 ? 60 : hour_seconds;
+    overwrites_kept_ = 0;
+  }
+  return false;
+}
+
+void Recorder::on_removed(const Leaving& leaving) {
+  if (core::holds(Guard::row_of_ended)) keep_until_now(leaving, Ending::removed);
+}
+
+void Recorder::on_purged(core::BytesView key, const core::RecordHead& head, bool has_metadata) {
+  if (!has_history(key)) return;
+  if (has_metadata) keep_trace(key, head);
+  if (is_delete(head)) return;
+  if (core::is_ttl_record(key)) {
+    if (core::holds(Guard::row_of_purged_ttl))
+      keep_until_now({key, {head}, 0, false}, Ending::removed);
+  } else if (head.is_amended() && has_room_) {
+    const Cuts cuts{core::cut_of(head.stamp.hlc), core::cut_of(head.amended.hlc)};
+    if (cuts.first == cuts.end && head.stamp.origin == head.amended.origin) return;
+    values_.push_back({core::Bytes{key}, head.stamp, ledger_.family_of(cuts), head.amended.hlc});
+  }
+}
+
+void Recorder::keep_trace(core::BytesView key, const core::RecordHead& head) {
+  if (core::holds(Guard::trace_of_base)) keep_until_now({key, {head}, 0, false}, Ending::trace);
+}
+
+void Recorder::keep_until_now(const Leaving& leaving, Ending ending) {
+  if (has_history(leaving.key))
+    keep(leaving, ending, {}, leaving.record.head.stamp.hlc, std::max(now_, horizon_));
+}
+
+void Recorder::keep(const Leaving& leaving, Ending ending, core::RecordHead successor,
+                    core::Hlc from, core::Hlc end) {
+  if (!has_room_) {
+    is_changed_ |= std::exchange(ledger_.begun, Ledger::never) != Ledger::never;
+    return;
+  }
+  const auto& [key, record, value_bytes, is_stored] = leaving;
+  const bool is_shared = shares_value(leaving);
+  const bool is_bare = is_shared || record.is_bare || record.value.size() < value_bytes;
+  successor.value_hash = 0;
+  rows_.push_back(
+      {.key = core::Bytes{key},
+       .record = {record.head, is_bare ? core::Bytes{} : record.value, is_bare, record.context},
+       .value_bytes = is_bare && !is_shared ? 0 : value_bytes,
+       .ending = ending,
+       .successor = successor,
+       .end = end,
+       .family = ledger_.family_of({core::cut_of(from), core::cut_of(end)})});
+}
+
+void Recorder::end_batch(ports::Batch& batch) {
+  for (const auto& row : rows_)
+    batch.bytes += row.key.size() + row.record.value.size() + 2 * core::record_header_bytes_max;
+  batch.rows = std::exchange(rows_, {});
+  batch.values_kept = std::exchange(values_, {});
+  if (std::exchange(is_changed_, false))
+    batch.meta.emplace_back(ports::Meta::history, ledger_.encode());
+}
+
+}

@@ -1,0 +1,95 @@
+#pragma once
+// Decides which records leave a row when they leave their place, and in which family: README.md has
+// the table. It collects the rows for the open batch, and notes in the ledger what it leaves out.
+
+#include <cstdint>
+#include <vector>
+
+#include "history/ledger.h"
+#include "history/limits.h"
+#include "ports/store.h"
+
+namespace starling::history {
+
+struct Options {
+  bool is_on = false;
+  std::uint64_t busy_rows = limits::busy_rows;
+};
+
+class Recorder {
+ public:
+  // A record that leaves.
+  struct Leaving {
+    core::BytesView key;
+    const core::Record& record;
+    std::size_t value_bytes;  // `record` may lack its value.
+    bool is_stored;           // The store has the value, or gets it with the open batch.
+  };
+
+  // `ledger`: as persisted in ports::Meta::history.
+  explicit Recorder(const Options& options = {}, core::BytesView ledger = {})
+      : options_{options}, ledger_{Ledger::decode(ledger)} {}
+
+  bool is_on() const { return options_.is_on; }
+  const Ledger& ledger() const { return ledger_; }
+  // The distance of the kept cuts now.
+  std::uint64_t step_seconds() const { return step_seconds_; }
+
+  // ---- circumstances
+  // ------------------------------------------------------------------------------
+
+  // Call it before each event. Without room on the disk, no rows are written.
+  void set_now(core::Hlc now, core::Hlc horizon, bool has_room);
+  // `databases` has a bit for each one that must leave no rows.
+  void exclude(std::uint64_t databases);
+  // All restore points. A new one whose second has passed is ignored: its rows may be missing.
+  void set_points(std::vector<core::Cut> points);
+  void note_gap(const Gap& gap) { is_changed_ |= is_on() && ledger_.add(gap); }
+  // This node gives up a record without a successor, so its rows no longer lead to the present.
+  void begin_again();
+
+  // ---- records
+  // ------------------------------------------------------------------------------------
+
+  // `after` takes the place of `before`, which may be absent or corrupt.
+  void on_written(core::BytesView key, const ports::ReadResult& before,
+                  const core::RecordHead& after);
+  // `after` is from a peer. Its context may name writes of this place that never came here.
+  void on_received(core::BytesView key, const core::Stamp& before, const core::Record& after);
+  // The record has lost against `successor`, at its own place or at that of its base record.
+  void on_replaced(const Leaving& leaving, const core::RecordHead& successor,
+                   ports::Ending ending = ports::Ending::replaced);
+  // The generation of this element or share has ended.
+  void on_removed(const Leaving& leaving);
+  void on_purged(core::BytesView key, const core::RecordHead& head, bool has_metadata);
+  // Keeps the head of a record that may have ended records at other places.
+  void keep_trace(core::BytesView key, const core::RecordHead& head);
+
+  // Moves the rows into the batch, and adds the ledger if it has changed.
+  void end_batch(ports::Batch& batch);
+
+ private:
+  bool has_history(core::BytesView key) const;
+  bool thins_out(const Cuts& cuts);
+  void keep(const Leaving& leaving, ports::Ending ending, core::RecordHead successor,
+            core::Hlc from, core::Hlc end);
+  void keep_until_now(const Leaving& leaving, ports::Ending ending);
+
+  Options options_;
+  Ledger ledger_;
+  bool is_changed_ = false;  // The store has an older ledger.
+  core::Hlc now_;
+  core::Hlc horizon_;
+  bool has_room_ = true;
+  std::vector<ports::Row> rows_;
+  std::vector<ports::KeptValue> values_;
+
+  std::uint64_t step_seconds_ = 1;
+  std::uint64_t window_ends_ms_ = 0;
+  std::uint64_t overwrites_ =
+      0;  // Of young records in this window, that need a row at a step of 1.
+  std::uint64_t overwrites_kept_ = 0;  // Those that got one at the present step.
+  std::uint64_t busy_until_ms_ = 0;
+};
+
+}

@@ -1,0 +1,73 @@
+#pragma once
+// Reads rows and present records of one snapshot in the order of their positions (ports/history.h),
+// and puts them together as items. Of a place with many versions it keeps those that the query
+// needs.
+
+#include <array>
+#include <optional>
+#include <vector>
+
+#include "history/item.h"
+
+namespace starling::history {
+
+// Rows that end up to here do not concern the query, or must not be listed.
+core::Hlc rows_hidden_up_to(const Query& query, const Circumstances& node);
+
+class Scanner {
+ public:
+  // The references outlive this.
+  Scanner(const ports::Snapshot& store, const Query& query, const Circumstances& node)
+      : store_{store}, query_{query}, node_{node} {}
+
+  // Continues in this range, whose bounds lie between items.
+  void seek(const core::Range& positions);
+  // The position of the next record or row; empty at the end of the range, and after an error.
+  core::BytesView position();
+  // The base record that it belongs to; likewise.
+  core::BytesView base();
+
+  // Adds the next item to `part`, which is of base().
+  void read_into(KeyPart& part);
+
+  std::size_t versions_read() const { return versions_read_; }
+  std::size_t bytes_read() const { return bytes_read_; }
+  const ports::Dropped& dropped() const { return dropped_; }
+  const std::optional<core::Error>& error() const { return error_; }
+
+ private:
+  struct Entry {
+    core::Bytes position;
+    ports::Row row;  // A present record has no end.
+  };
+  enum class Source : std::uint8_t { rows, bases, elements, siblings };
+  struct Stream {
+    std::vector<Entry> entries{};
+    std::size_t next = 0;
+    core::Bytes covered_end{};
+
+    core::BytesView position() const {
+      return next < entries.size() ? entries[next].position : covered_end;
+    }
+  };
+
+  Entry* peek();
+  void list_rows(Stream& stream);
+  void list_records(Source source, const core::Bytes& end);
+  void read_place(Item& item, Place& place);
+  void add(Item& item, Place& place, ports::Row row) const;
+  void thin_out(Place& place) const;
+
+  const ports::Snapshot& store_;
+  const Query& query_;
+  const Circumstances& node_;
+  std::array<Stream, 4> streams_;  // By source.
+  Stream* first_ = nullptr;        // It has the next entry; null: unknown.
+  core::Bytes end_;
+  std::size_t versions_read_ = 0;
+  std::size_t bytes_read_ = 0;
+  ports::Dropped dropped_{};
+  std::optional<core::Error> error_;
+};
+
+}

@@ -1,0 +1,400 @@
+#include "history/undo_item.h"
+
+#include <algorithm>
+#include <ranges>
+#include <span>
+
+#include "core/guards.h"
+#include "types/generations.h"
+
+namespace starling::history {
+namespace {
+
+using Sum = types::Share::Earlier;
+
+constexpr core::Hlc ever = core::end_of(Ledger::never);
+
+Sum later(const Sum& a, const Sum& b) { return b.added_at > a.added_at ? b : a; }
+Sum taken_of(const types::Share& share) { return {share.taken, share.taken_at}; }
+
+// A sum of increments, both as a decimal and as a score. The type of the item decides which is
+// meant.
+struct Amount {
+  types::Decimal decimal{};
+  double score = 0;
+  bool has_any = false;
+
+  void add(const Sum& from, const Sum& to) {
+    if (to.added_at <= from.added_at) return;
+    const types::Share between{.sum = to.sum, .taken = from.sum};
+    decimal = decimal + between.gain();
+    score += between.gain_of_score();
+    has_any = true;
+  }
+
+  void add_to(std::optional<Value>& value, types::Type type) const {
+    if (!has_any) return;
+    if (!value) value = Value{type == types::Type::zset ? "" : "0"};
+    if (type == types::Type::zset) {
+      value->score += score;
+    } else if (auto sum = types::sum_of(value->text, decimal)) {
+      value->text = *std::move(sum);
+    }
+  }
+};
+
+// The versions of one share, from its first increment until it begins again.
+struct ShareVersions {
+  const Place& place;
+  std::span<const Version> versions;
+
+  const core::Stamp& stamp() const { return versions.front().head.stamp; }
+  bool is_present() const {
+    return std::ranges::contains(versions, Version::Source::present, &Version::source);
+  }
+
+  types::Share joined(core::Hlc up_to) const {
+    types::Share share;
+    for (const auto& one : versions) {
+      if (one.has_value() && one.head.made().hlc <= up_to)
+        share = types::join(share, share_in(place, one));
+    }
+    return share;
+  }
+
+  // The last sum that is known to have been reached by then.
+  Sum sum_at(core::Hlc at) const {
+    Sum found;
+    for (const auto& one : versions) {
+      const auto share = one.has_value() ? share_in(place, one) : types::Share{};
+      if (share.added_at <= at) found = later(found, {share.sum, share.added_at});
+    }
+    return found;
+  }
+
+  // False: the version of that time has no row.
+  bool is_known_at(core::Hlc at) const {
+    if (stamp().hlc > at) return true;
+    const auto next = std::ranges::find_if(
+        versions, [&](const Version& one) { return one.head.made().hlc > at; });
+    return next == versions.end() ||
+           (next != versions.begin() &&
+            (next[-1].has_value() || next[-1].head.expiry_ms == types::Share::taken_expiry_ms));
+  }
+
+  // The change that has taken the whole sum; none: there is a gain.
+  std::optional<core::Stamp> closed_by() const {
+    if (versions.back().has_value() && joined(ever).has_gain()) return std::nullopt;
+    return versions.back().head.made();
+  }
+};
+
+class ItemPlanner {
+ public:
+  ItemPlanner(const Item& string, const Item& item, const std::optional<Lifetime>& collection,
+              const UndoTerms& terms)
+      : string_{string}, item_{item}, collection_{collection}, terms_{terms} {
+    const auto* const floor = terms.staying(string.value);
+    if (stamp_of(floor) > stamp_of(write_)) write_ = nullptr;
+    reset_ = write_                           ? write_->head.stamp
+             : floor && floor->head.tombstone ? floor->head.made()
+                                              : stamp_of(floor);
+    start_ = std::max(terms.since(), reset_.hlc);
+    for (const auto& place : item.shares) {
+      const auto is_same = [](const Version& a, const Version& b) {
+        return a.head.stamp == b.head.stamp;
+      };
+      for (const auto run : place.versions | std::views::chunk_by(is_same))
+        shares_.push_back({place, run});
+    }
+  }
+
+  ItemPlan plan() && {
+    if (is_interrupted()) replay_ttls();
+    auto value = item_.siblings.empty() ? staying_value() : value_of_siblings();
+    if (value) last_end_ms_ = value->expiry_ms;
+    for (const auto& share : shares_) add(share);
+    taken_.add_to(value, type_);
+
+    auto& restore = plan_.restore;
+    restore.key = item_.value.key;
+    if (!item_.value.versions.empty()) restore.seen = item_.value.versions.back().head;
+    restore.expiry_ms = lifetime_ ? lifetime_->end_ms : last_end_ms_;
+    if (value)
+      restore.payload =
+          type_ == types::Type::zset ? types::encode_score(value->score) : value->text;
+    left_.add_to(value, type_);
+    if (value) value->expiry_ms = restore.expiry_ms;
+    plan_.wanted = std::move(value);
+    plan_.is_unknown |= lacks_versions();
+    return std::move(plan_);
+  }
+
+ private:
+  bool has_own_ttl() const { return type_ <= types::Type::hash; }
+
+  // Selected changes may have ended the item, or changed its TTL.
+  bool is_interrupted() const {
+    const auto is_selected = [this](const Version& one) {
+      return terms_.selects(one) && (write_ == nullptr || one.head > write_->head) &&
+             one.head.made() > reset_;
+    };
+    const auto has_selected_ttl = [this](const Place& place) {
+      return place.last([this](const Version& one) {
+        return one.head.stamp.hlc > start_ && selection_.has(one.head.stamp);
+      }) != nullptr;
+    };
+    return has_own_ttl() &&
+           (collection_ || item_.value.last(is_selected) || string_.value.last(is_selected) ||
+            (!shares_.empty() && std::ranges::any_of(item_.ttls, has_selected_ttl)));
+  }
+
+  void replay_ttls() {
+    const auto first = read_item(string_, item_, Moment::at(start_, node_), node_).value;
+    lifetime_ = {first ? first->expiry_ms : 0};
+    std::vector<TtlCommand> commands;
+    const Version* before = nullptr;
+    for (const auto& one : item_.value.versions) {
+      const auto& head = one.head;
+      if (head.stamp >= reset_ && !head.tombstone && head.amended.hlc > start_ &&
+          !selection_.has(head.amended)) {
+        commands.push_back({.at = head.amended.hlc,
+                            .end_ms = head.expiry_ms,
+                            .prolongs = &one == write_ || (stamp_of(before) == head.stamp &&
+                                                           !selection_.has(before->head.made()))});
+      }
+      before = &one;
+    }
+    // Other TTL records are those of a collection.
+    for (const auto& place : item_.ttls) {
+      const auto generation = core::split_element(place.key).first_generation();
+      const auto begin =
+          item_.is_string()
+              ? core::encode_field_ttl(
+                    core::encode_element(item_.value.key, core::Kind::number, {}), generation)
+              : place.key;
+      const auto share = std::ranges::lower_bound(item_.shares, begin, {}, &Place::key);
+      if (share != item_.shares.end() && share->key.starts_with(begin))
+        add_ttl_commands(place, start_, selection_, commands);
+    }
+
+    std::vector<core::Hlc> writes;  // That stay.
+    if (first || (write_ && write_->head.stamp.hlc == start_ && !write_->head.tombstone))
+      writes.push_back(start_);
+    for (const auto& share : shares_) {
+      if (share.stamp().hlc > start_ && !selection_.has(share.stamp()))
+        writes.push_back(share.stamp().hlc);
+    }
+    std::ranges::sort(writes);
+    lifetime_->replay(std::move(commands), node_, [&](const TtlCommand& command) {
+      const auto write = std::ranges::lower_bound(writes, lifetime_->expired_at);
+      const bool is_absent = write == writes.end() || *write > command.at;
+      return is_absent || (!command.is_selected && !command.is_creation);
+    });
+  }
+
+  // The generation of `owner` has ended, and would have without the selected changes.
+  bool has_ended_anyway(const Item& owner, const core::Stamp& generation, bool is_replayed) const {
+    const auto then = Moment::at(start_, node_);
+    const Moment last{ever, now_.wall_ms};
+    if (!types::is_over(owner.end_of(generation, last), now_.wall_ms)) return false;
+    if (!is_replayed || types::is_over(owner.end_of(generation, then), then.wall_ms)) return true;
+    // The replay decides on the generation of a value, whose TTL a later value may have taken over.
+    return !generation.origin && !selection_.has(owner.ttl_of(generation, last)->head.stamp);
+  }
+
+  // What was written before would have expired.
+  core::Hlc expired_at() const {
+    return std::max(lifetime_ ? lifetime_->expired_at : core::Hlc{},
+                    collection_ ? collection_->expired_at : core::Hlc{});
+  }
+
+  std::optional<Value> staying_value() {
+    if (write_ == nullptr || !write_->has_value()) return std::nullopt;
+    const auto& head = write_->head;
+    if (head.stamp.hlc < expired_at() ||
+        head.is_expired(lifetime_ ? node_.wall_ms(start_) : now_.wall_ms))
+      return std::nullopt;
+    core::BytesView payload = write_->value;
+    if (!item_.is_string()) {
+      const auto split = types::split_value(core::split_element(item_.value.key), payload);
+      if (has_ended_anyway(string_, split.generation.id, collection_.has_value()))
+        return std::nullopt;
+      payload = split.payload;
+    }
+    plan_.newest = head.stamp;
+    if (type_ == types::Type::zset) return Value{.score = types::decode_score(payload) + 0.0};
+    return Value{core::Bytes{payload}, 0, has_own_ttl() ? head.expiry_ms : 0};
+  }
+
+  // A rule has combined concurrent writes, so only the value of a cut can be restored.
+  std::optional<Value> value_of_siblings() {
+    const auto has_staying_change = [this](const Place& place) {
+      return place.last([this](const Version& one) {
+        return one.head.made().hlc > terms_.since() && !selection_.has(one.head.made());
+      }) != nullptr;
+    };
+    plan_.must_stay = !shares_.empty() || has_staying_change(item_.value) ||
+                      std::ranges::any_of(item_.siblings, has_staying_change);
+    auto then = read_item(string_, item_, {terms_.since(), now_.wall_ms}, node_);
+    lifetime_.reset();
+    plan_.is_unknown |= then.is_unknown;
+    plan_.newest = then.newest;
+    return std::move(then.value);
+  }
+
+  // A write that stays has replaced all increments of the share.
+  bool is_replaced(const ShareVersions& share) {
+    const auto closer = share.closed_by();
+    if (!closer || (closer->hlc > start_ && selection_.has(*closer))) return false;
+    // That write is still on its way.
+    plan_.must_stay |=
+        closer->hlc > start_ && closer->origin != reset_.origin && share.is_present();
+    return true;
+  }
+
+  // The increments of a share, in their order:   replaced │ go into the value │ are left
+  //                                                      from              up_to
+  void add(const ShareVersions& share) {
+    if (is_replaced(share)) return;
+    const auto key = core::split_element(share.place.key);
+    const auto own = key.first_generation();
+    if (has_own_ttl() && has_ended_anyway(item_, own, lifetime_.has_value())) return;
+    if (!item_.is_string() &&
+        has_ended_anyway(string_, key.generation().id, collection_.has_value()))
+      return;
+
+    const auto own_end_ms = has_own_ttl() ? item_.end_of(own, now_) : 0;
+    const auto end_ms = types::earlier_end(own_end_ms, string_.end_of(key.generation().id, now_));
+    const auto last = share.joined(ever);
+    const bool has_gain = share.is_present() && last.has_gain();
+    const bool is_live = has_gain && !types::is_over(end_ms, now_.wall_ms);
+    const auto all = share.sum_at(ever);
+    const auto from = later(taken_of(share.joined(start_)), share.sum_at(expired_at()));
+
+    auto before = from;  // The selected increments lie between these two.
+    auto behind = from;
+    if (selection_.has(share.stamp().origin)) {
+      const auto until = core::end_of(selection_.until);
+      plan_.is_unknown |= !share.is_known_at(terms_.since()) || !share.is_known_at(until);
+      before = later(from, share.sum_at(terms_.since()));
+      behind = later(from, share.sum_at(until));
+      plan_.has_increments |= before != behind;
+    }
+    const auto up_to = is_live ? later(behind, taken_of(last)) : all;
+    taken_.add(from, before);
+    taken_.add(behind, up_to);
+    left_.add(up_to, all);
+    if (const auto stays = all != behind ? all : before; stays != from) {
+      plan_.newest = std::max(plan_.newest, {stays.added_at, share.stamp().origin});
+      last_end_ms_ = types::later_end(last_end_ms_, own_end_ms);
+    }
+
+    if (has_gain && up_to.added_at > last.taken_at &&
+        (is_live || core::holds(core::Guard::undo_takes_ended))) {
+      plan_.restore.takes.push_back({share.place.key, share.stamp(), up_to});
+    }
+    if (!is_live) return;
+    plan_.valid_until_ms = types::earlier_end(plan_.valid_until_ms, end_ms);
+    if (lifetime_ && own_end_ms != lifetime_->end_ms &&
+        core::holds(core::Guard::undo_ttl_of_shares)) {
+      auto& records = plan_.restore.ttl_records;
+      if (auto place = item_.ttl_key(own); !std::ranges::contains(records, place))
+        records.push_back(std::move(place));
+    }
+  }
+
+  bool was_thinned(core::Hlc at) const { return node_.ledger.step_at(core::cut_of(at)) > 1; }
+
+  // Whether a version that stays, and is larger than `write_`, may be missing.
+  bool lacks_versions() const {
+    if (string_.is_damaged || item_.is_damaged ||
+        (write_ && write_->has_lost_value() && write_->head.is_live(now_.wall_ms)))
+      return true;
+    if (terms_.is_incomplete && (!shares_.empty() || !plan_.wanted)) return true;
+    const auto stays = [this](const core::Stamp& write) {
+      return write.origin && write > reset_ && !selection_.has(write);
+    };
+    if (std::ranges::any_of(item_.value.missed, stays)) return true;
+
+    const auto& versions = item_.value.versions;
+    const auto next = write_ ? versions.begin() + (write_ - versions.data()) + 1
+                             : std::ranges::find_if(versions, [this](const Version& one) {
+                                 return one.head.stamp > reset_;
+                               });
+    if (next == versions.end()) return false;
+    for (const auto& one : std::span{next, versions.end()}) {
+      if (one.head.tombstone || !was_thinned(one.head.stamp.hlc)) continue;
+      if (std::ranges::any_of(one.context,
+                              [&](auto& seen) { return seen.hlc > start_ && stays(seen); }))
+        return true;
+    }
+    if (write_ != nullptr)
+      return !write_->has_value() && !write_->head.tombstone &&
+             was_thinned(write_->head.made().hlc);
+    if (!selection_.has(next->head.stamp)) return true;  // Only its amendment is known.
+    // An earlier value has a row only if a kept cut lies before its successor.
+    const Cuts between{selection_.since, core::cut_of(next->head.stamp.hlc)};
+    return start_ == terms_.since() && !next->head.tombstone &&
+           !between.has_multiple_of(node_.ledger.step_at(selection_.since)) &&
+           was_thinned(next->head.stamp.hlc) &&
+           node_.ledger.family_of(between) == ports::Family::seconds;
+  }
+
+  const Item& string_;
+  const Item& item_;
+  const std::optional<Lifetime>& collection_;
+  const UndoTerms& terms_;
+  const Selection& selection_ = terms_.selection;
+  const Circumstances& node_ = terms_.node;
+  const Moment now_ = Moment::now(node_);
+  const types::Type type_ = item_.type();
+
+  const Version* write_ = terms_.staying(item_.value);  // Null: there is none above the floor.
+  core::Stamp reset_;  // The last write or delete that stays, of the item or of its key.
+  core::Hlc start_;    // The item was right at this time.
+  std::vector<ShareVersions> shares_;
+  std::optional<Lifetime> lifetime_;  // None: the TTLs are right as they are.
+  std::uint64_t last_end_ms_ = 1;     // Of the parts that stay.
+  Amount taken_;                      // Increments that stay, but whose shares do not.
+  Amount left_;
+  ItemPlan plan_;
+};
+
+}
+
+// The copy of a value's TTL has the stamp of the command, and is amended by whoever has made it.
+void add_ttl_commands(const Place& place, core::Hlc start, const Selection& selection,
+                      std::vector<TtlCommand>& commands) {
+  const bool is_copy = bool{core::split_element(place.key).first_generation().origin};
+  bool prolongs = false;
+  for (const auto& one : place.versions) {
+    const auto& head = one.head;
+    const TtlCommand command{head.stamp.hlc, one.has_value() ? head.expiry_ms : 0,
+                             selection.has(head.stamp),
+                             !is_copy && head.tombstone && head.is_amended(), prolongs};
+    if (command.at > start) commands.push_back(command);
+    prolongs = !command.is_selected && !command.is_creation;
+  }
+}
+
+void Lifetime::replay(std::vector<TtlCommand> commands, const Circumstances& node,
+                      core::FunctionRef<bool(const TtlCommand&)> count) {
+  const auto pass_to = [&](core::Hlc time) {
+    if (types::is_over(end_ms, node.wall_ms(time)))
+      *this = {0, core::Hlc::from_ms(end_ms + node.lead_ms)};
+  };
+  std::ranges::stable_sort(commands, {}, &TtlCommand::at);
+  for (const auto& command : commands) {
+    if (!command.prolongs) pass_to(command.at);
+    if (count(command)) end_ms = command.end_ms;
+  }
+  pass_to(node.now);
+}
+
+ItemPlan plan_item(const Item& string, const Item& item, const std::optional<Lifetime>& collection,
+                   const UndoTerms& terms) {
+  return ItemPlanner{string, item, collection, terms}.plan();
+}
+
+}

@@ -1,0 +1,39 @@
+#pragma once
+// The rows of the history, for stores that live in memory.
+
+#include <map>
+
+#include "ports/store.h"
+
+namespace starling::testing {
+
+using RowMap = std::map<core::Bytes, ports::Row>;  // By position.
+
+// Gives the row a copy of the value that it shares. `stored`: its key's record before the batch.
+inline void copy_shared_value(ports::Row& row, const core::Record* stored,
+                              const ports::Batch& batch) {
+  if (!row.record.is_bare || row.value_bytes == 0) return;
+  const auto& stamp = row.record.head.stamp;
+  for (const auto& change : batch.records) {
+    if (change.key == row.key && change.after.head.stamp == stamp) stored = &change.after;
+  }
+  if (stored == nullptr || stored->head.stamp != stamp) return;
+  row.record.value = stored->value;
+  row.record.is_bare = false;
+}
+
+inline ports::RowListing list_rows(const RowMap& rows, const core::Range& positions,
+                                   core::Hlc ends_after, ports::ListOptions options) {
+  ports::RowListing listing{{}, positions.end};
+  for (auto at = rows.lower_bound(positions.begin); at != rows.end() && at->first < positions.end;
+       ++at) {
+    if (listing.rows.size() >= options.records_max) {
+      listing.covered_end = at->first;
+      break;
+    }
+    if (at->second.end > ends_after) listing.rows.push_back(at->second);
+  }
+  return listing;
+}
+
+}
