@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <string>
 
+#include "ports/history.h"
+
 namespace starling::store {
 
 struct DiskUse {
@@ -17,6 +19,7 @@ struct DiskUse {
   std::uint64_t needed_bytes = 0;
   bool is_short = false;    // So little is free that RocksStore::free_space() must be called.
   std::uint64_t stale = 0;  // Records deleted or replaced since it last gave their space back.
+  ports::HistoryUsage history{};
 };
 
 class Ballast {

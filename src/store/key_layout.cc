@@ -131,13 +131,15 @@ core::BytesView name_of(ports::Meta meta) {
       return "split_progress";
     case ports::Meta::host_expected:
       return "host_expected";
+    case ports::Meta::history:
+      return "history";
   }
   core::assertion_failed("a Meta value has no name", __FILE__, __LINE__);
 }
 
 std::optional<ports::Meta> meta_named(core::BytesView name) {
-  // `host_expected` is the last enumerator.
-  for (int i = 0; i <= static_cast<int>(ports::Meta::host_expected); ++i) {
+  // `history` is the last enumerator.
+  for (int i = 0; i <= static_cast<int>(ports::Meta::history); ++i) {
     const auto meta = static_cast<ports::Meta>(i);
     if (name_of(meta) == name) return meta;
   }

@@ -1,6 +1,7 @@
 #pragma once
 // The limits that only store/ uses, each with its reason. Shared limits: core/limits.h.
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 
@@ -20,5 +21,25 @@ inline constexpr std::uint64_t disk_to_delete_bytes = 16 * 1024 * 1024;
 // The bytes of values that a worker reads for many keys in one step. Beyond this limit it reads
 // only heads.
 inline constexpr std::size_t fetch_bytes_max = 8 * 1024 * 1024;
+
+// The history never takes more of the disk.
+inline constexpr std::uint64_t history_disk_percent = 5;
+// Older rows are not listed (history/limits.h).
+inline constexpr std::uint64_t history_seconds_max = 30 * 86'400;
+// A large mistake must not push out its own beginning. So rows up to this age, by family, stay
+// until the history has this multiple of its size.
+inline constexpr std::array<std::uint64_t, 3> recent_seconds{900, 3600, 86'400};
+inline constexpr std::uint64_t recent_factor = 4;
+// The history is dropped in steps of at most this part of its size.
+inline constexpr std::uint64_t history_parts = 8;
+// A listing reads one block of each file of a family. Smaller blocks need larger indexes.
+inline constexpr std::size_t history_files_max = 48;
+inline constexpr std::uint64_t history_block_bytes = 16 * 1024;
+// A merged file is this many times larger than each of its parts, so a row is seldom rewritten.
+inline constexpr std::uint64_t history_merge_factor = 4;
+// The rows that a listing passes because they are too old: a few milliseconds.
+inline constexpr std::size_t rows_passed_max = 16 * 1024;
+// The kept values that one write releases. Clients' writes wait meanwhile.
+inline constexpr std::size_t kept_values_part = 128;
 
 }

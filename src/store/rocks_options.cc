@@ -11,6 +11,7 @@
 #include <limits>
 
 #include "store/limits.h"
+#include "store/rocks_history.h"
 #include "store/rocks_store.h"
 #include "store/stored_record.h"
 
@@ -95,16 +96,24 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
   table.cache_index_and_filter_blocks = true;  // Otherwise their memory is not bounded.
   // Filters and indexes of 7 million records exceed the usual cache. Whole ones would then be read
   // again and again, some 100 KiB for one key. A partition has 4 KiB.
-  if (family == records) {
+  const bool has_rows = history_seconds <= family && family <= history_days;
+  if (family == records || has_rows)
     table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
-    table.partition_filters = true;
-  }
+  table.partition_filters = family == records;
   table.cache_usage_options.options_overrides = {
       {rocksdb::CacheEntryRole::kBlockBasedTableReader, charged()},
       {rocksdb::CacheEntryRole::kFilterConstruction, charged()},
       {rocksdb::CacheEntryRole::kFileMetadata, charged()}};
   table.prepopulate_block_cache =
       rocksdb::BlockBasedTableOptions::PrepopulateBlockCache::kFlushOnly;
+  if (has_rows) {
+    // Only workers read rows, in ranges, and seldom.
+    table.filter_policy = nullptr;
+    table.prepopulate_block_cache =
+        rocksdb::BlockBasedTableOptions::PrepopulateBlockCache::kDisable;
+    table.block_size = limits::history_block_bytes;
+    table.index_block_restart_interval = 16;
+  }
   rocksdb::ColumnFamilyOptions options;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   // The two upper levels are small and rewritten all the time: compressing them took a third of the
@@ -142,6 +151,15 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
     options.compaction_style = rocksdb::kCompactionStyleFIFO;
     options.compaction_options_fifo.max_table_files_size = limits::conflicts_bytes_max;
     options.compaction_options_fifo.allow_compaction = true;
+  }
+  if (has_rows) {
+    // RocksHistory merges and drops the files.
+    options.compaction_style = rocksdb::kCompactionStyleFIFO;
+    options.compaction_options_fifo.max_table_files_size =
+        std::numeric_limits<std::uint64_t>::max();
+    options.disable_auto_compactions = true;
+    options.compression_per_level.clear();
+    note_ends(options);
   }
   return options;
 }

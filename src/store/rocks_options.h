@@ -23,10 +23,22 @@ class WriteBufferManager;
 
 namespace starling::store {
 
-enum Family : std::size_t { records, values, meta, leaves, rescue, conflicts, unused };
+enum Family : std::size_t {
+  records,
+  values,
+  meta,
+  leaves,
+  rescue,
+  conflicts,
+  history_seconds,
+  history_hours,
+  history_days,
+  unused
+};
 // `unused` is the default family, which every RocksDB database has.
-inline constexpr std::array family_names{"records", "values",    "meta",   "leaves",
-                                         "rescue",  "conflicts", "default"};
+inline constexpr std::array family_names{
+    "records",   "values",          "meta",          "leaves",       "rescue",
+    "conflicts", "history_seconds", "history_hours", "history_days", "default"};
 
 // The size of one compaction and of one blob file, given the size of a table file.
 constexpr std::uint64_t compaction_bytes(std::uint64_t file_bytes) { return 12 * file_bytes; }

@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "store/conflict_row.h"
+#include "store/history_row.h"
 #include "store/key_layout.h"
+#include "store/rocks_history.h"
 #include "store/stored_record.h"
 
 namespace starling::store {
@@ -38,6 +40,11 @@ class RocksSnapshot final : public ports::Snapshot {
   core::Result<ports::PurgeListing> list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
                                                    std::size_t entries_max) const override {
     return reader_.list_purgeable({after, up_to, entries_max}, instant_);
+  }
+
+  core::Result<ports::RowListing> list_rows(const core::Range& positions, core::Hlc ends_after,
+                                            ports::ListOptions options) const override {
+    return reader_.list_rows(positions, ends_after, options, instant_);
   }
 
  private:
@@ -183,6 +190,24 @@ core::Result<ports::KeptListing> RocksReader::list_conflicts(
   }
   if (!cursor->status().ok()) return failure(cursor->status(), path_);
   return listing.take();
+}
+
+ports::RowListing RocksReader::list_rows(const core::Range& positions, core::Hlc ends_after,
+                                         ports::ListOptions list_options,
+                                         const rocksdb::Snapshot* instant) const {
+  auto listing = history_.list(positions, ends_after, list_options, instant);
+  if (list_options.want == ports::Want::heads) return listing;
+  rocksdb::ReadOptions options;
+  options.snapshot = instant;
+  options.fill_cache = false;
+  for (auto& row : listing.rows) {
+    if (!shares_value(row)) continue;
+    const StoredRecord stored{
+        {row.record.head, false, row.record.context}, row.value_bytes, true, {}};
+    auto whole = look_apart(row.key, stored, options);
+    if (whole && whole->presence == ports::Presence::found) row.record = std::move(whole->record);
+  }
+  return listing;
 }
 
 core::Result<void> RocksReader::walk(Family family, const core::Range& range,

@@ -21,12 +21,14 @@ class Snapshot;
 
 namespace starling::store {
 
+class RocksHistory;
+
 class RocksReader {
  public:
   // All arguments outlive this object. `families` is indexed by Family.
   RocksReader(const std::string& path, rocksdb::DB& db,
-              const std::vector<rocksdb::ColumnFamilyHandle*>& families)
-      : path_{path}, db_{db}, families_{families} {}
+              const std::vector<rocksdb::ColumnFamilyHandle*>& families, RocksHistory& history)
+      : path_{path}, db_{db}, families_{families}, history_{history} {}
 
   core::Result<ports::ReadResult> look(core::BytesView key, ports::Want want,
                                        rocksdb::ReadOptions options) const;
@@ -43,6 +45,10 @@ class RocksReader {
   // Blocks.
   core::Result<ports::KeptListing> list_conflicts(core::BytesView from, ports::ListOptions options,
                                                   const rocksdb::Snapshot* instant) const;
+  // Blocks.
+  ports::RowListing list_rows(const core::Range& positions, core::Hlc ends_after,
+                              ports::ListOptions list_options,
+                              const rocksdb::Snapshot* instant) const;
   // Blocks. Visits every entry of the range without filling the cache.
   using Visit = std::function<void(core::BytesView key, core::BytesView value)>;
   core::Result<void> walk(Family family, const core::Range& range, const Visit& visit) const;
@@ -63,6 +69,7 @@ class RocksReader {
   const std::string& path_;
   rocksdb::DB& db_;
   const std::vector<rocksdb::ColumnFamilyHandle*>& families_;
+  RocksHistory& history_;
 };
 
 }

@@ -18,6 +18,7 @@
 #include <optional>
 #include <set>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -26,10 +27,12 @@
 #include "store/cached_reads.h"
 #include "store/conflict_row.h"
 #include "store/conversion.h"
+#include "store/history_row.h"
 #include "store/key_layout.h"
 #include "store/limits.h"
 #include "store/log_files.h"
 #include "store/reclaim.h"
+#include "store/rocks_history.h"
 #include "store/rocks_options.h"
 #include "store/rocks_reader.h"
 #include "store/stored_record.h"
@@ -41,12 +44,19 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr std::string_view format_key = "format";
-constexpr std::string_view format_version = "9";
+constexpr std::string_view format_version = "10";
+// Of release 0.2. It lacks only the families of the history, which opening creates.
+constexpr std::string_view format_without_history = "9";
 constexpr auto room_interval = 200ms;  // Between two checks for free space.
 constexpr std::uint64_t room_to_resume = 1024 * 1024;
 // Unless it is urgent, free_space() rewrites the records when at least one of this many is stale.
 constexpr std::uint64_t stale_share = 64;
 constexpr std::uint64_t unmerged_files_max = 4;
+
+// The free space below which the store is short of it.
+std::uint64_t short_below(std::uint64_t needed_bytes, std::uint64_t disk_bytes) {
+  return 2 * std::min(needed_bytes, disk_bytes / 8);
+}
 
 bool replaces_unreadable(const ports::Batch& batch) {
   return std::ranges::any_of(batch.records, &ports::RecordChange::is_before_unreadable);
@@ -105,6 +115,8 @@ struct RocksStore::Inside {
   bool has_values_without_stamp = false;  // Of a former format, when the store was opened.
   std::uint64_t file_bytes = 0;           // See file_bytes_on().
   const core::Duration resume_timeout;
+  const std::uint64_t history_bytes;
+  const std::uint64_t free_bytes_min;
   std::atomic<std::chrono::steady_clock::time_point> resumes_since{};  // Zero: it does not.
   // Null if a test has given its own files.
   const std::unique_ptr<rocksdb::Env> env_of_reads =
@@ -115,12 +127,15 @@ struct RocksStore::Inside {
   std::unique_ptr<rocksdb::DB> db;
   std::vector<rocksdb::ColumnFamilyHandle*> families;  // By Family.
   std::optional<RocksReader> reader;                   // Set while the database is open.
+  std::optional<RocksHistory> history;                 // Likewise.
 
   explicit Inside(const RocksOptions& options)
       : path{options.path},
         env{options.env != nullptr ? options.env : rocksdb::Env::Default()},
         memory{divide(options.memory_bytes, ballast.measure().total_bytes)},
-        resume_timeout{options.resume_timeout} {}
+        resume_timeout{options.resume_timeout},
+        history_bytes{options.history_bytes},
+        free_bytes_min{options.free_bytes_min} {}
   ~Inside() {
     for (auto* family : families) db->DestroyColumnFamilyHandle(family);
     if (db) db->Close();
@@ -130,7 +145,14 @@ struct RocksStore::Inside {
   rocksdb::WriteBatch compose(const ports::Batch& batch, const std::vector<core::Bytes>& outdated);
   core::Result<std::vector<core::Bytes>> find_outdated(const ports::Batch& batch) const;
   void compose_value(rocksdb::WriteBatch& out, const ports::RecordChange& change);
-  void delete_if_stored(rocksdb::WriteBatch& out, core::BytesView place);
+  bool may_be_stored(core::BytesView place) const;
+  void delete_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp);
+  void retire_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp);
+  core::Result<void> write_for_history(const Database::Compose& fill, bool is_synced);
+  RocksHistory::Bounds history_bounds() const;
+  core::Result<void> drop_rows();
+  core::Result<void> clear_history();
+  core::Result<void> open_history();
   bool may_resume() const;
   std::uint64_t free_bytes() const;
   rocksdb::Status resume();
@@ -161,7 +183,8 @@ core::Result<void> check_never_written(const Inside& inside) {
 }
 
 core::Result<void> check_version(const Inside& inside, const std::string& found) {
-  if (found == format_version || is_former_format(found)) return {};
+  if (found == format_version || found == format_without_history || is_former_format(found))
+    return {};
   const bool is_number = found.size() <= 9 && std::ranges::all_of(found, [](char digit) {
                            return '0' <= digit && digit <= '9';
                          });
@@ -330,6 +353,7 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
   rocksdb::WriteBatch out{batch.bytes};
   core::Bytes encoded;
   for (const auto& entry : outdated) out.Delete(families[records], entry);
+  history->compose(out, batch);
   compose_removals(out, batch);
   for (const auto& change : batch.records) {
     const auto& key = change.key;
@@ -377,7 +401,7 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
   return out;
 }
 
-// Deletes the large value that the change replaces, and stores its own one.
+// Retires the large value that the change replaces, and stores its own one.
 void Inside::compose_value(rocksdb::WriteBatch& out, const ports::RecordChange& change) {
   const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours, may_end_elements] =
       change;
@@ -390,12 +414,10 @@ void Inside::compose_value(rocksdb::WriteBatch& out, const ports::RecordChange& 
   if (is_before_unreadable) {
     const auto all = core::range_beginning(begin_of_values(key));
     out.DeleteRange(families[values], all.begin, all.end);
-  } else if (may_leave_a_value) {
-    out.Delete(families[values], value_key(key, before->stamp));
-  }
-  if (is_before_unreadable || may_leave_a_value) {
     if (has_values_without_stamp) out.Delete(families[values], slice(key));
     ++stale_values;
+  } else if (may_leave_a_value) {
+    retire_value(out, key, before->stamp);
   }
   if (lies_apart(after)) {
     out.Put(families[values], value_key(key, after.head.stamp), slice(after.value));
@@ -416,19 +438,30 @@ void Inside::compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batc
     out.Delete(families[records], slice(key));
     // A tombstone has no value: the write that made it has deleted it.
     if (before.tombstone) continue;
-    delete_if_stored(out, value_key(key, before.stamp));
-    if (has_values_without_stamp) delete_if_stored(out, key);
+    if (may_be_stored(value_key(key, before.stamp)) ||
+        (has_values_without_stamp && may_be_stored(key))) {
+      retire_value(out, key, before.stamp);
+    }
   }
 }
 
-// Uses only memory and filters. Also deletes if only the disk could tell: an unnecessary delete
+// Uses only memory and filters. Also true if only the disk could tell: an unnecessary delete
 // costs a few bytes, but a forgotten value would stay forever.
-void Inside::delete_if_stored(rocksdb::WriteBatch& out, core::BytesView place) {
+bool Inside::may_be_stored(core::BytesView place) const {
   rocksdb::ReadOptions options;
   options.read_tier = rocksdb::kBlockCacheTier;
   rocksdb::PinnableSlice value;
-  if (db->Get(options, families[values], slice(place), &value).IsNotFound()) return;
-  out.Delete(families[values], slice(place));
+  return !db->Get(options, families[values], slice(place), &value).IsNotFound();
+}
+
+// Deletes a large value, unless the history needs it.
+void Inside::retire_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp) {
+  if (!history->kept_values().keep(out, value_key(key, stamp))) delete_value(out, key, stamp);
+}
+
+void Inside::delete_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp) {
+  out.Delete(families[values], value_key(key, stamp));
+  if (has_values_without_stamp) out.Delete(families[values], slice(key));
   ++stale_values;
 }
 
@@ -528,7 +561,7 @@ bool Inside::is_much_stale() const {
 // RocksDB would begin with the same files, and take much room for them.
 void Inside::mind_room(const DiskUse& use) {
   if (use.total_bytes == 0) return;
-  const auto bound = 2 * std::min(use.needed_bytes, use.total_bytes / 8);
+  const auto bound = short_below(use.needed_bytes, use.total_bytes);
   const auto enough = is_much_stale() ? 2 * bound : bound / 4 * 5;
   const bool must_be_short = use.free_bytes < (is_short ? enough : bound);
   if (must_be_short == is_short) return;
@@ -589,13 +622,15 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
 core::Result<ports::WriteOutcome> RocksStore::write(const ports::Batch& batch) {
   const std::unique_lock lock{inside_->writing, std::try_to_lock};
   const bool must_wait = !lock || inside_->want->is_there || inside_->is_log_full();
-  if (must_wait || replaces_unreadable(batch)) return ports::WriteOutcome::refused;
+  if (must_wait || replaces_unreadable(batch) || drops_history(batch))
+    return ports::WriteOutcome::refused;
   auto composed = inside_->compose(batch, {});
   rocksdb::WriteOptions options;
   options.no_slowdown = true;
   const auto status = inside_->db->Write(options, &composed);
   if (status.IsIncomplete() || inside_->want->note(status)) return ports::WriteOutcome::refused;
   if (!status.ok()) return failure(status, inside_->path);
+  inside_->history->kept_values().on_written();
   return ports::WriteOutcome::written;
 }
 
@@ -611,8 +646,10 @@ core::Result<void> RocksStore::write_patiently(const ports::Batch& batch) {
     const auto status = inside_->db->Write({}, &composed);
     if (inside_->want->note(status)) continue;
     if (!status.ok()) return failure(status, inside_->path);
-    return {};
+    inside_->history->kept_values().on_written();
+    break;
   }
+  return drops_history(batch) ? inside_->clear_history() : core::Result<void>{};
 }
 
 core::Result<void> RocksStore::sync() {
@@ -642,6 +679,7 @@ DiskUse RocksStore::measure_disk() {
   use.needed_bytes = inside_->needed_bytes();
   inside_->mind_room(use);
   use.is_short = inside_->is_short;
+  use.history = inside_->history->usage();
   use.stale = inside_->stale_values + inside_->stale_records;
   if (!use.is_out_of_room) inside_->ballast.take();
   return use;
@@ -663,6 +701,106 @@ void RocksStore::stop_waiting() {
   inside_->room_changed.notify_all();
 }
 
+// ---- the history --------------------------------------------------------------------------------
+
+// See Database::write. Unlike a batch of the node, this write does not wait for space.
+core::Result<void> Inside::write_for_history(const Database::Compose& fill, bool is_synced) {
+  if (free_bytes() < room_to_resume) ballast.drop();
+  const std::scoped_lock lock{writing};
+  const auto has_room = [this] { return !want->is_there && free_bytes() >= room_to_resume; };
+  if (has_room()) {
+    if (auto ended = end_log(); !ended) return ended;
+  }
+  if (!has_room() || is_ending) return failure(rocksdb::Status::NoSpace(), path);
+  rocksdb::WriteBatch out;
+  fill(out);
+  auto status = db->Write({}, &out);
+  want->note(status);
+  if (!status.ok()) return failure(status, path);
+  if (is_synced) status = db->SyncWAL();
+  // A failed sync is final, even on a full disk.
+  if (!status.ok()) return failure(rocksdb::Status::IOError(status.ToString()), path);
+  return {};
+}
+
+RocksHistory::Bounds Inside::history_bounds() const {
+  const auto disk = ballast.measure();
+  if (disk.total_bytes == 0) return {history_bytes, history_bytes, 0, history_bytes};
+  const auto most = disk.total_bytes / 100 * limits::history_disk_percent;
+  const auto bytes = std::min(history_bytes, most);
+  // A disk counts as tight until a quarter more than the bound is free.
+  const auto wanted =
+      std::max(free_bytes_min, short_below(needed_bytes(), disk.total_bytes)) / 4 * 5;
+  const auto there = std::min(wanted, disk.free_bytes);
+  return {.bytes = bytes,
+          .recent_bytes = std::min(limits::recent_factor * bytes, most),
+          .missing_bytes = wanted - there,
+          .spare_bytes = disk.free_bytes - there};
+}
+
+core::Result<void> RocksStore::trim_history(core::Hlc now) {
+  while (inside_->history_bytes > 0 && !inside_->is_ending && !inside_->want->is_there) {
+    const auto has_merged = inside_->history->trim(inside_->history_bounds(), now);
+    if (!has_merged && has_merged.error().code != core::Errc::unavailable)
+      return std::unexpected(has_merged.error());
+    if (!has_merged.value_or(false)) break;
+  }
+  return {};
+}
+
+// Blocks. The flush also removes the logs, which hold the newest rows.
+core::Result<void> Inside::drop_rows() {
+  if (auto flushed = flush_all(); !flushed) return flushed;
+  if (want->is_there) return failure(rocksdb::Status::NoSpace(), path);
+  return history->drop_all();
+}
+
+core::Result<void> RocksStore::drop_history_and_journal() {
+  const auto pause = [this] {
+    std::this_thread::sleep_for(room_interval);
+    return !inside_->is_ending;
+  };
+  for (;;) {
+    if (auto room = inside_->await_room(); !room) return room;
+    auto dropped = inside_->drop_rows();
+    if (dropped) break;
+    if (dropped.error().code != core::Errc::unavailable || !pause()) return dropped;
+  }
+  for (const auto newest = inside_->db->GetLatestSequenceNumber();;) {
+    rocksdb::ColumnFamilyMetaData found;
+    inside_->db->GetColumnFamilyMetaData(inside_->families[conflicts], &found);
+    const auto& files = found.levels.front().files;  // The newest first.
+    if (files.empty() || files.back().smallest_seqno > newest) return {};
+    // RocksDB may be merging the file, or may just have done so.
+    const auto status = files.back().being_compacted
+                            ? rocksdb::Status::InvalidArgument("the journal is being merged")
+                            : inside_->db->DeleteFile(files.back().name);
+    if (!status.ok() && !(status.IsInvalidArgument() && pause()))
+      return failure(status, inside_->path);
+  }
+}
+
+// Blocks. Meta::history is empty until this is done, so a start repeats it after a crash.
+core::Result<void> Inside::clear_history() {
+  if (auto dropped = drop_rows(); !dropped) return dropped;
+  return history->forget();
+}
+
+core::Result<void> Inside::open_history() {
+  history.emplace(Database{path, *db, families, std::bind_front(&Inside::write_for_history, this),
+                           std::bind_front(&Inside::delete_value, this)});
+  if (auto loaded = history->load(); !loaded) return loaded;
+  const auto name = slice(name_of(ports::Meta::history));
+  core::Bytes ledger;
+  const auto status = db->Get({}, families[meta], name, &ledger);
+  if (status.IsNotFound()) return {};
+  if (!status.ok()) return failure(status, path);
+  if (history_bytes > 0 && !ledger.empty()) return {};
+  const auto empty = [&](rocksdb::WriteBatch& out) { out.Put(families[meta], name, ""); };
+  if (auto written = write_for_history(empty, false); !written) return written;
+  return clear_history();
+}
+
 // ---- opening and closing ------------------------------------------------------------------------
 
 core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& options) {
@@ -672,7 +810,8 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   auto inside = std::make_unique<Inside>(options);
   inside->file_bytes = file_bytes_on(inside->ballast.measure().total_bytes);
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
-  for (const auto family : {records, values, meta, leaves, rescue, conflicts, unused}) {
+  for (const auto family : {records, values, meta, leaves, rescue, conflicts, history_seconds,
+                            history_hours, history_days, unused}) {
     wanted.emplace_back(family_names[family],
                         family_options(family, inside->memory, inside->file_bytes));
   }
@@ -689,7 +828,6 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   }
   if (!status.ok()) return failure(status, options.path);
   inside->db.reset(db);
-  inside->reader.emplace(inside->path, *db, inside->families);
   inside->has_values_without_stamp = has_keys_from(*inside, values, core::keys_begin);
   std::string found;
   status = db->Get({}, inside->families[meta], slice(format_key), &found);
@@ -698,13 +836,15 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
     durably.sync = true;
     rocksdb::WriteBatch batch;
     batch.Put(inside->families[meta], slice(format_key), slice(format_version));
-    if (status.ok()) {
+    if (is_former_format(found)) {
       batch.Put(inside->families[meta], slice(name_of(ports::Meta::conversion)),
                 slice(conversion_from_start));
     }
     status = db->Write(durably, &batch);
   }
   if (!status.ok()) return failure(status, options.path);
+  if (auto opened = inside->open_history(); !opened) return std::unexpected(opened.error());
+  inside->reader.emplace(inside->path, *db, inside->families, *inside->history);
   return std::make_unique<RocksStore>(std::move(inside));
 }
 

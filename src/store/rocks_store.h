@@ -35,6 +35,10 @@ struct RocksOptions {
   std::size_t files_max = core::limits::store_files_max;
   // How long RocksDB may need to go on once the disk has space again. See DiskUse::is_stuck.
   core::Duration resume_timeout = std::chrono::seconds{10};
+  // The size of the history. With 0, open() drops the history that the store has.
+  std::uint64_t history_bytes = std::uint64_t{256} * 1024 * 1024;
+  // The history gives way before less than this is free, or less than the store needs.
+  std::uint64_t free_bytes_min = 0;
 };
 
 // How RocksOptions::memory_bytes is divided.
@@ -93,6 +97,13 @@ class RocksStore final : public ports::Store {
   // `is_urgent`, small records are only given back when enough of them have collected. Also call it
   // when DiskUse::is_out_of_room: it waits for space and ends that state. An error is final.
   core::Result<void> free_space(bool is_urgent);
+  // Blocks. Keeps the history within its size and age, and gives its space to a disk that is nearly
+  // full. Call it regularly; it writes only if there is something to drop or merge. An error is
+  // final.
+  core::Result<void> trim_history(core::Hlc now);
+  // Blocks. Drops all rows, their values, and the conflict journal. Meta::history stays, and
+  // listings report the rows as dropped. Waits while the disk is full. An error is final.
+  core::Result<void> drop_history_and_journal();
   MemoryUse memory_use() const;
   // Current and future waits for disk space end with an error, and free_space() ends soon. For the
   // end of the process.

@@ -269,7 +269,9 @@ class Copy {
   }
 
   core::Result<void> add_fact(core::BytesView name, core::BytesView value) {
-    if (const auto meta = meta_named(name)) batch_.meta.emplace_back(*meta, value);
+    // Lost records would make past cuts wrong, so the fresh store gets no history.
+    const auto fact = meta_named(name);
+    if (fact && fact != ports::Meta::history) batch_.meta.emplace_back(*fact, value);
     if (name == "format" && is_former_format(value)) {
       batch_.meta.emplace_back(ports::Meta::conversion, conversion_from_start);
     }

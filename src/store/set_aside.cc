@@ -5,6 +5,7 @@
 #include "core/by_space.h"
 #include "core/limits.h"
 #include "core/range.h"
+#include "store/history_row.h"
 
 namespace starling::store {
 namespace {
@@ -19,6 +20,11 @@ class SetAside {
     const auto live = store_.read_meta(ports::Meta::live_records);
     if (!live) return std::unexpected(live.error());
     live_ = core::decode_by_space(live->value_or(core::Bytes{}));
+    // The records leave without rows, and rows that end far ahead would never grow old.
+    ports::Batch without_history;
+    drop_history(without_history);
+    if (auto done = store_.write_patiently(without_history); !done)
+      return std::unexpected(done.error());
     const auto snapshot = store_.snapshot();
     for (auto rest = core::all_keys(); !rest.is_empty();) {
       auto part =

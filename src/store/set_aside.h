@@ -11,7 +11,7 @@
 namespace starling::store {
 
 // Blocks. Moves every record that was written or amended above `bound` to the rescue list. After a
-// crash it can be repeated. Returns the number of these records.
+// crash it can be repeated. Returns the number of these records. Also drops the history.
 core::Result<std::uint64_t> set_aside_above(ports::Store& store, core::Hlc bound);
 
 }

@@ -5,9 +5,11 @@
 #include "core/assert.h"
 #include "core/key.h"
 #include "store/conflict_row.h"
+#include "store/history_row.h"
 #include "store/key_layout.h"
 #include "store/listing.h"
 #include "store/stored_record.h"
+#include "support/row_map.h"
 
 namespace starling::store {
 namespace {
@@ -75,12 +77,34 @@ void drop_purge_entries(VersionedMap& records, const core::PurgeSpan& span) {
   for (const auto& entry : entries) records.erase(entry);
 }
 
+core::BytesView position_in(core::BytesView key) { return key.substr(0, key.size() - 1); }
+
+void drop_older_rows(VersionedMap& rows, ports::Dropped& dropped) {
+  std::array<std::vector<std::pair<core::Hlc, core::Bytes>>, ports::families> by_end;
+  std::array<std::size_t, ports::families> weights{};
+  rows.walk({}, [&](const auto& key, const auto& value) {
+    const auto family = static_cast<std::size_t>(key.back());
+    by_end[family].emplace_back(end_at(position_in(key)), key);
+    weights[family] += (key.size() + value.size()) * (family == 0 ? 1 : 2);
+    return true;
+  });
+  const auto family = static_cast<std::size_t>(std::ranges::max_element(weights) - weights.begin());
+  auto& older = by_end[family];
+  std::ranges::sort(older);
+  older.resize((older.size() + 1) / 2);
+  for (const auto& [end, key] : older) rows.erase(key);
+  dropped[family] = std::max(dropped[family], older.back().first);
+}
+
 class MemorySnapshot final : public ports::Snapshot {
  public:
-  MemorySnapshot(VersionedMap records, VersionedMap rescued, VersionedMap conflicts)
+  MemorySnapshot(VersionedMap records, VersionedMap rescued, VersionedMap conflicts,
+                 VersionedMap rows, ports::Dropped dropped)
       : records_{std::move(records)},
         rescued_{std::move(rescued)},
-        conflicts_{std::move(conflicts)} {}
+        conflicts_{std::move(conflicts)},
+        rows_{std::move(rows)},
+        dropped_{dropped} {}
 
   core::Result<ports::Listing> list(const core::Range& range,
                                     ports::ListOptions options) const override {
@@ -113,10 +137,26 @@ class MemorySnapshot final : public ports::Snapshot {
     return listing.take(complete);
   }
 
+  core::Result<ports::RowListing> list_rows(const core::Range& positions, core::Hlc ends_after,
+                                            ports::ListOptions options) const override {
+    RowListingBuilder builder{positions, ends_after, options};
+    rows_.walk(positions.begin, [&](const auto& key, const auto& value) {
+      const auto position = position_in(key);
+      if (position < positions.begin) return true;
+      return position < positions.end &&
+             builder.add(static_cast<ports::Family>(key.back()), position, value);
+    });
+    auto listing = builder.take();
+    listing.dropped = dropped_;
+    return listing;
+  }
+
  private:
   VersionedMap records_;
   VersionedMap rescued_;
   VersionedMap conflicts_;
+  VersionedMap rows_;
+  ports::Dropped dropped_;
 };
 
 }
@@ -181,8 +221,18 @@ VersionedMap Disk::contents() const {
 
 std::uint64_t Disk::bytes() const {
   const std::scoped_lock lock{mutex_};
-  const auto& [records, rescued, conflicts, meta, leaves] = versions_.back();
+  const auto& [records, rescued, conflicts, meta, leaves, rows, dropped] = versions_.back();
   return records.bytes() + rescued.bytes() + meta.bytes() + leaves.bytes();
+}
+
+void Disk::set_history_bytes(std::uint64_t bytes) {
+  const std::scoped_lock lock{mutex_};
+  history_bytes_ = bytes;
+}
+
+ports::HistoryUsage Disk::history_usage() const {
+  const std::scoped_lock lock{mutex_};
+  return {versions_.back().dropped, versions_.back().rows.bytes()};
 }
 
 bool Disk::happens(std::uint64_t per_1000) {
@@ -191,6 +241,15 @@ bool Disk::happens(std::uint64_t per_1000) {
 
 void Disk::apply(const ports::Batch& batch) {
   auto next = versions_.back();
+  for (auto row : batch.rows) {
+    if (shares_value(row)) {
+      const auto stored = find_record(next.records, row.key, ports::Want::values);
+      const bool is_found = stored.presence == ports::Presence::found;
+      testing::copy_shared_value(row, is_found ? &stored.record : nullptr, batch);
+    }
+    next.rows.put(ports::position_of(row) + static_cast<char>(row.family), row_value(row));
+  }
+  while (next.rows.bytes() > history_bytes_) drop_older_rows(next.rows, next.dropped);
   for (const auto& [key, before] : batch.removals) {
     const auto entry = purgeable_from(before);
     if (entry) next.records.erase(purge_key(*entry, key));
@@ -220,6 +279,11 @@ void Disk::apply(const ports::Batch& batch) {
     next.conflicts.put(conflict_key(conflict), conflict_value(conflict));
   }
   for (const auto& [meta, value] : batch.meta) next.meta.put(name_of(meta), value);
+  if (drops_history(batch)) {
+    next.rows = {};
+    next.dropped = {};
+    next.meta.erase(name_of(ports::Meta::history));
+  }
   if (batch.drops_all_leaves) next.leaves = {};
   for (const auto& [begin, bytes] : batch.leaves) next.leaves.put(begin, bytes);
   for (const auto& begin : batch.leaves_dropped) next.leaves.erase(begin);
@@ -266,7 +330,8 @@ core::Result<ports::ReadResult> MemoryStore::fetch(core::BytesView key, ports::W
 std::unique_ptr<ports::Snapshot> MemoryStore::snapshot() const {
   const std::scoped_lock lock{disk_.mutex_};
   const auto& newest = disk_.versions_.back();
-  return std::make_unique<MemorySnapshot>(newest.records, newest.rescued, newest.conflicts);
+  return std::make_unique<MemorySnapshot>(newest.records, newest.rescued, newest.conflicts,
+                                          newest.rows, newest.dropped);
 }
 
 core::Result<std::optional<core::Bytes>> MemoryStore::read_meta(ports::Meta key) const {

@@ -57,8 +57,12 @@ class Disk {
   // All stored records except the rescue list, as raw bytes (key_layout.h). For checks from outside
   // the store.
   VersionedMap contents() const;
-  // The total size of all stored entries, except the journal of conflicts, which has its own limit.
+  // The total size of all stored entries, except journal and history, which have their own limits.
   std::uint64_t bytes() const;
+
+  // Above this size, the family that exceeds its share most loses the older half of its rows.
+  void set_history_bytes(std::uint64_t bytes);
+  ports::HistoryUsage history_usage() const;
 
  private:
   friend class MemoryStore;
@@ -69,6 +73,8 @@ class Disk {
     VersionedMap conflicts;
     VersionedMap meta;  // By name.
     VersionedMap leaves;
+    VersionedMap rows;  // By position and family. They hold copies of large values.
+    ports::Dropped dropped{};
   };
 
   bool happens(std::uint64_t per_1000);  // Requires mutex_.
@@ -77,6 +83,7 @@ class Disk {
   mutable std::mutex mutex_;  // Workers may fetch and list while the loop reads and writes.
   core::Prng random_;
   DiskFaults faults_;
+  std::uint64_t history_bytes_ = 256 * 1024 * 1024;
   std::uint64_t synced_ = 0;
   std::deque<Version> versions_;  // [i]: content after synced_ + i batches. Never empty.
 };
@@ -98,6 +105,8 @@ class MemoryStore : public ports::Store {
   core::Result<std::vector<ports::SavedLeaf>> read_leaves() const override;
   core::Result<ports::PurgeCount> count_purgeable(core::Hlc horizon,
                                                   std::size_t keys_max) const override;
+
+  ports::HistoryUsage history_usage() const { return disk_.history_usage(); }
 
  private:
   Disk& disk_;

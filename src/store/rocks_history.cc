@@ -1,0 +1,388 @@
+#include "store/rocks_history.h"
+
+#include <rocksdb/db.h>
+#include <rocksdb/sst_file_reader.h>
+#include <rocksdb/table.h>
+#include <rocksdb/table_properties.h>
+#include <rocksdb/write_batch.h>
+
+#include <ranges>
+#include <span>
+
+#include "store/history_row.h"
+#include "store/key_layout.h"
+#include "store/limits.h"
+
+namespace starling::store {
+namespace {
+
+constexpr auto end_property = "starling.end";
+constexpr auto dropped_key = "history_dropped";
+constexpr core::Hlc any_end{~std::uint64_t{0}};
+constexpr auto row_families = std::views::iota(std::size_t{0}, ports::families);
+// A listing tries a family again after it has looked for damaged files.
+constexpr int listing_attempts = 2;
+
+class EndCollector final : public rocksdb::TablePropertiesCollector {
+ public:
+  const char* Name() const override { return end_property; }
+  rocksdb::Status AddUserKey(const rocksdb::Slice& key, const rocksdb::Slice&, rocksdb::EntryType,
+                             rocksdb::SequenceNumber, std::uint64_t) override {
+    end_ = std::max(end_, end_at(view(key)));
+    return rocksdb::Status::OK();
+  }
+  rocksdb::Status Finish(rocksdb::UserCollectedProperties* properties) override {
+    properties->emplace(end_property, core::little_endian(end_.value));
+    return rocksdb::Status::OK();
+  }
+  rocksdb::UserCollectedProperties GetReadableProperties() const override { return {}; }
+
+ private:
+  core::Hlc end_;
+};
+
+class EndCollectors final : public rocksdb::TablePropertiesCollectorFactory {
+ public:
+  const char* Name() const override { return end_property; }
+  rocksdb::TablePropertiesCollector* CreateTablePropertiesCollector(Context) override {
+    return std::make_unique<EndCollector>().release();
+  }
+};
+
+std::optional<core::Hlc> end_in(const rocksdb::TableProperties& table) {
+  const auto found = table.user_collected_properties.find(end_property);
+  if (found == table.user_collected_properties.end()) return std::nullopt;
+  return core::Hlc{core::from_little_endian(found->second)};
+}
+
+// To read a file beside the database, for which an error would be final.
+rocksdb::Options options_beside(const rocksdb::DB& db) {
+  rocksdb::BlockBasedTableOptions table;
+  table.no_block_cache = true;
+  rocksdb::Options options;
+  options.env = db.GetEnv();
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  return options;
+}
+
+// Other errors may pass, such as a lack of file descriptors.
+bool is_damage(const rocksdb::Status& status) {
+  if (!status.IsIOError()) return !status.ok();
+  return status.IsPathNotFound() || status.ToString().contains("Input/output error");
+}
+
+// For a number that only one thread at a time changes.
+void raise_to(std::atomic<core::Hlc>& number, core::Hlc end) {
+  if (number.load() < end) number = end;
+}
+
+core::Hlc seconds_before(core::Hlc now, std::uint64_t seconds) {
+  return core::Hlc::from_ms(now.ms() - std::min(now.ms(), seconds * 1000));
+}
+
+}
+
+void note_ends(rocksdb::ColumnFamilyOptions& options) {
+  options.table_properties_collector_factories.push_back(std::make_shared<EndCollectors>());
+}
+
+rocksdb::ColumnFamilyHandle* RocksHistory::handle(std::size_t family) const {
+  return database_.families[history_seconds + family];
+}
+
+ports::Dropped RocksHistory::dropped() const {
+  return {dropped_[0].load(), dropped_[1].load(), dropped_[2].load()};
+}
+
+// For rows whose end cannot be read. The clock's lease also covers those of earlier runs.
+core::Hlc RocksHistory::latest_end() const {
+  core::Bytes lease;
+  std::ignore = database_.db.Get({}, database_.families[meta],
+                                 slice(name_of(ports::Meta::clock_lease)), &lease);
+  return std::max(written_end_.load(), core::Hlc{core::from_little_endian(lease)});
+}
+
+core::Result<void> RocksHistory::load() {
+  core::Bytes found;
+  const auto status = database_.db.Get({}, database_.families[meta], dropped_key, &found);
+  if (!status.ok() && !status.IsNotFound()) return failure(status, database_.path);
+  found.resize(8 * ports::families);
+  for (const auto family : row_families) {
+    dropped_[family] = synced_[family] = {core::little_endian_at(found, 8 * family)};
+    find_files(family);
+  }
+  return kept_.load();
+}
+
+void RocksHistory::compose(rocksdb::WriteBatch& out, const ports::Batch& batch) {
+  kept_.begin_batch(batch);
+  core::Hlc end;
+  for (const auto& row : batch.rows) {
+    out.Put(handle(std::to_underlying(row.family)), ports::position_of(row), row_value(row));
+    end = std::max(end, row.end);
+  }
+  raise_to(written_end_, end);
+}
+
+ports::HistoryUsage RocksHistory::usage() const {
+  using Properties = rocksdb::DB::Properties;
+  ports::HistoryUsage found{dropped()};
+  for (const auto family : row_families) {
+    const auto number = [&](const std::string& property) {
+      std::uint64_t value = 0;
+      database_.db.GetIntProperty(handle(family), property, &value);
+      return value;
+    };
+    found.bytes += kept_.bytes(family) + number(Properties::kLiveSstFilesSize);
+    // These rows take about as much of the log.
+    if (number(Properties::kNumEntriesActiveMemTable) > 0)
+      found.bytes += number(Properties::kCurSizeActiveMemTable);
+  }
+  return found;
+}
+
+// ---- listing ------------------------------------------------------------------------------------
+
+ports::RowListing RocksHistory::list(const core::Range& positions, core::Hlc ends_after,
+                                     ports::ListOptions options, const rocksdb::Snapshot* instant) {
+  for (std::array<int, ports::families> failures{};;) {
+    RowListingBuilder builder{positions, ends_after, options};
+    if (const auto failed = read(builder, positions, ends_after, instant, failures)) {
+      if (++failures[*failed] == listing_attempts) continue;
+      const std::scoped_lock lock{mutex_};
+      find_files(*failed);
+      for (const auto& file : files_[*failed]) check(*failed, file);
+      continue;
+    }
+    auto listing = builder.take();
+    listing.dropped = dropped();
+    for (const auto family : row_families) {
+      if (failures[family] == listing_attempts)
+        listing.dropped[family] = std::max(listing.dropped[family], latest_end());
+    }
+    return listing;
+  }
+}
+
+// Returns the family that could not be read, if any.
+std::optional<std::size_t> RocksHistory::read(
+    RowListingBuilder& listing, const core::Range& positions, core::Hlc ends_after,
+    const rocksdb::Snapshot* instant, const std::array<int, ports::families>& failures) const {
+  const auto end = slice(positions.end);
+  std::array<std::unique_ptr<rocksdb::Iterator>, ports::families> cursors;
+  for (const auto family : row_families) {
+    if (failures[family] == listing_attempts) continue;
+    rocksdb::ReadOptions options;
+    options.snapshot = instant;
+    options.fill_cache = false;
+    options.iterate_upper_bound = &end;
+    const auto skipped = std::max(ends_after, dropped_[family].load());
+    options.table_filter = [skipped](const rocksdb::TableProperties& table) {
+      return end_in(table).value_or(any_end) > skipped;
+    };
+    cursors[family].reset(database_.db.NewIterator(options, handle(family)));
+    cursors[family]->Seek(positions.begin);
+  }
+  for (;;) {
+    rocksdb::Iterator* first = nullptr;
+    ports::Family its_family{};
+    for (const auto family : row_families) {
+      const auto& cursor = cursors[family];
+      if (!cursor) continue;
+      if (!cursor->Valid()) {
+        if (!cursor->status().ok()) return family;
+      } else if (first == nullptr || cursor->key().compare(first->key()) < 0) {
+        first = cursor.get();
+        its_family = static_cast<ports::Family>(family);
+      }
+    }
+    if (first == nullptr || !listing.add(its_family, view(first->key()), view(first->value())))
+      return std::nullopt;
+    first->Next();
+  }
+}
+
+// ---- files --------------------------------------------------------------------------------------
+
+void RocksHistory::find_files(std::size_t family) {
+  rocksdb::ColumnFamilyMetaData found;
+  database_.db.GetColumnFamilyMetaData(handle(family), &found);
+  const auto known = std::exchange(files_[family], {});
+  for (const auto& file : std::views::reverse(found.levels.front().files)) {
+    if (const auto same = std::ranges::find(known, file.name, &File::name); same != known.end()) {
+      files_[family].push_back(*same);
+      continue;
+    }
+    rocksdb::SstFileReader reader{options_beside(database_.db)};
+    const auto status = reader.Open(database_.path + file.name);
+    const auto end = status.ok() ? end_in(*reader.GetTableProperties()) : std::nullopt;
+    files_[family].push_back({file.name, file.size, end ? *end : latest_end()});
+    if (is_damage(status)) raise_to(dropped_[family], files_[family].back().end);
+  }
+}
+
+// Returns whether the whole file can be read. The rows of a damaged file count as dropped.
+bool RocksHistory::check(std::size_t family, const File& file) {
+  rocksdb::SstFileReader reader{options_beside(database_.db)};
+  auto status = reader.Open(database_.path + file.name);
+  if (status.ok()) status = reader.VerifyChecksum();
+  if (!is_damage(status)) return status.ok();
+  // Only the oldest file can be deleted, so the older ones must go, too.
+  for (const auto& older : files_[family]) {
+    raise_to(dropped_[family], older.end);
+    if (older.name == file.name) break;
+  }
+  return false;
+}
+
+// Merges neighbours of similar size and of one day. If that leaves too many files, it merges the
+// smallest neighbours. Returns whether it has merged some.
+bool RocksHistory::merge(std::size_t family, const Bounds& bounds) {
+  const std::span<const File> files{files_[family]};
+  const auto day_of = [](const File& file) { return file.end.ms() / 86'400'000; };
+  std::span<const File> chosen;
+  auto chosen_bytes = bounds.spare_bytes;
+  for (const bool is_forced : {false, true}) {
+    if (is_forced && (!chosen.empty() || files.size() <= limits::history_files_max)) break;
+    for (std::size_t first = 0; first < files.size(); ++first) {
+      std::uint64_t sum = 0, largest = 0;
+      for (auto last = first; last < files.size(); ++last) {
+        const auto bytes = std::max(files[last].bytes, limits::history_block_bytes);
+        sum += bytes;
+        largest = std::max(largest, bytes);
+        const auto run = files.subspan(first, last - first + 1);
+        const bool is_good = is_forced ? run.size() == limits::history_merge_factor
+                                       : sum >= limits::history_merge_factor * largest &&
+                                             sum <= bounds.bytes / limits::history_parts &&
+                                             day_of(run.front()) == day_of(run.back());
+        if (is_good && sum < chosen_bytes) std::tie(chosen, chosen_bytes) = std::pair{run, sum};
+      }
+    }
+  }
+  if (chosen.empty()) return false;
+  std::vector<std::string> names;
+  for (const auto& file : chosen) {
+    // RocksDB takes no more writes once a compaction has met damage.
+    if (!check(family, file)) return false;
+    names.push_back(file.name);
+  }
+  rocksdb::CompactionOptions options;
+  options.compression = rocksdb::kLZ4Compression;
+  // If the disk has failed, the next write reports it.
+  return database_.db.CompactFiles(options, handle(family), names, 0).ok();
+}
+
+// ---- dropping -----------------------------------------------------------------------------------
+
+std::uint64_t RocksHistory::bytes_of(std::size_t family) const {
+  auto bytes = kept_.bytes(family);
+  for (const auto& file : files_[family]) bytes += file.bytes;
+  return bytes;
+}
+
+core::Result<void> RocksHistory::drop(std::size_t family, core::Hlc up_to) {
+  raise_to(dropped_[family], up_to);
+  if (const auto ends = dropped(); ends != synced_) {
+    core::Bytes encoded;
+    for (const auto end : ends) core::append_little_endian(encoded, end.value, 8);
+    const auto put = [&](auto& out) { out.Put(database_.families[meta], dropped_key, encoded); };
+    if (auto written = database_.write(put, true); !written) return written;
+    synced_ = ends;
+  }
+  auto& files = files_[family];
+  while (!files.empty() && files.front().end <= synced_[family]) {
+    const auto status = database_.db.DeleteFile(files.front().name);
+    if (!status.ok()) return failure(status, database_.path);
+    files.erase(files.begin());
+  }
+  return kept_.release(family, synced_[family]);
+}
+
+// Drops the oldest file or the oldest `value_bytes` of values, whichever end first, unless they end
+// after `up_to`. Returns whether it has.
+core::Result<bool> RocksHistory::drop_oldest(std::size_t family, std::uint64_t value_bytes,
+                                             core::Hlc up_to) {
+  const auto of_values = kept_.end_of_oldest(family, value_bytes);
+  if (!of_values) return std::unexpected(of_values.error());
+  const auto& files = files_[family];
+  const auto end = std::min(of_values->value_or(any_end), files.empty() ? any_end : files[0].end);
+  if (end == any_end || end > up_to) return false;
+  if (auto done = drop(family, end); !done) return std::unexpected(done.error());
+  return true;
+}
+
+// A family may exceed its share as long as all together fit.
+core::Result<void> RocksHistory::shrink(std::uint64_t bytes_max,
+                                        std::optional<core::Hlc> spares_recent_at) {
+  for (const auto family : row_families) {
+    const auto share = bytes_max / (family == 0 ? 2 : 4);
+    const auto up_to = spares_recent_at
+                           ? seconds_before(*spares_recent_at, limits::recent_seconds[family])
+                           : any_end;
+    while (bytes_of(family) > share && bytes_of(0) + bytes_of(1) + bytes_of(2) > bytes_max) {
+      const auto has_dropped = drop_oldest(family, share / limits::history_parts, up_to);
+      if (!has_dropped) return std::unexpected(has_dropped.error());
+      if (!*has_dropped) break;
+    }
+  }
+  return {};
+}
+
+// Drops `bytes`, or all there is, with one sync for each family.
+core::Result<void> RocksHistory::give_way(std::uint64_t bytes) {
+  for (const auto family : row_families) {
+    if (bytes == 0) break;
+    const auto of_values = kept_.end_of_oldest(family, bytes);
+    if (!of_values) return std::unexpected(of_values.error());
+    auto end = of_values->value_or(core::Hlc{});
+    bytes -= std::min(bytes, kept_.bytes(family));
+    for (const auto& file : files_[family]) {
+      if (bytes == 0) break;
+      end = std::max(end, file.end);
+      bytes -= std::min(bytes, file.bytes);
+    }
+    if (auto done = drop(family, end); !done) return done;
+  }
+  return {};
+}
+
+core::Result<bool> RocksHistory::trim(const Bounds& bounds, core::Hlc now) {
+  const std::scoped_lock lock{mutex_};
+  // In whole days, or each old value would cost a write of its own.
+  const auto too_old = seconds_before(core::Hlc::from_ms(now.ms() / 86'400'000 * 86'400'000),
+                                      limits::history_seconds_max);
+  auto done = kept_.measure();
+  for (const auto family : row_families) {
+    find_files(family);
+    const auto value = kept_.end_of_oldest(family, 0);
+    if (!value) return std::unexpected(value.error());
+    auto oldest = value->value_or(any_end);
+    if (!files_[family].empty()) oldest = std::min(oldest, files_[family].front().end);
+    const auto up_to = std::max(too_old, dropped_[family].load());
+    if (done && oldest <= up_to) done = drop(family, up_to);
+  }
+  if (done) done = give_way(bounds.missing_bytes);
+  if (done) done = shrink(bounds.bytes, now);
+  if (done) done = shrink(bounds.recent_bytes, std::nullopt);
+  if (!done) return std::unexpected(done.error());
+  return std::ranges::any_of(row_families, [&](auto family) { return merge(family, bounds); });
+}
+
+core::Result<void> RocksHistory::drop_all() {
+  const std::scoped_lock lock{mutex_};
+  if (auto measured = kept_.measure(); !measured) return measured;
+  for (const auto family : row_families) find_files(family);
+  return give_way(~std::uint64_t{0});
+}
+
+core::Result<void> RocksHistory::forget() {
+  const std::scoped_lock lock{mutex_};
+  for (const auto family : row_families) dropped_[family] = synced_[family] = {};
+  const auto compose = [this](rocksdb::WriteBatch& out) {
+    out.Delete(database_.families[meta], dropped_key);
+    out.Delete(database_.families[meta], slice(name_of(ports::Meta::history)));
+  };
+  return database_.write(compose, true);
+}
+
+}
