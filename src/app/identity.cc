@@ -116,6 +116,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.delivered = facts.bytes(ports::Meta::delivered);
   persisted.former_position = facts.bytes(ports::Meta::former_position);
   persisted.heard = facts.bytes(ports::Meta::heard);
+  persisted.ledger = facts.bytes(ports::Meta::history);
   persisted.tree = facts.bytes(ports::Meta::tree);
   persisted.leaves = facts.take(store.read_leaves());
   persisted.live_records = core::decode_by_space(facts.bytes(ports::Meta::live_records));

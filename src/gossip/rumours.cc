@@ -395,6 +395,20 @@ std::uint64_t RumourLog::backlog_of(core::NodeId id) const {
   return found == peers_.end() ? 0 : end_ - std::max(begin(), found->second.answered);
 }
 
+bool RumourLog::is_half_full() const {
+  auto needed = end_;
+  for (const auto& [id, peer] : peers_) {
+    if (linked_.contains(id)) needed = std::min(needed, peer.answered);
+  }
+  std::size_t bytes = 0;
+  std::size_t records = 0;
+  for (auto chunk = chunk_at(needed); chunk != chunks_.end(); ++chunk) {
+    bytes += chunk->bytes;
+    records += chunk->records->size();
+  }
+  return 2 * bytes >= limits::rumour_log_bytes_max || 2 * records >= limits::rumour_log_records_max;
+}
+
 bool RumourLog::has_gap(core::NodeId id) const {
   const auto found = peers_.find(id);
   return found != peers_.end() && found->second.gap_end != core::Hlc{};

@@ -103,6 +103,8 @@ class RumourLog {
   bool has_overflowed(core::NodeId peer, core::Hlc bound) const;
   // The records that the peer has not acknowledged, and will get from the log.
   std::uint64_t backlog_of(core::NodeId peer) const;
+  // The backlog of some linked peer takes half of the log.
+  bool is_half_full() const;
   // The peer may lack records that the log will not send again.
   bool has_gap(core::NodeId peer) const;
   // The oldest write that some peer is not known to hold; none when there is no such write.

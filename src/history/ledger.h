@@ -50,6 +50,8 @@ struct Ledger {
   std::vector<Period> periods{};  // Oldest first, and so are the gaps.
   std::vector<Gap> gaps{};
   std::vector<core::Cut> points{};  // The restore points of which this node has heard in time.
+  // For each writer, the reading up to which its gaps are noted. Origin zero: all other writers.
+  std::vector<core::Stamp> heard{};
 
   // These return whether the ledger has changed.
   bool add(const Period& period);

@@ -45,6 +45,9 @@ class Recorder {
   // All restore points. A new one whose second has passed is ignored: its rows may be missing.
   void set_points(std::vector<core::Cut> points);
   void note_gap(const Gap& gap) { is_changed_ |= is_on() && ledger_.add(gap); }
+  // See Ledger::heard. It causes no batch of its own, unless save_ledger() is called.
+  void set_heard(std::vector<core::Stamp> heard) { ledger_.heard = std::move(heard); }
+  void save_ledger() { is_changed_ |= is_on(); }
   // This node gives up a record without a successor, so its rows no longer lead to the present.
   void begin_again();
 
@@ -78,6 +81,7 @@ class Recorder {
   Options options_;
   Ledger ledger_;
   bool is_changed_ = false;  // The store has an older ledger.
+  std::uint64_t heard_due_ms_ = 0;
   core::Hlc now_;
   core::Hlc horizon_;
   bool has_room_ = true;

@@ -179,4 +179,13 @@ inline constexpr std::size_t values_at_once_max = 1024 * 1024;
 // order; one command alone may need more.
 inline constexpr std::size_t values_read_max = 8 * 1024 * 1024;
 
+// ---- history ----------------------------------------------------------------------------------
+// Pages in work at a time. That leaves half of the workers to syncs and to the reads of clients.
+inline constexpr std::size_t past_pages_max = 2;
+// Calls that wait for their turn. Each holds only its query.
+inline constexpr std::size_t past_queue_max = 256;
+// An undo waits for slow peers for at most this part of each period. Repair brings them the rest.
+inline constexpr auto undo_pause_max = 3s;
+inline constexpr auto undo_pause_period = 10s;
+
 }

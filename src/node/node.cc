@@ -97,6 +97,7 @@ Effects Node::end_turn(core::Now now) {
   // Paused writes run now, so that they are in the batch of this turn.
   local_calls_.end_turn();
   rescue_.resume();
+  past_.resume();
   // Before the replica, which hands out the listings that comparisons ask for.
   compares_.end_turn();
   // Before the tracker: while the roster may still grow, completeness and horizon must not move.
@@ -110,6 +111,7 @@ Effects Node::end_turn(core::Now now) {
   }
   // Closes the batch with all changes made above, and releases effects that need not wait.
   auto first = replica_.end_turn();
+  past_.take_snapshots();
   // After the rumours, because the messages may refer to those writes.
   publications_.end_turn();
   auto effects = out_.take(std::move(first));
@@ -356,6 +358,7 @@ core::Result<void> Node::on_body(core::NodeId peer, WhyReply&& reply) {
 }
 
 void Node::on(DiskMeasured&& event) {
+  past_.on_measured(event.history);
   if (!storage_.on_disk_measured(event)) return;
   const auto& disk = storage_.disk;
   const auto used = "the disk is " + std::to_string(disk.used_percent()) + " % full: ";
@@ -398,6 +401,7 @@ void Node::on(LocalCancel&& event) {
   rumours_.on_cancel(event.client);
   key_reports_.on_client_gone(event.client);
   rescue_.on_client_gone(event.client);
+  past_.on_client_gone(event.client);
 }
 
 void Node::on(LocalAdmin&& event) {
@@ -420,6 +424,7 @@ void Node::on(LocalAdmin&& event) {
       members_.leave(effects);
       perform(std::move(effects));
       neighbours_.send_claims();
+      rumours_.on_stopping();
       replica_.begin_stopping(
           [this, answer = event.reply_to.answer] { out_.at_once(Reply{answer, Done{}}); });
       return;

@@ -28,6 +28,7 @@
 #include "node/horizon/horizon_watch.h"
 #include "node/inspect/compares.h"
 #include "node/inspect/key_reports.h"
+#include "node/inspect/past.h"
 #include "node/inspect/rescue.h"
 #include "node/inspect/surveys.h"
 #include "node/overlay/datagram_paths.h"
@@ -125,6 +126,8 @@ class Node {
   void on(LocalSurvey&& event) { surveys_.on_local(std::move(event)); }
   void on(LocalRescue&& event) { rescue_.on_local(std::move(event)); }
   void on(LocalVerify&& event) { local_calls_.on_verify(std::move(event)); }
+  void on(LocalPast&& event) { past_.on_local(std::move(event)); }
+  void on(HistoryRules&& event) { past_.on_rules(std::move(event)); }
   void on(LocalCancel&& event);
   void on(LocalAdmin&& event);
   void on(LocalForget&& event) { joining_.on_forget(event); }
@@ -257,6 +260,7 @@ class Node {
   KeyReports key_reports_;
   Publications publications_;
   LocalCalls local_calls_;
+  Past past_{shared_, local_calls_};
   ClockGuard clock_guard_;
   HorizonWatch horizon_watch_;
   ConflictWatch conflict_watch_;

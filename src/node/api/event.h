@@ -74,6 +74,13 @@ struct Restrict {
 struct Combine {
   std::shared_ptr<const core::ConflictRules> rules;
 };
+// All restore points and erasures of the fleet. Deliver it only once they are known: the history
+// stops keeping a point that is missing here.
+struct HistoryRules {
+  std::vector<core::Cut> points;
+  std::vector<history::Erasure> erasures;
+};
+
 // The handshake with the node at this address has ended in a refusal.
 struct PeerRefused {
   membership::Address address;  // As dialled; without a port when the peer dialled.
@@ -172,6 +179,6 @@ using Event =
                  LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalRescue,
                  LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalMeet, Welcomed, KeyRotated,
                  LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish,
-                 Listen>;
+                 Listen, LocalPast, HistoryRules>;
 
 }

@@ -12,6 +12,7 @@
 #include "core/ids.h"
 #include "core/stamp.h"
 #include "core/time.h"
+#include "history/query.h"
 #include "membership/messages.h"
 #include "merkle/summary.h"
 #include "replica/state/counters.h"
@@ -154,6 +155,21 @@ struct MaxTtlStatus {
   std::vector<core::NodeId> awaited{};  // The members for which a raise waits.
 };
 
+struct HistoryStatus {
+  struct Point {
+    core::Cut cut;
+    bool is_late = false;  // This node heard of it afterwards, so it is an ordinary second here.
+    std::optional<history::Obstacle> obstacle{};  // None: it can be read.
+  };
+
+  bool is_on = false;
+  history::Reach reach{};  // history::Ledger::never while the disk has no room for rows.
+  std::uint64_t step_seconds = 0;
+  std::uint64_t bytes = 0;
+  std::size_t gaps = 0;
+  std::vector<Point> points{};
+};
+
 struct Status {
   core::NodeId id;
   std::string name;
@@ -216,6 +232,7 @@ struct Status {
   // Where this node looks for its cluster. While not empty, the horizon cannot move.
   std::vector<membership::Address> rejoin_addresses;
   core::NodeId former_origin{};  // The previous id of this store, while it is a member; else zero.
+  HistoryStatus history{};
   std::vector<RefusedPeer> refused_peers;
   std::vector<MemberStatus> members;  // This node, then by name: other members, and nodes alive.
   Counters counters;

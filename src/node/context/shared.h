@@ -10,6 +10,7 @@
 #include "node/api/local_api.h"
 #include "node/api/options.h"
 #include "node/api/status.h"
+#include "node/context/gap_tracker.h"
 #include "node/context/key_changes.h"
 #include "node/context/links.h"
 #include "node/context/outgoing.h"
@@ -64,8 +65,19 @@ struct Shared {
   }
 
   // The node's only reader of the rescue list and the conflict journal. It waits until the batch is
-  // written, so that the listing has all entries made so far.
-  void read_kept(ListKept request) {
+  // written, so that the listing has all entries made so far. It leaves out erased entries, unless
+  // the caller is about to remove them.
+  void read_kept(ListKept request, bool includes_erased = false) {
+    if (!includes_erased) {
+      request.done = [this, done = std::move(request.done)](KeptListing listing) mutable {
+        std::erase_if(listing.records, [this](const ports::Kept& one) {
+          return !erasures.empty() &&
+                 one.record.head.made().hlc <=
+                     history::erased_at(erasures, core::key_for_users(one.key));
+        });
+        done(std::move(listing));
+      };
+    }
     out.after_written(
         [this, request = std::move(request)]() mutable { out.at_once(std::move(request)); });
   }
@@ -78,6 +90,8 @@ struct Shared {
   KeyChanges key_changes{replica, clock};
   Outgoing out{replica.storage.outbox};
   Links links{out};
+  GapTracker gaps{replica.storage, clock, links};
+  std::vector<history::Erasure> erasures;
 
  private:
   bool is_frozen_;

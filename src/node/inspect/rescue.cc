@@ -35,8 +35,8 @@ void Rescue::on_local(LocalRescue call) {
 }
 
 void Rescue::begin(LocalRescue call) {
-  const bool needs_values = call.act != LocalRescue::Act::discard;
-  const ports::ListOptions options{needs_values ? ports::Want::values : ports::Want::heads,
+  const bool discards = call.act == LocalRescue::Act::discard;
+  const ports::ListOptions options{discards ? ports::Want::heads : ports::Want::values,
                                    std::min(call.records_max, limits::rescue_chunk_records),
                                    core::limits::batch_bytes_max};
   const auto number = ++jobs_begun_;
@@ -49,7 +49,7 @@ void Rescue::begin(LocalRescue call) {
     on_listed(std::move(job.mapped()));
   };
   // perform() notices records that are set aside after this listing.
-  shared_.read_kept({ports::KeptList::rescue, range, options, std::move(done)});
+  shared_.read_kept({ports::KeptList::rescue, range, options, std::move(done)}, discards);
 }
 
 void Rescue::on_listed(Job job) {

@@ -118,7 +118,10 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
   std::optional<gossip::SharedRecords> if_missed;
   if (!shared_.is_frozen()) if_missed = forwarding_.on_rumours(peer, rumours);
   if (is_link_full(peer)) if_missed.reset();
+  const auto writer = writer_of(rumours, peer);
+  const auto span = shared_.gaps.on_rumours(writer, rumours);
   if (refuses()) {
+    shared_.gaps.on_refused(writer, span);
     counters_.rumours_refused += count;
     return done(count);
   }
@@ -126,7 +129,6 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
   for (const auto& [key, record] : *rumours.records) {
     lag_.add(common_ms - std::min(common_ms, record.head.made().hlc.ms()), now);
   }
-  const auto writer = writer_of(rumours, peer);
   if (auto* const chain = chain_of(writer)) {
     chain->on_message(rumours.follows, gossip::newest_of(rumours));
   }
@@ -134,8 +136,10 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
     return needs_earlier_rumours(one, rumours);
   });
   merging_.insert(++arrivals_);
-  auto finish = [this, peer, count, has_late, number = arrivals_, if_missed = std::move(if_missed),
+  auto finish = [this, peer, writer, span, count, has_late, number = arrivals_,
+                 if_missed = std::move(if_missed),
                  done = std::move(done)](replica::Merger::Merged merged) mutable {
+    if (merged.refused > 0) shared_.gaps.on_refused(writer, span);
     on_merged(number);
     has_late_ |= has_late;
     counters_.rumours_taken += merged.taken;
@@ -310,8 +314,24 @@ std::optional<core::Instant> RumourTraffic::next_deadline() const {
   return earliest;
 }
 
+void RumourTraffic::review_gaps() {
+  auto& recorder = storage_.records.recorder();
+  const auto cut = storage_.index.newest_cut();
+  if (!recorder.is_on() || !replica_.has_begun() || cut < gaps_due_at_) return;
+  const bool is_large = neighbours_.is_large();
+  gaps_due_at_ = {cut.second + (is_large ? core::limits::cuts_kept : 1)};
+  after_arrived([&recorder, heard = shared_.gaps.review(is_large)] { recorder.set_heard(heard); });
+}
+
+void RumourTraffic::on_stopping() {
+  gaps_due_at_ = {};
+  review_gaps();
+  storage_.records.recorder().save_ledger();
+}
+
 void RumourTraffic::end_turn() {
   update_peers();
+  review_gaps();
   forwarding_.send_tree_updates();
   if (next_run_at_ && clock_.instant() >= *next_run_at_) {
     next_run_at_.reset();

@@ -85,6 +85,8 @@ class RumourTraffic {
   // Sends rumours and acknowledgements, and answers WAIT calls that are fulfilled.
   void end_turn();
 
+  // Saves how far each writer was heard, so that a gap of the next process begins no earlier.
+  void on_stopping();
   // Fills in the fields and counters about rumours.
   void fill_status(Status& status) const;
 
@@ -113,6 +115,7 @@ class RumourTraffic {
   gossip::RumourChain* chain_of(core::NodeId writer);
   void on_merged(std::uint64_t arrival);
   void update_peers();
+  void review_gaps();
   void push();
   void push_to(core::NodeId peer, Link& link);
   std::optional<gossip::Rumours> next_for(core::NodeId peer, Link& link);
@@ -149,6 +152,7 @@ class RumourTraffic {
   std::uint64_t pushed_forwarded_ = 0;        // ForwardLog::newest() then.
   std::optional<core::Instant> next_run_at_;  // While some link skips versions.
   bool has_late_ = false;
+  core::Cut gaps_due_at_;
 };
 
 }

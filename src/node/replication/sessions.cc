@@ -164,6 +164,7 @@ void Sessions::merge_late(reconcile::Message& message) {
     return !core::is_encoded_key(one.key) || stability::is_replacement(one.key, one.record.head);
   });
   if (records->empty()) return;
+  shared_.gaps.on_repaired(*records);
   replica_.merger.merge_rumours(
       std::exchange(*records, {}),
       [this](replica::Merger::Merged merged) { counters_.exchanged_in += merged.taken; });
@@ -320,6 +321,7 @@ void Sessions::perform(reconcile::Merge&& merge) {
   for (const auto& one : merge.records) bytes += reconcile::size_of(one);
   const auto bytes_of_each =
       static_cast<std::int64_t>(bytes / std::max<std::size_t>(merge.records.size(), 1));
+  shared_.gaps.on_repaired(merge.records);
   replica_.merger.merge(std::move(merge.records), merge.terms,
                         [this, recent, bytes_of_each, peer = merge.peer, session = merge.session,
                          done = std::move(merge.done)](replica::Merger::Merged merged) {

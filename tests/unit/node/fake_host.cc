@@ -191,6 +191,14 @@ void FakeHost::perform(ListKept& effect) {
   }
 }
 
+void FakeHost::list_past_now(ListPast& effect) {
+  answer(effect, effect.read(starling::testing::FakeSnapshot{store}).value());
+}
+
+void FakeHost::perform(ListPast& effect) {
+  answers_past ? list_past_now(effect) : unlisted_past.push_back(std::move(effect));
+}
+
 core::Bytes answer(const std::optional<LocalReply>& reply) {
   if (!reply) return "(no reply)";
   if (const auto* answer = std::get_if<Answer>(&*reply)) return answer->bytes;

@@ -54,6 +54,7 @@ class FakeHost {
 
   void fetch_now(FetchRecords& fetch);
   void list_rescued_now(ListKept& effect);
+  void list_past_now(ListPast& effect);
   // Gives the node what a request has read.
   template <typename Request, typename Found>
   void answer(Request& request, Found found) {
@@ -92,6 +93,8 @@ class FakeHost {
   std::deque<ListRange> unlisted_ranges;
   bool answers_rescue_listings = true;
   std::deque<ListKept> unlisted;
+  bool answers_past = true;
+  std::deque<ListPast> unlisted_past;
   std::uint64_t tickets = 0;
 
  private:
@@ -114,6 +117,7 @@ class FakeHost {
   void perform(ListRange& effect);
   void perform(ListPurgeable& effect);
   void perform(ListKept& effect);
+  void perform(ListPast& effect);
 };
 
 core::Bytes answer(const std::optional<LocalReply>& reply);

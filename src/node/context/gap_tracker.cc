@@ -1,0 +1,143 @@
+#include "node/context/gap_tracker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "gossip/rumours.h"
+
+namespace starling::node {
+namespace {
+
+// The cuts at which a version of this span may be the newest one, if the span has its successor.
+history::Cuts cuts_within(const GapTracker::Span& span) {
+  return {core::cut_of({span.after.value + 1}), core::cut_of(span.up_to)};
+}
+
+}
+
+void GapTracker::Span::add(const Span& other) {
+  if (other.is_empty()) return;
+  *this = is_empty() ? other : Span{std::min(after, other.after), std::max(up_to, other.up_to)};
+}
+
+GapTracker::GapTracker(replica::Storage& storage, const replica::Clock& clock, const Links& links)
+    : storage_{storage}, clock_{clock}, links_{links} {
+  for (const auto& [reading, id] : recorder_.ledger().heard) {
+    (id ? writers_[id].heard : heard_of_others_) = reading;
+  }
+}
+
+GapTracker::Writer& GapTracker::writer_of(core::NodeId id) {
+  auto& writer = writers_.try_emplace(id, Writer{heard_of_others_}).first->second;
+  const auto held = std::max(core::end_of(stability_.frontier_of(id).value_or(core::Cut{})),
+                             stability_.completeness());
+  writer.heard = std::max(writer.heard, held);
+  if (writer.hole.up_to <= held) writer.hole = {};
+  writer.doubt.after = std::max(writer.doubt.after, held);
+  return writer;
+}
+
+void GapTracker::note(core::NodeId writer, const Span& span) {
+  const auto cuts = cuts_within(span);
+  if (cuts.end > recorder_.ledger().begun) recorder_.note_gap({writer, cuts});
+}
+
+// A link never skips the last version before a full hour.
+void GapTracker::note_thinned(core::NodeId writer, const Span& span) {
+  const auto hour = gossip::last_cut_end(span.up_to, history::hour_seconds);
+  note(writer, {span.after, hour});
+  note(writer, {std::max(span.after, hour), span.up_to});
+}
+
+GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& message) {
+  if (!id) on_repaired(*message.records);
+  if (!recorder_.is_on() || id == storage_.options.id || !stability_.frontier_of(id)) return {};
+  auto& writer = writer_of(id);
+  const auto limit = clock_.newest_acceptable();
+  const auto newest = std::min(gossip::newest_of(message), limit);
+  const auto follows = std::min(message.follows, newest);
+  // The first message of a process follows its start, not a write. A forwarded message does not
+  // show whether it is the first.
+  const bool may_be_first =
+      message.route == gossip::Route::own ? message.first_sequence == 1 : follows <= caught_up_;
+  (may_be_first ? writer.doubt : writer.hole).add({writer.heard, follows});
+  if (message.thinned && newest > writer.heard) {
+    note_thinned(id, {std::max(writer.heard, follows), std::min(message.thinned->until, limit)});
+  }
+  auto oldest = newest;
+  for (const auto& one : *message.records) oldest = std::min(oldest, one.record.head.made().hlc);
+  const Span news{std::max(writer.heard, {oldest.value - 1}), newest};
+  writer.heard = std::max(writer.heard, newest);
+  if (!writer.hole.is_empty()) note(id, {writer.hole.after, newest});
+  return news;
+}
+
+void GapTracker::on_refused(core::NodeId id, const Span& span) {
+  if (span.is_empty()) return;
+  auto& writer = writer_of(id);
+  writer.hole.add(span);
+  note(id, {span.after, writer.heard});
+}
+
+void GapTracker::on_repaired(std::span<const ports::KeyedRecord> records) {
+  if (!recorder_.is_on()) return;
+  for (const auto& [key, record] : records) {
+    const auto& made = record.head.made();
+    if (core::space_of(key) == core::documents || made.hlc > clock_.newest_acceptable()) continue;
+    on_missed(made, made.hlc);
+    if (record.head.is_amended()) on_missed(record.head.stamp, made.hlc);
+    for (const auto& seen : record.context) on_missed(seen, made.hlc);
+  }
+}
+
+// Repair has brought this write, or a record that has replaced it.
+void GapTracker::on_missed(const core::Stamp& write, core::Hlc replaced_at) {
+  if (write.origin == storage_.options.id || write.hlc > replaced_at) return;
+  // The data that a host brings along when it joins have no past in this cluster.
+  if (stability_.membership_history().find(write.origin) == nullptr) return;
+  auto& writer = writer_of(write.origin);
+  if (write.hlc > writer.heard) {
+    writer.hole.add({std::exchange(writer.heard, write.hlc), write.hlc});
+  } else if (!writer.hole.contains(write.hlc)) {
+    if (!writer.doubt.contains(write.hlc)) return;
+    writer.hole.add(std::exchange(writer.doubt, {}));
+  }
+  note(write.origin, {writer.hole.after, std::max(writer.heard, replaced_at)});
+}
+
+std::vector<core::Stamp> GapTracker::review(bool is_large) {
+  // The members have purged deletes that this node has never seen.
+  if (!stability_.is_current()) note({}, {stability_.completeness(), stability_.horizon()});
+  std::vector<core::Stamp> heard;
+  for (const auto id : stability_.membership_history().members()) {
+    if (id == storage_.options.id) continue;
+    caught_up_ =
+        std::max(caught_up_, core::end_of(stability_.frontier_of(id).value_or(core::Cut{})));
+    auto& writer = writer_of(id);
+    // The frontier of a distant member moves only while something waits to be purged.
+    if (is_large && !links_.is_up(id) && writer.hole.up_to <= caught_up_) {
+      writer.doubt.add(std::exchange(writer.hole, {}));
+    }
+    auto open = writer.hole;
+    open.add(writer.doubt);
+    heard.push_back({open.is_empty() ? writer.heard : open.after, id});
+  }
+  std::ranges::sort(heard);
+  if (heard.size() > history::limits::heard_max) {
+    heard.resize(history::limits::heard_max);
+    heard.back().origin = {};
+  }
+  return heard;
+}
+
+std::optional<history::Gap> GapTracker::open_gap() const {
+  const bool is_cut_off = stability_.member_count() > 2 && std::ranges::empty(links_.up());
+  if (!is_cut_off && stability_.is_current()) return std::nullopt;
+  auto heard = stability_.completeness();
+  if (stability_.is_current()) {
+    for (const auto& [id, writer] : writers_) heard = std::max(heard, writer.heard);
+  }
+  return history::Gap{{}, cuts_within({heard, core::end_of(history::Ledger::never)})};
+}
+
+}

@@ -1,0 +1,73 @@
+#pragma once
+// Notes the gaps of the history: cuts at which this node may lack a version of a writer for good.
+//
+//   writes of one member   ● ● ● ● ○ ○ ○ ● ● ● ● │ ● ● ●        ● came as a rumour
+//                                  └hole┘        └ the frontier has passed the hole
+//                                  └──── gap ───┘
+//
+// Repair fills a hole only with the versions that have not been replaced by then. So the gap lasts
+// beyond the hole. Report records before they are merged: then the gap is stored no later than
+// they.
+
+#include <map>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "gossip/messages.h"
+#include "history/recorder.h"
+#include "node/context/links.h"
+#include "replica/state/storage.h"
+
+namespace starling::node {
+
+class GapTracker {
+ public:
+  // All outlive this.
+  GapTracker(replica::Storage& storage, const replica::Clock& clock, const Links& links);
+
+  // The writes of one member after one reading, up to another.
+  struct Span {
+    core::Hlc after{};
+    core::Hlc up_to{};
+
+    bool is_empty() const { return up_to <= after; }
+    bool contains(core::Hlc reading) const { return after < reading && reading <= up_to; }
+    void add(const Span& other);
+  };
+
+  // Returns the span of the message's records. `writer` is zero for gossip::Route::repair.
+  Span on_rumours(core::NodeId writer, const gossip::Rumours& message);
+  void on_refused(core::NodeId writer, const Span& span);
+  void on_repaired(std::span<const ports::KeyedRecord> records);
+  // Follows the frontiers of all members. Returns history::Ledger::heard, which is true once the
+  // records reported so far are merged.
+  std::vector<core::Stamp> review(bool is_large);
+
+  // The gap of a node that is behind, or cut off from several members and linked to none. It is not
+  // stored, because the missing rumours may still come.
+  std::optional<history::Gap> open_gap() const;
+
+ private:
+  struct Writer {
+    core::Hlc heard{};  // Each version up to here has arrived, or lies in a gap or in `doubt`.
+    Span hole{};
+    Span doubt{};  // Probably without writes. It becomes a hole if repair brings one.
+  };
+
+  Writer& writer_of(core::NodeId id);
+  void on_missed(const core::Stamp& write, core::Hlc replaced_at);
+  void note(core::NodeId writer, const Span& span);
+  void note_thinned(core::NodeId writer, const Span& span);
+
+  replica::Storage& storage_;
+  const replica::Clock& clock_;
+  const Links& links_;
+  history::Recorder& recorder_ = storage_.records.recorder();
+  const stability::Stability& stability_ = storage_.stability;
+  std::map<core::NodeId, Writer> writers_;
+  core::Hlc heard_of_others_;  // At the start, for the writers that the ledger does not name.
+  core::Hlc caught_up_;        // The highest frontier of another member.
+};
+
+}

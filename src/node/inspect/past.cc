@@ -1,0 +1,221 @@
+#include "node/inspect/past.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "history/obstacles.h"
+#include "node/limits.h"
+
+namespace starling::node {
+namespace {
+
+// Leaves the plans from `count` on to the next page.
+void cut_page(history::Page& page, std::size_t count) {
+  if (count == page.plans.size()) return;
+  page.cursor = page.plans[count].cursor;
+  page.plans.resize(count);
+  page.keys_read = std::min<std::uint64_t>(page.keys_read, count);
+}
+
+// Returns one Collection::Undone for each plan before the first outdated one.
+core::Bytes perform_plans(RecordAccess& access, const history::Page& page,
+                          const history::Selection& selection) {
+  using enum Collection::Undone;
+  core::Bytes results;
+  for (const auto& plan : page.plans) {
+    const auto result =
+        plan.has_writes() ? access.collection(plan.key).undo(plan, selection) : done;
+    if (result == outdated || access.is_too_large()) break;
+    results += static_cast<char>(result);
+  }
+  return results;
+}
+
+}
+
+void Past::on_local(LocalPast call) {
+  if (const auto hindrance = hindrance_to(call); hindrance != PastPage::Hindrance::none) {
+    return shared_.out.at_once(Reply{call.reply_to.answer, PastPage{hindrance}});
+  }
+  if (storage_.lifecycle() == replica::Lifecycle::stopping) {
+    return shared_.refuse(call.reply_to, Refusal::not_running);
+  }
+  if (queue_.size() >= limits::past_queue_max)
+    return shared_.refuse(call.reply_to, Refusal::overloaded);
+  queue_.push_back(std::move(call));
+}
+
+PastPage::Hindrance Past::hindrance_to(const LocalPast& call) const {
+  using enum PastPage::Hindrance;
+  if (!storage_.records.recorder().is_on()) return history_off;
+  if (!call.writes) return none;
+  if (!storage_.stability.is_current()) return behind;
+  return shared_.is_frozen() ? frozen : none;
+}
+
+void Past::on_client_gone(ClientId client) {
+  if (client == ClientId{}) return;
+  std::erase_if(queue_, [client](const auto& call) { return call.reply_to.client == client; });
+  for (auto& [number, job] : jobs_) job.is_cancelled |= job.call.reply_to.client == client;
+  // A listing occupies its worker until it ends.
+  std::erase_if(jobs_, [](const auto& one) {
+    return one.second.is_cancelled && one.second.stage != Stage::listing;
+  });
+}
+
+void Past::on_rules(HistoryRules rules) {
+  points_ = rules.points;
+  storage_.records.recorder().set_points(std::move(rules.points));
+  shared_.erasures = std::move(rules.erasures);
+}
+
+void Past::resume() {
+  for (auto next = jobs_.begin(); next != jobs_.end();) {
+    auto& [number, job] = *next++;
+    if (const auto result = std::exchange(job.result, std::nullopt)) on_written(number, *result);
+  }
+  const bool pauses_writes = must_wait_for_peers();
+  for (auto call = queue_.begin(); call != queue_.end() && jobs_.size() < limits::past_pages_max;) {
+    if (call->writes && pauses_writes) {
+      ++call;
+      continue;
+    }
+    jobs_.emplace(++jobs_begun_, Job{std::move(*call)});
+    call = queue_.erase(call);
+    await_batch(jobs_begun_);
+  }
+}
+
+// Records that fall out of the log of rumours reach the peers later, and leave gaps there.
+bool Past::must_wait_for_peers() {
+  const auto now = shared_.clock.instant();
+  if (const auto since = std::exchange(paused_at_, std::nullopt)) paused_for_ += now - *since;
+  if (std::ranges::none_of(queue_, &LocalPast::writes)) return false;
+  if (now >= period_ends_at_) {
+    period_ends_at_ = now + limits::undo_pause_period;
+    paused_for_ = {};
+  }
+  if (paused_for_ < limits::undo_pause_max && shared_.rumours.is_half_full()) paused_at_ = now;
+  return paused_at_.has_value();
+}
+
+void Past::await_batch(std::uint64_t number) {
+  auto& job = jobs_.at(number);
+  job.begun_at = shared_.clock.hlc();
+  storage_.outbox.after_written([this, number] {
+    if (const auto found = jobs_.find(number); found != jobs_.end()) {
+      found->second.stage = Stage::awaits_snapshot;
+    }
+  });
+}
+
+history::Circumstances Past::circumstances() const {
+  history::Circumstances node{.self = shared_.options.id,
+                              .ledger = storage_.records.recorder().ledger(),
+                              .now = shared_.clock.hlc(),
+                              .lead_ms = shared_.clock.lead_ms(),
+                              .rules = storage_.shared_conflict_rules(),
+                              .erasures = shared_.erasures};
+  if (const auto gap = shared_.gaps.open_gap()) node.ledger.gaps.push_back(*gap);
+  return node;
+}
+
+void Past::take_snapshots() {
+  for (auto& [number, job] : jobs_) {
+    if (job.stage != Stage::awaits_snapshot) continue;
+    job.stage = Stage::listing;
+    auto node = circumstances();
+    // A cut that has passed while the job waited counts as future: the store may lack its writes.
+    const auto selection = job.call.query.widened();
+    for (const auto bound : {core::end_of(selection.since), core::end_of(selection.until)}) {
+      if (job.begun_at < bound && bound <= node.now) node.now = job.begun_at;
+    }
+    shared_.out.at_once(
+        ListPast{std::make_unique<ListPast::Question>(job.call.query, std::move(node)),
+                 [this, id = number](history::Page page) { on_listed(id, std::move(page)); }});
+  }
+}
+
+void Past::on_listed(std::uint64_t number, history::Page page) {
+  auto& job = jobs_.at(number);
+  if (job.is_cancelled) return void(jobs_.erase(number));
+  job.page = std::make_shared<history::Page>(std::move(page));
+  job.call.writes ? write(number) : finish(number, PastPage{.page = job.page});
+}
+
+void Past::write(std::uint64_t number) {
+  auto& job = jobs_.at(number);
+  if (const auto hindrance = hindrance_to(job.call); hindrance != PastPage::Hindrance::none) {
+    return finish(number, PastPage{hindrance});
+  }
+  LocalCall call;
+  for (const auto& plan : job.page->plans) {
+    if (plan.has_writes()) call.keys.push_back(plan.key);
+  }
+  if (call.keys.empty()) return finish(number, PastPage{.page = job.page});
+  job.stage = Stage::writing;
+  call.is_write = call.may_run_again = true;
+  call.want = ports::Want::heads;
+  call.body = [page = job.page, selection = job.call.query.widened()](RecordAccess& access) {
+    return perform_plans(access, *page, selection);
+  };
+  // The driver calls this between two turns, so resume() does the rest.
+  call.reply_to = {job.call.reply_to.client, [this, number](LocalReply reply) {
+                     const auto found = jobs_.find(number);
+                     if (found != jobs_.end()) found->second.result = std::move(reply);
+                   }};
+  calls_.run(call);
+}
+
+void Past::on_written(std::uint64_t number, const LocalReply& result) {
+  const auto page = jobs_.at(number).page;
+  if (const auto* const refused = std::get_if<Refused>(&result)) {
+    const bool is_too_large = refused->why == Refusal::too_large ||
+                              refused->why == Refusal::too_many_elements ||
+                              refused->why == Refusal::too_many_runs;
+    if (!is_too_large || page->plans.size() == 1) return finish(number, result);
+    cut_page(*page, page->plans.size() / 2);
+    return write(number);
+  }
+  const auto& answer = std::get<Answer>(result);
+  cut_page(*page, answer.bytes.size());
+  for (std::size_t at = 0; at < page->plans.size(); ++at) {
+    if (answer.bytes[at] != static_cast<char>(Collection::Undone::changed_since)) continue;
+    auto& plan = page->plans[at];
+    plan = {.key = plan.key,
+            .type = plan.type,
+            .is_last = plan.is_last,
+            .outcome = history::Outcome::changed_since};
+  }
+  finish(number, PastPage{.page = page, .written = answer.written});
+}
+
+void Past::finish(std::uint64_t number, LocalReply reply) {
+  const auto job = std::move(jobs_.extract(number).mapped());
+  const bool ends_undo =
+      job.call.writes && std::holds_alternative<PastPage>(reply) && job.page->cursor.empty();
+  Effect effect = Reply{job.call.reply_to.answer, std::move(reply)};
+  ends_undo ? shared_.out.after_synced(std::move(effect)) : shared_.out.at_once(std::move(effect));
+}
+
+HistoryStatus Past::status() const {
+  const auto& recorder = storage_.records.recorder();
+  if (!recorder.is_on()) return {};
+  HistoryStatus status{
+      .is_on = true,
+      .reach = recorder.ledger().reach(usage_.dropped, core::cut_of(shared_.clock.hlc())),
+      .step_seconds = recorder.step_seconds(),
+      .bytes = usage_.bytes,
+      .gaps = recorder.ledger().gaps.size()};
+  if (points_.empty()) return status;
+  auto node = circumstances();
+  node.ledger.excluded = 0;  // A point concerns all databases.
+  for (const auto cut : points_) {
+    const history::Query query{history::Query::Kind::state, {core::encode_key(""), {}}, {cut}};
+    status.points.push_back({cut, !std::ranges::contains(node.ledger.points, cut),
+                             history::obstacle_to(query, node, status.reach)});
+  }
+  return status;
+}
+
+}

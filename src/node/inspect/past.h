@@ -1,0 +1,72 @@
+#pragma once
+// Reads pages of the history on a worker, and performs the plans of an undo. Only a few pages are
+// in work at a time; the other calls wait in order. The client holds the cursor between two pages.
+//
+//   LocalPast ─▶ queue ─▶ batch written ─▶ ListPast ─┬──────────────────────────▶ PastPage
+//                                                    └─▶ plans run as a LocalCall ──┘
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "node/api/event.h"
+#include "node/calls/local_calls.h"
+#include "node/context/shared.h"
+
+namespace starling::node {
+
+class Past {
+ public:
+  // Both outlive this.
+  Past(Shared& shared, LocalCalls& calls) : shared_{shared}, calls_{calls} {}
+
+  void on_local(LocalPast call);
+  void on_client_gone(ClientId client);
+  void on_rules(HistoryRules rules);
+  void on_measured(const ports::HistoryUsage& usage) { usage_ = usage; }
+
+  // Call it before the batch of the turn is closed.
+  void resume();
+  // Call it after that, so that no snapshot is newer than the ledger that goes with it.
+  void take_snapshots();
+
+  HistoryStatus status() const;
+
+ private:
+  enum class Stage : std::uint8_t { awaits_batch, awaits_snapshot, listing, writing };
+
+  struct Job {
+    LocalPast call;
+    core::Hlc begun_at{};
+    Stage stage = Stage::awaits_batch;
+    bool is_cancelled = false;
+    std::shared_ptr<history::Page> page{};  // Shared with the body that performs its plans.
+    std::optional<LocalReply> result{};     // Of that body.
+  };
+
+  PastPage::Hindrance hindrance_to(const LocalPast& call) const;
+  bool must_wait_for_peers();
+  void await_batch(std::uint64_t number);
+  history::Circumstances circumstances() const;
+  void on_listed(std::uint64_t number, history::Page page);
+  void write(std::uint64_t number);
+  void on_written(std::uint64_t number, const LocalReply& result);
+  void finish(std::uint64_t number, LocalReply reply);
+
+  Shared& shared_;
+  LocalCalls& calls_;
+  replica::Storage& storage_ = shared_.replica.storage;
+  std::deque<LocalPast> queue_;
+  std::map<std::uint64_t, Job> jobs_;
+  std::uint64_t jobs_begun_ = 0;
+  std::vector<core::Cut> points_;
+  ports::HistoryUsage usage_;
+
+  std::optional<core::Instant> paused_at_;
+  core::Instant period_ends_at_{};
+  core::Duration paused_for_{};  // In this period.
+};
+
+}
