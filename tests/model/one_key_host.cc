@@ -7,8 +7,9 @@
 
 namespace starling::model::one_key {
 
-Host::Host(std::size_t number, const core::Now& now, std::uint64_t max_ttl_seconds)
-    : id_{number + 1}, now_{now} {
+Host::Host(std::size_t number, const core::Now& now, std::uint64_t max_ttl_seconds,
+           const history::Options& history)
+    : id_{number + 1}, now_{now}, history_{history} {
   restart();
   if (max_ttl_seconds == 0) return;
   const core::Record empty{
@@ -23,6 +24,7 @@ void Host::restart() {
   options.id = id_;
   options.recent_records_bytes = id_.value == 2 ? 0 : 64 * 1024;
   options.scrub_period = {};
+  options.history = history_;
   process_ = std::make_unique<testing::BareReplica>(store, store.tree(horizon_), options);
   replica().storage.stability.set_membership_history(roster.membership_history());
   replica().begin_serving();
@@ -71,6 +73,13 @@ std::vector<ports::KeyedRecord> Host::tree() const {
   return records;
 }
 
+history::Page Host::read_past(const history::Query& query) {
+  const auto& ledger = replica().storage.records.recorder().ledger();
+  return history::read_page(testing::FakeSnapshot{store}, query,
+                            {id_, ledger, process_->clock.hlc()})
+      .value();
+}
+
 void Host::on_complete(core::Hlc up_to) {
   replica().storage.stability.declare_complete(complete_ = up_to);
 }
@@ -95,7 +104,6 @@ void Host::settle(std::size_t turns) {
 
 void Host::perform(replica::Request& request) {
   if (auto* write = std::get_if<replica::WriteBatch>(&request)) {
-    if (on_batch) on_batch(write->changes);
     store.write(write->changes);
     for (const auto& change : write->changes.records) {
       if (change.is_ours) written_.push_back({change.key, change.after});

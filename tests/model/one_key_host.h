@@ -16,7 +16,8 @@ class Host {
   using Body = std::function<void(replica::Collection&, replica::Transaction&)>;
 
   // `now` outlives this.
-  Host(std::size_t number, const core::Now& now, std::uint64_t max_ttl_seconds);
+  Host(std::size_t number, const core::Now& now, std::uint64_t max_ttl_seconds,
+       const history::Options& history = {});
 
   // Runs `body` on the key, as often as a call needs. Returns the records that it has written.
   std::vector<ports::KeyedRecord> call(const Body& body);
@@ -27,11 +28,10 @@ class Host {
   void on_complete(core::Hlc up_to);
   void move_horizon(core::Hlc horizon, std::size_t turns = SIZE_MAX);
   void restart();
+  history::Page read_past(const history::Query& query);
 
   static inline const core::Bytes key = core::encode_key("k");
   testing::FakeStore store;
-  // If set, it sees each batch before the store takes it.
-  std::function<void(const ports::Batch&)> on_batch;
 
  private:
   replica::Replica& replica();
@@ -40,6 +40,7 @@ class Host {
 
   const core::NodeId id_;
   const core::Now& now_;
+  const history::Options history_;
   core::Hlc horizon_;
   core::Hlc complete_;
   std::unique_ptr<testing::BareReplica> process_;
