@@ -53,8 +53,7 @@ ItemReading read_string(const Item& item, const Moment& moment, const Circumstan
   ItemReading found;
   if (auto string = string_at(item, moment, node)) {
     found.value = {std::move(string->value), 0, string->head.expiry_ms};
-    found.newest =
-        std::max({stamp_of(item.value.at(moment)), string->head.stamp, core::Stamp{{1}, {}}});
+    found.newest = rank_of_string;
   }
   std::optional<types::Decimal> gain;
   for (const auto& place : item.shares) {

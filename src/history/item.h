@@ -101,6 +101,9 @@ types::Share share_in(const Place& place, const Version& version);
 
 std::optional<Value> preview_of(const std::optional<Value>& value);
 
+// Stands for the stamp of a string: any live element or share decides the type before it.
+inline constexpr core::Stamp rank_of_string{{1}, {}};
+
 // Finds the type of a key from its live items: that which was written last.
 struct TypeCount {
   std::array<core::Stamp, 5> newest{};  // By type.

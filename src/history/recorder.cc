@@ -118,9 +118,9 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
   const bool is_of_other =
       (first.origin != last.origin || (ends_amended && head.stamp.origin != last.origin)) &&
       core::holds(Guard::row_of_other_member);
-  const bool is_by_creation = successor.tombstone && successor.is_amended() &&
-                              core::is_ttl_record(key) && core::holds(Guard::row_before_creation);
-  if (cuts.first == cuts.end && !is_of_other && !is_by_creation) return;
+  const bool removes_ttl =
+      successor.tombstone && core::is_ttl_record(key) && core::holds(Guard::row_before_creation);
+  if (cuts.first == cuts.end && !is_of_other && !removes_ttl) return;
 
   const bool is_young = from.ms() + limits::young_ms > now_.ms();
   if (is_young && !ends_amended && is_overwrite(key, head, successor) && thins_out(cuts)) return;

@@ -5,6 +5,7 @@
 #include <span>
 
 #include "core/guards.h"
+#include "history/limits.h"
 #include "types/generations.h"
 
 namespace starling::history {
@@ -16,6 +17,17 @@ constexpr core::Hlc ever = core::end_of(Ledger::never);
 
 Sum later(const Sum& a, const Sum& b) { return b.added_at > a.added_at ? b : a; }
 Sum taken_of(const types::Share& share) { return {share.taken, share.taken_at}; }
+
+// Under load, versions between two young ones may have left no row. One of them may be that of
+// `cut`.
+bool may_skip_versions(const Version& earlier, const Version& next, core::Cut cut,
+                       const Ledger& ledger) {
+  const auto made = earlier.head.made().hlc;
+  const bool is_young = made.ms() + limits::young_ms > next.head.made().hlc.ms();
+  return is_young && next.head.is_live(types::Share::taken_expiry_ms) &&
+         made <= core::end_of(cut) && !ledger.has_rows_of(cut, {}) &&
+         ledger.step_at(core::cut_of(next.head.made().hlc)) > 1;
+}
 
 // A sum of increments, both as a decimal and as a score. The type of the item decides which is
 // meant.
@@ -73,13 +85,14 @@ struct ShareVersions {
   }
 
   // False: the version of that time has no row.
-  bool is_known_at(core::Hlc at) const {
+  bool is_known_at(core::Cut cut, const Ledger& ledger) const {
+    const auto at = core::end_of(cut);
     if (stamp().hlc > at) return true;
     const auto next = std::ranges::find_if(
         versions, [&](const Version& one) { return one.head.made().hlc > at; });
-    return next == versions.end() ||
-           (next != versions.begin() &&
-            (next[-1].has_value() || next[-1].head.expiry_ms == types::Share::taken_expiry_ms));
+    if (next == versions.end() || next == versions.begin()) return next == versions.end();
+    if (!next[-1].has_value()) return next[-1].head.expiry_ms == types::Share::taken_expiry_ms;
+    return !may_skip_versions(next[-1], *next, cut, ledger);
   }
 
   // The change that has taken the whole sum; none: there is a gain.
@@ -222,7 +235,7 @@ class ItemPlanner {
         return std::nullopt;
       payload = split.payload;
     }
-    plan_.newest = head.stamp;
+    plan_.newest = item_.is_string() ? rank_of_string : head.stamp;
     if (type_ == types::Type::zset) return Value{.score = types::decode_score(payload) + 0.0};
     return Value{core::Bytes{payload}, 0, has_own_ttl() ? head.expiry_ms : 0};
   }
@@ -276,7 +289,8 @@ class ItemPlanner {
     auto behind = from;
     if (selection_.has(share.stamp().origin)) {
       const auto until = core::end_of(selection_.until);
-      plan_.is_unknown |= !share.is_known_at(terms_.since()) || !share.is_known_at(until);
+      plan_.is_unknown |= !share.is_known_at(selection_.since, node_.ledger) ||
+                          !share.is_known_at(selection_.until, node_.ledger);
       before = later(from, share.sum_at(terms_.since()));
       behind = later(from, share.sum_at(until));
       plan_.has_increments |= before != behind;
@@ -324,15 +338,18 @@ class ItemPlanner {
                                });
     if (next == versions.end()) return false;
     for (const auto& one : std::span{next, versions.end()}) {
+      if (stays(one.head.stamp) && !one.head.tombstone)
+        return true;  // Only its amendment is known.
       if (one.head.tombstone || !was_thinned(one.head.stamp.hlc)) continue;
       if (std::ranges::any_of(one.context,
                               [&](auto& seen) { return seen.hlc > start_ && stays(seen); }))
         return true;
     }
-    if (write_ != nullptr)
-      return !write_->has_value() && !write_->head.tombstone &&
-             was_thinned(write_->head.made().hlc);
-    if (!selection_.has(next->head.stamp)) return true;  // Only its amendment is known.
+    if (write_ != nullptr) {
+      if (write_->has_value())
+        return may_skip_versions(*write_, *next, selection_.since, node_.ledger);
+      return !write_->head.tombstone && was_thinned(write_->head.made().hlc);
+    }
     // An earlier value has a row only if a kept cut lies before its successor.
     const Cuts between{selection_.since, core::cut_of(next->head.stamp.hlc)};
     return start_ == terms_.since() && !next->head.tombstone &&

@@ -39,7 +39,12 @@ const std::set<Guard> not_told{
     // coverage_test.cc and thinning_test.cc have these.
     Guard::successor_has_value, Guard::successor_before_base, Guard::held_after_successors,
     Guard::cover_without_refusal, Guard::cover_first_cut, Guard::cover_after_removal,
-    Guard::frontier_successors};
+    Guard::frontier_successors,
+    // See past_test.cc.
+    Guard::row_of_delete, Guard::row_of_late_loser, Guard::row_of_dead_arrival, Guard::row_of_swept,
+    Guard::row_of_ended, Guard::row_of_purged_ttl, Guard::trace_of_base, Guard::past_shares_joined,
+    Guard::step_in_ledger, Guard::row_of_other_member, Guard::row_before_creation,
+    Guard::undo_ttl_of_recreated, Guard::undo_takes_ended, Guard::undo_ttl_of_shares};
 
 std::string broken_without(Guard guard, const Bounds& bounds, const std::vector<Action>& way) {
   core::left_out = guard;
