@@ -132,6 +132,7 @@ struct Assembly::Inside {
   core::Duration look_at_turns();
   void probe_store();
   void free_space(std::uint64_t stale);
+  void trim_history();
   void continue_stop();
   void notice(const core::Notice& what);
   views::Measurements measure() const;
@@ -181,7 +182,7 @@ struct Assembly::Inside {
   net::EventLoop loop;
   std::unique_ptr<store::RocksStore> store;
   std::unique_ptr<net::WorkerPool> workers;
-  std::unique_ptr<net::WorkerPool> space_worker;  // For free_space() alone.
+  std::unique_ptr<net::WorkerPool> space_worker;  // For free_space() and trim_history().
   std::unique_ptr<SecurePeers> secure_peers;
   Identity identity;
   std::unique_ptr<node::Node> node;
@@ -250,7 +251,11 @@ core::Result<void> Assembly::Inside::open_store() {
 
 core::Result<void> Assembly::Inside::open_and_recall() {
   auto opened = store::open_or_salvage(
-      {.path = settings.data_dir, .memory_bytes = memory.store, .files_max = descriptors.store},
+      {.path = settings.data_dir,
+       .memory_bytes = memory.store,
+       .files_max = descriptors.store,
+       .history_bytes = settings.history_bytes,
+       .free_bytes_min = std::max(settings.disk_full_bytes, settings.disk_tight_bytes)},
       [this](std::uint64_t records) {
         supervisor.still_starting("repairing the store: " + std::to_string(records) + " records");
         notice({core::Severity::info, "store", "repairing the store"});
@@ -538,6 +543,7 @@ void Assembly::Inside::make_node() {
   options.conflict_alarm = settings.conflict_alarm;
   options.sync_delay = settings.sync;
   options.disk = {.full = settings.disk_full_bytes, .tight = settings.disk_tight_bytes};
+  options.history.is_on = settings.history_bytes > 0;
   options.scrub_period = std::chrono::days{settings.scrub_days};
   if (is_backup_reader || restored_from) options.first_start_timeout = {};
   node = std::make_unique<node::Node>(std::move(options), identity.persisted, *store,
@@ -1018,11 +1024,25 @@ void Assembly::Inside::probe_store() {
                           "on; a restart helps, and no acknowledged write is lost");
         }
         driver->deliver(node::DiskMeasured{disk->free_bytes, disk->total_bytes,
-                                           disk->is_out_of_room, disk->needed_bytes, times_freed});
-        if (!disk->is_short && !node->disk().is_tight()) return;
-        free_space(disk->stale);
-        disk_meter->arm(loop.now().instant + tight_disk_interval);
+                                           disk->is_out_of_room, disk->needed_bytes, times_freed,
+                                           disk->history});
+        if (disk->is_short || node->disk().is_tight()) {
+          free_space(disk->stale);
+          disk_meter->arm(loop.now().instant + tight_disk_interval);
+        }
+        if (disk->history.bytes > 0) trim_history();
       });
+}
+
+void Assembly::Inside::trim_history() {
+  if (is_draining) return;
+  auto done = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
+  // Refused while the last job runs.
+  static_cast<void>(space_worker->submit(
+      [this, done, now = loop.now().wall] { *done = store->trim_history(now); },
+      [this, done] {
+        if (!*done) give_up(done->error());
+      }));
 }
 
 // Lets the store give back the space of deleted records.
@@ -1042,7 +1062,10 @@ void Assembly::Inside::free_space(std::uint64_t stale) {
   };
   // Refused while the last job runs.
   static_cast<void>(space_worker->submit(
-      [this, done, is_full = node->disk().is_full()] { *done = store->free_space(is_full); },
+      [this, done, is_full = node->disk().is_full(), now = loop.now().wall] {
+        *done = store->trim_history(now);
+        if (*done) *done = store->free_space(is_full);
+      },
       finish));
 }
 

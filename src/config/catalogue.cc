@@ -123,6 +123,16 @@ constexpr std::array table{
             [](const Written& value, Settings& to) {
               return put_free_space(value, to.disk_tight_bytes);
             }},
+    Setting{
+        "", "history", Shape::text, "256MiB",
+        "a size from 1MiB, such as \"1GiB\", or \"0\" for none",
+        "Disk space for replaced and deleted values, which undo brings back. Recent ones may take "
+        "four times as much, but never over 5 % of the disk; 0 drops the history and keeps none",
+        [](const Written& value, Settings& to) {
+          to.history_bytes = 0;
+          return value.text == "0" ||
+                 put_between(parse_size(value.text), MiB, TiB, to.history_bytes);
+        }},
     Setting{"", "conflict_alarm", Shape::number, "100",
             "a whole number (1 to 1000000), or 0 for never",
             "Warn when an hour has this many conflicts; 0 turns the warning off",

@@ -68,6 +68,7 @@ struct Settings {
   core::Duration sync{};            // How long a write may wait for its sync.
   std::size_t disk_full_bytes = 0;  // This and the next: free space; 0: what the store needs.
   std::size_t disk_tight_bytes = 0;
+  std::size_t history_bytes = 0;  // 0: off.
   RespOptions resp;
   AdminOptions admin;
   PeerOptions peers;

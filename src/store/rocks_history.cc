@@ -358,8 +358,9 @@ core::Result<bool> RocksHistory::trim(const Bounds& bounds, core::Hlc now) {
     if (!value) return std::unexpected(value.error());
     auto oldest = value->value_or(any_end);
     if (!files_[family].empty()) oldest = std::min(oldest, files_[family].front().end);
-    const auto up_to = std::max(too_old, dropped_[family].load());
-    if (done && oldest <= up_to) done = drop(family, up_to);
+    if (!done || oldest > std::max(too_old, dropped_[family].load())) continue;
+    // A clock that is far ahead must not declare future rows as dropped.
+    done = drop(family, std::max(oldest, std::min(too_old, latest_end())));
   }
   if (done) done = give_way(bounds.missing_bytes);
   if (done) done = shrink(bounds.bytes, now);

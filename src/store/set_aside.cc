@@ -20,11 +20,7 @@ class SetAside {
     const auto live = store_.read_meta(ports::Meta::live_records);
     if (!live) return std::unexpected(live.error());
     live_ = core::decode_by_space(live->value_or(core::Bytes{}));
-    // The records leave without rows, and rows that end far ahead would never grow old.
-    ports::Batch without_history;
-    drop_history(without_history);
-    if (auto done = store_.write_patiently(without_history); !done)
-      return std::unexpected(done.error());
+    if (auto done = clear_history(); !done) return std::unexpected(done.error());
     const auto snapshot = store_.snapshot();
     for (auto rest = core::all_keys(); !rest.is_empty();) {
       auto part =
@@ -41,6 +37,16 @@ class SetAside {
   }
 
  private:
+  // The records leave without rows, and rows that end far ahead would never grow old.
+  core::Result<void> clear_history() {
+    const auto ledger = store_.read_meta(ports::Meta::history);
+    if (!ledger) return std::unexpected(ledger.error());
+    if (!*ledger) return {};
+    ports::Batch batch;
+    drop_history(batch);
+    return store_.write_patiently(batch);
+  }
+
   core::Result<void> move(const core::Bytes& key, const core::RecordHead& head) {
     auto stored = store_.fetch(key, ports::Want::values);
     if (!stored) return std::unexpected(stored.error());

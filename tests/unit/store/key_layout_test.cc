@@ -38,7 +38,7 @@ TEST_CASE("a purge key decodes to its purge point, other keys do not decode") {
 
 TEST_CASE("every fact about the node has a unique name, different from that of the format") {
   std::set<core::BytesView> names{"format"};
-  for (int i = 0; i <= static_cast<int>(ports::Meta::host_expected); ++i) {
+  for (int i = 0; i <= static_cast<int>(ports::Meta::history); ++i) {
     CHECK(names.insert(name_of(static_cast<ports::Meta>(i))).second);
   }
 }

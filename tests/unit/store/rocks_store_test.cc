@@ -207,7 +207,7 @@ TEST_CASE("a new store has all column families and its format") {
   for (const auto* name : {"records", "values", "meta", "leaves", "rescue"}) raw.family(name);
   std::string format;
   REQUIRE(raw.db().Get({}, raw.family("meta"), "format", &format).ok());
-  CHECK(format == "9");
+  CHECK(format == "10");
 }
 
 TEST_CASE("a store of the former format is opened, and has the new one from then on") {
@@ -226,7 +226,7 @@ TEST_CASE("a store of the former format is opened, and has the new one from then
   format_of("6");
   home.restart();
   home.close();
-  CHECK(format_of(nullptr) == "9");
+  CHECK(format_of(nullptr) == "10");
 }
 
 TEST_CASE(
@@ -268,7 +268,7 @@ TEST_CASE("a store of an unknown format is refused with its number and left unch
     const auto error = error_of_opening(home.path());
     CHECK(error.code == Errc::format_unknown);
     CHECK(error.detail.contains(said));
-    CHECK(error.detail.contains("knows format 9"));
+    CHECK(error.detail.contains("knows format 10"));
     CHECK(error.detail.contains(home.path()));
     CHECK(files_of(home.path()) == before);
   }
