@@ -47,6 +47,7 @@ SEVEN_VALUES = [b"local all = {} for i, key in ipairs(KEYS) do all[i] = redis.ca
 ARGUMENTS = {
     "append": [b"grows", b"y"], "setrange": [KEYS[0], b"5", b"y"], "getrange": [KEYS[0], b"0", b"-1"],
     "substr": [KEYS[0], b"0", b"-1"], "mget": KEYS[:7], "eval": SEVEN_VALUES, "eval_ro": SEVEN_VALUES,
+    "starling|past": [b"0", b"SINCE", b"0"], "starling|undo": [b"0", b"SINCE", b"0", b"UNTIL", b"0", b"PREFIX", b"", b"PARTIAL", b"DRYRUN"],
     "publish": [b"channel", VALUE], "spublish": [b"channel", VALUE], "starling|conflicts": [b"LIST"], "set": [KEYS[1], VALUE], "getset": [KEYS[1], VALUE], "setnx": [KEYS[1], VALUE],
     "setex": [KEYS[1], b"1000", VALUE], "psetex": [KEYS[1], b"1000000", VALUE], "expire": [KEYS[2], b"1000"],
     "pexpire": [KEYS[2], b"1000000"], "expireat": [KEYS[2], b"3000000000"], "pexpireat": [KEYS[2], b"3000000000000"],

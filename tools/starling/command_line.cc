@@ -22,6 +22,7 @@ struct CommandGroup {
 };
 const CommandGroup command_groups[] = {
     {"Read and write keys", {"get", "set", "del", "scan", "watch", "redis", "max-ttl"}},
+    {"Look back, and undo mistakes", {"history", "undo"}},
     {"Monitor", {"status", "members", "top", "doctor", "health", "metrics", "survey"}},
     {"Compare data", {"check", "diff", "why", "verify", "freeze", "thaw"}},
     {"Set up hosts",
@@ -88,6 +89,7 @@ class CommandLine {
         "  starling members                           the members of the cluster\n"
         "  starling top                               a live view of the cluster\n"
         "  starling doctor                            problems, and how to fix them\n"
+        "  starling history                           keys deleted by mistake? Start here\n"
         "  starling diff edge-d                       keys that differ from edge-d\n"
         "  starling check --all --within 30s          wait until all members hold the same data\n"
         "  starling --addr 127.0.0.1:7479 get k       read a key from another node\n"
@@ -105,6 +107,8 @@ class CommandLine {
     add_verify();
     add_membership();
     add_conflicts();
+    add_history();
+    add_undo();
     add_recovery();
     // Former names, which scripts still use.
     app_.get_subcommand("max-ttl")->alias("life-max");
@@ -377,11 +381,13 @@ class CommandLine {
     auto* const get =
         command("get", get_, "Print a value; exit 1 if the key does not exist",
                 "  starling get cfg:rate-limit\n"
+                "  starling get cart:17 --at 10m       as it was ten minutes ago\n"
                 "  starling get image:1 > image.png    the exact bytes\n"
                 "  starling get user:7                 a hash, set or sorted set: one row for each "
                 "element\n"
                 "  starling get $'caf\\xc3\\xa9'           a key with escapes, as printed\n");
     get->add_option("KEY", get_.key)->required();
+    add_moment(*get, "--at", get_.at, "Read the key as it was then");
     auto* const set = command("set", set_, "Write a value",
                               "  starling set cfg:rate-limit 100\n"
                               "  starling set session:1 on --ttl 30m\n"
@@ -456,6 +462,7 @@ class CommandLine {
         "export", export_, "Write all keys to a file that Starling or Redis can load",
         "  starling export keys.resp\n"
         "  starling export cfg.resp --prefix cfg:\n"
+        "  starling export before.resp --at 15:00     a past moment; see starling history\n"
         "  starling export - | gzip > keys.resp.gz\n"
         "A new starlingd may refuse the store of an older release. To keep its data, start the\n"
         "old starlingd on it, export, then import into the new one.\n"
@@ -467,6 +474,7 @@ class CommandLine {
         "changed faster than they could be read, or have a type that Starling lacks.\n");
     to_file->add_option("FILE", export_.file, "New file; - is standard output")->required();
     to_file->add_option("--prefix", export_.prefix, "Only keys with this prefix")->type_name("P");
+    add_moment(*to_file, "--at", export_.at, "Export the keys as they were then");
     auto* const from_file = command(
         "import", import_, "Load keys from an exported file or from a running Redis",
         "  starling import redis://10.0.0.9:6379      also the keys that change meanwhile\n"
@@ -656,6 +664,74 @@ class CommandLine {
         ->type_name("MEMBER");
     precedents->add_option("--until", until_, "The day on which the rule ends, such as 2027-03-01")
         ->type_name("DATE");
+  }
+
+  static void add_moment(CLI::App& app, const char* flag, std::optional<std::string>& into,
+                         const std::string& what) {
+    // CLI11 would take an empty word, as from an unset shell variable, for no option at all.
+    app.add_option_function<std::string>(
+           flag, [&into](const std::string& typed) { into = typed; },
+           what + ": 10m (ago), 15:00 or 2027-03-01T15:00 (UTC), or a restore point")
+        ->type_name("TIME");
+  }
+
+  static void add_change_filter(CLI::App& app, ChangeFilter& filter) {
+    add_moment(app, "--since", filter.since, "Changes after this time");
+    add_moment(app, "--until", filter.until, "Changes up to this time, by default now");
+    app.add_option("--by", filter.by, "Only changes made on this member; may be repeated")
+        ->allow_extra_args(false)
+        ->type_name("MEMBER");
+  }
+
+  void add_history() {
+    auto* const history = command(
+        "history", history_, "Show what was deleted or overwritten, and the command that undoes it",
+        "  starling history                           the last hour, the largest burst first\n"
+        "  starling history --since 2d --prefix cart:\n"
+        "  starling history --since 15:02 --keys      each key, with its value then and now\n"
+        "  starling history user:17                   the changes of one key; exit 1 if none\n"
+        "Each node keeps replaced values for a while. The summary covers all databases, unless\n"
+        "--db names one. It counts a key once a second, and does not count new keys.\n");
+    auto* const key = history->add_option("KEY", history_.key, "List the changes of this key");
+    history->add_option("--prefix", history_.prefix, "Only keys with this prefix")->type_name("P");
+    add_change_filter(*history, history_.changes);
+    history->add_flag("--keys", history_.lists_keys, "List the keys that were changed")
+        ->excludes(key);
+    history
+        ->add_option("--limit", history_.rows_max,
+                     "Show at most N rows; default 20, with --json or --plain all")
+        ->check(CLI::Range(1, 1'000'000'000))
+        ->type_name("N");
+  }
+
+  void add_undo() {
+    auto* const undo = command(
+        "undo", undo_, "Bring deleted keys back, and take other changes back",
+        "  starling history                           finds the mistake, and prints its undo\n"
+        "  starling undo --prefix cart: --since 15m --by edge-b --dry-run\n"
+        "  starling undo user:17 --since 15:02 --until 15:03\n"
+        "  starling undo --all --since before-release --yes\n"
+        "Each key gets what it would hold without the selected changes, on all members. So keys\n"
+        "that these changes have created are deleted. Later changes that are not selected stay.\n"
+        "Without --yes, undo shows what it would do, and asks. It is safe to repeat, and prints\n"
+        "the command that takes it back. Exit 1: some values are not kept.\n");
+    auto* const key = undo->add_option("KEY,--key", undo_.key, "Only this key");
+    auto* const prefix =
+        undo->add_option("--prefix", undo_.prefixes, "Only keys with this prefix; may be repeated")
+            ->allow_extra_args(false)
+            ->excludes(key)
+            ->type_name("P");
+    undo->add_flag("--all", undo_.is_all, "All keys of all databases, unless --db names one")
+        ->excludes(key)
+        ->excludes(prefix);
+    add_change_filter(*undo, undo_.changes);
+    undo->add_flag("--even-changed", undo_.is_even_changed,
+                   "Also undo all other changes of the same keys, up to now");
+    undo->add_flag("--partial", undo_.is_partial,
+                   "If the history is incomplete: restore what is kept, delete nothing, and leave "
+                   "numbers alone");
+    undo->add_flag("--dry-run", undo_.is_dry_run, "Show what would be done, and change nothing");
+    undo->add_flag("--yes", undo_.has_yes, "Do not ask for confirmation");
   }
 
   void add_recovery() {
@@ -1001,6 +1077,21 @@ class CommandLine {
     return {};
   }
 
+  Outcome<void> finish(History& history) {
+    if (!history.key || !history.prefix) return {};
+    return trouble("history: name a key or a prefix, not both", "starling history --help");
+  }
+
+  Outcome<void> finish(Undo& undo) {
+    const auto* const remedy = "starling history   # finds the mistake, and prints its undo";
+    // An empty prefix is more often an unset shell variable than a wish.
+    if ((!undo.key && undo.prefixes.empty() && !undo.is_all) ||
+        std::ranges::contains(undo.prefixes, std::string{}))
+      return trouble("undo: name a key, or pass --prefix P or --all", remedy);
+    if (undo.changes.since) return {};
+    return trouble("undo: pass --since with a time before the mistake", remedy);
+  }
+
   Outcome<void> finish(Rescue& rescue) {
     using Action = Rescue::Action;
     rescue.action = rescue_action_ == "apply"     ? Action::apply
@@ -1090,6 +1181,8 @@ class CommandLine {
   Conflicts conflicts_;
   std::string conflicts_action_;
   std::string since_;
+  History history_;
+  Undo undo_;
   Rescue rescue_;
   std::string rescue_action_;
   MaxTtl max_ttl_;

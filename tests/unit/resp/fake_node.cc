@@ -198,6 +198,10 @@ void FakeNode::on_event(node::Event event) {
     if (auto* report = std::get_if<node::WhyReport>(&why)) report->key = asked->key;
     answers.emplace_back(asked->reply_to.answer, why);
   }
+  if (auto* asked = std::get_if<node::LocalPast>(&event)) {
+    asked_past.push_back(*asked);
+    answers.emplace_back(asked->reply_to.answer, past);
+  }
   if (auto* verify = std::get_if<node::LocalVerify>(&event)) {
     verified.push_back(*verify);
     answers.emplace_back(verify->reply_to.answer, verifies.front());

@@ -57,6 +57,8 @@ class FakeNode final : public node::RecordAccess {
   std::vector<node::LocalRescue> rescued;
   std::deque<node::LocalReply> verifies;  // The reply to each LocalVerify, in order.
   std::vector<node::LocalVerify> verified;
+  node::LocalReply past = node::PastPage{node::PastPage::Hindrance::history_off};
+  std::vector<node::LocalPast> asked_past;
   policy::Documents book;
   std::deque<node::LocalReply> journal;  // The reply to each LocalConflicts, in order.
   std::vector<node::LocalConflicts> asked_conflicts;

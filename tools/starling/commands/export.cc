@@ -1,6 +1,6 @@
 // export: writes all keys into a file, as Redis commands. It needs only what any
 // version of starlingd knows, and Redis since 7.0, so that it can read the store of an older
-// release.
+// release. Only --at needs a node with a history.
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "tools/starling/client/element_reader.h"
+#include "tools/starling/client/past.h"
 #include "tools/starling/client/snapshot_reader.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/copy/exported.h"
@@ -140,13 +141,59 @@ class Exporter {
       if (!selected) return std::unexpected(selected.error());
       if (auto copied = copy_database({database}); !copied) return std::unexpected(copied.error());
     }
+    return finish();
+  }
+
+  Outcome<Totals> run_past(const Access& access) {
+    auto past = Past::open(access, output_);
+    if (!past) return std::unexpected(past.error());
+    auto typed = "export " + shell_word(command_.file);
+    if (!command_.prefix.empty()) typed += " --prefix " + shell_word(command_.prefix);
+    Spool commands;
+    std::optional<unsigned> selected;
+    std::optional<std::string> incomplete;  // The last key that was left out.
+    const auto done = past->read_at(*command_.at, {only_, {}, {command_.prefix}}, typed,
+                                    [&](PastPart one, unsigned database) {
+                                      if (std::exchange(selected, database) != database) {
+                                        unnamed_ = ExportedDatabase{database};
+                                        incomplete.reset();
+                                      }
+                                      const auto& key = one.content.key;
+                                      if (one.not_kept > 0 && std::exchange(incomplete, key) != key)
+                                        note_left_out(key, "a value of that time is not kept");
+                                      auto written = add_commands(one.content, commands);
+                                      if (!written || !one.is_last) return written;
+                                      if (incomplete != key && commands.size() > 0)
+                                        written = write_key(commands);
+                                      commands.clear();
+                                      if (totals_.keys % 1000 == 0) show_progress();
+                                      return written;
+                                    });
+    if (!done) return std::unexpected(done.error());
+    return finish();
+  }
+
+ private:
+  static Outcome<void> add_commands(KeyPart& content, Spool& commands) {
+    if (content.type == nullptr) {
+      for (auto& one : content.elements)
+        commands.append(command_of(ExportedKey{content.key, std::move(one.value), content.ttl}));
+      return commands.status();
+    }
+    content.is_first = commands.size() == 0;
+    return hand_over(content, [&](const KeyPart& piece) {
+      commands.append(command_of(piece));
+      return commands.status();
+    });
+  }
+
+  Outcome<Totals> finish() {
     if (auto written = write(end_mark(totals_.keys, checksum_)); !written) {
       return std::unexpected(written.error());
     }
     return totals_;
   }
 
- private:
   Outcome<void> copy_database(ExportedDatabase database) {
     unnamed_ = database;
     SnapshotReader reader{client_,
@@ -243,8 +290,8 @@ Outcome<Exit> run(const Export& command, Context context) {
     output.bytes(bytes);
     return {};
   };
-  const auto totals =
-      Exporter{command, context.access.database, *std::move(client), output, write}.run();
+  Exporter exporter{command, context.access.database, *std::move(client), output, write};
+  const auto totals = command.at ? exporter.run_past(context.access) : exporter.run();
   if (!totals) return std::unexpected(totals.error());
   output.end_progress();
   const auto summary = output.is_json() ? json_of(command, *totals) : text_of(*totals);

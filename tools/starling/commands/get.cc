@@ -1,8 +1,9 @@
-// get: prints a key of any type.
+// get: prints a key of any type, as it is or as it was.
 
 #include <algorithm>
 
 #include "tools/starling/client/element_reader.h"
+#include "tools/starling/client/past.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
@@ -50,9 +51,55 @@ Outcome<std::variant<Reply, KeyPart>> read_any(Client& client, const std::string
   return client.ask({"GET", key});  // The key has changed meanwhile.
 }
 
+// `value`: null if the key does not exist.
+Exit show_string(const std::string& key, const std::string* value, Output& output) {
+  if (output.is_json()) {
+    Json object{{"type", "value"}, {"found", value != nullptr}};
+    put_bytes(object, "key", key);
+    if (value != nullptr) put_bytes(object, "value", *value);
+    output.line(object.dump());
+  } else if (value != nullptr) {
+    output.value(*value);
+  } else {
+    output.note("no such key: " + escaped(key));
+  }
+  return value != nullptr ? Exit::yes : Exit::no;
+}
+
+Outcome<Exit> get_past(const Get& command, Context context) {
+  auto past = Past::open(context.access, context.output);
+  if (!past) return std::unexpected(past.error());
+  KeyPart whole{command.key};
+  std::uint64_t missing = 0;
+  const auto done =
+      past->read_at(*command.at, {context.access.database.value_or(0), command.key},
+                    "get " + shell_word(command.key), [&](PastPart one, unsigned) {
+                      whole.type = one.content.type;
+                      std::ranges::move(one.content.elements, std::back_inserter(whole.elements));
+                      missing += one.not_kept + one.expired_since;
+                      return Outcome<void>{};
+                    });
+  if (!done) return std::unexpected(done.error());
+  const bool has_elements = whole.type != nullptr && !whole.elements.empty();
+  if (has_elements) {
+    put_in_order(whole);
+    show_collection(whole, context.output);
+  }
+  if (missing > 0) {
+    return trouble(escaped(command.key) + ": " +
+                       plural(missing, "value of that time is", "values of that time are") +
+                       " not kept",
+                   past->program(context.access.database) + " history " + shell_word(command.key));
+  }
+  if (has_elements) return Exit::yes;
+  return show_string(command.key, whole.elements.empty() ? nullptr : &whole.elements[0].value,
+                     context.output);
+}
+
 }
 
 Outcome<Exit> run(const Get& command, Context context) {
+  if (command.at) return get_past(command, context);
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
   const auto found = read_any(*client, command.key);
@@ -62,18 +109,8 @@ Outcome<Exit> run(const Get& command, Context context) {
     show_collection(std::get<KeyPart>(*found), context.output);
     return Exit::yes;
   }
-  const bool is_there = reply->kind == Reply::Kind::text;
-  if (context.output.is_json()) {
-    Json object{{"type", "value"}, {"found", is_there}};
-    put_bytes(object, "key", command.key);
-    if (is_there) put_bytes(object, "value", reply->text);
-    context.output.line(object.dump());
-  } else if (is_there) {
-    context.output.value(reply->text);
-  } else {
-    context.output.note("no such key: " + escaped(command.key));
-  }
-  return is_there ? Exit::yes : Exit::no;
+  return show_string(command.key, reply->kind == Reply::Kind::text ? &reply->text : nullptr,
+                     context.output);
 }
 
 }

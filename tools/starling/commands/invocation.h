@@ -62,6 +62,7 @@ struct Version {};
 
 struct Get {
   std::string key;
+  std::optional<std::string> at{};  // A past time or a restore point, as typed.
 };
 struct Set {
   std::string key;
@@ -86,6 +87,7 @@ struct Redis {
 struct Export {
   std::string file;  // "-": standard output.
   std::string prefix;
+  std::optional<std::string> at{};  // As in Get.
 };
 inline constexpr const char* system_certificates = "/etc/ssl/certs/ca-certificates.crt";
 struct Import {
@@ -155,6 +157,29 @@ struct Rescue {
   bool is_dry_run = false;
   std::optional<std::size_t> keys_max;  // At most this many are shown.
 };
+// Times and members, as typed.
+struct ChangeFilter {
+  std::optional<std::string> since;
+  std::optional<std::string> until;
+  std::vector<std::string> by;
+};
+struct History {
+  std::optional<std::string> key;
+  std::optional<std::string> prefix;
+  ChangeFilter changes;
+  bool lists_keys = false;
+  std::optional<std::size_t> rows_max;
+};
+struct Undo {
+  std::optional<std::string> key;
+  std::vector<std::string> prefixes;
+  bool is_all = false;
+  ChangeFilter changes;
+  bool is_even_changed = false;
+  bool is_partial = false;
+  bool is_dry_run = false;
+  bool has_yes = false;
+};
 struct MaxTtl {
   std::string typed;                // The TTL as typed; empty: only list the limits.
   std::chrono::milliseconds ttl{};  // Zero: lifts the limit.
@@ -207,7 +232,7 @@ using Command =
     std::variant<Init, Status, Metrics, Members, Survey, Health, Spec, Report, Top, Doctor, Version,
                  Get, Set, Del, Scan, Redis, Export, Import, Watch, Check, Diff, Why, Conflicts,
                  Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite, Join, RotateKey, Meet,
-                 Backup, Restore, Expose, Upgrade, MaxTtl>;
+                 Backup, Restore, Expose, Upgrade, MaxTtl, History, Undo>;
 
 struct Invocation {
   Access access;
@@ -245,6 +270,8 @@ Outcome<Exit> run(const Why& command, Context context);
 Outcome<Exit> run(const Conflicts& command, Context context);
 Outcome<Exit> run(const Precedents& command, Context context);
 Outcome<Exit> run(const Rescue& command, Context context);
+Outcome<Exit> run(const History& command, Context context);
+Outcome<Exit> run(const Undo& command, Context context);
 Outcome<Exit> run(const MaxTtl& command, Context context);
 Outcome<Exit> run(const Adopt& command, Context context);
 Outcome<Exit> run(const Verify& command, Context context);

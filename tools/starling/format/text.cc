@@ -108,6 +108,29 @@ std::optional<std::uint64_t> whole_number(std::string_view text) {
   return number;
 }
 
+// "9:05" or "09:05:30", in milliseconds.
+std::optional<std::uint64_t> time_of_day(std::string_view text) {
+  auto full = (text.find(':') == 1 ? "0" : "") + std::string{text};
+  if (full.size() == 5) full += ":00";
+  if (full.size() != 8) return std::nullopt;
+  const auto number = [&](std::size_t at) { return whole_number(full.substr(at, 2)).value_or(0); };
+  const auto ms = (number(0) * 3600 + number(3) * 60 + number(6)) * 1000;
+  return clock_text(ms, false) == full ? std::optional{ms} : std::nullopt;
+}
+
+// "2026-03-01", in milliseconds since the epoch.
+std::optional<std::uint64_t> begin_of_day(std::string_view text) {
+  if (text.size() != 10) return std::nullopt;
+  const auto number = [&](std::size_t at, std::size_t digits) {
+    return static_cast<int>(whole_number(text.substr(at, digits)).value_or(0));
+  };
+  const auto date = std::chrono::year{number(0, 4)} / number(5, 2) / number(8, 2);
+  if (!date.ok()) return std::nullopt;
+  const auto ms = static_cast<std::uint64_t>(
+      Milliseconds{std::chrono::sys_days{date}.time_since_epoch()}.count());
+  return date_text(ms) == text ? std::optional{ms} : std::nullopt;
+}
+
 // "6 h 12 min", or "6 h" if the smaller unit is zero.
 std::string two_units(std::uint64_t number, std::uint64_t per, const char* large,
                       const char* small) {
@@ -372,6 +395,28 @@ std::optional<Milliseconds> parse_duration(std::string_view text, Milliseconds l
     return Milliseconds{static_cast<std::int64_t>(*number * unit.ms)};
   }
   return std::nullopt;
+}
+
+std::optional<std::uint64_t> parse_moment(std::string_view text, std::uint64_t now_ms) {
+  constexpr std::uint64_t day_ms = 86'400'000;
+  if (const auto ago = parse_duration(text, Milliseconds{now_ms}))
+    return (now_ms - static_cast<std::uint64_t>(ago->count())) / 1000 * 1000;
+  if (text.ends_with('Z')) text.remove_suffix(1);
+  if (text.ends_with(" UTC")) text.remove_suffix(4);
+  if (const auto time = time_of_day(text)) {
+    // Tables show the end of the present second.
+    const auto latest = now_ms + 1000;
+    return latest - std::min(latest, (latest + day_ms - *time) % day_ms);
+  }
+  const auto between = text.find_first_of("T ");
+  const auto day = begin_of_day(text.substr(0, between));
+  if (!day || between == std::string_view::npos) return day;
+  const auto time = time_of_day(text.substr(between + 1));
+  return time ? std::optional{*day + *time} : std::nullopt;
+}
+
+std::string moment_word(std::uint64_t ms_since_epoch) {
+  return date_text(ms_since_epoch) + "T" + clock_text(ms_since_epoch, false) + "Z";
 }
 
 std::optional<std::uint64_t> milliseconds_of_stamp(std::string_view text) {

@@ -68,6 +68,10 @@ std::string stamp_text(std::string_view stamp, Milliseconds age);
 // "30s", "500ms", "2m", "1h": more than zero, at most `longest`. The unit is required.
 std::optional<Milliseconds> parse_duration(std::string_view text,
                                            Milliseconds longest = std::chrono::days{7});
+// A whole second, in milliseconds since the epoch: "10m" (ago), "15:00" or "15:00:30" (the last
+// time it was that), "2026-03-01", or a date and a time with T or a space between them. All in UTC.
+std::optional<std::uint64_t> parse_moment(std::string_view text, std::uint64_t now_ms);
+std::string moment_word(std::uint64_t ms_since_epoch);  // 2026-03-01T12:04:06Z
 // The milliseconds of a stamp in the daemon's format, "<milliseconds>+<logical>".
 std::optional<std::uint64_t> milliseconds_of_stamp(std::string_view text);
 

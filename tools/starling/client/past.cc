@@ -1,0 +1,327 @@
+#include "tools/starling/client/past.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <set>
+#include <thread>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+constexpr unsigned past_databases = 16;
+// A printed command can name the end of a second that has not passed yet, also on another member.
+constexpr std::uint64_t near_future_ms = 2000;
+
+// KEY or PREFIX with its argument. No key is named twice.
+std::vector<std::pair<const char*, std::string>> ranges_of(const KeyScope& scope) {
+  std::vector<std::pair<const char*, std::string>> ranges;
+  for (const auto& prefix : std::set(scope.prefixes.begin(), scope.prefixes.end())) {
+    if (ranges.empty() || !prefix.starts_with(ranges.back().second))
+      ranges.emplace_back("PREFIX", prefix);
+  }
+  if (scope.key) ranges.emplace_back("KEY", *scope.key);
+  if (ranges.empty()) ranges.emplace_back("PREFIX", "");
+  return ranges;
+}
+
+PastPart past_part_of(const Json& object) {
+  const auto expiry_of = [](const Json& one) {
+    const auto ms = number_field(one, "expiry");
+    return ms == 0 ? std::nullopt : std::optional{ms};
+  };
+  PastPart found{{.key = key_field(object).value_or(""),
+                  .type = collection_type(text_field(object, "key_type")),
+                  .ttl = expiry_of(object)},
+                 is_true(object, "last"),
+                 number_field(object, "not_kept"),
+                 number_field(object, "expired_since")};
+  for (const auto& value : part(object, "values")) {
+    found.content.elements.push_back({bytes_field(value, "element").value_or(""),
+                                      bytes_field(value, "value").value_or(""), expiry_of(value)});
+  }
+  return found;
+}
+
+// Nothing if the option has this value anyway.
+std::string option_text(const std::string& flag, const std::string& value, const char* variable,
+                        std::string_view standard = "") {
+  const char* const set = std::getenv(variable);
+  return value == (set != nullptr ? set : standard) ? "" : " " + flag + " " + shell_word(value);
+}
+
+}
+
+std::vector<std::string> Selection::words(const std::vector<std::string>& more) const {
+  std::vector<std::string> all{"SINCE", std::to_string(since_ms), "UNTIL",
+                               std::to_string(until_ms)};
+  for (const auto& id : by) all.insert(all.end(), {"BY", id});
+  all.insert(all.end(), more.begin(), more.end());
+  return all;
+}
+
+Outcome<Past> Past::open(const Access& access, Output& output) {
+  auto client = Client::connect(access);
+  if (!client) return std::unexpected(client.error());
+  Past past{*std::move(client), access, output};
+  auto roster = ask_roster(past.client_);
+  if (!roster) return std::unexpected(roster.error());
+  past.roster_ = *std::move(roster);
+  const auto* const self = past.roster_.self();
+  if (self == nullptr) return cannot_parse("the node's list of members");
+  if (auto read = past.read_clock(); !read) return std::unexpected(read.error());
+  if (self->clock_lead_ms >= 1000) {
+    output.note("times are those of the cluster's common clock, which is " +
+                age_text(Milliseconds{self->clock_lead_ms}) + " ahead of real time");
+  }
+  return past;
+}
+
+// Every page has the time and the reach, so this asks for the cheapest.
+Outcome<void> Past::read_clock() {
+  const auto reply = client_.ask({"STARLING", "PAST", "0", "SINCE", "0", "UNTIL", "0", "KEY", ""});
+  if (!reply && reply.error().what.contains("unknown subcommand"))
+    return trouble("this node keeps no history: its release is older than 0.3",
+                   "the same command on a member with a newer release");
+  if (!reply) return std::unexpected(reply.error());
+  const auto page = parse_json(reply->elements.empty() ? "" : reply->elements.back().text);
+  if (text_field(part(page, "obstacle"), "kind") == "history_off") {
+    return trouble("this node keeps no history: its configuration has history = \"0\"",
+                   "the same command on another member; to keep a history from now on, remove that "
+                   "setting and restart starlingd");
+  }
+  now_ms_ = number_field(page, "now_ms");
+  reach_ = part(page, "reach");
+  if (now_ms_ == 0) return cannot_parse("the node's reply to STARLING PAST");
+  return {};
+}
+
+Outcome<std::uint64_t> Past::next_second() {
+  if (auto read = read_clock(); !read) return std::unexpected(read.error());
+  return cut_after(now_ms_) * 1000;
+}
+
+Outcome<void> Past::wait_for(std::uint64_t ms) {
+  const auto deadline =
+      std::chrono::steady_clock::now() + access_.timeout + Milliseconds{near_future_ms};
+  while (now_ms_ <= ms) {
+    if (std::chrono::steady_clock::now() > deadline)
+      return trouble("the node's clock does not reach " + time_text(ms) + " UTC",
+                     "starling doctor");
+    std::this_thread::sleep_for(Milliseconds{std::clamp<std::uint64_t>(ms + 1 - now_ms_, 5, 250)});
+    if (auto read = read_clock(); !read) return read;
+  }
+  return {};
+}
+
+Outcome<std::uint64_t> Past::time_of(const std::string& flag, const std::string& typed) {
+  auto ms = parse_moment(typed, now_ms_);
+  std::vector<std::string> names;
+  if (!ms) {
+    const auto reply = client_.ask({"STARLING", "POINT", "LIST"});
+    if (!reply) return std::unexpected(reply.error());
+    const auto list = parse_json(reply->text);
+    for (const auto& point : part(list, "points")) {
+      names.push_back(escaped(text_field(point, "name")));
+      if (text_field(point, "name") == typed) ms = number_field(point, "at_ms");
+    }
+  }
+  const auto option = flag + " " + shell_word(typed);
+  if (!ms) {
+    return trouble(option + ": neither a time nor a restore point" + did_you_mean(typed, names),
+                   flag + " 10m (ago), " + flag + " 15:00 (UTC), " + flag + " " +
+                       moment_word(now_ms_) + ", or a name from starling points");
+  }
+  if (*ms <= now_ms_ + near_future_ms) return *ms;
+  return trouble(option + " lies in the future: it is " + time_text(now_ms_) +
+                     " UTC on this node\n" + reach_text(),
+                 flag + " " + moment_word(now_ms_) + ", or earlier");
+}
+
+Outcome<std::string> Past::id_of(const std::string& typed) const {
+  std::vector<std::string> ids;
+  std::vector<std::string> names;
+  std::string choices;
+  for (const auto& member : roster_.members) {
+    names.push_back(escaped(member.name));
+    if (!member.is_called(typed)) continue;
+    choices += (ids.empty() ? "--by " : " or --by ") + escaped(member.id);
+    ids.push_back(member.id);
+  }
+  if (ids.size() == 1) return ids.front();
+  if (!ids.empty())
+    return trouble("--by " + shell_word(typed) + ": several members have this name", choices);
+  if (typed.size() == 16 && typed.find_first_not_of("0123456789abcdef") == std::string::npos)
+    return typed;
+  return trouble(
+      "--by " + shell_word(typed) + ": no such member" + did_you_mean(typed, names),
+      program({}) + " history   # shows who has written, and a forgotten member by its id");
+}
+
+Outcome<Selection> Past::select(KeyScope scope, const std::optional<std::string>& since,
+                                const std::optional<std::string>& until,
+                                const std::vector<std::string>& by) {
+  const auto begin = since ? time_of("--since", *since) : Outcome<std::uint64_t>{0u};
+  if (!begin) return std::unexpected(begin.error());
+  const auto end = until ? time_of("--until", *until)
+                         : Outcome<std::uint64_t>{std::max(*begin, cut_after(now_ms_) * 1000)};
+  if (!end) return std::unexpected(end.error());
+  if (until && *end <= *begin) {
+    return trouble(
+        "--until " + time_text(*end) + " is not after --since " + time_text(*begin) + " (UTC)",
+        "--since " + moment_word(*end) + " --until " + moment_word(std::max(*begin, *end + 1000)));
+  }
+  Selection selection{std::move(scope), *begin, *end};
+  for (const auto& typed : by) {
+    const auto id = id_of(typed);
+    if (!id) return std::unexpected(id.error());
+    if (!std::ranges::contains(selection.by, *id)) selection.by.push_back(*id);
+  }
+  return selection;
+}
+
+Outcome<void> Past::read(const char* subcommand, const KeyScope& scope,
+                         const std::vector<std::string>& options, const Take& take) {
+  obstacle_ = nullptr;
+  for (unsigned database = 0; database < past_databases; ++database) {
+    if (scope.database && database != *scope.database) continue;
+    if (auto selected = client_.ask({"SELECT", std::to_string(database)}); !selected)
+      return std::unexpected(selected.error());
+    for (const auto& [kind, name] : ranges_of(scope)) {
+      std::vector<std::string> words{"STARLING", subcommand, "0", kind, name};
+      words.insert(words.end(), options.begin(), options.end());
+      auto before = obstacle_;
+      const auto done = read_pages(std::move(words), database, take);
+      if (done) continue;
+      output_.end_progress();
+      if (scope.database || text_field(obstacle_, "kind") != "excluded") return done;
+      output_.note(done.error().what);
+      obstacle_ = std::move(before);
+      break;
+    }
+  }
+  output_.end_progress();
+  return {};
+}
+
+Outcome<void> Past::read_pages(std::vector<std::string> words, unsigned database,
+                               const Take& take) {
+  auto& cursor = words[2];
+  do {
+    const auto reply = client_.ask(words);
+    if (!reply) return std::unexpected(reply.error());
+    Json object;
+    for (const auto& line : reply->elements) {
+      object = parse_json(line.text);
+      if (!object.is_object()) break;
+      if (auto taken = take(object, database); !taken) return taken;
+    }
+    cursor = text_field(object, "cursor");
+    if (cursor.empty()) return cannot_parse("the node's reply to STARLING " + words[1]);
+    if (!part(object, "obstacle").is_object()) continue;
+    obstacle_ = part(object, "obstacle");
+    obstacle_["database"] = database;
+    if (is_true(object, "refused")) return std::unexpected(obstacle_trouble());
+  } while (cursor != "0");
+  return {};
+}
+
+Outcome<void> Past::read_at(const std::string& at, const KeyScope& scope,
+                            const std::string& command,
+                            const std::function<Outcome<void>(PastPart, unsigned database)>& take) {
+  const auto ms = time_of("--at", at);
+  if (!ms) return std::unexpected(ms.error());
+  if (auto waited = wait_for(*ms); !waited) return waited;
+  auto done =
+      read("PAST", scope, {"AT", std::to_string(*ms)}, [&](const Json& object, unsigned database) {
+        return text_field(object, "type") == "past" ? take(past_part_of(object), database)
+                                                    : Outcome<void>{};
+      });
+  const auto nearest =
+      number_field(obstacle_, obstacle_.contains("earlier_ms") ? "earlier_ms" : "later_ms");
+  if (!done && nearest != 0)
+    done.error().remedy =
+        program(access_.database) + " " + command + " --at " + moment_word(nearest);
+  return done;
+}
+
+Trouble Past::obstacle_trouble() const {
+  const auto kind = text_field(obstacle_, "kind");
+  const std::string elsewhere = "the same command on another member";
+  if (kind == "excluded") {
+    return {"database " + std::to_string(number_field(obstacle_, "database")) +
+                " has no history, because it has a maximum TTL",
+            program({}) + " max-ttl"};
+  }
+  if (kind == "frozen")
+    return {"this node is frozen, so it may lack later writes of others",
+            program({}) + " thaw   # or " + elsewhere};
+  if (kind == "behind")
+    return {"this node is behind, so it may lack later writes of others", elsewhere};
+  const auto writer = escaped(name_of(text_field(obstacle_, "origin_id")));
+  auto text = time_text(number_field(obstacle_, "at_ms")) + " UTC is not kept: ";
+  if (kind == "gap") {
+    text += "this node did not receive every write of " +
+            (writer.empty() ? "the other members" : writer) + " then. " +
+            (writer.empty() ? "Another member" : writer) + " may know more";
+  } else {
+    text += kind == "future"    ? "it lies in the future"
+            : kind == "thinned" ? "this node was busy, and kept fewer moments"
+                                : "the history of this node does not reach back that far";
+  }
+  std::string nearest;
+  for (const auto* name : {"earlier_ms", "later_ms"}) {
+    if (obstacle_.contains(name))
+      nearest += (nearest.empty() ? "" : " and ") + time_text(number_field(obstacle_, name));
+  }
+  if (!nearest.empty()) text += "\nnearest kept: " + nearest + " UTC";
+  return {text + "\n" + reach_text(), elsewhere};
+}
+
+std::string Past::reach_text() const {
+  auto first = number_field(reach_, "seconds_ms");
+  if (first == 0) return "history: none is kept now; see starling doctor";
+  auto text = "history: to the second since " + time_text(first);
+  const auto add = [&](const std::string& unit, std::uint64_t step_ms) {
+    const auto ms =
+        (number_field(reach_, (unit + "s_ms").c_str()) + step_ms - 1) / step_ms * step_ms;
+    if (ms < first) text += ", to the " + unit + " since " + time_text(first = ms);
+  };
+  add("hour", 3'600'000);
+  add("day", 86'400'000);
+  return text + " UTC";
+}
+
+std::string Past::time_text(std::uint64_t ms) const {
+  return (date_text(ms) == date_text(now_ms_) ? "" : date_text(ms) + " ") + clock_text(ms, false);
+}
+
+std::string Past::name_of(const std::string& id) const {
+  const auto member = std::ranges::find(roster_.members, id, &Member::id);
+  return member != roster_.members.end() && !member->name.empty() && id_of(member->name)
+             ? member->name
+             : id;
+}
+
+std::string Past::program(std::optional<unsigned> database) const {
+  return "starling" +
+         option_text("--addr", access_.address.to_text(), "STARLING_ADDR", standard_address) +
+         option_text("--password-file", access_.password_file, "STARLING_PASSWORD_FILE") +
+         option_text("--cacert", access_.certificate_file, "STARLING_CACERT") +
+         (database ? " --db " + std::to_string(*database) : "");
+}
+
+std::string Past::undo_command(const Selection& selection) const {
+  const auto& [database, key, prefixes] = selection.scope;
+  const bool is_all = !key && prefixes.empty();
+  auto text = program(is_all || database != 0u ? database : access_.database) + " undo";
+  if (is_all) text += " --all";
+  if (key) text += (key->starts_with('-') ? " --key=" : " ") + shell_word(*key);
+  for (const auto& prefix : prefixes) text += " --prefix " + shell_word(prefix);
+  text +=
+      " --since " + moment_word(selection.since_ms) + " --until " + moment_word(selection.until_ms);
+  for (const auto& id : selection.by) text += " --by " + shell_word(name_of(id));
+  return text;
+}
+
+}

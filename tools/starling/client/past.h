@@ -1,0 +1,98 @@
+#pragma once
+// Reads the history of a node page by page, and turns its obstacles into advice. Times are
+// milliseconds of the node's common clock. Include this in sources only, like fields.h.
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/starling/client/client.h"
+#include "tools/starling/client/roster.h"
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/output.h"
+
+namespace starling::cli {
+
+struct KeyScope {
+  std::optional<unsigned> database{};  // None: all that have a history.
+  std::optional<std::string> key{};    // Without a key and prefixes: all keys.
+  std::vector<std::string> prefixes{};
+};
+
+// The changes after `since_ms` and up to `until_ms`, which are whole seconds.
+struct Selection {
+  KeyScope scope;
+  std::uint64_t since_ms = 0;
+  std::uint64_t until_ms = 0;
+  std::vector<std::string> by{};  // Ids; empty: all members.
+
+  // SINCE, UNTIL and BY, followed by `more`.
+  std::vector<std::string> words(const std::vector<std::string>& more) const;
+};
+
+// A key at a past time, or one of the consecutive parts of a large key.
+struct PastPart {
+  KeyPart content;  // A string has no type, and one element. An unknown key has neither.
+  bool is_last = true;
+  std::uint64_t not_kept = 0;  // Values that are missing.
+  std::uint64_t expired_since = 0;
+};
+
+class Past {
+ public:
+  // Gets each object of each page. The last one of a page has the type "page".
+  using Take = std::function<Outcome<void>(const Json& object, unsigned database)>;
+
+  // Fails if the history is off. `access` and `output` must outlive the result.
+  static Outcome<Past> open(const Access& access, Output& output);
+
+  const Roster& roster() const { return roster_; }
+  // The end of the present second.
+  Outcome<std::uint64_t> next_second();
+  Outcome<void> wait_for(std::uint64_t ms);
+  // `typed`: a time or the name of a restore point. `flag` names the option in errors.
+  Outcome<std::uint64_t> time_of(const std::string& flag, const std::string& typed);
+  // Without `since` it begins at zero. Without `until` it ends with the present second.
+  Outcome<Selection> select(KeyScope scope, const std::optional<std::string>& since,
+                            const std::optional<std::string>& until,
+                            const std::vector<std::string>& by);
+
+  // `subcommand`: PAST or UNDO.
+  Outcome<void> read(const char* subcommand, const KeyScope& scope,
+                     const std::vector<std::string>& options, const Take& take);
+  // `command`: what the user has typed between "starling" and "--at", for advice.
+  Outcome<void> read_at(const std::string& at, const KeyScope& scope, const std::string& command,
+                        const std::function<Outcome<void>(PastPart, unsigned database)>& take);
+
+  // The last obstacle that read() has met; null: none. Only a partial undo goes on after one.
+  const Json& obstacle() const { return obstacle_; }
+  Trouble obstacle_trouble() const;
+  const Json& reach() const { return reach_; }
+  std::string reach_text() const;
+  // "15:02:11", with the date unless it is today.
+  std::string time_text(std::uint64_t ms) const;
+  // The member's name, or its id if the name is unknown or ambiguous. Not escaped.
+  std::string name_of(const std::string& id) const;
+  // "starling", with the options that lead to the same node and to this database.
+  std::string program(std::optional<unsigned> database) const;
+  std::string undo_command(const Selection& selection) const;
+
+ private:
+  Past(Client client, const Access& access, Output& output)
+      : client_{std::move(client)}, access_{access}, output_{output} {}
+
+  Outcome<void> read_clock();
+  Outcome<std::string> id_of(const std::string& typed) const;
+  Outcome<void> read_pages(std::vector<std::string> words, unsigned database, const Take& take);
+
+  Client client_;
+  const Access& access_;
+  Output& output_;
+  Roster roster_;
+  std::uint64_t now_ms_ = 0;  // At the last read_clock().
+  Json reach_;
+  Json obstacle_;
+};
+
+}

@@ -1,0 +1,287 @@
+// history: shows the bursts of changes in a period, the keys that they concern, or the changes of
+// one key.
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+
+#include "tools/starling/client/past.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/bursts.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t history_rows_default = 20;
+constexpr std::size_t preview_columns = 32;
+// A burst with more prefixes has probably hit all keys, also those whose deletes do not stand out.
+constexpr std::size_t burst_prefixes_max = 3;
+
+std::string preview_text(const Json& value) {
+  if (!value.is_object()) return "–";
+  return '"' + shortened(bytes_field(value, "value").value_or(""), preview_columns) + '"';
+}
+
+std::string change_text(const Json& change, const Past& past) {
+  const auto kind = text_field(change, "change");
+  const auto& before = part(change, "before");
+  const auto& after = part(change, "after");
+  const bool has_value = text_field(change, "key_type") != "set";
+  const auto expiry = number_field(after, "expiry");
+  const auto expires = "expires " + past.time_text(expiry);
+  if (kind == "ttl_changed") return expiry == 0 ? "no TTL" : expires;
+  const auto ended = number_field(change, "elements_deleted");
+  const auto elements = plural(ended, "element", "elements");
+  if (kind == "deleted") {
+    if (ended > 0) return "deleted, with " + elements;
+    return has_value && before.is_object() ? "deleted, was " + preview_text(before) : "deleted";
+  }
+  if (!has_value) return "added";
+  return (kind == "incremented" ? "counted, " : "") +
+         (ended > 0 ? elements : preview_text(before)) + " → " +
+         (after.is_object() ? preview_text(after) : "not kept") +
+         (expiry == 0 ? "" : ", " + expires);
+}
+
+// Keeps the newest changes of a key. Elements that were deleted with their key are only counted.
+class NewestChanges {
+ public:
+  explicit NewestChanges(std::size_t rows_max) : rows_max_{rows_max} {}
+
+  void add(Json change) {
+    const auto hlc = text_field(change, "hlc");
+    const auto order = milliseconds_of_stamp(hlc).value_or(0) << 16 |
+                       std::strtoull(hlc.c_str() + (hlc.find('+') + 1), nullptr, 10);
+    has_earlier |= is_true(change, "has_earlier");
+    if (text_field(change, "change") != "deleted_with_key") {
+      changes.emplace(order, std::move(change));
+    } else if (change.contains("before")) {
+      auto of_key = changes.find(order);
+      if (of_key == changes.end()) {
+        for (const auto* name : {"element", "element_b64", "before"}) change.erase(name);
+        change["change"] = "deleted";
+        of_key = changes.emplace(order, std::move(change));
+      }
+      of_key->second["elements_deleted"] = number_field(of_key->second, "elements_deleted") + 1;
+    }
+    if (changes.size() <= rows_max_) return;
+    changes.erase(std::prev(changes.end()));
+    has_more = true;
+  }
+
+  std::multimap<std::uint64_t, Json, std::greater<>> changes;
+  bool has_more = false;
+  bool has_earlier = false;  // The node has left some out.
+
+ private:
+  const std::size_t rows_max_;
+};
+
+class HistoryView {
+ public:
+  HistoryView(Past& past, Selection selection, std::size_t rows_max, Output& output)
+      : past_{past}, selection_{std::move(selection)}, rows_max_{rows_max}, output_{output} {}
+
+  Outcome<Exit> show_changes() {
+    NewestChanges newest{rows_max_};
+    const auto done = read("PAST", {}, [&](const Json& change, unsigned) { newest.add(change); });
+    if (!done) return std::unexpected(done.error());
+    for (const auto& [order, change] : newest.changes) {
+      const auto element = bytes_field(change, "element");
+      add_row(change, {time_cell(order >> 16), escaped(text_field(change, "origin")),
+                       name_cell(element.value_or("–")), change_text(change, past_)});
+    }
+    has_more_ = newest.has_more;
+    finish({"WHEN (UTC)", "BY", "ELEMENT", "CHANGE"});
+    if (newest.has_earlier) output_.note("earlier changes are kept, too: pass --until TIME");
+    if (newest.changes.empty()) return Exit::no;
+    const auto& last = newest.changes.begin()->second;
+    const auto ms = number_field(last, "until_ms");
+    suggest({selection_.scope, ms - 1000, ms, {text_field(last, "origin_id")}});
+    return Exit::yes;
+  }
+
+  Outcome<Exit> show_keys() {
+    if (auto waited = past_.wait_for(selection_.until_ms); !waited)
+      return std::unexpected(waited.error());
+    const auto done = read("UNDO", {"DRYRUN", "PARTIAL", "LIST"}, [&](const Json& key, unsigned) {
+      auto outcome = text_field(key, "outcome");
+      if (!output_.is_plain()) std::ranges::replace(outcome, '_', ' ');
+      const auto space = space_field(key);
+      const auto type = text_field(key, "key_type");
+      const bool has_elements = collection_type(type) != nullptr;
+      const bool is_there = outcome != "deleted" && (has_elements || outcome == "created");
+      add_row(
+          key,
+          {name_cell((space.empty() ? "" : space + " ") + key_field(key).value_or("")),
+           escaped(outcome), has_elements ? "a " + type : preview_text(part(key, "wanted")),
+           is_there && !key.contains("present") ? "elements" : preview_text(part(key, "present"))});
+    });
+    if (!done) return std::unexpected(done.error());
+    finish({"KEY", "CHANGE", "WITHOUT IT", "NOW"});
+    if (past_.obstacle().is_null()) return Exit::yes;
+    output_.note("the list may be incomplete. " + past_.obstacle_trouble().what);
+    return Exit::no;
+  }
+
+  Outcome<Exit> show_bursts() {
+    BurstFinder finder;
+    const auto done = read("PAST", {"SUMMARY"}, [&](const Json& one, unsigned database) {
+      auto prefix = bytes_field(one, "prefix").value_or("");
+      finder.add({database, text_field(one, "origin_id"), std::move(prefix)},
+                 number_field(one, "until_ms"),
+                 {number_field(one, "written"), number_field(one, "deleted"),
+                  number_field(one, "ttl_shortened")});
+    });
+    if (!done) return std::unexpected(done.error());
+    const auto bursts = finder.bursts(selection_.until_ms);
+    for (const auto& burst : bursts) add_burst(burst);
+    finish({"FROM (UTC)", "TO", "BY", "PATTERN", "WRITTEN", "DELETED", "TTL CUT", "KEYS"});
+    if (bursts.empty() || bursts.front().is_steady) {
+      output_.next(past_.program(selection_.scope.database) +
+                   " history --since 30d   # looks further back");
+      return Exit::yes;
+    }
+    // FLUSHALL leaves a burst in each database.
+    std::set<unsigned> suggested;
+    for (const auto& burst : bursts) {
+      if ((suggested.empty() || burst.goes_with(bursts.front())) &&
+          suggested.insert(burst.database).second)
+        suggest(selection_of(burst));
+    }
+    return Exit::yes;
+  }
+
+ private:
+  Outcome<void> read(const char* subcommand, const std::vector<std::string>& options,
+                     const std::function<void(const Json&, unsigned)>& take) {
+    std::uint64_t pages = 0;
+    return past_.read(subcommand, selection_.scope, selection_.words(options),
+                      [&](const Json& object, unsigned database) {
+                        if (text_field(object, "type") == "page") {
+                          output_.progress("reading the history, page " + grouped(++pages));
+                        } else {
+                          take(object, database);
+                        }
+                        return Outcome<void>{};
+                      });
+  }
+
+  Selection selection_of(const Burst& burst) const {
+    Selection narrow{{burst.database, {}, selection_.scope.prefixes},
+                     burst.since_ms,
+                     burst.until_ms,
+                     {burst.member}};
+    const auto typed = narrow.scope.prefixes.empty() ? 0 : narrow.scope.prefixes.front().size();
+    // A shell cannot pass a zero byte.
+    const auto is_narrower = [&](const std::string& prefix) {
+      return prefix.size() > typed && !prefix.contains('\0');
+    };
+    if (burst.prefixes.size() <= burst_prefixes_max &&
+        std::ranges::all_of(burst.prefixes, is_narrower))
+      narrow.scope.prefixes.assign(burst.prefixes.begin(), burst.prefixes.end());
+    return narrow;
+  }
+
+  void add_burst(const Burst& burst) {
+    const auto narrow = selection_of(burst);
+    const auto* const pattern = burst.is_steady ? "steady" : "burst";
+    const auto name = past_.name_of(burst.member);
+    Json object{{"type", pattern}};
+    object["database"] = burst.database;
+    object["since_ms"] = burst.since_ms;
+    object["until_ms"] = burst.until_ms;
+    object["origin"] = name;
+    std::vector<std::string> cells{time_cell(burst.since_ms), time_cell(burst.until_ms),
+                                   escaped(name), pattern};
+    for (const auto& [field, count] : {std::pair{"written", burst.counts.written},
+                                       {"deleted", burst.counts.deleted},
+                                       {"ttl_shortened", burst.counts.ttl_shortened}}) {
+      object[field] = count;
+      cells.push_back(output_.is_plain() ? std::to_string(count) : grouped(count));
+    }
+    std::string keys;
+    auto& prefixes = object["prefixes"] = Json::array();
+    for (const auto& prefix : narrow.scope.prefixes) {
+      keys += (keys.empty() ? "" : " ") + name_cell(prefix);
+      put_bytes(prefixes.emplace_back(), "prefix", prefix);
+    }
+    cells.push_back((burst.database == 0 ? "" : "db" + std::to_string(burst.database) + " ") +
+                    (keys.empty() ? "(various)" : keys));
+    object["undo"] = past_.undo_command(narrow);
+    add_row(object, std::move(cells));
+  }
+
+  std::string time_cell(std::uint64_t ms) const {
+    return output_.is_plain() ? moment_word(ms) : past_.time_text(ms);
+  }
+  std::string name_cell(const std::string& name) const {
+    return output_.is_plain() ? escaped(name) : shortened(name, key_columns_max);
+  }
+  void suggest(const Selection& selection) {
+    output_.next(past_.undo_command(selection) + " --dry-run");
+  }
+
+  void add_row(const Json& object, std::vector<std::string> cells) {
+    has_more_ = ++found_ > rows_max_;
+    if (has_more_) return;
+    if (output_.is_json()) return output_.line(object.dump());
+    if (output_.is_plain()) return output_.table({}, {cells});
+    rows_.push_back(std::move(cells));
+  }
+
+  void finish(const std::vector<std::string>& header) {
+    if (output_.is_json()) {
+      Json summary{{"type", "summary"}};
+      summary["since_ms"] = selection_.since_ms;
+      summary["until_ms"] = selection_.until_ms;
+      summary["more"] = has_more_;
+      summary["reach"] = past_.reach();
+      output_.line(summary.dump());
+    }
+    if (output_.shape() != Shape::people) return;
+    if (!rows_.empty()) output_.table(header, rows_);
+    if (has_more_) output_.line("… and more: pass --limit N, or --plain for all");
+    if (found_ == 0) {
+      output_.line(
+          "no changes found" +
+          (selection_.since_ms == 0 ? "" : " from " + past_.time_text(selection_.since_ms)) +
+          " up to " + past_.time_text(selection_.until_ms) + " UTC");
+    }
+    output_.line(past_.reach_text());
+  }
+
+  Past& past_;
+  const Selection selection_;
+  const std::size_t rows_max_;
+  Output& output_;
+  std::vector<std::vector<std::string>> rows_;
+  std::size_t found_ = 0;
+  bool has_more_ = false;
+};
+
+}
+
+Outcome<Exit> run(const History& command, Context context) {
+  auto past = Past::open(context.access, context.output);
+  if (!past) return std::unexpected(past.error());
+  KeyScope scope{context.access.database};
+  if (command.key) scope = {scope.database.value_or(0), command.key};
+  if (command.prefix) scope.prefixes = {*command.prefix};
+  auto selection =
+      past->select(scope, command.changes.since, command.changes.until, command.changes.by);
+  if (!selection) return std::unexpected(selection.error());
+  if (!command.changes.since && !command.key) {
+    const auto end = selection->until_ms;
+    const auto kept = command.lists_keys ? number_field(past->reach(), "seconds_ms") : 0;
+    selection->since_ms = std::clamp(kept, end - std::min<std::uint64_t>(end, 3'600'000), end);
+  }
+  const auto rows_max = command.rows_max.value_or(
+      context.output.shape() == Shape::people ? history_rows_default : SIZE_MAX);
+  HistoryView view{*past, *std::move(selection), rows_max, context.output};
+  return command.key          ? view.show_changes()
+         : command.lists_keys ? view.show_keys()
+                              : view.show_bursts();
+}
+
+}

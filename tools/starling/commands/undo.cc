@@ -1,0 +1,280 @@
+// undo: takes selected changes back, page by page. The node keeps no state between two pages, and
+// skips what is restored already. So the same command goes on after an interruption.
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+
+#include "tools/starling/client/consent.h"
+#include "tools/starling/client/past.h"
+#include "tools/starling/commands/invocation.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t undo_names_max = 20;  // Keys that are not kept, and members that are away.
+
+struct UndoRow {
+  const char* field;
+  const char* change;
+  const char* planned;
+  const char* done;  // Null: such keys stay.
+};
+constexpr UndoRow undo_rows[] = {
+    {"deleted", "deleted", "would come back", "came back"},
+    {"overwritten", "overwritten", "would get the earlier values", "got the earlier values"},
+    {"counted", "counted", "would change by", "changed by"},
+    {"ttl_changed", "TTL changed", "would get the earlier TTL", "got the earlier TTL"},
+    {"created", "created", "would be DELETED", "deleted"},
+    {"changed_since", "changed again since", "left alone; --even-changed includes them", nullptr},
+    {"unchanged", "as before", "nothing to do", nullptr},
+    {"not_kept", "not kept", "only known values can come back", nullptr}};
+
+struct UndoTotals {
+  std::array<std::uint64_t, std::size(undo_rows)> by_row{};
+  std::uint64_t keys = 0;
+  std::uint64_t keys_to_write = 0;
+  std::uint64_t keys_read = 0;
+  std::uint64_t elements = 0;
+  long double surplus = 0;
+  std::uint64_t written_until_ms = 0;
+  std::vector<std::string> not_kept{};
+
+  void add(const Json& page) {
+    const auto& counts = part(page, "counts");
+    for (std::size_t at = 0; at < by_row.size(); ++at) {
+      const auto count = number_field(counts, undo_rows[at].field);
+      by_row[at] += count;
+      keys += count;
+      if (undo_rows[at].done != nullptr) keys_to_write += count;
+    }
+    keys_read += number_field(page, "keys_read");
+    elements += number_field(counts, "elements");
+    surplus += std::strtold(text_field(counts, "surplus").c_str(), nullptr);
+    written_until_ms = std::max(written_until_ms, number_field(page, "written_until_ms"));
+  }
+  bool has_work() const { return keys_to_write + elements > 0; }
+  std::string correction() const {
+    std::array<char, 48> text{};
+    std::snprintf(text.data(), text.size(), "%+.18Lg", 0 - surplus);
+    return text.data();
+  }
+};
+
+volatile std::sig_atomic_t is_undo_interrupted = 0;
+
+// A second signal ends the program at once.
+void stop_undo_on_signal() {
+  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
+    std::signal(signal, [](int caught) {
+      is_undo_interrupted = 1;
+      std::signal(caught, SIG_DFL);
+    });
+  }
+}
+
+class UndoRun {
+ public:
+  UndoRun(const Undo& command, Past& past, Selection selection, Output& output)
+      : command_{command}, past_{past}, selection_{std::move(selection)}, output_{output} {}
+
+  Outcome<Exit> run() {
+    warn_of_absent_members();
+    if (command_.is_dry_run || !command_.has_yes) {
+      if (auto planned = pass(true); !planned) return std::unexpected(advice(planned.error()));
+      report(true, true);
+      if (command_.is_dry_run || (!totals_.has_work() && isatty(STDIN_FILENO) != 0)) {
+        output_.next(totals_.has_work() ? command_for(selection_) + " --yes"
+                                        : past_.program({}) + " history");
+        return verdict();
+      }
+      const auto is_agreed =
+          agreed(false, "Undo these changes on all members?", command_for(selection_));
+      if (!is_agreed) return std::unexpected(is_agreed.error());
+      if (!*is_agreed) {
+        output_.note("nothing was changed");
+        return Exit::no;
+      }
+    }
+    stop_undo_on_signal();
+    const auto done = pass(false);
+    if (done || totals_.written_until_ms != 0) report(false, done.has_value());
+    if (done) return verdict();
+    auto stopped = advice(done.error());
+    if (past_.obstacle().is_null() || (command_.is_partial && past_.obstacle().contains("at_ms"))) {
+      stopped = {"the undo is not complete: " + stopped.what,
+                 command_for(selection_) + " --yes   # goes on"};
+    }
+    return std::unexpected(stopped);
+  }
+
+ private:
+  // Writing begins in a new second, so that this run can be selected apart from earlier changes.
+  Outcome<void> pass(bool is_dry) {
+    totals_ = {};
+    begun_ms_ = selection_.until_ms;
+    if (!is_dry || command_.is_even_changed) {
+      const auto next = past_.next_second();
+      if (!next) return std::unexpected(next.error());
+      begun_ms_ = std::max(begun_ms_, *next);
+    }
+    if (auto waited = past_.wait_for(begun_ms_); !waited) return waited;
+    if (is_undo_interrupted != 0) return trouble("it was interrupted");
+    std::vector<std::string> options;
+    if (command_.is_even_changed) options = {"EVENCHANGED", std::to_string(begun_ms_)};
+    if (command_.is_partial) options.emplace_back("PARTIAL");
+    if (is_dry) options.emplace_back("DRYRUN");
+    return past_.read("UNDO", selection_.scope, selection_.words(options),
+                      [&](const Json& object, unsigned) { return take(object, is_dry); });
+  }
+
+  Outcome<void> take(const Json& object, bool is_dry) {
+    if (text_field(object, "type") != "page") {
+      if (output_.is_json()) output_.line(object.dump());
+      if (totals_.not_kept.size() < undo_names_max)
+        totals_.not_kept.push_back(
+            shortened_key(space_field(object), key_field(object).value_or("")));
+      return {};
+    }
+    totals_.add(object);
+    output_.progress(plural(totals_.keys_read, "key", "keys") + " read; " +
+                     plural(totals_.keys_to_write, "key", "keys") + " and " +
+                     plural(totals_.elements, "element", "elements") +
+                     (is_dry ? " to restore" : " restored"));
+    if (is_undo_interrupted != 0) return trouble("it was interrupted");
+    return {};
+  }
+
+  Exit verdict() const {
+    return totals_.not_kept.empty() && past_.obstacle().is_null() ? Exit::yes : Exit::no;
+  }
+
+  std::string command_for(const Selection& selection) const {
+    return past_.undo_command(selection) + (command_.is_even_changed ? " --even-changed" : "") +
+           (command_.is_partial ? " --partial" : "");
+  }
+
+  // For a bound that is not kept. A longer period still has the whole mistake, so it comes first.
+  Trouble advice(Trouble refused) const {
+    const auto& obstacle = past_.obstacle();
+    const auto at = number_field(obstacle, "at_ms");
+    if (command_.is_partial || !obstacle.contains("at_ms")) return refused;
+    const auto earlier = number_field(obstacle, "earlier_ms");
+    const auto later = number_field(obstacle, "later_ms");
+    auto other = selection_;
+    if (at == other.since_ms) other.since_ms = earlier != 0 ? earlier : later;
+    if (at == other.until_ms) other.until_ms = later != 0 ? later : earlier;
+    refused.remedy = command_for(selection_) +
+                     " --partial --dry-run   # restores what is kept, and deletes nothing";
+    const bool is_bound = at == selection_.since_ms || at == selection_.until_ms;
+    if (is_bound && other.since_ms != 0 && other.since_ms < other.until_ms)
+      refused.remedy = command_for(other) + " --dry-run\n or: " + refused.remedy;
+    return refused;
+  }
+
+  void warn_of_absent_members() {
+    for (const auto& member : past_.roster().members) {
+      if (member.is_self || !member.is_in_roster || (member.state == "alive" && !member.is_frozen))
+        continue;
+      away_.push_back(member.name);
+      if (away_.size() > undo_names_max) continue;
+      const auto state = member.state == "alive" ? " is frozen"
+                         : member.heard_ago_ms
+                             ? " has been away for " + age_text(Milliseconds{*member.heard_ago_ms})
+                             : " is away";
+      output_.note(escaped(member.name) + state +
+                   ". If it has written the same keys meanwhile, its writes will lose, and go into "
+                   "the conflict journal.");
+    }
+    if (away_.size() > undo_names_max)
+      output_.note(grouped(away_.size()) + " members are away in all.");
+  }
+
+  void report(bool is_dry, bool is_finished) {
+    const auto take_back = totals_.written_until_ms == 0
+                               ? ""
+                               : past_.undo_command({selection_.scope,
+                                                     begun_ms_,
+                                                     totals_.written_until_ms,
+                                                     {past_.roster().self()->id}});
+    if (output_.is_json()) return report_json(is_dry, is_finished, take_back);
+    if (output_.is_plain()) {
+      for (std::size_t at = 0; at < totals_.by_row.size(); ++at)
+        output_.table({}, {{std::string{undo_rows[at].field}, std::to_string(totals_.by_row[at])}});
+      if (!take_back.empty()) output_.line("take_back\t" + take_back);
+    } else {
+      report_counts(is_dry);
+      if (!take_back.empty()) output_.line("to take this back: " + take_back);
+    }
+    for (const auto& key : totals_.not_kept) output_.note("not kept: " + key);
+    if (totals_.by_row.back() > totals_.not_kept.size())
+      output_.note("… --json lists all keys that are not kept");
+    if (is_finished && !past_.obstacle().is_null())
+      output_.note("the result may be incomplete. " + past_.obstacle_trouble().what);
+  }
+
+  void report_counts(bool is_dry) {
+    std::string by;
+    for (const auto& id : selection_.by)
+      by += (by.empty() ? " by " : ", ") + escaped(past_.name_of(id));
+    output_.line(plural(totals_.keys, "key was", "keys were") + " changed" + by + " from " +
+                 past_.time_text(selection_.since_ms) + " to " +
+                 past_.time_text(selection_.until_ms) + " UTC");
+    std::vector<std::vector<std::string>> rows;
+    for (std::size_t at = 0; at < totals_.by_row.size(); ++at) {
+      const auto& row = undo_rows[at];
+      if (totals_.by_row[at] == 0) continue;
+      rows.push_back({grouped(totals_.by_row[at]), row.change,
+                      is_dry || row.done == nullptr ? row.planned : row.done});
+      if (row.field == std::string_view{"counted"})
+        rows.back().back() += " " + totals_.correction() + " in all";
+    }
+    if (!rows.empty()) output_.table({"KEYS", "CHANGE", "UNDO"}, rows);
+    if (totals_.elements > 0)
+      output_.line(plural(totals_.elements, "field or member", "fields or members") +
+                   (is_dry ? " would be restored" : " restored"));
+  }
+
+  void report_json(bool is_dry, bool is_finished, const std::string& take_back) {
+    Json object{{"type", "undo"}};
+    object["dry_run"] = is_dry;
+    object["complete"] = is_finished && verdict() == Exit::yes;
+    object["since_ms"] = selection_.since_ms;
+    object["until_ms"] = selection_.until_ms;
+    for (std::size_t at = 0; at < totals_.by_row.size(); ++at)
+      object[undo_rows[at].field] = totals_.by_row[at];
+    object["elements"] = totals_.elements;
+    object["correction"] = totals_.correction();
+    object["away"] = away_;
+    if (!past_.obstacle().is_null()) object["obstacle"] = past_.obstacle();
+    if (!take_back.empty()) object["take_back"] = take_back;
+    output_.line(object.dump());
+  }
+
+  const Undo& command_;
+  Past& past_;
+  const Selection selection_;
+  Output& output_;
+  std::vector<std::string> away_;
+  UndoTotals totals_;  // Of the last pass, which has begun after `begun_ms_`.
+  std::uint64_t begun_ms_ = 0;
+};
+
+}
+
+Outcome<Exit> run(const Undo& command, Context context) {
+  auto past = Past::open(context.access, context.output);
+  if (!past) return std::unexpected(past.error());
+  KeyScope scope{context.access.database, command.key, command.prefixes};
+  if (!command.is_all) scope.database = scope.database.value_or(0);
+  auto selection =
+      past->select(scope, command.changes.since, command.changes.until, command.changes.by);
+  if (!selection) return std::unexpected(selection.error());
+  return UndoRun{command, *past, *std::move(selection), context.output}.run();
+}
+
+}
