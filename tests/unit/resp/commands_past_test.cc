@@ -1,6 +1,6 @@
 #include <doctest/doctest.h>
 
-#include "tests/unit/resp/fake_node.h"
+#include "unit/resp/fake_node.h"
 
 namespace starling::resp::commands_past_test {
 namespace {
