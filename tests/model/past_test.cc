@@ -273,7 +273,12 @@ bool are_cuts_exact(std::uint64_t seed) {
     if (truth.has_expiring_value()) continue;
     for (auto& one : hosts.all) {
       const auto found = contents_at(one, cut);
-      if (found ? *found == truth.contents() : hosts.is_busy) continue;
+      // A base record that arrives before the elements which it names may have replaced a string.
+      const bool may_be_unknown =
+          hosts.is_busy || (truth.contents().type == Type::none &&
+                            std::ranges::contains(one.store.rows, ports::Ending::missed,
+                                                  [](auto& row) { return row.second.ending; }));
+      if (found ? *found == truth.contents() : may_be_unknown) continue;
       return hosts.fail("cut " + std::to_string(cut.second % 1000),
                         found.value_or(Contents{.expiry_ms = 1}), truth.contents());
     }

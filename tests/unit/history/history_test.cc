@@ -1,0 +1,214 @@
+// Strings in a map, with a recorder. tests/model/past_test.cc has the other types, on real
+// replicas.
+
+#include <doctest/doctest.h>
+
+#include "history/query.h"
+#include "history/recorder.h"
+#include "merkle/hash.h"
+#include "support/fake_store.h"
+
+namespace starling::history::history_test {
+namespace {
+
+constexpr std::uint64_t midnight = 20'000 * day_seconds;
+constexpr core::NodeId here{1};
+constexpr core::NodeId other{2};
+
+constexpr core::Cut second(std::uint64_t number) { return {midnight + number}; }
+
+struct Strings {
+  explicit Strings(std::uint64_t busy_rows = limits::busy_rows) : recorder{{true, busy_rows}} {
+    go_to(0);
+  }
+
+  // Further writes lie just after this cut.
+  void go_to(std::uint64_t number, bool has_room = true) {
+    recorder.set_now(now = core::end_of(second(number)), {}, has_room);
+  }
+
+  // An empty value deletes the key.
+  void set(core::BytesView name, const core::Bytes& value, core::NodeId by = here,
+           core::Context context = {}) {
+    const auto key = core::encode_key(name);
+    ++now.value;
+    const core::Record after{
+        {{now, by}, value.empty() ? 0 : merkle::value_hash(value), value.empty()},
+        value,
+        false,
+        context};
+    const auto before = store.read(key, ports::Want::heads);
+    recorder.on_written(key, before, after.head);
+    recorder.on_received(key, before.record.head.stamp, after);
+    ports::Batch batch;
+    batch.records.push_back({key, {}, after});
+    recorder.end_batch(batch);
+    store.write(batch);
+  }
+
+  Page ask(const Query& query) const {
+    return read_page(testing::FakeSnapshot{store}, query,
+                     {here, recorder.ledger(), now, 0, {}, erasures})
+        .value();
+  }
+  Query query(Query::Kind kind, std::uint64_t since, std::vector<core::NodeId> by = {}) const {
+    return {kind, core::range_of_prefix(""), {second(since), core::cut_of(now), std::move(by)}};
+  }
+  Page state_at(std::uint64_t cut) const { return ask(query(Query::Kind::state, cut)); }
+  Page undo_since(std::uint64_t cut, std::vector<core::NodeId> by = {}) const {
+    return ask(query(Query::Kind::undo, cut, std::move(by)));
+  }
+
+  Recorder recorder;
+  testing::FakeStore store;
+  core::Hlc now;
+  std::vector<Erasure> erasures;
+};
+
+TEST_CASE("a row goes into the family of the coarsest cut that it spans") {
+  Strings strings;
+  strings.recorder.set_points({second(4000)});
+  for (const std::uint64_t at : {1, 2, 3600, 4000, 86'400}) {
+    strings.go_to(at);
+    strings.set("k", "replaced at once");
+    strings.set("k", "kept");
+  }
+  std::vector<ports::Family> families;
+  for (const auto& [position, row] : strings.store.rows) families.push_back(row.family);
+  using enum ports::Family;
+  CHECK(families == std::vector{seconds, hours, days, days});
+}
+
+TEST_CASE(
+    "under load, deletes and overwrites of old records can be undone, and nothing is guessed") {
+  Strings strings{3};
+  strings.set("a old", "right");
+  for (std::uint64_t at = 100; at < 119; ++at) {
+    strings.go_to(at);
+    strings.set("c busy", std::to_string(at));
+    if (at <= 115) strings.set("b deleted", at == 115 ? "" : std::to_string(at));
+    if (at == 115) strings.set("a old", "wrong");
+  }
+  strings.go_to(120);
+  CHECK(strings.recorder.step_seconds() == 10);
+  const auto refused = strings.state_at(115).obstacle.value();
+  CHECK(refused.kind == Obstacle::Kind::thinned);
+  CHECK(refused.earlier == second(110));
+  CHECK(strings.state_at(110).keys.at(2).values.at(0).second.text == "109");
+
+  const auto plans = strings.undo_since(115).plans;
+  CHECK(plans.at(0).restores.at(0).payload == "right");
+  CHECK(plans.at(1).restores.at(0).payload == "114");
+  CHECK(plans.at(2).outcome == Outcome::not_kept);
+  CHECK_FALSE(plans.at(2).has_writes());
+  strings.go_to(180);
+  CHECK(strings.recorder.step_seconds() == 1);
+}
+
+TEST_CASE("after a tight disk, only a partial undo runs, and it deletes nothing") {
+  Strings strings;
+  strings.set("a", "1");
+  strings.set("b", "1");
+  strings.go_to(5, false);
+  strings.set("a", "2");
+  strings.go_to(6);
+  strings.set("b", "");
+  strings.go_to(7);
+  auto query = strings.query(Query::Kind::undo, 3);
+  CHECK(strings.ask(query).is_refused);
+  CHECK(strings.ask(query).obstacle->later == second(6));
+  query.is_partial = true;
+  const auto plans = strings.ask(query).plans;
+  CHECK(plans.at(0).outcome == Outcome::not_kept);
+  CHECK(plans.at(1).outcome == Outcome::deleted);
+}
+
+TEST_CASE("a gap refuses an undo only at a bound, and only for its writer") {
+  Strings strings;
+  strings.recorder.note_gap({other, {second(3), second(6)}});
+  strings.go_to(9);
+  CHECK(strings.undo_since(3).obstacle->earlier == second(2));
+  CHECK(strings.state_at(5).obstacle->later == second(6));
+  CHECK_FALSE(strings.undo_since(2).is_refused);
+  CHECK_FALSE(strings.undo_since(3, {here}).is_refused);
+}
+
+TEST_CASE("undo does not delete a key whose earlier value never came here") {
+  Strings strings;
+  strings.go_to(5);
+  strings.set("k", "wrong", other, {{core::end_of(second(2)), {3}}});
+  strings.go_to(6);
+  CHECK(strings.undo_since(4).plans.at(0).outcome == Outcome::not_kept);
+  CHECK(strings.undo_since(1).plans.at(0).outcome == Outcome::created);
+}
+
+TEST_CASE("a value that is erased, lost or damaged is not kept") {
+  Strings strings;
+  strings.set("k", core::Bytes(5000, 'x'));
+  strings.go_to(5);
+  strings.set("k", "wrong");
+  strings.go_to(6);
+  REQUIRE(strings.undo_since(4).plans.at(0).restores.at(0).payload->size() == 5000);
+  auto& row = strings.store.rows.begin()->second;
+  SUBCASE("erased") { strings.erasures = {{core::begin_of_user_keys("k"), strings.now}}; }
+  SUBCASE("lost") { row.record = {row.record.head, {}, true}; }
+  SUBCASE("damaged") { row.ending = ports::Ending::damaged; }
+  CHECK(strings.state_at(4).keys.at(0).not_kept == 1);
+  CHECK(strings.undo_since(4).plans.at(0).outcome == Outcome::not_kept);
+  CHECK_FALSE(strings.undo_since(4).plans.at(0).has_writes());
+}
+
+TEST_CASE("a key with thousands of versions is read, listed and undone") {
+  Strings strings;
+  for (std::uint64_t at = 0; at < 5000; ++at) {
+    strings.go_to(at);
+    strings.set("k", std::to_string(at), at < 2000 && at % 2 == 0 ? here : other);
+  }
+  strings.go_to(5000);
+  CHECK(strings.state_at(1234).keys.at(0).values.at(0).second.text == "1233");
+  CHECK(strings.undo_since(10, {other}).plans.at(0).restores.at(0).payload == "1998");
+  const auto changes = strings.ask(strings.query(Query::Kind::changes, 0)).changes;
+  REQUIRE(changes.size() == limits::changes_max);
+  CHECK(changes.back().before->text == "4899");
+  CHECK(changes.back().is_oldest_listed);
+}
+
+TEST_CASE("pages have each key once, and a cursor from elsewhere is refused") {
+  Strings strings;
+  for (const std::uint64_t at : {0, 1}) {
+    for (int key = 0; key < 2500; ++key)
+      strings.set("cart:" + std::to_string(key), at == 0 ? "full" : "");
+    strings.go_to(at + 1);
+  }
+  using enum Query::Kind;
+  for (const auto kind : {state, changes, activity, undo}) {
+    auto query = strings.query(kind, 1);
+    std::uint64_t found = 0;
+    do {
+      const auto page = strings.ask(query);
+      found += page.keys.size() + page.changes.size() + page.plans.size();
+      for (const auto& one : page.activity) found += one.prefix == "cart:" ? one.deleted : 0;
+      query.cursor = page.cursor;
+    } while (!query.cursor.empty());
+    CHECK(found == 2500);
+    for (const auto& cursor :
+         {core::Bytes{"a"}, core::Bytes(1000, '\0'), core::encode_key("k", 1)}) {
+      query.cursor = cursor;
+      CHECK(strings.ask(query).obstacle->kind == Obstacle::Kind::bad_cursor);
+    }
+  }
+}
+
+TEST_CASE("a full ledger forgets no gap, and survives encoding") {
+  Ledger ledger{second(0)};
+  for (std::uint64_t at = 1; at < 200; ++at)
+    ledger.add(Gap{{at}, {second(10 * at), second(10 * at + 1)}});
+  const auto decoded = Ledger::decode(ledger.encode());
+  CHECK(decoded.gaps.size() == limits::gaps_max);
+  for (std::uint64_t at = 1; at < 200; ++at)
+    CHECK(decoded.gap_at(second(10 * at), {{at}}) != nullptr);
+  CHECK(Ledger::decode(ledger.encode().substr(8)).begun == Ledger::never);
+}
+
+}
+}
