@@ -9,7 +9,9 @@ constexpr std::size_t row_fixed_bytes = 6;
 
 // The reverse of ports::position_of().
 std::optional<core::Bytes> key_at(core::BytesView position) {
-  if (position.size() <= ports::row_suffix_bytes) return std::nullopt;
+  if (position.size() <= ports::row_suffix_bytes || !core::is_in_a_space(position) ||
+      core::space_of(position) >= core::siblings)
+    return std::nullopt;
   position.remove_suffix(ports::row_suffix_bytes);
   constexpr core::BytesView end_of_base{"\0\1s", 3};
   const auto found = position.find(end_of_base);

@@ -11,6 +11,7 @@
 #include "merkle/saved_leaf.h"
 #include "policy/member_report.h"
 #include "store/conflict_row.h"
+#include "store/history_row.h"
 #include "store/key_layout.h"
 #include "store/stored_record.h"
 #include "types/share.h"
@@ -59,6 +60,13 @@ void decode_as_everything(core::BytesView text) {
   round_trip(
       "conflict", bytes, [&](auto from) { return store::decode_conflict(row, from); },
       store::conflict_value);
+  const auto position = ports::position_of(ports::Row{core::encode_key("a"), {}});
+  round_trip(
+      "row", bytes, [&](auto from) { return store::decode_row({}, position, from); },
+      store::row_value);
+  round_trip(
+      "position", bytes, [](auto from) { return store::decode_row({}, from, {}); },
+      [](const auto& one) { return ports::position_of(one); });
   if (const auto stored = store::decode_stored(bytes)) store::read_result(*stored, stored->value);
   expect(core::is_encoded_key(bytes) == core::decode_key(bytes).has_value(),
          "both checks of a key agree");
@@ -93,6 +101,9 @@ void damage_entry(Host& host, const Line& line, ports::Batch& batch) {
   patched(line,
           store::encode_apart({before->head, core::Bytes(store::value_apart_bytes_min, 'x')}));
   patched(line, store::conflict_value({key, *before, *before}));
+  const ports::Row row{.key = key, .record = *before, .successor = before->head};
+  patched(line, store::row_value(row));
+  if (core::is_encoded_key(key)) patched(line, ports::position_of(row));
   const auto value = patched(line, before->value);
   if (core::is_derived(key)) {
     batch.derived.push_back({key, value});

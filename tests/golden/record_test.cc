@@ -6,6 +6,7 @@
 #include <doctest/doctest.h>
 
 #include "core/key.h"
+#include "store/history_row.h"
 
 namespace starling::core::record_test {
 namespace {
@@ -66,6 +67,26 @@ TEST_CASE("an amended value, and a bare one, version 2") {
              "\x18\x17\x16\x15\x14\x13\x12\x11"
              "\x28\x27\x26\x25\x24\x23\x22\x21"
              "\x36\x35\x34\x33\x32\x31\x00\x00"sv);
+}
+
+TEST_CASE("a row of the history, store format 10") {
+  const Stamp next{{0x4142434445464748}, {0x5152535455565758}};
+  const ports::Row row{encode_element(encode_key("k"), Kind::field, "f"),
+                       {{stamp}, "value"},
+                       5,
+                       ports::Ending::with_key,
+                       {next, 0, true},
+                       next.hlc};
+  const auto position =
+      "uk\0\1shf\0\1"
+      "\x00\x00\x00\x00\x00\x00\x00\x00"
+      "\x41\x42\x43\x44\x45\x46\x47\x48"
+      "\x1C\x14\x14\x14\x1C\x14\x14\x24"sv;
+  const auto value = Bytes{"\x01\x05\x00\x00\x00\x1A"sv} + encode_record({row.successor}) +
+                     encode_record(row.record);
+  CHECK(ports::position_of(row) == position);
+  CHECK(store::row_value(row) == value);
+  CHECK(store::decode_row(row.family, position, value) == row);
 }
 
 TEST_CASE("an encoded key") {

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """How soon a node accepts writes again after most records on its full disk were deleted, or have expired.
 
-    full_disk.py [--sizes 100,1000,10000,1000000] [--ways deleted,expired] [--disk 320] [--log]
+    full_disk.py [--sizes 100,1000,10000,1000000] [--ways deleted,expired] [--disk 320] [--history 256MiB,0] [--log]
 
 Fills a disk of its own with values of one size until the node refuses writes, then deletes 95 % of them. The time runs
 from the last delete, or from the moment at which 95 % have expired. Needs the right to mount, and loop devices.
@@ -44,13 +44,14 @@ def delete(client, count):
         client.pipeline([["DEL", f"key:{n}"] for n in numbers if n % KEPT])
 
 
-def measure(folder, options, size, way):
+def measure(folder, options, size, way, history):
     """Seconds until a write is accepted, as text."""
-    disk = LoopDisk(folder / f"{way}-{size}.image", folder / f"{way}-{size}", options.disk)
+    disk = LoopDisk(folder / f"{way}-{size}.image", folder / f"{way}-{size}-{history}", options.disk)
     if why := disk.make():
         sys.exit(f"no disk: {why}")
     try:
-        with Cluster(disk.folder / "c", 1) as cluster, cluster.nodes[0].connect(timeout=TIMEOUT) as client:
+        with Cluster(disk.folder / "c", 1, settings={"history": history}) as cluster, \
+                cluster.nodes[0].connect(timeout=TIMEOUT) as client:
             expires_at = int((time.time() + options.filling) * 1000) if way == "expired" else 0
             began = time.monotonic()
             count = fill(client, size, expires_at)
@@ -77,13 +78,16 @@ def main():
     parser.add_argument("--sizes", default="100,1000,10000,1000000", help="of the values, in bytes")
     parser.add_argument("--ways", default="deleted,expired")
     parser.add_argument("--disk", type=int, default=320, help="its size in MiB")
+    parser.add_argument("--history", default="256MiB", help="values of the setting to compare")
     parser.add_argument("--filling", type=float, default=30, help="seconds until the values expire")
     parser.add_argument("--log", action="store_true", help="print the end of the node's log")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="starling-") as name:
         for way in options.ways.split(","):
             for size in map(int, options.sizes.split(",")):
-                print(f"values of {size:,} bytes, {way}: {measure(pathlib.Path(name), options, size, way)}", flush=True)
+                for history in options.history.split(","):
+                    took = measure(pathlib.Path(name), options, size, way, history)
+                    print(f"values of {size:,} bytes, {way}, history {history}: {took}", flush=True)
 
 
 if __name__ == "__main__":
