@@ -1,4 +1,4 @@
-#include "store/kept_values.h"
+// KeptValues of rocks_history.h.
 
 #include <rocksdb/db.h>
 #include <rocksdb/write_batch.h>
@@ -6,6 +6,7 @@
 #include "store/history_row.h"
 #include "store/key_layout.h"
 #include "store/limits.h"
+#include "store/rocks_history.h"
 #include "store/stored_record.h"
 
 namespace starling::store {

@@ -3,7 +3,7 @@
 
 Exit code 1 if a figure misses its bar.
 
-    history.py [--repetitions 7] [--scale 1] [--only WORD]
+    history.py [--repetitions 7] [--scale 1] [--only pipelined|expiring|steady]
 """
 
 import argparse
@@ -21,6 +21,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 from cluster import Cluster, wait_until  # noqa: E402
 from disk_writes import written_by  # noqa: E402
 from redis_compare import processor_seconds, row_of_benchmark  # noqa: E402
+from resp import Connection  # noqa: E402
 from speed import Table  # noqa: E402
 
 VALUE = "x" * 100
@@ -31,9 +32,13 @@ KEYS = 5000
 @contextlib.contextmanager
 def two_nodes():
     """With history, and without. They are not linked."""
-    with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "on"), 1) as on, \
-            Cluster(pathlib.Path(folder, "off"), 1, settings={"history": "0"}) as off:
-        yield on.nodes[0], off.nodes[0]
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+        cluster = Cluster(pathlib.Path(folder, "c"), 2)
+        on, off = cluster.nodes
+        try:
+            yield on.start().wait_ready(), off.start(history="0").wait_ready()
+        finally:
+            cluster.destroy()
 
 
 def note(what, text):
@@ -111,7 +116,8 @@ def steady(table, options):
         idle = [now - earlier for now, earlier in zip(written(), before)]
         table.row(f"bytes that an idle node writes in 10 s (without history: {idle[1]})", idle[0], 0)
 
-        times = [read_past(on, (int(began) + random.randrange(seconds)) * 1000) for _ in range(1000)]
+        with Connection(str(nodes[0].socket_path)) as operator:
+            times = [read_past(operator, (int(began) + random.randrange(seconds)) * 1000) for _ in range(1000)]
         table.row("one key at a past time, p50", statistics.median(times), 1, " ms")
         note("size of a row", f"{table_bytes_of_history(nodes[0]) / (RATE * seconds):.0f} bytes")
 
