@@ -44,7 +44,7 @@ def keys_of(output):
 
 def program_itself(node):
     with checks.case("help shows examples before options, and usage errors say what to type"):
-        for command in ([], ["init"], ["diff"], ["check"], ["get"], ["why"], ["rescue"], ["adopt"], ["verify"], ["max-ttl"],
+        for command in ([], ["init"], ["diff"], ["check"], ["get"], ["why"], ["rescue"], ["adopt"], ["verify"], ["max-ttl"], ["history"], ["undo"],
                         ["export"], ["import"]):
             text = cli(node, *command, "--help").decode()
             assert text.index("Examples:") < text.index("Options:"), text
@@ -302,7 +302,8 @@ def recovery(node):
         contains(cli(node, "rescue", "apply", "k", "--yes", code=NO).decode(), "1 not on the list")
         equal(lines(cli(node, "rescue", "discard", "--all", "--json"))[-1]["discarded"], 0)
     with checks.case("a client on TCP that has shown no password cannot change the node"):
-        for words in (("FREEZE",), ("FORGET", "edge-b"), ("INVITE",), ("RESCUE", "LIST")):
+        for words in (("FREEZE",), ("FORGET", "edge-b"), ("INVITE",), ("RESCUE", "LIST"), ("PAST", "0", "AT", "0"),
+                      ("UNDO", "0", "SINCE", "0", "UNTIL", "0", "KEY", "k")):
             try:
                 raise AssertionError(node.redis("STARLING", *words))
             except ReplyError as error:

@@ -58,6 +58,17 @@ TEST_CASE("diff takes one member, two members, or --all") {
   CHECK_FALSE(parse({"diff", "a", "--all"}).has_value());
 }
 
+TEST_CASE("undo needs keys and a time, and takes prefixes as they are typed") {
+  const auto undo =
+      parsed_as<Undo>({"undo", "--prefix", "[a,b]", "--prefix", "c", "--since", "1m"});
+  CHECK(undo.prefixes == std::vector<std::string>{"[a,b]", "c"});
+  CHECK(parsed_as<Undo>({"undo", "--key=-k", "--since", "1m"}).key == "-k");
+  CHECK(mistake({"undo", "k"}).remedy.starts_with("starling history"));
+  CHECK_FALSE(parse({"undo", "--since", "1m"}).has_value());
+  CHECK_FALSE(parse({"undo", "--prefix", "", "--since", "1m"}).has_value());
+  CHECK_FALSE(parse({"undo", "k", "--all", "--since", "1m"}).has_value());
+}
+
 TEST_CASE("rescue needs an action and its keys; why needs a key") {
   CHECK(parsed_as<Why>({"why", "k"}).key == "k");
   CHECK_FALSE(parse({"why"}).has_value());

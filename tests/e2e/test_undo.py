@@ -1,0 +1,383 @@
+"""Looking back and undoing on real nodes. The test types the commands that `starling` prints.
+
+    test_undo.py [PART ...] [--keys N]             parts: alone, refusals, three, five
+    test_undo.py --large [fields|flush] [--keys N]  DEL of 1,000,000 fields; FLUSHDB of 3,000,000 keys
+"""
+import argparse
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import pty
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from resp import Connection, ReplyError  # noqa: E402
+from timing import stretched, timed  # noqa: E402
+
+checks = Checks()
+
+
+@contextlib.contextmanager
+def cluster_of(count, disk_mib=None):
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder, contextlib.ExitStack() as stack:
+        if disk_mib:
+            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={disk_mib}m", "none", folder], check=True)
+            stack.callback(subprocess.run, ["umount", "-l", folder])
+        with Cluster(pathlib.Path(folder, "c"), count, {"resp.allow_flush": True}) as cluster:
+            checks.nodes = cluster.nodes
+            yield cluster
+
+
+def send(node, commands, database=0):
+    """Returns the replies. A command is a list of words, or a line."""
+    commands = [one.split() if isinstance(one, str) else one for one in commands]
+    with Connection(str(node.socket_path), stretched(120)) as link:
+        link.command("SELECT", database)
+        replies = [reply for at in range(0, len(commands), 100) for reply in link.pipeline(commands[at:at + 100])]
+    assert not (errors := [reply for reply in replies if isinstance(reply, ReplyError)]), errors[0]
+    return replies
+
+
+def chunks(count, words_of):
+    return ([word for n in range(at, min(at + 500, count)) for word in words_of(n)] for at in range(0, count, 500))
+
+
+def now_ms(node):
+    return json.loads(send(node, ["STARLING PAST 0 AT 0"])[0][-1])["now_ms"]
+
+
+def moment(*nodes):
+    """Waits for the next whole second, and returns it: it separates earlier writes from later ones."""
+    second = max(map(now_ms, nodes)) // 1000 + 1
+    wait_until(lambda: min(map(now_ms, nodes)) > second * 1000, 10, "the next second")
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
+
+
+def run(node, line, code=0):
+    return shell(node, f"starling --addr {node.socket_path} {line}", code)
+
+
+def shell(node, line, code=0):
+    """Returns both outputs."""
+    done = subprocess.run(["bash", "-c", line], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, timeout=stretched(600), env={**os.environ, "PATH": f"{node.cluster.bin_folder}:{os.environ['PATH']}"})
+    if options.verbose:
+        print(f"$ {line}\n{done.stdout[:3000]}", flush=True)
+    equal(done.returncode, code, f"exit code of {line}\n{done.stdout}")
+    return done.stdout
+
+
+def printed(text, label="next"):
+    assert (lines := re.findall(rf"^ ?{label}: (.*)$", text, re.MULTILINE)), text
+    return lines
+
+
+def follow(node, text, label="next", code=0):
+    return "".join(shell(node, line, code) for line in printed(text, label))
+
+
+def objects(node, line, code=0):
+    return [json.loads(one) for one in run(node, f"--json -q {line}", code).splitlines()]
+
+
+def contents(node, database=0):
+    reads = {"string": ["GET"], "hash": ["HGETALL"], "set": ["SMEMBERS"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
+    found = {}
+    for key in send(node, ["KEYS *"], database)[0]:
+        kind = os.fsdecode(send(node, [["TYPE", key]], database)[0])
+        field_ttl = [["HPEXPIRETIME", key, "FIELDS", 1, "plan"]] if kind == "hash" else []
+        found[key] = send(node, [[reads[kind][0], key, *reads[kind][1:]], ["PEXPIRETIME", key], *field_ttl], database)
+    return found
+
+
+def same(found, expected):
+    equal({key: (str(found.get(key))[-80:], str(expected.get(key))[-80:]) for key in found | expected if found.get(key) != expected.get(key)}, {})
+
+
+def restart(node, **changes):
+    node.stop()
+    node.start(**changes).wait_ready()
+
+
+def on_terminal(node, answer, *words):
+    ours, theirs = pty.openpty()
+    os.write(ours, answer + b"\n")
+    done = subprocess.run([node.cluster.binary("starling"), "--addr", node.socket_path, *words], stdin=theirs, stderr=theirs,
+                          stdout=subprocess.PIPE, text=True, timeout=stretched(60))
+    contains(done.stdout, "would come back")
+    os.close(ours)
+    os.close(theirs)
+    return done.returncode
+
+
+def alone():
+    with cluster_of(1) as cluster:
+        node, = cluster.nodes
+        send(node, ["SET text one", "SET -session s EX 9000", "INCRBY visits 41", "HSET user:17 plan free name Ada",
+                    "HEXPIRE user:17 8000 FIELDS 1 plan", "SADD tags a b", "EXPIRE tags 7000", "ZADD rank 1.5 a inf b",
+                    ["SET", b"\xff\0:", os.urandom(900_000)], ["HSET", "wide", b"\xfe", bytes(20_000)],
+                    *(["HSET", "wide", *words] for words in chunks(700, lambda n: (n, n)))])
+        send(node, [["SET", b"it's \xff:1", "v"]], 3)
+        good, good_3 = contents(node), contents(node, 3)
+        before = moment(node)
+        send(node, ["SET text two", "PERSIST -session", "INCRBY visits 1000", "HSET user:17 plan pro", "PEXPIRE tags 1",
+                    "SET rank none", ["DEL", b"\xff\0:", "wide"], "SET new 1", "SELECT 3", "FLUSHDB"])
+        restart(node)
+        bad = contents(node)
+        with checks.case("after a restart, get and history show the past of every type"):
+            for key, shown in {"text": "one\n", "visits": "41\n", "tags": "a\nb\n", "rank": "a\t1.5\nb\tinf\n"}.items():
+                equal(run(node, f"get {key} --at {before} --plain"), shown)
+            equal(len(objects(node, f"get wide --at {before}")[0]["elements"]), 701)
+            contains(run(node, f"get user:17 --at {before[11:19]}"), "free", "EXPIRES")
+            run(node, f"get new --at {before}", 1)
+            contains(run(node, "history user:17"), '"free" → "pro"', node.name)
+            contains(run(node, "history visits"), 'counted, "41" → "1041"')
+            contains(run(node, "history wide --limit 2"), "deleted, with 701 elements", "and more")
+            contains(follow(node, run(node, "history -- -session")), "would get the earlier TTL")
+            run(node, "history never", 1)
+            contains(run(node, f"history --keys --since {before} --plain"), 'text\toverwritten\t"one"\t"two"', "new\tcreated", "db3 it's")
+        with checks.case("undo restores all types and TTLs, can be taken back at once, and can be repeated"):
+            plan = run(node, f"undo --all --since {before} --dry-run")
+            contains(plan, "-1000 in all", "would be DELETED")
+            same(contents(node), bad)
+            done = follow(node, plan)
+            same(contents(node), good)
+            follow(node, follow(node, done, "to take this back", 2), "try")
+            same(contents(node), bad)
+            run(node, f"undo --all --since {before} --yes")
+            assert "take_back" not in objects(node, f"undo --all --since {before} --yes")[-1]
+            same(contents(node), good)
+            same(contents(node, 3), good_3)
+        with checks.case("history leads from a FLUSHALL to its undo"):
+            since = moment(node)
+            send(node, ["FLUSHALL"])
+            follow(node, follow(node, run(node, f"history --since {since}")))
+            same(contents(node), good)
+            same(contents(node, 3), good_3)
+        with checks.case("an export of a past moment can be imported"):
+            send(node, ["FLUSHALL"])
+            run(node, f"export {cluster.folder}/past.resp --at {before}")
+            run(node, f"import {cluster.folder}/past.resp")
+            same(contents(node), good)
+            same(contents(node, 3), good_3)
+        with checks.case("on a terminal, undo shows its plan and asks"):
+            send(node, ["DEL text"])
+            for answer, code, value in (b"no", 1, None), (b"yes", 0, b"one"):
+                equal((on_terminal(node, answer, "undo", "text", "--since", before), node.redis("GET", "text")), (code, value))
+        with checks.case("a hundred clients list a large value at once"):
+            at = now_ms(node) - 1
+            with concurrent.futures.ThreadPoolExecutor(100) as pool:
+                pages = pool.map(lambda _: len(send(node, [["STARLING", "PAST", 0, "AT", at, "KEY", b"\xff\0:"]])[0][0]), range(100))
+                assert min(pages) > 900_000
+
+
+def refusals():
+    with cluster_of(1, disk_mib=256) as cluster:
+        node, = cluster.nodes
+        run(node, "max-ttl 1h --db 1 --yes")
+        send(node, ["MSET k v j w"])
+        since = moment(node)
+        send(node, ["DEL k j"])
+        with checks.case("bad input is refused, and nothing is written"):
+            for line, why in {
+                f"undo --since {since} --yes": "name a key", f"undo --prefix '' --since {since} --yes": "name a key",
+                "undo k --yes": "pass --since", f"undo k --since {since}": "no terminal",
+                f"undo k --since {since} --until 1h --yes": "is not after", f"undo k --since {since} --until 2999-01-01 --yes": "future",
+                "get k --at 2999-01-01": "to the second since", "undo k --since 1h --yes": "nearest kept",
+                f"undo k --since {since} --by nobody --yes": "no such member", f"undo k --since {since} --by '' --yes": "no such member",
+                f"undo k --since {since} --db 1 --yes": "maximum TTL", f"get k --at {since} --db 1": "maximum TTL",
+                "undo k --since no-point --yes": "restore point", "get k --at ''": "neither a time",
+            }.items():
+                text = run(node, line, 2)
+                contains(text, why, "try: ")
+                if re.search("^try: starling.* (history|max-ttl)", text, re.MULTILINE):
+                    follow(node, text, "try")
+            contains(run(node, f"undo k --since {since} --by 0123456789abcdef --dry-run"), "0 keys")
+            run(node, "freeze")
+            follow(node, run(node, f"undo k --since {since} --yes", 2), "try")
+            equal((node.status()["frozen"], contents(node)), (False, {}))
+        with checks.case("the advice for a time that is not kept works"):
+            contains(follow(node, run(node, "get never --at 1h", 2), "try", 1), "no such key")
+            contains(follow(node, run(node, f"export {cluster.folder}/file --at 1h", 2), "try"), "database 1 has no history")
+            run(node, "get k " + printed(run(node, "get k --at 2999-01-01", 2), "try")[0].split(",")[0], 1)
+            send(node, ["SET new v"])
+            refused = run(node, "undo --all --since 1h --yes", 2)
+            contains(follow(node, refused, "try"), "would be DELETED")
+            contains(follow(node, refused, "or", 1), "not kept: new")
+            run(node, "undo --all --since 1h --partial --yes", 1)
+            equal(node.redis("GET", "new"), b"v")
+            contains(follow(node, run(node, "history --prefix none:")), "no changes")
+        with checks.case("an undo that a full disk has stopped goes on"):
+            filler, disk = cluster.folder / "filler", os.statvfs(cluster.folder)
+            subprocess.run(["fallocate", "-l", str(disk.f_bavail * disk.f_frsize - (4 << 20)), filler], check=True)
+            wait_until(lambda: node.status()["refuses_writes"], 30, "a full disk")
+            stopped = run(node, f"undo k --since {since} --partial --yes", 2)
+            filler.unlink()
+            contains(stopped, "not complete", "full")
+            wait_until(lambda: not node.status()["refuses_writes"], 30, "room on the disk")
+            follow(node, stopped, "try", 1)
+            equal(node.redis("GET", "k"), b"v")
+        with checks.case("without a history, the commands name the setting"):
+            restart(node, history="0")
+            for line in "history", f"get j --at {since}", f"undo j --since {since} --yes":
+                contains(run(node, line, 2), 'history = "0"')
+
+
+def three():
+    count = options.keys or (10_000 if IS_SANITIZED else 100_000)
+    keys = list(chunks(count, lambda n: [f"cart:{n}"]))
+    wanted = [b"%100d" % n for n in range(count)]
+
+    def holds_all(node):
+        return [value for reply in send(node, (["MGET", *words] for words in keys)) for value in reply] == wanted
+
+    with cluster_of(3) as cluster:
+        a, b, c = cluster.nodes
+        send(a, (["MSET", *words] for words in chunks(count, lambda n: (f"cart:{n}", wanted[n]))))
+        cluster.wait_equal()
+        since = moment(a, b, c)
+        with checks.case(f"{count:,} deleted keys come back on three nodes, and later writes of others stay"):
+            send(b, [*(["DEL", *words] for words in keys), "SET device:1 on"])
+            wait_until(lambda: a.redis("DBSIZE") == c.redis("DBSIZE") == 1, 60, "the deletes have spread")
+            wanted[:9] = [b"later"] * 9
+            send(c, [*(f"SET cart:{n} later" for n in range(9)), "WAIT 2 0"])
+            listing = run(b, "history")
+            contains(printed(listing)[0], "--prefix cart:", f"--by {b.name}")
+            # A machine under load can pause the deletes for so long that they are several bursts.
+            timed(f"{count:,}" in listing, listing)
+            plan = follow(b, listing) if f"{count:,}" in listing else run(b, f"undo --prefix cart: --since {since} --by {b.name} --dry-run")
+            start = time.monotonic()
+            contains(follow(b, plan), f"{count - 9:,}", "changed again since")
+            wait_until(lambda: all(node.redis("DBSIZE") == count + 1 for node in cluster.nodes), 120, "all keys are back")
+            took = time.monotonic() - start
+            print(f"      back on all nodes after {took:.1f} s")
+            assert all(map(holds_all, cluster.nodes))
+            timed(took <= 10, f"{took:.1f} s")
+        with checks.case("--even-changed also takes the later write back"):
+            run(b, f"undo cart:0 --since {since} --by {b.name} --even-changed --yes")
+            wanted[0] = b"%100d" % 0
+            equal(b.redis("GET", "cart:0"), wanted[0])
+        with checks.case("an interrupted undo prints the command that goes on"):
+            since = moment(b)
+            send(b, (["DEL", *words] for words in keys[:10]))
+            left = b.redis("DBSIZE")
+            undo = subprocess.Popen([cluster.binary("starling"), "--addr", b.socket_path, "undo", "--prefix", "cart:", "--since", since,
+                                     "--by", b.name, "--yes"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+            wait_until(lambda: b.redis("DBSIZE") > left, 60, "the first keys", interval=0.001)
+            undo.send_signal(signal.SIGINT)
+            text = undo.communicate()[0]
+            timed(undo.returncode == 2, "the undo has ended before the signal")
+            if undo.returncode == 2:
+                contains(text, "interrupted", "to take this back")
+                follow(b, text, "try")
+            assert holds_all(b)
+
+
+def five():
+    with cluster_of(5) as cluster:
+        nodes = a, b, c, d, e = cluster.nodes
+
+        def count_everywhere(*more):
+            for node in nodes:
+                send(node, ["INCRBY sold 1", "HINCRBY stock tea 1", *more])
+
+        with checks.case("five hosts count, one adds wrongly, two operators undo across a partition: the sum is exact"):
+            count_everywhere("WAIT 4 0")
+            cluster.wait_equal()
+            since = moment(*nodes)
+            send(c, ["INCRBY sold 12000", "HINCRBY stock tea 12000", "WAIT 4 0"])
+            send(a, ["INCRBY sold 100", "HINCRBY stock tea 100"])
+            until = moment(*nodes)
+            count_everywhere("WAIT 4 0")
+            cluster.partition([a.name, b.name], [c.name, d.name, e.name])
+            count_everywhere()
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                for text in pool.map(lambda node: run(node, f"undo --all --since {since} --until {until} --by {c.name} --yes"), (a, e)):
+                    contains(text, "-24000 in all")
+            count_everywhere()
+            cluster.heal()
+            cluster.wait_equal()
+            equal([send(node, ["GET sold", "HGET stock tea"]) for node in nodes], [[b"120", b"120"]] * 5)
+        with checks.case("undo warns of a member that is away, and that member refuses a time in its gap"):
+            e.stop()
+            wait_until(lambda: a.members()[e.name]["state"] != "alive", 60, "the member is away")
+            send(a, ["SET price 1"])
+            since = moment(a)
+            send(a, ["SET price 2"])
+            line = f"undo price --since {since} --by {a.name}"
+            contains(run(a, line + " --dry-run"), f"{e.name} has been away")
+            restart(a)  # Now only a repair can bring the key.
+            e.start().wait_ready()
+            wait_until(lambda: e.redis("GET", "price"), 60, "the repair")
+            refused = run(e, line + " --yes", 2)
+            contains(refused, "did not receive every write", "nearest kept")
+            contains(follow(e, refused, "or", 1), "not kept: price")
+            equal(e.redis("GET", "price"), b"2")
+            run(a, line + " --yes")
+            equal(a.redis("GET", "price"), b"1")
+
+
+def large(count, fill, mistake, scope, size, read):
+    with cluster_of(1) as cluster, checks.case(f"{mistake} of {count:,} values is undone"):
+        node, = cluster.nodes
+        for words in chunks(count, lambda n: (f"item:{n}", b"%100d" % n)):
+            send(node, [[*fill, *words]])
+        # Rows that a restore point needs lie in the family of days, like those of yesterday's keys.
+        run(node, "points add before")
+        send(node, [mistake])
+        waits, is_done = [], threading.Event()
+
+        def client():
+            with node.connect(120) as link:
+                link.command("SELECT", 1)
+                while not is_done.wait(0.002):
+                    sent = time.monotonic()
+                    link.command(*(("GET", "k") if len(waits) % 2 else ("SET", "k", "v")))
+                    waits.append(time.monotonic() - sent)
+
+        node.peak_bytes(reset=True)
+        start = time.monotonic()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            probe = pool.submit(client)
+            try:
+                run(node, f"undo {scope} --db 0 --since before --yes")
+            finally:
+                is_done.set()
+            probe.result()
+        took, p99 = time.monotonic() - start, sorted(waits)[len(waits) * 99 // 100] * 1000
+        figures = f"{took:.1f} s, p99 of a client {p99:.1f} ms, peak memory {node.peak_bytes() >> 20} MiB"
+        print(f"      {figures}")
+        equal(send(node, [size]), [count])
+        sample = range(0, count, 997)
+        assert send(node, (f"{read} item:{n}" for n in sample)) == [b"%100d" % n for n in sample]
+        timed(took <= 120 and p99 <= 10, figures)
+
+
+def fields():
+    large(options.keys or 1_000_000, ["HSET", "wide"], "DEL wide", "wide", "HLEN wide", "HGET wide")
+
+
+def flush():
+    large(options.keys or 3_000_000, ["MSET"], "FLUSHDB", "--all", "DBSIZE", "GET")
+
+
+parser = argparse.ArgumentParser(usage=__doc__)
+parser.add_argument("parts", nargs="*")
+parser.add_argument("--large", action="store_true")
+parser.add_argument("--keys", type=int)
+parser.add_argument("--verbose", action="store_true", help="print each command with its output")
+options = parser.parse_args()
+parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, refusals, three, five))}
+for name in options.parts or parts:
+    parts[name]()
+checks.end()
