@@ -93,7 +93,13 @@ std::optional<RecordTable::Pin> RecordTable::pin(core::BytesView key, ports::Wan
   // If only the head was read so far, the record has not changed since.
   if (is_new || !at->second.stored.is_enough_for(want)) {
     ports::ReadResult stored;
-    if (!recent_.find(place, want, stored)) stored = store_.read(key, want);
+    if (!recent_.find(place, want, stored)) {
+      stored = store_.read(key, want);
+    } else if (recorder_.is_on() && stored.bytes_left_out > 0 &&
+               stored.bytes_left_out < ports::shared_value_bytes_min) {
+      // A row must copy a small value: the store keeps only large ones apart from their records.
+      recent_.find(place, ports::Want::values, stored);
+    }
     if (stored.presence == ports::Presence::not_in_memory) return std::nullopt;
     mark_missing(key, stored);
     if (is_new) at = busy_.try_emplace(at, Hashed{place.hash, core::Bytes{key}});
