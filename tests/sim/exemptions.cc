@@ -119,6 +119,28 @@ constexpr Terms all_terms[] = {
     {Exemption::correction_while_joining, "correction_while_joining", 10, Basis::hosts,
      "corrections without a fault while the hosts of a large cluster join",
      "While many hosts join, the check `staleness` can fail and start its correction."},
+    {Exemption::expired_past, "expired_past", 2, Basis::past_keys,
+     "keys at a cut that lack exactly the versions which their host has purged as expired",
+     "A string or field that has since expired by its first TTL has no past, and undo does not "
+     "know of it."},
+    {Exemption::past_not_kept, "past_not_kept", 0.1, Basis::past_keys,
+     "keys at a cut for which the node says so", "A value that is not kept is listed as not kept."},
+    {Exemption::undo_not_kept, "undo_not_kept", 10, Basis::undone_keys,
+     "keys of an undo for which the node says so",
+     "A value that is not kept is listed as not kept."},
+    {Exemption::undo_of_expired, "undo_of_expired", 1, Basis::undone_keys,
+     "keys with a later change that is not selected, and was purged as expired",
+     "A string or field that has since expired by its first TTL has no past, and undo does not "
+     "know of it."},
+    {Exemption::undo_within_step, "undo_within_step", 1, Basis::undone_keys,
+     "keys that a member which is not selected has changed while the step was above a second",
+     "`--by` is then exact only to the step."},
+    {Exemption::undo_across_gap, "undo_across_gap", 3, Basis::undone_keys,
+     "keys of which an undoing host with a gap lacks a version",
+     "A node knows only the versions that it has received."},
+    {Exemption::undo_of_brief_write, "undo_of_brief_write", 0.2, Basis::undone_keys,
+     "keys that a member which is not selected has written and deleted within one second",
+     "A write that its own member deletes within the same step may leave no trace."},
 
     // Expected failures, with their causes.
     {Exemption::conflict_of_copies, "conflict_of_copies", 2, Basis::entries,
@@ -149,6 +171,10 @@ constexpr Sample samples[] = {
     {"journal entries of strings", 15'000},
     {"journal entries of typed keys", 1'000},
     {"journal entries of deleted elements", 1'000},
+    {"past cuts", 2'000},
+    {"keys at past cuts", 200'000},
+    {"undos", 200},
+    {"undone keys", 8'000},
 };
 
 const Sample& sample_of(Basis basis) { return std::span{samples}[static_cast<std::size_t>(basis)]; }
@@ -205,8 +231,11 @@ std::string Tally::summary() const {
   std::uint64_t defects = 0;
   for (const auto& [exemption, count] : uses_)
     (terms_of(exemption).is_defect() ? defects : limits) += count;
-  return std::format("{} cases exempt, {} expected failures, {} ceilings broken", limits, defects,
-                     broken_ceilings());
+  return std::format(
+      "{} past cuts and {} undos of {} keys judged, {} cases exempt, {} expected failures, {} "
+      "ceilings broken",
+      of(Basis::cuts), of(Basis::undos), of(Basis::undone_keys), limits, defects,
+      broken_ceilings());
 }
 
 }

@@ -46,6 +46,13 @@ enum class Exemption {
   repair_after_new_key,
   repair_after_delete,
   correction_while_joining,
+  expired_past,
+  past_not_kept,
+  undo_not_kept,
+  undo_of_expired,
+  undo_within_step,
+  undo_across_gap,
+  undo_of_brief_write,
   // Expected failures: defects that are not fixed yet.
   conflict_of_copies,
   saturated_host,
@@ -67,6 +74,10 @@ enum class Basis {
   string_entries,
   typed_entries,
   delete_entries,
+  cuts,
+  past_keys,
+  undos,
+  undone_keys,
 };
 
 struct Terms {

@@ -36,6 +36,7 @@ Knobs knobs_of_fleet(const FleetOptions& options) {
   knobs.delay_spread = 2ms;
   knobs.link_queue_bytes_max = transport::limits::link_queue_bytes_max;
   knobs.work_spread = 2ms;
+  knobs.history.is_on = options.has_history;
   return knobs;
 }
 

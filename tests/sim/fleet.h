@@ -28,6 +28,7 @@ struct FleetOptions {
   bool first_tells_wrong_address = false;  // Others must dial it where they have met it.
   // If not 0: only the first so many hosts can be dialled, within the limits on handshakes.
   std::size_t offices = 0;
+  bool has_history = false;
 };
 
 class Fleet final : private Receiver, private Surroundings {

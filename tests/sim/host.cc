@@ -65,13 +65,14 @@ Host::Host(HostOptions options, const Knobs& knobs, Timeline& timeline, Surround
       keys_{prng.fork("keys")},
       digest_key_{"none before the first start"},
       id_{keys_.first_id()} {
+  set_history_bytes_max(knobs_.history.bytes_max);
   slow_down(false);
 }
 
 core::WallTime Host::wall() const {
   const auto passed = timeline_.time().time_since_epoch();
   return {wall_begin_ms + std::chrono::duration_cast<std::chrono::milliseconds>(passed).count() +
-          skew_ms_};
+          skew_ms_ + knobs_.history.later_ms};
 }
 
 // ---- life ---------------------------------------------------------------------------------------
@@ -97,6 +98,10 @@ void Host::start() {
   node_options.sketch_cells = config::limits::sketch_cells_least;
   node_options.horizon_step_seconds = knobs_.horizon_step_seconds;
   node_options.recent_records_bytes = knobs_.recent_records_bytes;
+  node_options.history = {has_history(), knobs_.history.busy_rows};
+  follow_ledger(identity.persisted.ledger);
+  if (has_history() && identity.persisted.ledger.empty())
+    versions_.begin_again(disk_.written(), {}, everything());
   ++lives_;
   process_ = std::make_unique<Process>(disk_, node_options, identity.persisted, run(),
                                        prng_.fork("node" + std::to_string(lives_)));
@@ -112,6 +117,8 @@ Host::Image Host::image() const {
   Image image{std::make_unique<store::Disk>(core::Prng{0}), {}};
   image.disk->become(disk_);
   image.keys = keys_.files();
+  image.versions = versions_;
+  image.versions.on_copied();
   return image;
 }
 
@@ -119,6 +126,7 @@ void Host::put_image(const Image* image) {
   STARLING_ASSERT(!is_up());
   const store::Disk empty{core::Prng{0}};
   disk_.become(image == nullptr ? empty : *image->disk);
+  versions_ = image == nullptr ? VersionLog{} : image->versions;
   keys_.replace_files(image == nullptr ? HostKeys::Files{} : image->keys);
   store::MemoryStore store{disk_};
   const auto origin = store.read_meta(ports::Meta::origin).value();
@@ -162,7 +170,9 @@ void Host::kill() {
 
 std::uint64_t Host::lose_power() {
   kill();
-  return disk_.crash();
+  const auto lost = disk_.crash();
+  versions_.on_power_loss(disk_.written());
+  return lost;
 }
 
 void Host::pause(core::Duration how_long) {
@@ -370,10 +380,24 @@ void Host::perform(node::WriteBatch&& effect) {
   if (has_room_for(effect.changes) &&
       process_->store.write(effect.changes).value() == ports::WriteOutcome::written) {
     outdated_bytes_ += effect.changes.bytes;
+    log_versions(effect.changes);
     process_->node.handle(node::Written{effect.batch, std::move(effect.changes.records)}, now());
     return;
   }
   on_worker([this, effect = std::move(effect)]() mutable { write_patiently(std::move(effect)); });
+}
+
+void Host::log_versions(const ports::Batch& changes) {
+  if (!knobs_.history.is_on) return;
+  for (const auto& [meta, bytes] : changes.meta) {
+    if (meta == ports::Meta::history) follow_ledger(bytes);
+  }
+  versions_.on_batch(disk_.written(), changes);
+}
+
+void Host::follow_ledger(core::BytesView ledger) {
+  const auto at = history::Ledger::decode(ledger).void_up_to;
+  if (at != versions_.begun_again_at()) versions_.begin_again(disk_.written(), at, everything());
 }
 
 // ---- the disk -----------------------------------------------------------------------------------
@@ -404,6 +428,7 @@ void Host::write_patiently(node::WriteBatch&& effect) {
   }
   outdated_bytes_ += effect.changes.bytes;
   STARLING_ASSERT(process_->store.write_patiently(effect.changes).has_value());
+  log_versions(effect.changes);
   deliver(node::Written{effect.batch, std::move(effect.changes.records)});
 }
 
@@ -503,16 +528,34 @@ ports::KeptListing Host::rescued() {
       .value();
 }
 
+ports::KeptListing Host::journal() {
+  const store::MemoryStore store{disk_};
+  constexpr auto all = std::numeric_limits<std::size_t>::max();
+  return store.snapshot()
+      ->list_kept(ports::KeptList::conflicts, {}, {ports::Want::heads, all, all})
+      .value();
+}
+
+ports::HistoryUsage Host::history_usage() { return store::MemoryStore{disk_}.history_usage(); }
+
+void Host::set_history_bytes_max(std::uint64_t bytes) { disk_.set_history_bytes(bytes); }
+
+std::vector<ports::Row> Host::rows_of(core::BytesView key) {
+  const store::MemoryStore store{disk_};
+  constexpr auto all = std::numeric_limits<std::size_t>::max();
+  return store.snapshot()
+      ->list_rows(core::range_beginning(core::Bytes{key}), {}, {ports::Want::heads, all, all})
+      .value()
+      .rows;
+}
+
 std::set<std::pair<core::Bytes, core::Stamp>> Host::set_aside() {
   std::set<std::pair<core::Bytes, core::Stamp>> all;
   for (const auto& listed : rescued().records) {
     all.insert({core::Bytes{core::key_for_users(listed.key)}, listed.record.head.stamp});
   }
-  const store::MemoryStore store{disk_};
-  constexpr auto most = std::numeric_limits<std::size_t>::max();
-  const auto journal =
-      store.snapshot()->list_kept(ports::KeptList::conflicts, {}, {ports::Want::heads, most, most});
-  for (const auto& [key, loser, winner, found, bytes] : journal.value().records) {
+  const auto lost = journal();
+  for (const auto& [key, loser, winner, found, bytes] : lost.records) {
     // It has lost to no other write.
     if (winner.head == loser.head) all.insert({key, loser.head.stamp});
   }

@@ -19,6 +19,7 @@
 #include "sim/host_keys.h"
 #include "sim/plan.h"
 #include "sim/timeline.h"
+#include "sim/version_log.h"
 #include "support/memory_store.h"
 #include "transport/sealed_channels.h"
 
@@ -47,6 +48,8 @@ class Surroundings {
   virtual void on_batch(std::size_t host, const ports::Batch& changes) = 0;
   virtual void on_synced(std::size_t host) = 0;
   virtual void on_event(std::size_t host, const node::Event& event) = 0;
+  // The node has taken this snapshot to read its history.
+  virtual void on_past(std::size_t, const node::ListPast::Question&, const ports::Snapshot&) {}
 };
 
 // What the two ends of a TLS connection agree on, and nobody else knows.
@@ -77,6 +80,7 @@ class Host {
   struct Image {
     std::unique_ptr<store::Disk> disk;
     HostKeys::Files keys;
+    VersionLog versions{};
   };
   Image image() const;
   // Replaces the data directory by a copy of `image`; null: by an empty one, which gives the host a
@@ -165,6 +169,14 @@ class Host {
   // The directory and the orders.
   ports::Listing derived();
   ports::KeptListing rescued();
+  ports::KeptListing journal();
+  bool has_history() const {
+    return knobs_.history.is_on && knobs_.history.host_without != index();
+  }
+  ports::HistoryUsage history_usage();
+  void set_history_bytes_max(std::uint64_t bytes);
+  std::vector<ports::Row> rows_of(core::BytesView key);
+  const VersionLog& versions() const { return versions_; }
   // By the key that users know: what is on the rescue list, and siblings that were set aside.
   std::set<std::pair<core::Bytes, core::Stamp>> set_aside();
   bool rot(core::BytesView key) { return disk_.corrupt(key); }
@@ -202,6 +214,8 @@ class Host {
   template <typename Listing>
     requires requires(const Listing& effect, const ports::Snapshot& from) { effect.read(from); }
   void perform(Listing&& effect) {
+    if constexpr (std::is_same_v<Listing, node::ListPast>)
+      around_.on_past(index(), *effect.question, *process_->store.snapshot());
     on_worker([this, snapshot = process_->store.snapshot(), effect = std::move(effect)]() mutable {
       auto found = effect.read(*snapshot);
       deliver(replica::answer_to(std::move(effect), std::move(found)).value());
@@ -230,6 +244,9 @@ class Host {
   // Runs `job` after a random delay, unless the process has ended by then.
   void on_worker(Timeline::Action job);
   void write_patiently(node::WriteBatch&& effect);
+  // Call it when the disk has taken the batch.
+  void log_versions(const ports::Batch& changes);
+  void follow_ledger(core::BytesView ledger);
   bool has_room_for(const ports::Batch& changes) const;
   void measure_disk();
   void free_space();
@@ -243,6 +260,7 @@ class Host {
   Surroundings& around_;
   core::Prng prng_;
   store::Disk disk_;
+  VersionLog versions_;
   std::int64_t skew_ms_;
   bool is_slow_ = false;
   std::uint64_t lives_ = 0;  // Number of starts.

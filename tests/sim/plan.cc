@@ -65,6 +65,17 @@ Knobs calm_knobs(core::Prng& prng) {
   return knobs;
 }
 
+HistoryKnobs history_knobs(core::Prng prng, std::size_t hosts) {
+  HistoryKnobs knobs{.is_on = true};
+  if (prng.chance(1, 6)) knobs.host_without = prng.below(hosts);
+  if (prng.chance(1, 4)) knobs.busy_rows = 10 + prng.below(100);
+  if (prng.chance(1, 5)) knobs.bytes_max = std::uint64_t{64} * 1024 << prng.below(4);
+  if (prng.chance(1, 2)) knobs.points = 1 + prng.below(3);
+  // The clocks of Host begin 6,400 s before midnight.
+  if (prng.chance(1, 2)) knobs.later_ms = (prng.chance(1, 2) ? 6'400'000 : 2'800'000) - 15'000;
+  return knobs;
+}
+
 Knobs wild_knobs(core::Prng& prng) {
   auto knobs = calm_knobs(prng);
   knobs.loss_per_1000 = often_zero(prng, 300);
@@ -433,6 +444,8 @@ Plan make_plan(const PlanOptions& options) {
   const bool rots = std::ranges::contains(plan.faults, FaultKind::rot, &Fault::kind);
   if (!rots && prng.chance(2, 3)) plan.knobs.recent_records_bytes = 4 * 1024 << prng.below(6);
   if (options.is_steady) add_steady_writes(core::Prng{options.seed}.fork("steady"), plan);
+  if (options.has_history)
+    plan.knobs.history = history_knobs(core::Prng{options.seed}.fork("history"), plan.hosts);
   return plan;
 }
 
@@ -461,6 +474,12 @@ std::string Plan::text() const {
   if (knobs.typed_think_time != core::Duration{}) {
     text += std::format("  typed keys: one call in {:.0f} ms on each host\n",
                         ms_of(knobs.typed_think_time));
+  }
+  if (const auto& past = knobs.history; past.is_on) {
+    text +=
+        std::format("  history: {} KiB, busy from {} rows, {} restore points{}\n",
+                    past.bytes_max / 1024, past.busy_rows, past.points,
+                    past.host_without ? std::format(", off on host {}", *past.host_without) : "");
   }
   if (steady) {
     text += std::format("  steady writes: host {} overwrites one of {} keys in {:.0f} ms",

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/time.h"
+#include "history/limits.h"
 
 namespace starling::sim {
 
@@ -70,6 +71,15 @@ struct Fault {
   bool swap = false;   // These are the former addresses of each other.
 };
 
+struct HistoryKnobs {
+  bool is_on = false;
+  std::optional<std::size_t> host_without{};
+  std::uint64_t busy_rows = history::limits::busy_rows;
+  std::uint64_t bytes_max = 256 << 20;
+  std::size_t points = 0;
+  std::int64_t later_ms = 0;  // Moves all clocks, so that a full hour or midnight lies in the run.
+};
+
 struct Knobs {
   std::uint64_t loss_per_1000 = 0;  // Of datagrams.
   std::uint64_t duplicates_per_1000 = 0;
@@ -93,6 +103,7 @@ struct Knobs {
   std::uint64_t horizon_step_seconds = 30;
   std::size_t recent_records_bytes = 0;
   core::Duration typed_think_time{};  // Of the clients that use typed keys; zero: there are none.
+  HistoryKnobs history{};
 };
 
 struct PlanOptions {
@@ -103,6 +114,7 @@ struct PlanOptions {
   std::size_t hosts_max = 9;
   bool is_steady = false;
   bool is_star = false;
+  bool has_history = false;  // Its batches shift the timing, so a seed has another run with it.
 };
 
 // Clients go on writing after the faults, and the hosts must make progress meanwhile.

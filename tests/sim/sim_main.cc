@@ -47,6 +47,7 @@ int usage() {
       "                    [--minutes M]: begins no further run after this time\n"
       "                    [--steady]: writers never pause, and progress is judged meanwhile\n"
       "                    [--star]: two offices, and sites of one to three hosts behind routers\n"
+      "                    [--no-history]: hosts keep none, and nothing is undone\n"
       "                    [--show EXEMPTION]: also prints the runs that use it\n"
       "                    [--only TEXT]: only the runs whose plan contains this text\n"
       "       starling_sim --scene NAME [--nodes 10..5120] [--seed N] [--seconds S] [--loss "
@@ -138,7 +139,7 @@ bool play(const starling::sim::Scene& scene, const starling::sim::SceneOptions& 
 }
 
 int main(int count, char** arguments) {
-  starling::sim::PlanOptions options;
+  starling::sim::PlanOptions options{.has_history = true};
   const starling::sim::Scene* scene = nullptr;
   starling::sim::SceneOptions of_scene;
   Series series;
@@ -147,6 +148,10 @@ int main(int count, char** arguments) {
     const std::string_view name = arguments[i];
     if (name == "--verbose") {
       series.has_story = true;
+      continue;
+    }
+    if (name == "--no-history") {
+      options.has_history = false;
       continue;
     }
     if (name == "--star") {

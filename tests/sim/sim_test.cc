@@ -50,6 +50,11 @@ void add(Sum& sum, const Outcome& outcome) {
   all.typed_commands += one.typed_commands;
   all.typed_reads_judged += one.typed_reads_judged;
   all.elements += one.elements;
+  all.cuts_of_writers += one.cuts_of_writers;
+  all.cuts_under_load += one.cuts_under_load;
+  all.cuts_beyond_seconds += one.cuts_beyond_seconds;
+  all.undos_at_once += one.undos_at_once;
+  all.undos_interrupted += one.undos_interrupted;
   sum.calm += outcome.plan.is_calm ? 1 : 0;
   sum.tally += outcome.tally;
 }
@@ -61,7 +66,10 @@ Sum run_seeds(std::uint64_t first, std::uint64_t last, std::size_t hosts, bool i
   const auto work = [&] {
     for (auto seed = next++; seed <= last; seed = next++) {
       const auto outcome =
-          World{make_plan({.seed = seed, .hosts = hosts, .is_steady = is_steady}), false}.run();
+          World{make_plan(
+                    {.seed = seed, .hosts = hosts, .is_steady = is_steady, .has_history = true}),
+                false}
+              .run();
       const std::scoped_lock lock{mutex};
       add(sum, outcome);
     }
@@ -104,6 +112,14 @@ TEST_CASE("140 clusters of four hosts keep all promises and reach every rare pat
   CHECK(sum.stats.elements > 500);
   CHECK(sum.tally.of(Basis::delete_entries) > sum.tally.of(Exemption::false_delete_conflict) + 50);
   CHECK(sum.stats.keys_changed > 100);
+  CHECK(sum.tally.of(Basis::cuts) > 1'000);
+  CHECK(sum.tally.of(Basis::undos) > 80);
+  CHECK(sum.tally.of(Basis::undone_keys) > 1'000);
+  CHECK(sum.stats.cuts_of_writers > 200);
+  CHECK(sum.stats.cuts_under_load > 5);
+  CHECK(sum.stats.cuts_beyond_seconds > 0);
+  CHECK(sum.stats.undos_at_once > 10);
+  CHECK(sum.stats.undos_interrupted > 3);
 }
 
 TEST_CASE("60 clusters of two hosts keep all promises") { expect_all_kept(run_seeds(141, 200, 2)); }
@@ -208,7 +224,7 @@ TEST_CASE("plans draw each size of their range, and naming the drawn size gives 
 
 TEST_CASE("the same seed gives the same trace, and another seed a different one") {
   const auto trace = [](std::uint64_t seed) {
-    return World{make_plan({.seed = seed, .hosts = 4}), false}.run().trace;
+    return World{make_plan({.seed = seed, .hosts = 4, .has_history = true}), false}.run().trace;
   };
   CHECK(trace(7) == trace(7));
   CHECK(trace(7) != trace(8));

@@ -29,8 +29,9 @@ std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uin
 }
 
 std::string Outcome::repeat() const {
-  return std::format("tools/dev sim --seed {} --nodes {}{}{}", plan.seed, plan.hosts,
-                     plan.is_star ? " --star" : "", plan.steady ? " --steady" : "");
+  return std::format("tools/dev sim --seed {} --nodes {}{}{}{}", plan.seed, plan.hosts,
+                     plan.is_star ? " --star" : "", plan.steady ? " --steady" : "",
+                     plan.knobs.history.is_on ? "" : " --no-history");
 }
 
 std::string Outcome::text() const {
@@ -113,6 +114,7 @@ Outcome World::run() {
   keep_rules();
   if (plan_.changes_keys) timeline_.after(keys_last, [this] { change_keys(); });
   follow_advice();
+  if (plan_.knobs.history.is_on) plan_looks_at_past();
   for (const auto& fault : plan_.faults) {
     timeline_.at(began_ + fault.from, [this, &fault] { begin(fault); });
     timeline_.at(began_ + fault.from + fault.lasts, [this, &fault] { end(fault); });
@@ -124,9 +126,11 @@ Outcome World::run() {
   clients_.stop();
   typed_.stop();
   make_room();
-  const bool are_equal = wait_until_equal();
+  outcome_.stats.equal_after = await_equal().value_or(0s);
+  const bool are_equal = outcome_.stats.equal_after > 0s;
   TypedSnapshots early;  // More TTLs run now than in the end.
   if (are_equal) {
+    ask_for_past(past_.below(hosts_.size()));
     early = read_typed_keys();
     check_quiet();
     check_comparison();
@@ -139,6 +143,8 @@ Outcome World::run() {
   audit();
   tell_typed_stories();
   count();
+  is_audited_ = true;
+  if (are_equal && plan_.knobs.history.is_on) check_undo();
   return std::move(outcome_);
 }
 
@@ -176,6 +182,7 @@ void World::start(std::size_t host) {
   hosts_[host]->start();
   check_still_forgotten(host, former_roster);
   hosts_[host]->deliver(node::Combine{conflict_rules()});
+  if (!points_.empty()) hosts_[host]->deliver(node::HistoryRules{points_, {}});
   const auto contents = contents_of(host);
   siblings_.on_start(host, contents);
   conflicts_.on_start(host, contents);
@@ -215,7 +222,7 @@ void World::take_down(std::size_t host, FaultKind how) {
   ++outcome_.stats.crashes;
   stopping_.erase(host);
   doomed_.erase(host);
-  check_counters(host);
+  if (!is_audited_) check_counters(host);
   roster_members_[host].clear();
   const auto status = hosts_[host]->status();
   for (const auto& member : status->members) {
@@ -348,7 +355,7 @@ void World::end(const Fault& fault) {
         if (fault.moves && !hosts_[each]->is_up()) move({each}, false);
         start(each);
       }
-      return;
+      return ask_for_past(host);  // Before an interrupted sweep has ended.
     case FaultKind::clock_step:
       return step_clock(host, -fault.step_ms);
     case FaultKind::slow_disk:

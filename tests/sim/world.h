@@ -7,6 +7,7 @@
 //   healed:  no writes, no faults; all hosts must become equal within a time limit
 //   quiet:   no repair may run any more
 //   audit:   the records on the hosts are checked against the promises
+//   undo:    with history, an operator takes a part of the run back
 
 #include <cstdint>
 #include <deque>
@@ -35,6 +36,8 @@
 #include "wire/hello.h"
 
 namespace starling::sim {
+
+struct UndoOrder;
 
 struct RunStats {
   std::uint64_t acknowledged = 0;
@@ -65,6 +68,11 @@ struct RunStats {
   std::uint64_t keys_changed = 0;
   std::uint64_t deletes_undone = 0;  // By joins.
   std::uint64_t ids_changed = 0;
+  std::uint64_t cuts_of_writers = 0;      // Past cuts that were judged by all versions ever made.
+  std::uint64_t cuts_under_load = 0;      // At a step above a second.
+  std::uint64_t cuts_beyond_seconds = 0;  // Their host had dropped the rows of those seconds.
+  std::uint64_t undos_at_once = 0;
+  std::uint64_t undos_interrupted = 0;
   core::Duration equal_after{};  // Time from the end of the faults.
 };
 
@@ -113,6 +121,8 @@ class World final : private Receiver, private Surroundings {
   void on_batch(std::size_t host, const ports::Batch& changes) override;
   void on_synced(std::size_t host) override;
   void on_event(std::size_t host, const node::Event& event) override;
+  void on_past(std::size_t host, const node::ListPast::Question& question,
+               const ports::Snapshot& store) override;
 
   // What `peer` says of itself on a new connection, as `host` understands it.
   core::Result<wire::Hello> hear_hello(std::size_t host, std::size_t peer);
@@ -198,6 +208,23 @@ class World final : private Receiver, private Surroundings {
   Excuse excuse_for_saturation() const;
   void check_deprived(std::size_t host);
   void damage_withheld(std::size_t to, node::Frame& frame) const;
+  // world_past.cc
+  void plan_looks_at_past();
+  void ask_for_past(std::size_t host);
+  bool knows_all_writes() const;
+  void judge_cut(std::size_t host, const node::ListPast::Question& question,
+                 const ports::Snapshot& store, const Versions& versions);
+  void tell_versions(std::size_t host, core::BytesView key, const Places& places);
+  struct Undo;
+  void check_undo();
+  void choose_selection(Undo& undo);
+  void begin_undo(Undo& undo);
+  void run_undo(Undo& undo, std::size_t host, core::Bytes cursor);
+  void count_meanwhile(std::size_t host, const core::Bytes& key);
+  bool await_undo(Undo& undo);
+  void judge_undo(const Undo& undo, const ports::Listing& held_before,
+                  const ports::Listing& held_after, bool is_repeated);
+  Excuse excuse_for_undo(const Undo& undo, const core::Bytes& key, const UndoOrder& order) const;
   // world.cc
   bool dials(std::size_t host, const membership::Address& address) const;
   void move(const std::vector<std::size_t>& hosts, bool swap);
@@ -217,7 +244,8 @@ class World final : private Receiver, private Surroundings {
   void heal();
   void read_rotten();
 
-  bool wait_until_equal();
+  // Returns how long it took; none: too long.
+  std::optional<core::Duration> await_equal();
   std::optional<std::string> what_differs();
   bool is_equal() { return !what_differs(); }
   bool is_large() const;
@@ -316,6 +344,11 @@ class World final : private Receiver, private Surroundings {
   };
   std::vector<Outsider> outsiders_;
   core::Prng attacks_;
+  core::Prng past_ = prng_.fork("past");
+  std::vector<core::Cut> points_;
+  // By host: as of its last answer.
+  std::map<std::size_t, std::pair<history::Circumstances, history::Reach>> past_of_;
+  bool is_audited_ = false;
   std::deque<core::Bytes> recorded_;  // The newest datagrams, as an attacker saw them.
   std::uint64_t orders_ = 1'000'000;  // Tickets.
   std::map<std::size_t, policy::Corrector> correctors_;  // Of the hosts that run.

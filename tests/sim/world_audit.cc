@@ -64,14 +64,12 @@ core::Hlc World::purgeable_until() {
   return core::Hlc::from_ms(static_cast<std::uint64_t>(hosts_[0]->wall().ms - waited));
 }
 
-bool World::wait_until_equal() {
+std::optional<core::Duration> World::await_equal() {
   const auto healed = timeline_.time();
   while (timeline_.time() < healed + equal_within) {
     timeline_.run_until(timeline_.time() + 100ms);
     look_at_roots();
-    if (!is_equal()) continue;
-    outcome_.stats.equal_after = timeline_.time() - healed;
-    return true;
+    if (is_equal()) return timeline_.time() - healed;
   }
   add({{"convergence", std::format("not equal {} s after healing: {}", seconds_of(equal_within),
                                    what_differs().value_or("just now"))}});
@@ -99,7 +97,7 @@ bool World::wait_until_equal() {
                        rank_text(Rank{record.head}), next));
     }
   }
-  return false;
+  return std::nullopt;
 }
 
 void World::look_at_roots() {

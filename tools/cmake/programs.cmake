@@ -64,7 +64,8 @@ function(simulator name folder)
   list(FILTER sources EXCLUDE REGEX "_(test|main)\\.cc$")
   add_library(starling_world STATIC ${sources})
   # These change most often when a seed is examined.
-  set_source_files_properties(${folder}/exemptions.cc ${folder}/world_excuses.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  set_source_files_properties(${folder}/exemptions.cc ${folder}/world_excuses.cc ${folder}/past_laws.cc ${folder}/world_past.cc
+    PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   target_link_libraries(starling_world PUBLIC starling_testing ${LOWER_LAYERS})
   add_executable(${name} ${folder}/sim_main.cc)
   target_link_libraries(${name} PRIVATE starling_world)

@@ -1,0 +1,107 @@
+// The history in whole clusters: replication does not depend on it, and its checks can fail.
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+
+#include "sim/fleet.h"
+#include "sim/past_laws.h"
+
+namespace starling::sim::past_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+void change_hash(Fleet& fleet, std::size_t host, std::uint64_t dice) {
+  node::LocalCall call;
+  call.reply_to = fleet.reply_to(host);
+  call.is_write = call.may_run_again = true;
+  call.body = [dice](node::RecordAccess& records) -> core::Bytes {
+    const auto key = core::encode_key("hash");
+    const auto name = std::to_string(dice % 3);
+    if (dice == 0) {
+      records.erase(key);
+    } else if (dice < 4) {
+      records.collection(key).add_to_field(name, types::Decimal::from_integer(1));
+    } else {
+      records.collection(key).put(types::Type::hash, {name, std::to_string(dice)});
+    }
+    return {};
+  };
+  fleet.deliver(host, std::move(call));
+}
+
+struct End {
+  std::vector<std::pair<merkle::Summary, core::Hlc>> roots_and_horizons;
+  std::set<std::pair<core::Bytes, core::Stamp>> journal;
+  std::uint64_t history_bytes = 0;
+};
+
+// The batches of the history shift the timing of a run. So the writes come at fixed times, and
+// far enough apart that only the partition decides what their hosts have seen.
+End play(std::uint64_t seed, bool has_history) {
+  Fleet fleet{{.hosts = 4, .seed = seed, .has_history = has_history}};
+  core::Prng prng{seed};
+  fleet.found(fleet.size());
+  for (const std::size_t other_side : {0, 2, 0}) {
+    fleet.split(other_side);
+    fleet.run_for(60s);
+    for (int writes = 0; writes < 60; ++writes) {
+      const auto host = prng.below(fleet.size());
+      const auto dice = prng.below(16);
+      dice < 7    ? change_hash(fleet, host, dice)
+      : dice < 10 ? fleet.erase(host, prng.below(5))
+                  : fleet.write(host, prng.below(5));
+      fleet.run_for(700ms);
+    }
+  }
+  fleet.run_for(5min);
+  End end;
+  for (std::size_t host = 0; host < fleet.size(); ++host) {
+    const auto status = fleet.host(host).status().value();
+    end.roots_and_horizons.emplace_back(status.root.value(), status.horizon);
+    for (const auto& lost : fleet.host(host).journal().records)
+      end.journal.emplace(lost.key, lost.record.head.stamp);
+    end.history_bytes += fleet.host(host).history_usage().bytes;
+  }
+  return end;
+}
+
+TEST_CASE("roots, horizons and journals are the same with and without history") {
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+    CAPTURE(seed);
+    const auto with = play(seed, true);
+    const auto without = play(seed, false);
+    CHECK(with.history_bytes > 0);
+    CHECK(without.history_bytes == 0);
+    CHECK(with.roots_and_horizons.front().second > core::Hlc{});
+    CHECK(with.roots_and_horizons == without.roots_and_horizons);
+    CHECK_FALSE(with.journal.empty());
+    CHECK(with.journal == without.journal);
+  }
+}
+
+TEST_CASE("the judge of an undo accepts one sum: that of the increments which are not selected") {
+  const auto key = core::encode_key("typed-0-0");
+  const auto share_of = [&](core::NodeId member, std::int64_t sum, core::Cut cut) {
+    const core::Stamp first{core::end_of({1}), member};
+    const types::Share share{types::Decimal::from_integer(sum), core::end_of(cut)};
+    return Version{core::encode_share(core::encode_element(key, core::Kind::number, {}),
+                                      {{first.hlc, {}}}, member, 0),
+                   {{.stamp = first, .amended = {share.added_at, member}}, share.encode()}};
+  };
+  const std::array all{share_of({1}, 1, {2}), share_of({1}, 1 + 2, {4}),
+                       share_of({1}, 1 + 2 + 4, {6}), share_of({2}, 8, {4})};
+  Versions versions;
+  for (const auto& one : all) versions.add(one);
+  const auto counter = [](Writes sum) { return KeyView{types::Type::string, {{{}, sum}}}; };
+  CHECK(view_at(key, versions.of(key), core::end_of({5}), 5'000) == counter(1 + 2 + 8));
+  const UndoOrder order{{{3}, {5}, {{1}}}, 3'000, 9'000};
+  for (Writes sum = 0; sum < 32; ++sum) {
+    const auto fault = fault_of_undo(key, versions.of(key), order, counter(15), counter(sum));
+    CHECK(fault.empty() == (sum == 1 + 4 + 8));
+  }
+}
+
+}
+}

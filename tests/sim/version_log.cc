@@ -1,0 +1,123 @@
+#include "sim/version_log.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "merkle/hash.h"
+
+namespace starling::sim {
+namespace {
+
+Writes amount_in_sum(core::Kind kind, types::Decimal sum) {
+  if (kind == core::Kind::scored)
+    return static_cast<Writes>(types::Share{.sum = sum}.gain_of_score());
+  return static_cast<Writes>(sum.bits() / types::Decimal::from_integer(1).bits());
+}
+
+}
+
+Writes amount_of(core::BytesView key, types::Type type, core::BytesView text, double score) {
+  if (!is_typed(key)) return merkle::value_hash(text);
+  if (type == types::Type::set) return 1;
+  if (type == types::Type::zset) return static_cast<Writes>(score);
+  auto amount = ~Writes{0};
+  std::from_chars(text.data(), text.data() + text.size(), amount);
+  return amount;
+}
+
+Version::Version(core::BytesView key, const core::Record& record)
+    : core::Record{record.head, {}, false, record.context}, place{key} {
+  if (!is_typed(key)) amount = head.value_hash;
+  if (!is_typed(key) || record.value.empty()) return;
+  if (!core::is_element(key)) {
+    amount = amount_of(key, types::Type::string, record.value, 0);
+    return;
+  }
+  const auto split = core::split_element(key);
+  const auto parts = types::split_value(split, record.value);
+  generation = parts.generation.id;
+  if (split.is_share) {
+    const auto share = types::Share::decode(parts.payload).value();
+    amount = amount_in_sum(split.kind, share.sum);
+    taken = amount_in_sum(split.kind, share.taken);
+    added_at = share.added_at;
+  } else {
+    amount = amount_of(key, types::type_of(split.kind), parts.payload,
+                       split.kind == core::Kind::scored ? types::decode_score(parts.payload) : 0);
+  }
+}
+
+// A sibling is a write of its key like any other.
+void Versions::add(const Version& version) {
+  const auto base = core::key_for_users(version.place);
+  if (core::space_of(base) >= core::databases) return;
+  auto& known = keys[base][core::is_element(version.place) ? version.place : base];
+  const auto next = std::ranges::lower_bound(known, version.head, {}, &Version::head);
+  if (next == known.end() || (*next)->head != version.head) {
+    known.insert(next, &version);
+  } else if ((*next)->amount == 0) {
+    *next = &version;
+  }
+}
+
+const Places& Versions::of(core::BytesView key) const {
+  static const Places none;
+  const auto found = keys.find(key);
+  return found == keys.end() ? none : found->second;
+}
+
+// A record that arrives and loses is never stored: only its row shows that the node has taken it.
+// Such a row is checked when a cut is compared with the versions of the writers.
+void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes) {
+  for (const auto& change : changes.records) {
+    entries_.push_back({batch, {change.key, change.after}});
+    entries_.back().version.is_own = change.is_ours;
+  }
+  for (const auto& row : changes.rows) {
+    if (row.ending < ports::Ending::trace && row.end > begun_again_at())
+      entries_.push_back({batch, {row.key, row.record}});
+  }
+  for (const auto& [key, head] : changes.removals) {
+    if (head.expiry_ms != 0 && !core::is_share(key) && !core::is_ttl_record(key))
+      expired_.push_back({batch, {key, {head}}});
+  }
+}
+
+void VersionLog::begin_again(std::uint64_t batch, core::Hlc at, const ports::Listing& held) {
+  begins_.push_back({batch, at, entries_.size()});
+  for (const auto& one : held.records) entries_.push_back({batch, {one.key, one.record}});
+}
+
+void VersionLog::on_power_loss(std::uint64_t batches_left) {
+  const auto is_lost = [&](const auto& one) { return one.batch > batches_left; };
+  std::erase_if(entries_, is_lost);
+  std::erase_if(expired_, is_lost);
+  std::erase_if(begins_, is_lost);
+}
+
+void VersionLog::on_copied() {
+  for (auto& one : entries_) one.batch = 0;
+  for (auto& one : expired_) one.batch = 0;
+  for (auto& one : begins_) one.batch = 0;
+}
+
+Versions VersionLog::received() const {
+  Versions versions;
+  for (auto at = begins_.empty() ? 0 : begins_.back().entry; at < entries_.size(); ++at)
+    versions.add(entries_[at].version);
+  return versions;
+}
+
+void VersionLog::add_own(Versions& made) const {
+  for (const auto& [batch, version] : entries_) {
+    if (version.is_own) made.add(version);
+  }
+}
+
+std::set<core::Stamp> VersionLog::expired() const {
+  std::set<core::Stamp> changes;
+  for (const auto& [batch, version] : expired_) changes.insert(version.head.made());
+  return changes;
+}
+
+}
