@@ -1,6 +1,7 @@
 #include "history/item.h"
 
 #include <algorithm>
+#include <map>
 #include <ranges>
 #include <tuple>
 #include <utility>
@@ -29,20 +30,38 @@ std::optional<core::Record> joined_share(const Place& place, const Moment& momen
   return joined;
 }
 
+// The last write of each member. Concurrent writes that never met on this node have made no
+// sibling.
+std::vector<const core::Record*> last_writes(const Item& item, const Moment& moment) {
+  std::map<core::NodeId, const Version*> last;
+  const auto add = [&](const Version& one) {
+    auto& known = last[one.head.stamp.origin];
+    const auto rank = [](const Version& of) {
+      return std::tie(of.head.stamp, of.head.amended, of.source);
+    };
+    if (known == nullptr || rank(one) > rank(*known)) known = &one;
+  };
+  for (const auto& one : item.value.versions) {
+    if (moment.has(one)) add(one);
+  }
+  for (const auto& place : item.siblings) {
+    if (const auto* const one = place.at(moment)) add(*one);
+  }
+  std::vector<const core::Record*> writes;
+  for (const auto* one : last | std::views::values) {
+    if (one->source >= Version::Source::row) writes.push_back(one);
+  }
+  return writes;
+}
+
 // The string without its shares.
 std::optional<core::Record> string_at(const Item& item, const Moment& moment,
                                       const Circumstances& node) {
   const auto* const base = item.value.at(moment);
-  std::vector<const core::Record*> writes;
-  for (const auto& place : item.siblings) {
-    const auto* const one = place.at(moment);
-    if (one != nullptr && one->source >= Version::Source::row) writes.push_back(one);
-  }
-  const auto* const rule =
-      writes.empty() || !node.rules ? nullptr : node.rules->rule_for(item.value.key);
-  if (rule != nullptr) {
-    if (base != nullptr && base->source >= Version::Source::row) writes.push_back(base);
-    return node.rules->read(*rule, core::survivors(writes), moment.wall_ms);
+  if (const auto* const rule = node.rules ? node.rules->rule_for(item.value.key) : nullptr) {
+    const auto writes = core::survivors(last_writes(item, moment));
+    if (writes.size() > 1 || (writes.size() == 1 && writes[0] != base && !item.siblings.empty()))
+      return node.rules->read(*rule, writes, moment.wall_ms);
   }
   if (base == nullptr || !base->has_value() || base->head.is_expired(moment.wall_ms))
     return std::nullopt;

@@ -102,6 +102,8 @@ void GapTracker::on_missed(const core::Stamp& write, core::Hlc replaced_at) {
     if (!writer.doubt.contains(write.hlc)) return;
     writer.hole.add(std::exchange(writer.doubt, {}));
   }
+  // The write may have replaced others from the span just before the hole.
+  if (writer.doubt.contains(writer.hole.after)) writer.hole.add(std::exchange(writer.doubt, {}));
   note(write.origin, {writer.hole.after, std::max(writer.heard, replaced_at)});
 }
 

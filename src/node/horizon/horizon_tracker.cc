@@ -82,6 +82,11 @@ bool HorizonTracker::adopt() {
 }
 
 void HorizonTracker::declare_complete(core::Hlc up_to) {
+  // Writes below the completeness are not looked at for gaps, and these may never have arrived.
+  if (storage_.stability.member_count() > 1) {
+    storage_.records.recorder().note_gap(
+        {{}, {core::cut_of({storage_.stability.completeness().value + 1}), core::cut_of(up_to)}});
+  }
   storage_.stability.declare_complete(up_to);
   told_ = std::max(told_, up_to);
   storage_.records.write_meta(ports::Meta::completeness, core::little_endian(up_to.value));
