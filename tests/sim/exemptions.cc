@@ -125,6 +125,18 @@ constexpr Terms all_terms[] = {
      "know of it."},
     {Exemption::past_not_kept, "past_not_kept", 0.1, Basis::past_keys,
      "keys at a cut for which the node says so", "A value that is not kept is listed as not kept."},
+    {Exemption::unheard_loser, "unheard_loser", 0.5, Basis::past_keys,
+     "keys that are right by the versions of their host, which lacks one that its successor had "
+     "not seen",
+     "A write that has lost to a concurrent one before it could reach this node leaves no gap."},
+    {Exemption::past_of_returned, "past_of_returned", 0.1, Basis::past_keys,
+     "keys of which a host has taken an older record than it had purged",
+     "If a join brings back a value whose delete was purged, the history shows it as never "
+     "deleted."},
+    {Exemption::ttl_by_lead, "ttl_by_lead", 0.3, Basis::past_keys,
+     "keys with a TTL that has ended by the stamp of the cut, but not by that stamp minus the lead",
+     "After clocks were set back, TTLs at past moments are judged with today's lead of the common "
+     "clock."},
     {Exemption::undo_not_kept, "undo_not_kept", 10, Basis::undone_keys,
      "keys of an undo for which the node says so",
      "A value that is not kept is listed as not kept."},

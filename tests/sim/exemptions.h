@@ -56,6 +56,9 @@ enum class Exemption {
   // Expected failures: defects that are not fixed yet.
   conflict_of_copies,
   saturated_host,
+  unheard_loser,
+  past_of_returned,
+  ttl_by_lead,
 };
 
 using Excuse = std::optional<Exemption>;

@@ -72,14 +72,14 @@ void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes) {
   for (const auto& change : changes.records) {
     entries_.push_back({batch, {change.key, change.after}});
     entries_.back().version.is_own = change.is_ours;
+    entries_.back().version.is_new = !change.before;
   }
   for (const auto& row : changes.rows) {
     if (row.ending < ports::Ending::trace && row.end > begun_again_at())
       entries_.push_back({batch, {row.key, row.record}});
   }
   for (const auto& [key, head] : changes.removals) {
-    if (head.expiry_ms != 0 && !core::is_share(key) && !core::is_ttl_record(key))
-      expired_.push_back({batch, {key, {head}}});
+    if (core::purgeable_from(head)) removed_.push_back({batch, {key, {head}}});
   }
 }
 
@@ -91,13 +91,13 @@ void VersionLog::begin_again(std::uint64_t batch, core::Hlc at, const ports::Lis
 void VersionLog::on_power_loss(std::uint64_t batches_left) {
   const auto is_lost = [&](const auto& one) { return one.batch > batches_left; };
   std::erase_if(entries_, is_lost);
-  std::erase_if(expired_, is_lost);
+  std::erase_if(removed_, is_lost);
   std::erase_if(begins_, is_lost);
 }
 
 void VersionLog::on_copied() {
   for (auto& one : entries_) one.batch = 0;
-  for (auto& one : expired_) one.batch = 0;
+  for (auto& one : removed_) one.batch = 0;
   for (auto& one : begins_) one.batch = 0;
 }
 
@@ -116,8 +116,23 @@ void VersionLog::add_own(Versions& made) const {
 
 std::set<core::Stamp> VersionLog::expired() const {
   std::set<core::Stamp> changes;
-  for (const auto& [batch, version] : expired_) changes.insert(version.head.made());
+  for (const auto& [batch, version] : removed_) {
+    if (!version.head.tombstone && !core::is_share(version.place) &&
+        !core::is_ttl_record(version.place))
+      changes.insert(version.head.made());
+  }
   return changes;
+}
+
+bool VersionLog::has_returned(core::BytesView key) const {
+  return std::ranges::any_of(removed_, [&](const Entry& purged) {
+    return core::key_for_users(purged.version.place) == key &&
+           std::ranges::any_of(entries_, [&](const Entry& taken) {
+             return taken.batch > purged.batch && taken.version.is_new &&
+                    core::key_for_users(taken.version.place) == key &&
+                    taken.version.head.stamp.hlc <= core::purgeable_from(purged.version.head);
+           });
+  });
 }
 
 }

@@ -21,6 +21,7 @@ struct Version : core::Record {
   core::Hlc added_at{};
   core::Stamp generation{};  // Of the key.
   bool is_own = false;       // This disk has it from its writer.
+  bool is_new = false;       // Its place was empty.
 };
 
 // The writes in the value of a typed key, or the hash of any other value. A member of a set is 1.
@@ -50,6 +51,8 @@ class VersionLog {
   void add_own(Versions& made) const;
   // The strings and fields that were purged because they had expired.
   std::set<core::Stamp> expired() const;
+  // The disk has taken a record of this key that is older than one which it had purged.
+  bool has_returned(core::BytesView key) const;
 
  private:
   struct Entry {
@@ -63,7 +66,7 @@ class VersionLog {
   };
 
   std::vector<Entry> entries_;
-  std::vector<Entry> expired_;
+  std::vector<Entry> removed_;
   std::vector<Begin> begins_;
 };
 

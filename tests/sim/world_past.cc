@@ -36,6 +36,7 @@ core::Cut some_cut(const Versions& versions, const history::Ledger& ledger, core
 struct CutAnswer {
   std::map<core::Bytes, KeyView, std::less<>> views;
   std::set<core::Bytes, std::less<>> not_kept;
+  std::set<core::Bytes, std::less<>> expired_since;
 };
 
 // None: the node refuses.
@@ -48,6 +49,7 @@ std::optional<CutAnswer> read_cut(const ports::Snapshot& store, Query query,
     for (const auto& part : page.keys) {
       add_answer(answer.views[part.key], part);
       if (part.not_kept > 0) answer.not_kept.insert(part.key);
+      if (part.expired_since > 0) answer.expired_since.insert(part.key);
     }
     query.cursor = std::move(page.cursor);
   } while (!query.cursor.empty());
@@ -75,12 +77,37 @@ bool take_late_increment(KeyView& view) {
   return true;
 }
 
+const std::vector<const Version*>& versions_at(const Places& places, core::BytesView place) {
+  static const std::vector<const Version*> none;
+  const auto found = places.find(core::is_element(place) ? place : core::key_for_users(place));
+  return found == places.end() ? none : found->second;
+}
+
+bool is_among(const Places& places, const Version& one) {
+  return std::ranges::contains(versions_at(places, one.place), one.head, &Version::head);
+}
+
 bool lacks_version(const Places& received, const Places& made) {
-  return has_version(made, [&](const Version& one) {
-    const auto found =
-        received.find(core::is_element(one.place) ? one.place : core::key_for_users(one.place));
-    return found == received.end() ||
-           !std::ranges::contains(found->second, one.head, &Version::head);
+  return has_version(made, [&](const Version& one) { return !is_among(received, one); });
+}
+
+// The host lacks a version, and the first one that it has in its stead says nothing of it.
+bool lacks_loser(const Places& received, const Places& made, core::Hlc up_to) {
+  return has_version(made, [&](const Version& lost) {
+    if (lost.head.made().hlc > up_to || is_among(received, lost)) return false;
+    const auto is_hidden_at = [&](core::BytesView place) {
+      const auto& held = versions_at(received, place);
+      const auto next = std::ranges::upper_bound(held, lost.head, {}, &Version::head);
+      return next != held.end() && (*next)->head.made().origin != lost.head.made().origin &&
+             !core::has_seen(**next, lost.head.made());
+    };
+    return is_hidden_at(lost.place) || is_hidden_at(core::key_for_users(lost.place));
+  });
+}
+
+bool ends_within_lead(const Places& places, core::Hlc cut, std::uint64_t lead_ms) {
+  return has_version(places, [&](const Version& one) {
+    return one.head.is_expired(cut.ms()) && !one.head.is_expired(cut.ms() - lead_ms);
   });
 }
 
@@ -172,15 +199,31 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
   }
   outcome_.tally.add(Basis::cuts, 1);
   outcome_.tally.add(Basis::past_keys, answer->views.size());
-  const auto expired = hosts_[host]->versions().expired();
+  const auto& log = hosts_[host]->versions();
+  const auto expired = log.expired();
   const auto wall_ms = up_to.ms() - node.lead_ms;
   for (const auto& [key, view] : answer->views) {
     const auto& places = versions.of(key);
     const auto wanted = view_at(key, places, up_to, wall_ms);
     if (view == wanted) continue;
-    auto excuse =
-        excuse_if(view == view_at(key, places, up_to, wall_ms, expired), Exemption::expired_past);
-    if (answer->not_kept.contains(key)) excuse = Exemption::past_not_kept;
+    // A number whose value has no past is left out with its increments.
+    const auto follows_from = [&](const Places& known) {
+      const auto left = view_at(key, known, up_to, wall_ms, expired);
+      const auto whole = view_at(key, known, up_to, wall_ms);
+      return view == whole || view == left ||
+             (answer->expired_since.contains(key) && left != whole &&
+              std::ranges::includes(left.values, view.values));
+    };
+    const auto excuse = [&]() -> Excuse {
+      if (answer->not_kept.contains(key)) return Exemption::past_not_kept;
+      if (follows_from(places)) return Exemption::expired_past;
+      if (ends_within_lead(places, up_to, node.lead_ms)) return Exemption::ttl_by_lead;
+      if (may_change_ids() && log.has_returned(key)) return Exemption::past_of_returned;
+      const auto received = log.received();
+      return excuse_if(
+          follows_from(received.of(key)) && lacks_loser(received.of(key), places, up_to),
+          Exemption::unheard_loser);
+    }();
     add({{"a kept cut is exact",
           std::format("host {} reads {} at {} as {}, and not as {}", host, text_of_key(key),
                       up_to.ms(), view_text(key, view), view_text(key, wanted)),
@@ -392,6 +435,12 @@ Excuse World::excuse_for_undo(const Undo& undo, const core::Bytes& key,
     if (std::ranges::any_of(ledger.gaps, ends_later) &&
         (lacks_version(received, places) || lacks_version(places, received)))
       return Exemption::undo_across_gap;
+    if (lacks_loser(received, places, all_versions) || lacks_loser(places, received, all_versions))
+      return Exemption::unheard_loser;
+    if (may_change_ids() && undo.logs[host].has_returned(key)) return Exemption::past_of_returned;
+    if (ends_within_lead(places, core::end_of(order.selection.since),
+                         past_of_.at(host).first.lead_ms))
+      return Exemption::ttl_by_lead;
   }
   return excuse_if(has_brief_write(places, order), Exemption::undo_of_brief_write);
 }
