@@ -20,7 +20,7 @@ import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
-from cluster import Cluster, wait_until  # noqa: E402
+from cluster import TOP, Cluster, wait_until  # noqa: E402
 from resp import Connection, ReplyError  # noqa: E402
 from timing import stretched, timed  # noqa: E402
 
@@ -201,7 +201,7 @@ def refusals():
                 text = run(node, line, 2)
                 contains(text, why, "try: ")
                 if re.search("^try: starling.* (history|max-ttl)", text, re.MULTILINE):
-                    follow(node, text, "try")
+                    shell(node, f"STARLING_ADDR={node.socket_path} {printed(text, 'try')[0]}")
             contains(run(node, f"undo k --since {since} --by 0123456789abcdef --dry-run"), "0 keys")
             run(node, "freeze")
             follow(node, run(node, f"undo k --since {since} --yes", 2), "try")
@@ -216,16 +216,20 @@ def refusals():
             contains(follow(node, refused, "or", 1), "not kept: new")
             run(node, "undo --all --since 1h --partial --yes", 1)
             equal(node.redis("GET", "new"), b"v")
-            contains(follow(node, run(node, "history --prefix none:")), "no changes")
-        with checks.case("an undo that a full disk has stopped goes on"):
-            filler, disk = cluster.folder / "filler", os.statvfs(cluster.folder)
-            subprocess.run(["fallocate", "-l", str(disk.f_bavail * disk.f_frsize - (4 << 20)), filler], check=True)
-            wait_until(lambda: node.status()["refuses_writes"], 30, "a full disk")
-            stopped = run(node, f"undo k --since {since} --partial --yes", 2)
-            filler.unlink()
-            contains(stopped, "not complete", "full")
-            wait_until(lambda: not node.status()["refuses_writes"], 30, "room on the disk")
-            follow(node, stopped, "try", 1)
+            contains(follow(node, run(node, f"history --prefix k --since {moment(node)}")), "undo --prefix k ")
+        with checks.case("an undo that a rule has stopped goes on"):
+            rules = cluster.folder / "rules.toml"
+            rules.write_text('id = "ROOM"\nversion = 1\nthreshold = 1.0\n[check.disk]\nmin = "50%"\ncorrect = "refuse-writes"\n')
+            run(node, f"spec apply {rules} --yes")
+            send(node, ["DEL k"])
+            wait_until(lambda: node.cli("health", "--spec").returncode == 0, 30, "the rule is followed")
+            subprocess.run(["fallocate", "-l", "135M", cluster.folder / "filler"], check=True)
+            wait_until(lambda: node.status()["refuses_writes"], 60, "a refusal of writes")
+            stopped = run(node, f"undo k --since {since} --yes", 2)
+            contains(stopped, "not complete", "rules of the fleet")
+            run(node, "spec remove ROOM --yes")
+            wait_until(lambda: not node.status()["refuses_writes"], 30, "the end of the rule")
+            follow(node, stopped, "try")
             equal(node.redis("GET", "k"), b"v")
         with checks.case("without a history, the commands name the setting"):
             restart(node, history="0")
@@ -325,6 +329,12 @@ def five():
             equal(e.redis("GET", "price"), b"2")
             run(a, line + " --yes")
             equal(a.redis("GET", "price"), b"1")
+        with checks.case("a name that two members have is refused, and their ids work"):
+            restart(e, name=d.name)
+            line = f"history --by {d.name}"
+            wait_until(lambda: e.cli(*line.split()).returncode == 2, 60, "two members with one name")
+            for choice in printed(run(e, line, 2), "try")[0].split(" or "):
+                run(e, f"history {choice}")
 
 
 def large(count, fill, mistake, scope, size, read):
@@ -378,6 +388,13 @@ parser.add_argument("--keys", type=int)
 parser.add_argument("--verbose", action="store_true", help="print each command with its output")
 options = parser.parse_args()
 parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, refusals, three, five))}
+if not options.parts and not options.large:
+    # These mostly wait for the next second, so they run at once, each in its own network namespace.
+    isolated = [sys.executable, TOP / "tools/harness/isolate.py", "--", sys.executable, *sys.argv]
+    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in ("alone", "refusals", "five")]:
+        with checks.case(f"part {name}"):
+            equal(child.wait(), 0)
+    options.parts = ["three"]
 for name in options.parts or parts:
     parts[name]()
 checks.end()

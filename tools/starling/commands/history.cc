@@ -115,7 +115,7 @@ class HistoryView {
           key,
           {name_cell((space.empty() ? "" : space + " ") + key_field(key).value_or("")),
            escaped(outcome), has_elements ? "a " + type : preview_text(part(key, "wanted")),
-           is_there && !key.contains("present") ? "elements" : preview_text(part(key, "present"))});
+           is_there && !key.contains("present") ? "exists" : preview_text(part(key, "present"))});
     });
     if (!done) return std::unexpected(done.error());
     finish({"KEY", "CHANGE", "WITHOUT IT", "NOW"});
@@ -138,8 +138,10 @@ class HistoryView {
     for (const auto& burst : bursts) add_burst(burst);
     finish({"FROM (UTC)", "TO", "BY", "PATTERN", "WRITTEN", "DELETED", "TTL CUT", "KEYS"});
     if (bursts.empty() || bursts.front().is_steady) {
-      output_.next(past_.program(selection_.scope.database) +
-                   " history --since 30d   # looks further back");
+      auto further = past_.program(selection_.scope.database) + " history --since 30d";
+      for (const auto& prefix : selection_.scope.prefixes)
+        further += " --prefix " + shell_word(prefix);
+      if (selection_.since_ms > number_field(past_.reach(), "days_ms")) output_.next(further);
       return Exit::yes;
     }
     // FLUSHALL leaves a burst in each database.

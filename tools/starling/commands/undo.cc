@@ -170,6 +170,13 @@ class UndoRun {
     if (at == other.until_ms) other.until_ms = later != 0 ? later : earlier;
     refused.remedy = command_for(selection_) +
                      " --partial --dry-run   # restores what is kept, and deletes nothing";
+    if (text_field(obstacle, "kind") == "gap") {
+      // A period that includes the whole gap would also undo the right writes in it.
+      refused.remedy =
+          "the same command on the member that made the mistake, with --by and its name\n or: " +
+          refused.remedy;
+      return refused;
+    }
     const bool is_bound = at == selection_.since_ms || at == selection_.until_ms;
     if (is_bound && other.since_ms != 0 && other.since_ms < other.until_ms)
       refused.remedy = command_for(other) + " --dry-run\n or: " + refused.remedy;
