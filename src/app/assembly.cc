@@ -554,7 +554,9 @@ void Assembly::Inside::make_node() {
   rules = std::make_unique<FleetPolicy>(
       *workers, *store, version,
       FleetPolicy::Callbacks{[this](node::Event event) { driver->deliver(std::move(event)); },
-                             secure_peers->credentials().key});
+                             secure_peers->credentials().key,
+                             [this](const core::Notice& what) { notice(what); },
+                             [this] { return store->drop_history_and_journal(); }});
   monitor.show_rules(rules->enforcer());
 }
 

@@ -9,8 +9,10 @@
 #include "core/key.h"
 #include "core/little_endian.h"
 #include "core/range.h"
+#include "history/limits.h"
 #include "identity/signed_text.h"
 #include "views/combine.h"
+#include "views/findings.h"
 #include "views/precedent_json.h"
 #include "views/rules_json.h"
 
@@ -75,10 +77,18 @@ void add(policy::Documents& documents, core::BytesView key, const core::Record& 
     if (auto decision = views::parse_decision(record.value)) {
       documents.decisions.push_back(*std::move(decision));
     }
+  } else if (parts.size() == 2 && parts[0] == "point") {
+    auto point = policy::decode_point(record.value);
+    if (point && point->name == parts[1]) documents.points.push_back(*std::move(point));
+  } else if (parts.size() == 2 && parts[0] == "erase") {
+    documents.erasures.push_back({{record.value, record.head.stamp.hlc}, record.head.expiry_ms});
+  } else if (parts.size() == 2 && parts[0] == "erased") {
+    documents.erased[node_of(parts[1])] = {core::from_hex(record.value).value_or(0)};
   }
 }
 
-constexpr const char* kinds[] = {"spec/", "state/", "trial/", "answer/", "precedent/", "verdict/"};
+constexpr const char* kinds[] = {"spec/",    "state/", "trial/", "answer/", "precedent/",
+                                 "verdict/", "point/", "erase/", "erased/"};
 
 // At most documents_max of each kind, so that none can crowd out another.
 void read_kind(policy::Documents& documents, const ports::Store& store, const char* kind,
@@ -95,6 +105,13 @@ void read_kind(policy::Documents& documents, const ports::Store& store, const ch
 }
 
 void erase_record(node::RecordAccess& records, const core::Bytes& key) { records.erase(key); }
+
+// Passes a failure on, and answers a success with `text`.
+FleetPolicy::Answered on_success(std::string text, FleetPolicy::Answered answered) {
+  return [text = std::move(text), answered = std::move(answered)](node::AdminResult said) {
+    answered(said.is_done ? node::AdminResult{true, text} : std::move(said));
+  };
+}
 
 // Members that add the same precedent before they hear of each other choose the same id.
 std::string free_id_for(policy::Precedent precedent, const policy::Precedents& known) {
@@ -122,7 +139,10 @@ FleetPolicy::FleetPolicy(net::WorkerPool& workers, const ports::Store& store, st
       callbacks_{std::move(callbacks)} {}
 
 void FleetPolicy::begin(core::Now now) {
-  read_kind(documents_, store_, "precedent/", static_cast<std::uint64_t>(now.wall.ms));
+  for (const auto* kind : {"precedent/", "point/", "erase/", "erased/"}) {
+    read_kind(documents_, store_, kind, static_cast<std::uint64_t>(now.wall.ms));
+  }
+  follow_history_rules();
   follow_precedents(now);
 }
 
@@ -138,6 +158,8 @@ void FleetPolicy::on_time(const views::Measurements& measured, core::Now now) {
   if (next_end_ms_ && static_cast<std::uint64_t>(now.wall.ms) >= *next_end_ms_) {
     follow_precedents(now);
   }
+  watch_history_rules(status.history);
+  drop_erased_files();
   auto facts = facts_of(measured, now);
   if (corrector_.on_time(facts, now.instant) && !documents_.specifications.empty()) publish(now);
   answer_trials(facts, now);
@@ -166,6 +188,7 @@ void FleetPolicy::read() {
         documents_ = std::move(*documents);
         corrector_.set_documents(documents_, self_);
         follow_precedents(now_);
+        follow_history_rules();
         for (const auto& go_on : waiting) go_on();
       });
   if (is_reading_) after_reading_.clear();
@@ -243,6 +266,9 @@ void FleetPolicy::carry_out(policy::Action action, const std::string& text, core
   };
   if (action == Action::remove) return erase(text, std::move(answered));
   if (action == Action::revoke) return revoke(text, now, std::move(answered));
+  if (action == Action::add_point) return add_point(text, std::move(answered));
+  if (action == Action::remove_point) return remove_point(text, std::move(answered));
+  if (action == Action::erase_past) return erase_past(text, now, std::move(answered));
   if (action == Action::decide) {
     return put(policy::key_of_decision(fresh_id()), text, expiry(now.wall, decision_ms),
                std::move(answered));
@@ -265,9 +291,7 @@ void FleetPolicy::carry_out(policy::Action action, const std::string& text, core
     write({policy::key_of_precedent(*ended)}, erase_record, false, [](const node::AdminResult&) {});
   }
   const auto id = free_id_for(*precedent, documents_.precedents);
-  approve(*precedent, id, 0, [answered = std::move(answered), id](node::AdminResult said) mutable {
-    answered(said.is_done ? node::AdminResult{true, id} : std::move(said));
-  });
+  approve(*precedent, id, 0, on_success(id, std::move(answered)));
 }
 
 void FleetPolicy::approve(const policy::Precedent& precedent, const std::string& id,
@@ -287,10 +311,7 @@ void FleetPolicy::revoke(const std::string& id, core::Now now, Answered answered
   auto precedent = known->second;
   precedent.revoked_ms = static_cast<std::uint64_t>(now.wall.ms);
   approve(precedent, id, expiry(now.wall, ended_ms),
-          [answered = std::move(answered), id](node::AdminResult said) mutable {
-            answered(said.is_done ? node::AdminResult{true, "precedent " + id + " has ended"}
-                                  : std::move(said));
-          });
+          on_success("precedent " + id + " has ended", std::move(answered)));
 }
 
 void FleetPolicy::follow_precedents(core::Now now) {
@@ -327,11 +348,7 @@ void FleetPolicy::specify(policy::Action action, const std::string& text, core::
   if (action == Action::apply) {
     const auto named = parsed->id + " version " + std::to_string(parsed->version);
     return put(policy::key_of_document(parsed->id, parsed->version), *std::move(document), 0,
-               [answered = std::move(answered), named](node::AdminResult said) mutable {
-                 answered(said.is_done
-                              ? node::AdminResult{true, named + " is on its way to all members"}
-                              : std::move(said));
-               });
+               on_success(named + " is on its way to all members", std::move(answered)));
   }
   const auto hash = core::to_hex(core::from_little_endian(identity::sha256(text).substr(0, 8))) +
                     core::to_text(self_);
@@ -350,11 +367,105 @@ void FleetPolicy::erase(const std::string& id, Answered answered) {
     keys.push_back(policy::key_of_document(id, version));
   }
   write(std::move(keys), erase_record, false,
-        [answered = std::move(answered), id](node::AdminResult said) mutable {
-          answered(said.is_done
-                       ? node::AdminResult{true, id + " is removed; no member follows it any more"}
-                       : std::move(said));
-        });
+        on_success(id + " is removed; no member follows it any more", std::move(answered)));
+}
+
+// ---- restore points and erasures ---------------------------------------------------------------
+
+void FleetPolicy::add_point(const std::string& text, Answered answered) {
+  const auto point = policy::decode_point(text);
+  if (!point) return answered({false, "this is no restore point"});
+  const auto& name = point->name;
+  if (std::ranges::contains(documents_.points, name, &policy::RestorePoint::name)) {
+    return answered(
+        {false, "the restore point " + name +
+                    " exists already: choose another name, or type starling points remove " +
+                    name});
+  }
+  if (documents_.points.size() >= policy::points_max) {
+    return answered(
+        {false, "there are " + std::to_string(policy::points_max) +
+                    " restore points, which is the limit: type starling points remove NAME"});
+  }
+  put(policy::key_of_point(name), text, point->ends_ms,
+      on_success("the restore point " + name + " is added", std::move(answered)));
+}
+
+void FleetPolicy::remove_point(const std::string& name, Answered answered) {
+  if (!std::ranges::contains(documents_.points, name, &policy::RestorePoint::name)) {
+    return answered({false, "there is no restore point " + name + ": see starling points"});
+  }
+  write({policy::key_of_point(name)}, erase_record, false,
+        on_success("the restore point " + name + " is removed", std::move(answered)));
+}
+
+// A second erasure of one prefix replaces the first.
+void FleetPolicy::erase_past(const core::Bytes& prefix, core::Now now, Answered answered) {
+  const auto& erasures = documents_.erasures;
+  if (!prefix.empty() && erasures.size() >= policy::erasures_max &&
+      !std::ranges::contains(erasures, prefix, &policy::Erasure::prefix)) {
+    return answered({false, std::to_string(policy::erasures_max) +
+                                " prefixes were erased within 30 days, which is the limit: wait, "
+                                "or type starling history erase --everything"});
+  }
+  const auto id = core::to_hex(core::from_little_endian(identity::sha256(prefix).substr(0, 8)));
+  put(policy::key_of_erasure(id), prefix, expiry(now.wall, history::limits::age_seconds_max * 1000),
+      on_success(id, std::move(answered)));
+}
+
+void FleetPolicy::follow_history_rules() {
+  node::HistoryRules rules{{}, {documents_.erasures.begin(), documents_.erasures.end()}};
+  for (const auto& point : documents_.points) rules.points.push_back(point.cut);
+  callbacks_.submit(std::move(rules));
+}
+
+void FleetPolicy::watch_history_rules(const node::HistoryStatus& status) {
+  const auto has_ended = [this](const auto& one) {
+    return one.ends_ms <= core::hlc_of(now_.wall).ms();
+  };
+  if (std::erase_if(documents_.points, has_ended) + std::erase_if(documents_.erasures, has_ended) >
+      0)
+    follow_history_rules();
+  const auto known = std::exchange(lost_points_, views::lost_points(status));
+  for (const auto& point : documents_.points) {
+    if (!std::ranges::contains(lost_points_, point.cut) || std::ranges::contains(known, point.cut))
+      continue;
+    callbacks_.notice(
+        {core::Severity::alarm, "history",
+         "the history of this node no longer reaches back to the restore point " + point.name});
+  }
+}
+
+// The note that it is done outlives a restart, so the files are dropped only once.
+void FleetPolicy::drop_erased_files() {
+  const auto all = std::ranges::find(documents_.erasures, "", &policy::Erasure::prefix);
+  if (is_dropping_ || all == documents_.erasures.end() || documents_.erased[self_] >= all->at)
+    return;
+  if (dropped_for_ == all->at) {
+    is_dropping_ = true;
+    return put(policy::key_of_erased(self_), core::to_hex(all->at.value), all->ends_ms,
+               [this, at = all->at](const node::AdminResult& said) {
+                 is_dropping_ = false;
+                 if (!said.is_done) return;
+                 documents_.erased[self_] = at;
+                 callbacks_.notice(
+                     {core::Severity::info, "history",
+                      "dropped the history and the conflict journal, as an operator has ordered"});
+               });
+  }
+  auto result = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
+  is_dropping_ = workers_.submit(
+      [drop = callbacks_.drop_past, result] { *result = drop(); },
+      [this, result, at = all->at] {
+        if (!*result) {
+          return callbacks_.notice(
+              {core::Severity::alarm, "history",
+               "cannot drop the erased files before the next start: " + result->error().detail});
+        }
+        is_dropping_ = false;
+        dropped_for_ = at;
+        drop_erased_files();
+      });
 }
 
 // ---- trials -------------------------------------------------------------------------------------

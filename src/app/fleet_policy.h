@@ -1,7 +1,7 @@
 #pragma once
 // Keeps this node within the specifications of the fleet: reads the documents when they change, and
 // lets policy::Corrector judge and correct the node. Publishes the node's compliance, and answers
-// the trials of others.
+// the trials of others. Gives the node the restore points and erasures.
 
 #include <cstdint>
 #include <functional>
@@ -26,12 +26,16 @@ class FleetPolicy {
   struct Callbacks {
     std::function<void(node::Event)> submit;
     const identity::NodeKey& key;
+    std::function<void(const core::Notice&)> notice;
+    // Blocks, on a worker: drops the files of history and conflict journal.
+    std::function<core::Result<void>()> drop_past;
   };
   // All references outlive this. `program`: the version of this program.
   FleetPolicy(net::WorkerPool& workers, const ports::Store& store, std::string program,
               Callbacks callbacks);
 
-  // Call it before clients are served, so that even the first read follows the conflict rules.
+  // Call it before clients are served, so that even the first read follows the conflict rules and
+  // erasures.
   void begin(core::Now now);
   // About once a second.
   void on_time(const views::Measurements& measured, core::Now now);
@@ -62,6 +66,12 @@ class FleetPolicy {
                Answered answered);
   void revoke(const std::string& id, core::Now now, Answered answered);
   void follow_precedents(core::Now now);
+  void add_point(const std::string& text, Answered answered);
+  void remove_point(const std::string& name, Answered answered);
+  void erase_past(const core::Bytes& prefix, core::Now now, Answered answered);
+  void follow_history_rules();
+  void watch_history_rules(const node::HistoryStatus& status);
+  void drop_erased_files();
   void write(std::vector<std::string> keys,
              std::move_only_function<void(node::RecordAccess&, const core::Bytes& key)> change,
              bool needs_room, Answered done);
@@ -87,6 +97,9 @@ class FleetPolicy {
   core::Instant published_at_{};
   std::vector<Trial> trials_;  // Asked for here, waiting for the members.
   std::uint64_t approvals_ = 0;
+  std::vector<core::Cut> lost_points_;  // Their alarm was raised.
+  core::Hlc dropped_for_;  // The last erasure for which this process has dropped the files.
+  bool is_dropping_ = false;
 };
 
 }

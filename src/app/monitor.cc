@@ -46,7 +46,8 @@ void Monitor::on_time(const views::Measurements& measured, core::Now now) {
   if (!looked_at_ || now.instant - *looked_at_ > attention || !status.is_ready) return;
   if (!comparison_ && now.instant >= next_comparison_at_) compare_next(status, now);
   const auto conflicts = status.counters.conflicts;
-  if (!has_listed_ || conflicts != conflicts_listed_) {
+  // An erasure may have hidden those that are shown.
+  if (!has_listed_ || conflicts != conflicts_listed_ || !sights_.conflicts.empty()) {
     has_listed_ = true;
     conflicts_listed_ = conflicts;
     const auto show = [this](node::LocalReply reply) {

@@ -21,6 +21,34 @@ std::string key_of_answer(const std::string& hash, core::NodeId node) {
 std::string key_of_precedent(const std::string& id) { return "precedent/" + id; }
 std::string key_of_decision(const std::string& id) { return "verdict/" + id; }
 
+std::string key_of_point(const std::string& name) { return "point/" + name; }
+std::string key_of_erasure(const std::string& id) { return "erase/" + id; }
+std::string key_of_erased(core::NodeId node) { return "erased/" + core::to_text(node); }
+
+bool is_point_name(core::BytesView name) {
+  const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
+  return !name.empty() && name.size() <= 64 && is_letter(name.front()) &&
+         std::ranges::all_of(name, [&](char c) {
+           return is_letter(c) || core::BytesView{"0123456789.-_"}.contains(c);
+         });
+}
+
+core::Bytes encode(const RestorePoint& point) {
+  return point.name + " " + core::to_hex(point.cut.second) + " " + core::to_hex(point.ends_ms);
+}
+
+// A later version may add words.
+std::optional<RestorePoint> decode_point(core::BytesView bytes) {
+  const auto words = core::split(bytes, ' ');
+  if (words.size() < 3 || !is_point_name(words[0])) return std::nullopt;
+  const auto second = core::from_hex(words[1]);
+  const auto ends_ms = core::from_hex(words[2]);
+  if (!second || !ends_ms || *second >= history::Ledger::never.second ||
+      *ends_ms > core::Hlc::ms_max)
+    return std::nullopt;
+  return RestorePoint{std::string{words[0]}, {*second}, *ends_ms};
+}
+
 TrialResult answer_of(const Compliance& compliance, bool is_followed) {
   TrialResult answer{.score = compliance.score.value_or(0),
                      .is_known = compliance.score.has_value(),

@@ -12,6 +12,9 @@
 //   life/ok/DATABASE/SECONDS/NUMBER/NODE       a member no longer purges by that limit
 //   life/end/DATABASE/SECONDS/NUMBER/READING   later writes are free of that limit
 //   verdict/ID            how an operator has decided a conflict; expires after half a year
+//   point/NAME            a restore point; expires at its end
+//   erase/ID              an erasure: its prefix, up to the record's stamp; expires after 30 days
+//   erased/NODE           the last erasure of all keys for which a member has dropped its files
 
 #include <cstdint>
 #include <map>
@@ -21,6 +24,7 @@
 #include "core/bytes.h"
 #include "core/ids.h"
 #include "core/stamp.h"
+#include "history/query.h"
 #include "policy/member_report.h"
 #include "policy/precedent.h"
 #include "policy/specification.h"
@@ -40,6 +44,26 @@ struct TrialResult {
   std::vector<std::string> failing;  // "clock: 400 ms to edge-d; at most 250 ms"
 };
 
+// A second that the history of every member keeps.
+struct RestorePoint {
+  std::string name;
+  core::Cut cut;
+  std::uint64_t ends_ms = 0;
+};
+
+struct Erasure : history::Erasure {
+  std::uint64_t ends_ms = 0;
+};
+
+// Each point makes every changed record leave another row.
+inline constexpr std::size_t points_max = 16;
+// Time for the document to reach all members.
+inline constexpr std::uint64_t point_ahead_seconds = 5;
+inline constexpr std::uint64_t point_seconds_default = 7 * 86'400;
+// Each page of the history copies the erasures, and compares each key with all of them.
+inline constexpr std::size_t erasures_max = 1024;
+inline constexpr std::size_t erased_prefix_bytes_max = 1024;
+
 struct Documents {
   std::map<std::string, std::map<std::uint64_t, Document>> specifications;  // By id and version.
   std::map<core::NodeId, MemberReport> members;
@@ -47,16 +71,22 @@ struct Documents {
   std::map<std::string, std::map<core::NodeId, TrialResult>> answers;
   Precedents precedents;
   std::vector<Decision> decisions;
+  std::vector<RestorePoint> points{};  // By name.
+  std::vector<Erasure> erasures{};
+  std::map<core::NodeId, core::Hlc> erased{};
 };
 
 // An operator's action on the documents.
 enum class Action : std::uint8_t {
-  test,     // Try a specification on all members.
-  apply,    // Let all members follow it.
-  remove,   // Remove the specification with this id.
-  approve,  // Adopt a precedent.
-  revoke,   // End the precedent with this id.
-  decide,   // Note how a conflict was decided.
+  test,          // Try a specification on all members.
+  apply,         // Let all members follow it.
+  remove,        // Remove the specification with this id.
+  approve,       // Adopt a precedent.
+  revoke,        // End the precedent with this id.
+  decide,        // Note how a conflict was decided.
+  add_point,     // Add this encoded restore point.
+  remove_point,  // Remove the restore point with this name.
+  erase_past,    // Erase the past under this prefix of encoded keys.
 };
 
 std::string key_of_document(const std::string& id, std::uint64_t version);
@@ -65,6 +95,14 @@ std::string key_of_trial(const std::string& hash);
 std::string key_of_answer(const std::string& hash, core::NodeId node);
 std::string key_of_precedent(const std::string& id);
 std::string key_of_decision(const std::string& id);
+std::string key_of_point(const std::string& name);
+std::string key_of_erasure(const std::string& id);
+std::string key_of_erased(core::NodeId node);
+
+// Such a name cannot be mistaken for a time.
+bool is_point_name(core::BytesView name);
+core::Bytes encode(const RestorePoint& point);
+std::optional<RestorePoint> decode_point(core::BytesView bytes);
 
 core::Bytes encode(const TrialResult& answer);
 TrialResult decode_answer(core::BytesView bytes);

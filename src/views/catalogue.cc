@@ -7,6 +7,8 @@
 #include <numeric>
 #include <type_traits>
 
+#include "views/findings.h"
+
 namespace starling::views {
 namespace {
 
@@ -54,6 +56,21 @@ Number in_databases(const Measurements& from) {
 template <MemberState state>
 Number members(const Measurements& from) {
   return number(std::ranges::count(from.node.members, state, &node::MemberStatus::state));
+}
+
+template <auto member>
+Number of_history(const Measurements& from) {
+  return number(from.node.history.*member);
+}
+template <ports::Family family>
+Number history_reach(const Measurements& from) {
+  const auto& kept = from.node.history;
+  const auto now = from.node.hlc.ms() / 1000;
+  return number(kept.is_on ? now - std::min(now, kept.reach[std::to_underlying(family)].second)
+                           : 0);
+}
+Number points_lost(const Measurements& from) {
+  return number(lost_points(from.node.history).size());
 }
 
 Number linked(const Measurements& from) {
@@ -155,6 +172,27 @@ constexpr Metric rows[] = {
     gauge("rescued_records", Unit::count,
           "Records on the rescue list, which wait for an operator's decision.",
           status<&Status::rescued_records>),
+
+    // The history.
+    gauge("history_on", Unit::flag, "Whether this node keeps replaced values.",
+          of_history<&node::HistoryStatus::is_on>),
+    gauge("history_reach", Unit::duration, "How far back the history reaches to the second.",
+          history_reach<ports::Family::seconds>),
+    gauge("history_hourly_reach", Unit::duration, "How far back the history has every full hour.",
+          history_reach<ports::Family::hours>),
+    gauge("history_daily_reach", Unit::duration,
+          "How far back the history has every midnight (UTC) and restore point.",
+          history_reach<ports::Family::days>),
+    gauge("history_step", Unit::duration,
+          "Time between the moments that the history keeps now. It grows under load.",
+          of_history<&node::HistoryStatus::step_seconds>),
+    gauge("history_bytes", Unit::bytes, "Size of the history on the disk.",
+          of_history<&node::HistoryStatus::bytes>),
+    gauge("history_gaps", Unit::count,
+          "Periods in which this node did not receive every write of another member.",
+          of_history<&node::HistoryStatus::gaps>),
+    gauge("restore_points_lost", Unit::count,
+          "Restore points that have fallen out of the history of this node.", points_lost),
 
     // What waits.
     gauge("settling_bytes", Unit::bytes, {"queue_bytes", "queue=settling"},

@@ -487,6 +487,15 @@ std::string advice_about_holder(const Status& status) {
   return "on that host: starling doctor";
 }
 
+std::vector<core::Cut> lost_points(const node::HistoryStatus& status) {
+  std::vector<core::Cut> lost;
+  for (const auto& [cut, is_late, obstacle] : status.points) {
+    if (!is_late && obstacle && obstacle->kind == history::Obstacle::Kind::beyond_reach)
+      lost.push_back(cut);
+  }
+  return lost;
+}
+
 std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights,
                                        core::Now now) {
   const auto& status = from.node;
@@ -502,6 +511,13 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
                         frozen(status), certificate(from, now), rescue(status), conflicts(status),
                         integrity(from), identity(from)}) {
     findings.push_back(finding);
+  }
+  if (const auto lost = lost_points(status.history).size(); lost > 0) {
+    findings.push_back({"history", Level::warning,
+                        plural(lost, "restore point has", "restore points have") +
+                            " fallen out of the history of this node",
+                        "starling points, here and on other members; if none has it: starling "
+                        "points remove NAME"});
   }
   return findings;
 }

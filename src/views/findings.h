@@ -48,8 +48,12 @@ bool is_long_gone(const node::MemberStatus& member, const node::Status& status);
 // no problem.
 std::string advice_about_holder(const node::Status& status);
 
+// The restore points that this node has kept, and that have fallen out of its history.
+std::vector<core::Cut> lost_points(const node::HistoryStatus& status);
+
 // One finding for each topic, always in the same order; for "refused", "member", "network" and
-// "data" one for each member or peer that is concerned, up to a limit.
+// "data" one for each member or peer that is concerned, up to a limit. "history" comes only while a
+// restore point is lost.
 std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights,
                                        core::Now now);
 

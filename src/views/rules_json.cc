@@ -10,6 +10,21 @@
 namespace starling::views {
 namespace {
 
+std::string_view state_of_point(const node::HistoryStatus::Point& point) {
+  using enum history::Obstacle::Kind;
+  if (point.is_late) return "late";
+  if (!point.obstacle) return "exact";
+  return point.obstacle->kind == future ? "pending" : point.obstacle->kind == gap ? "gap" : "lost";
+}
+
+// The kept cut that is nearest to the one that the obstacle concerns.
+std::optional<core::Cut> nearest_cut(const history::Obstacle& obstacle) {
+  const auto& [kind, cut, gap, earlier, later] = obstacle;
+  if (kind == history::Obstacle::Kind::future) return std::nullopt;
+  return earlier && (!later || cut.second - earlier->second <= later->second - cut.second) ? earlier
+                                                                                           : later;
+}
+
 using policy::Compliance;
 using policy::Enforcer;
 using policy::MemberReport;
@@ -186,6 +201,23 @@ std::string trial_json(const policy::Document& document,
                {"id", document.specification.id},
                {"version", document.specification.version},
                {"members", std::move(members)}});
+}
+
+std::string points_json(const policy::Documents& documents, const node::Status& status) {
+  auto points = documents.points;
+  std::ranges::stable_sort(points, {}, &policy::RestorePoint::cut);
+  auto rows = Json::array();
+  for (const auto& [name, cut, ends_ms] : points) {
+    rows.push_back(
+        {{"name", name}, {"at_ms", cut.second * 1000}, {"ends_ms", ends_ms}, {"here", "off"}});
+    const auto here =
+        std::ranges::find(status.history.points, cut, &node::HistoryStatus::Point::cut);
+    if (here == status.history.points.end()) continue;
+    rows.back()["here"] = state_of_point(*here);
+    if (const auto nearest = here->obstacle.and_then(nearest_cut))
+      rows.back()["nearest_ms"] = nearest->second * 1000;
+  }
+  return dump({{"type", "points"}, {"now_ms", status.hlc.ms()}, {"points", std::move(rows)}});
 }
 
 }

@@ -21,4 +21,7 @@ std::string trial_json(const policy::Document& document,
                        const std::map<core::NodeId, policy::TrialResult>& answers,
                        const node::Status& status);
 
+// The restore points, the oldest first, and whether this node can read each.
+std::string points_json(const policy::Documents& documents, const node::Status& status);
+
 }

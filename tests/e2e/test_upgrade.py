@@ -75,6 +75,27 @@ def read_store(folder, store):
         check_tree(node)
 
 
+def history_beside_0_2(folder, former_programs):
+    with Cluster(folder, 2, bin_folder=former_programs) as cluster:
+        new, old = checks.nodes = cluster.nodes
+        if not old.status()["version"].startswith("0.2."):
+            return
+        with checks.case("a member of 0.2 takes an undo, a restore point and an erasure, and is named as too old"):
+            cluster.bin_folder = Cluster(folder).bin_folder
+            new.stop()
+            new.start().wait_ready(120)
+            cluster.wait_linked()
+            old.redis("SET", "k", "v")
+            cluster.wait_equal()
+            contains(new.cli("points", "add", "before").stdout, "on 1 of 2 members", f"{old.name} is too old")
+            old.redis("DEL", "k")
+            cluster.wait_equal()
+            new.cli("undo", "k", "--since", "before", "--yes", check=True)
+            contains(new.cli("history", "erase", "--everything", "--yes").stdout, "on 1 of 2 members", f"{old.name} is too old")
+            cluster.wait_equal()
+            equal(old.redis("GET", "k"), b"v")
+
+
 def upgrade(cluster):
     a, b, c = checks.nodes = cluster.nodes
     release, protocol = a.status()["version"], a.members()[b.name]["protocol"]
@@ -127,6 +148,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
         if "/" not in former:
             former = subprocess.check_output([TOP / "tools/release/build-former", former], text=True).strip()
         roll(checks, pathlib.Path(scratch, "c"), former)
+        history_beside_0_2(pathlib.Path(scratch, "mixed"), former)
         checks.end()
     if sys.argv[1:2] == ["--keep"]:
         keep_store(pathlib.Path(scratch, "kept"), sys.argv[2])

@@ -22,7 +22,7 @@ struct CommandGroup {
 };
 const CommandGroup command_groups[] = {
     {"Read and write keys", {"get", "set", "del", "scan", "watch", "redis", "max-ttl"}},
-    {"Look back, and undo mistakes", {"history", "undo"}},
+    {"Look back, and undo mistakes", {"history", "undo", "points"}},
     {"Monitor", {"status", "members", "top", "doctor", "health", "metrics", "survey"}},
     {"Compare data", {"check", "diff", "why", "verify", "freeze", "thaw"}},
     {"Set up hosts",
@@ -109,6 +109,7 @@ class CommandLine {
     add_conflicts();
     add_history();
     add_undo();
+    add_points();
     add_recovery();
     // Former names, which scripts still use.
     app_.get_subcommand("max-ttl")->alias("life-max");
@@ -690,6 +691,8 @@ class CommandLine {
         "  starling history --since 2d --prefix cart:\n"
         "  starling history --since 15:02 --keys      each key, with its value then and now\n"
         "  starling history user:17                   the changes of one key; exit 1 if none\n"
+        "  starling history erase --prefix user:17:   hide these keys' past on all members\n"
+        "  starling history erase --everything        drop all history and conflict journals\n"
         "Each node keeps replaced values for a while. The summary covers all databases, unless\n"
         "--db names one. It counts a key once a second, and does not count new keys.\n");
     auto* const key = history->add_option("KEY", history_.key, "List the changes of this key");
@@ -702,6 +705,26 @@ class CommandLine {
                      "Show at most N rows; default 20, with --json or --plain all")
         ->check(CLI::Range(1, 1'000'000'000))
         ->type_name("N");
+    history->add_flag("--everything", history_.is_everything,
+                      "For erase: all keys of all databases");
+    history->add_flag("--yes", history_.has_yes, "For erase: do not ask for confirmation");
+  }
+
+  void add_points() {
+    auto* const points = command(
+        "points", points_, "Name a moment, so that you can go back to it",
+        "  starling points add before-release         returns when the moment has passed\n"
+        "  starling points                            the points, and whether this node has them\n"
+        "  starling undo --all --since before-release --dry-run\n"
+        "  starling points remove before-release\n"
+        "A restore point lies five seconds ahead, and every member keeps it even under load.\n"
+        "There are at most 16. Exit 1: the point is added, but some member may lack it.\n");
+    points->add_option("ACTION", points_.action, "list, add or remove")
+        ->check(one_of({"list", "add", "remove"}));
+    points->add_option("NAME", points_.name, "Begins with a letter");
+    points->add_option("--for", point_lasts_, "How long to keep a new point, up to 30d")
+        ->capture_default_str()
+        ->type_name("TIME");
   }
 
   void add_undo() {
@@ -1077,7 +1100,37 @@ class CommandLine {
     return {};
   }
 
+  Outcome<void> finish(Points& points) {
+    const bool needs_name = points.action == "add" || points.action == "remove";
+    if (needs_name == points.name.empty())
+      return trouble("points: add and remove take a name, and list takes none",
+                     "starling points add before-release");
+    points.lasts = parse_duration(point_lasts_, std::chrono::days{30}).value_or(Milliseconds{});
+    if (points.lasts >= std::chrono::seconds{1}) return {};
+    return trouble("--for " + escaped(point_lasts_) + ": not a time from 1s to 30d", "--for 7d");
+  }
+
+  Outcome<void> finish_erase(const History& history) {
+    const auto* const remedy = "starling history erase --prefix P";
+    const auto& [since, until, by] = history.changes;
+    if (history.key != "erase")
+      return trouble("history: --everything and --yes are for erase", remedy);
+    if (history.is_everything == history.prefix.has_value() || history.prefix == "")
+      return trouble("history erase: pass either --prefix P or --everything", remedy);
+    if (since || until || !by.empty() || history.rows_max)
+      return trouble(
+          "history erase takes the whole past of its keys, so --since, --until, --by and --limit "
+          "do not apply",
+          remedy);
+    if (!history.is_everything || !invocation_.access.database) return {};
+    return trouble("history erase --everything takes all databases, so --db does not apply",
+                   remedy);
+  }
+
   Outcome<void> finish(History& history) {
+    history.erases =
+        history.is_everything || history.has_yes || (history.key == "erase" && history.prefix);
+    if (history.erases) return finish_erase(history);
     if (!history.key || !history.prefix) return {};
     return trouble("history: name a key or a prefix, not both", "starling history --help");
   }
@@ -1183,6 +1236,8 @@ class CommandLine {
   std::string since_;
   History history_;
   Undo undo_;
+  Points points_;
+  std::string point_lasts_ = "7d";
   Rescue rescue_;
   std::string rescue_action_;
   MaxTtl max_ttl_;

@@ -512,6 +512,8 @@ function node_view(monitor) {
     ["Keys", count(metrics.keys),
      (metrics.elements > 0 ? `${count(metrics.elements)} elements, ` : "") + `${count(metrics.tombstones)} deletes kept`],
     ["Deletes wait for", monitor.horizon_held_by === undefined ? "?" : holder, text(held.id) && age(held.held_ms)],
+    metrics.history_on === false ? ["History reaches back", "off"]
+      : ["History reaches back", age(metrics.history_daily_reach_ms), `${age(metrics.history_reach_ms)} to the second`],
     ["Conflicts, last hour", count(metrics.conflicts_last_hour)],
     ["Open repair sessions", count(metrics.sessions_open)],
     ["Disk free", percent(metrics.disk_free_ratio)],

@@ -205,8 +205,8 @@ HistoryStatus Past::status() const {
       .is_on = true,
       .reach = recorder.ledger().reach(usage_.dropped, core::cut_of(shared_.clock.hlc())),
       .step_seconds = recorder.step_seconds(),
-      .bytes = usage_.bytes,
-      .gaps = recorder.ledger().gaps.size()};
+      .bytes = usage_.bytes};
+  for (const auto& gap : recorder.ledger().gaps) status.gaps += gap.cuts.end > status.reach.back();
   if (points_.empty()) return status;
   auto node = circumstances();
   node.ledger.excluded = 0;  // A point concerns all databases.

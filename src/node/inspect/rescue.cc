@@ -218,14 +218,11 @@ RescueOutcome Rescue::write(const ports::Kept& listed) {
   auto& transaction = replica_.transaction;
   auto& collection = transaction.collection(listed.key);
   const auto& head = listed.record.head;
-  if (!head.tombstone) {
-    collection.replace({{.expiry_ms = head.expiry_ms}, listed.record.value});
-    return RescueOutcome::written;
-  }
   const bool has_room = applied_deletes_.size() < applied_deletes_max;
-  if (head.is_amended() && !has_room) return RescueOutcome::waits;  // Elements follow for certain.
-  collection.replace({{.tombstone = true}});
-  if (has_room && !transaction.lacks_records())
+  if (head.tombstone && head.is_amended() && !has_room)
+    return RescueOutcome::waits;  // Elements follow for certain.
+  replica::rewrite(collection, listed.key, listed.record, nullptr);
+  if (head.tombstone && has_room && !transaction.lacks_records())
     applied_deletes_[collection.entry().floor] = head.stamp;
   return RescueOutcome::written;
 }
@@ -236,7 +233,7 @@ RescueOutcome Rescue::write_element(const ports::Kept& listed) {
   if (!types::is_well_formed(key, listed.record)) return RescueOutcome::corrupt;
   auto& collection = transaction.collection(key.base);
   if (key.is_ttl) {  // What it ends comes later on the list.
-    collection.restore_ttl(listed.key, listed.record.head.expiry_ms);
+    replica::rewrite(collection, listed.key, listed.record, nullptr);
     return RescueOutcome::written;
   }
   const auto field_ms =

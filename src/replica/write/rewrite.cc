@@ -59,7 +59,17 @@ Rewritten add_gain(Collection& collection, const core::ElementKey& key, core::By
 
 Rewritten rewrite(Collection& collection, core::BytesView encoded, const core::Record& record,
                   const core::Record* string) {
+  if (!core::is_element(encoded)) {
+    collection.replace(record.head.tombstone
+                           ? core::Record{{.tombstone = true}}
+                           : core::Record{{.expiry_ms = record.head.expiry_ms}, record.value});
+    return Rewritten::done;
+  }
   const auto key = core::split_element(encoded);
+  if (key.is_ttl) {
+    collection.restore_ttl(encoded, record.head.expiry_ms);
+    return Rewritten::done;
+  }
   const auto type = types::type_of(key.kind);
   const auto present = collection.state().type;
   if (present != type && present != types::Type::none) return Rewritten::other_type;

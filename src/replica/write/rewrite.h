@@ -1,5 +1,5 @@
 #pragma once
-// Writes an element again that an operator has taken from the conflict journal or the rescue list.
+// Writes a record again that an operator has taken from the conflict journal or the rescue list.
 // It becomes a new write of this node, as if a client had sent the command of its type.
 
 #include <cstdint>
@@ -15,7 +15,7 @@ enum class Rewritten : std::uint8_t {
   no_number,   // Increments cannot be added to the present value.
 };
 
-// `key`: of an element or share. `record` is well formed. A tombstone removes the element, and a
+// `record` is well formed. A base record replaces the key, a tombstone removes the element, and a
 // share adds its gain. `string`: the live string of the key, if it has one and this is a share.
 Rewritten rewrite(Collection& collection, core::BytesView key, const core::Record& record,
                   const core::Record* string);

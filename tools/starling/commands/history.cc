@@ -265,6 +265,7 @@ class HistoryView {
 }
 
 Outcome<Exit> run(const History& command, Context context) {
+  if (command.erases) return erase_history(command, context);
   auto past = Past::open(context.access, context.output);
   if (!past) return std::unexpected(past.error());
   KeyScope scope{context.access.database};

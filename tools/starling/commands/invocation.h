@@ -169,6 +169,15 @@ struct History {
   ChangeFilter changes;
   bool lists_keys = false;
   std::optional<std::size_t> rows_max;
+  // `history erase`, with `prefix` or for everything. Without either, "erase" is a key.
+  bool erases = false;
+  bool is_everything = false;
+  bool has_yes = false;
+};
+struct Points {
+  std::string action;  // "add" or "remove"; otherwise the points are listed.
+  std::string name;
+  Milliseconds lasts{};
 };
 struct Undo {
   std::optional<std::string> key;
@@ -232,7 +241,7 @@ using Command =
     std::variant<Init, Status, Metrics, Members, Survey, Health, Spec, Report, Top, Doctor, Version,
                  Get, Set, Del, Scan, Redis, Export, Import, Watch, Check, Diff, Why, Conflicts,
                  Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite, Join, RotateKey, Meet,
-                 Backup, Restore, Expose, Upgrade, MaxTtl, History, Undo>;
+                 Backup, Restore, Expose, Upgrade, MaxTtl, History, Undo, Points>;
 
 struct Invocation {
   Access access;
@@ -272,6 +281,7 @@ Outcome<Exit> run(const Precedents& command, Context context);
 Outcome<Exit> run(const Rescue& command, Context context);
 Outcome<Exit> run(const History& command, Context context);
 Outcome<Exit> run(const Undo& command, Context context);
+Outcome<Exit> run(const Points& command, Context context);
 Outcome<Exit> run(const MaxTtl& command, Context context);
 Outcome<Exit> run(const Adopt& command, Context context);
 Outcome<Exit> run(const Verify& command, Context context);
@@ -293,6 +303,8 @@ Exit show_done(Context context, const std::string& text, const char* type,
 // last word.
 Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, const char* type,
                         const char* next, const std::optional<std::string>& argument = {});
+// points.cc
+Outcome<Exit> erase_history(const History& command, Context context);
 // precedents.cc
 Outcome<Exit> adopt_precedent(const Precedents& command, Context context);
 // spec.cc: `starling health --spec`.

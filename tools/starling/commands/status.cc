@@ -67,6 +67,22 @@ std::string currency_text(const Json& status, const Output& output) {
          "all members   fix, only if no current member is left: starling adopt";
 }
 
+// "reaches back 6 h 2 min to the second, 1 d 3 h to the hour, 21 d to the day; 212 MiB"
+std::string history_reach_text(const Json& status) {
+  if (!is_true(status, "history_on")) return "off";
+  const auto seconds = number_field(status, "history_reach_ms");
+  const auto hours = number_field(status, "history_hourly_reach_ms");
+  const auto days = number_field(status, "history_daily_reach_ms");
+  auto shown = "reaches back " + age_of(seconds) + " to the second";
+  if (hours > seconds) shown += ", " + age_of(hours) + " to the hour";
+  if (days > hours) shown += ", " + age_of(days) + " to the day";
+  if (const auto gaps = number_field(status, "history_gaps"))
+    shown += ", with " + plural(gaps, "gap", "gaps");
+  if (const auto step = number_field(status, "history_step_ms"); step > 1000)
+    shown += "; under load, it keeps one moment every " + age_of(step);
+  return shown + "; " + size_text(number_field(status, "history_bytes"));
+}
+
 // Rows for conditions that need attention; none if there are none.
 void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& status,
                     const Output& output) {
@@ -122,6 +138,7 @@ std::vector<std::vector<std::string>> rows_of(const Json& status, const Output& 
        refusal.empty() ? "accepted" : output.painted(Paint::bad, "refused") + ": " + refusal},
       {"horizon", horizon_text(status, output)},
       {"standing", currency_text(status, output)},
+      {"history", history_reach_text(status)},
   };
   add_exceptions(rows, status, output);
   return rows;

@@ -141,7 +141,12 @@ Element members_and_data(const Json& reply) {
        row("Keys that differ, most", count(part(part(reply, "difference"), "keys"))),
        row("Oldest unacknowledged write", age(part(metrics, "oldest_unacknowledged_write_ms"))),
        row("Repair sessions now", count(part(metrics, "sessions_open"))),
-       row("Lost unseen, last hour", count(part(metrics, "conflicts_last_hour")))});
+       row("Lost unseen, last hour", count(part(metrics, "conflicts_last_hour"))),
+       heading("History"),
+       row("To the second / day", part(metrics, "history_on") == false
+                                      ? "off"
+                                      : age(part(metrics, "history_reach_ms")) + " / " +
+                                            age(part(metrics, "history_daily_reach_ms")))});
 }
 
 Element clock_and_store(const View& view) {

@@ -1,0 +1,124 @@
+// Restore points and erasures, which are documents of the fleet (policy/documents.h).
+//
+//   STARLING POINT LIST | ADD name [seconds] | REMOVE name | WHY name
+//   STARLING ERASE PREFIX p | EVERYTHING | WHY id
+//
+// WHY asks every member whether it holds the document, and replies like STARLING WHY.
+
+#include <optional>
+#include <string>
+
+#include "history/limits.h"
+#include "resp/dispatch/commands.h"
+#include "resp/dispatch/operations.h"
+#include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
+#include "views/rules_json.h"
+
+namespace starling::resp::commands {
+namespace {
+
+// Carries out an action. Without one, it asks the members for the document whose key is `text`.
+class HistoryRuleOperation final : public AskingOperation {
+ public:
+  HistoryRuleOperation(Caller caller, std::optional<policy::Action> action, std::string text)
+      : AskingOperation{caller}, action_{action}, text_{std::move(text)} {}
+
+  void ask() override {
+    if (action_) return service_.world.specify(reply_to_.answer, *action_, text_);
+    service_.world.submit(node::LocalWhy{reply_to_, core::encode_key(text_, core::documents)});
+  }
+  std::size_t held_bytes() const override { return sizeof *this + text_.size(); }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    if (const auto* report = std::get_if<node::WhyReport>(&answer)) {
+      reply.bulk(views::why_json(*report, views::names_of(service_.world.status()), clocks()));
+      return Step::done;
+    }
+    const auto* result = std::get_if<node::AdminResult>(&answer);
+    if (result == nullptr) return fail(reply, trouble_of(answer));
+    if (!result->is_done) return fail(reply, "ERR " + result->text);
+    reply.bulk(result->text);
+    return Step::done;
+  }
+
+ private:
+  const std::optional<policy::Action> action_;
+  const std::string text_;
+};
+
+std::unique_ptr<Operation> add_point(Caller caller, const Arguments& words, Reply& reply) {
+  const auto seconds =
+      words.size() == 5 ? parse_unsigned(words[4]).value_or(0) : policy::point_seconds_default;
+  if (seconds == 0 || seconds > history::limits::age_seconds_max) {
+    return refuse(reply, "ERR a restore point lasts between 1 second and 30 days");
+  }
+  const auto status = caller.service.world.status();
+  if (!status.history.is_on) {
+    return refuse(
+        reply,
+        "ERR the history of this node is off (history = \"0\"); add the point on another member");
+  }
+  const core::Cut cut{core::cut_of(status.hlc).second + policy::point_ahead_seconds};
+  const policy::RestorePoint point{words[3], cut,
+                                   (cut.second + seconds) * 1000 - status.clock_lead_ms};
+  return std::make_unique<HistoryRuleOperation>(caller, policy::Action::add_point,
+                                                policy::encode(point));
+}
+
+std::unique_ptr<Operation> starling_point(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const auto is = [&](core::BytesView name) { return core::equals_ignoring_case(words[2], name); };
+  if (is("list") && words.size() == 3) {
+    const auto status = caller.service.world.status();
+    reply.bulk(views::points_json(caller.service.world.book(), status));
+    return nullptr;
+  }
+  if (words.size() != 4 && !(is("add") && words.size() == 5)) return refuse(reply, texts::syntax);
+  if (!policy::is_point_name(words[3])) {
+    return refuse(reply,
+                  "ERR the name of a restore point begins with a letter, and has at most 64 "
+                  "letters, digits, dots, dashes and underscores");
+  }
+  if (is("add")) return add_point(caller, words, reply);
+  if (is("remove"))
+    return std::make_unique<HistoryRuleOperation>(caller, policy::Action::remove_point, words[3]);
+  if (!is("why")) return refuse(reply, texts::syntax);
+  return std::make_unique<HistoryRuleOperation>(caller, std::nullopt,
+                                                policy::key_of_point(words[3]));
+}
+
+std::unique_ptr<Operation> starling_erase(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const auto is = [&](core::BytesView name) { return core::equals_ignoring_case(words[2], name); };
+  if (is("everything") && words.size() == 3) {
+    return std::make_unique<HistoryRuleOperation>(caller, policy::Action::erase_past, "");
+  }
+  if (words.size() != 4) return refuse(reply, texts::syntax);
+  if (is("why") && core::from_hex(words[3])) {
+    return std::make_unique<HistoryRuleOperation>(caller, std::nullopt,
+                                                  policy::key_of_erasure(words[3]));
+  }
+  if (!is("prefix")) return refuse(reply, texts::syntax);
+  if (words[3].empty() || words[3].size() > policy::erased_prefix_bytes_max) {
+    return refuse(reply, "ERR a prefix to erase has between 1 and 1024 bytes");
+  }
+  return std::make_unique<HistoryRuleOperation>(
+      caller, policy::Action::erase_past, core::range_of_prefix(words[3], request.database).begin);
+}
+
+}
+
+Rows points_rows() {
+  return {
+      {"starling|point", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
+       "Restore points: LIST, ADD name [seconds], REMOVE name. WHY name: the members that hold it.",
+       starling_point},
+      {"starling|erase", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
+       "Erases past values on all members, and returns an id: PREFIX p, or EVERYTHING. WHY id: the "
+       "members that hold the erasure.",
+       starling_erase},
+  };
+}
+
+}

@@ -1,0 +1,305 @@
+#include "node/inspect/past.h"
+
+#include <doctest/doctest.h>
+
+#include "fake_pair.h"
+#include "gossip/limits.h"
+#include "merkle/hash.h"
+#include "node/limits.h"
+
+namespace starling::node::past_test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::answer;
+using testing::FakeHost;
+using testing::FakePair;
+using Kind = history::Query::Kind;
+
+NodeOptions with_history(std::uint64_t id) {
+  auto options = FakeHost::options_of(id);
+  options.history.is_on = true;
+  return options;
+}
+
+FakeHost make_member(std::uint64_t id) {
+  Persisted persisted;
+  persisted.rejoin_addresses = "host-" + std::to_string(3 - id) + ":1\n";
+  return FakeHost{with_history(id), persisted};
+}
+
+core::Cut last_cut(const FakeHost& host) { return {core::hlc_of(host.now.wall).ms() / 1000}; }
+history::Ledger ledger_of(const FakeHost& host) {
+  return history::Ledger::decode(host.store.meta.at(ports::Meta::history));
+}
+
+// Returns the ticket.
+std::uint64_t ask(FakeHost& host, Kind kind, core::Cut since, core::Bytes cursor = {},
+                  std::uint64_t client = 1) {
+  history::Query query{kind, core::range_of_prefix("k", 0), {since, last_cut(host)}};
+  query.cursor = std::move(cursor);
+  host.deliver(LocalPast{host.make_reply_to(++host.tickets, client), query, kind == Kind::undo});
+  return host.tickets;
+}
+
+PastPage page_of(FakeHost& host, std::uint64_t ticket) {
+  return std::get<PastPage>(host.reply_to(ticket).value());
+}
+
+std::string value_at(FakeHost& host, core::Cut cut) {
+  const auto page = page_of(host, ask(host, Kind::state, cut)).page;
+  if (page->obstacle)
+    return page->obstacle->kind == history::Obstacle::Kind::gap ? "(gap)" : "(refused)";
+  return page->keys.at(0).values.at(0).second.text;
+}
+
+void list_one(FakeHost& host) {
+  REQUIRE(!host.unlisted_past.empty());
+  host.list_past_now(host.unlisted_past.front());
+  host.unlisted_past.pop_front();
+  host.settle();
+}
+
+// One node, on which k0, k1, … were deleted after `before`.
+struct Mistake {
+  explicit Mistake(const NodeOptions& options = with_history(1), int keys = 2) : host{options} {
+    host.start();
+    host.pass(2500ms);
+    for (int i = 0; i < keys; ++i) host.set("k" + std::to_string(i), "old");
+    host.pass(1s);
+    before = last_cut(host);
+    for (int i = 0; i < keys; ++i) host.del("k" + std::to_string(i));
+    host.pass(1s);
+  }
+
+  FakeHost host;
+  core::Cut before;
+};
+
+// Node `a` writes, and `b` is asked.
+struct Members : FakePair {
+  Members() : FakePair{make_member(1), make_member(2)} {
+    start();
+    pass(3500ms);
+  }
+
+  // Returns the first cut with this value.
+  core::Cut write(const std::string& value) {
+    REQUIRE(answer(a.set("k", value)) == "OK");
+    pass(1s);
+    return last_cut(a);
+  }
+
+  // Delivers a write of `a` that was made now. Returns its reading.
+  core::Hlc send(gossip::Rumours message, const std::string& value) {
+    const auto now = core::hlc_of(b.now.wall);
+    message.records = {{core::encode_key("k"),
+                        {{.stamp = {now, {1}}, .value_hash = merkle::value_hash(value)}, value}}};
+    if (message.thinned) message.thinned = {now, now, 1};
+    b.deliver(FrameReceived{{1}, {now, std::move(message)}});
+    b.pass(3s);
+    return now;
+  }
+};
+
+TEST_CASE_FIXTURE(Mistake, "the last page of an undo is answered when its writes are durable") {
+  CHECK(value_at(host, before) == "old");
+  host.answers_syncs = false;
+  const auto ticket = ask(host, Kind::undo, before);
+  CHECK(answer(host.get("k1")) == "old");
+  CHECK(!host.reply_to(ticket));
+  host.deliver(Synced{host.unsynced.at(0).sync});
+  CHECK(page_of(host, ticket).page->plans.size() == 2);
+}
+
+TEST_CASE_FIXTURE(Mistake,
+                  "a key that is written between plan and undo stays, and is reported so") {
+  host.answers_past = false;
+  const auto ticket = ask(host, Kind::undo, before);
+  auto& listing = host.unlisted_past.at(0);
+  auto planned = listing.read(starling::testing::FakeSnapshot{host.store}).value();
+  host.set("k0", "newer");
+  host.answer(listing, std::move(planned));
+  host.settle();
+  CHECK(answer(host.get("k0")) == "newer");
+  CHECK(page_of(host, ticket).page->plans.at(0).outcome == history::Outcome::changed_since);
+  CHECK(page_of(host, ticket).page->plans.at(1).outcome == history::Outcome::deleted);
+}
+
+TEST_CASE_FIXTURE(Mistake, "an outdated plan ends its page, and the next page has it again") {
+  host.answers_past = false;
+  const auto ticket = ask(host, Kind::undo, before);
+  auto& listing = host.unlisted_past.at(0);
+  auto planned = listing.read(starling::testing::FakeSnapshot{host.store}).value();
+  planned.plans.at(1).valid_until_ms = before.second * 1000;
+  host.answer(listing, std::move(planned));
+  host.settle();
+  CHECK(answer(host.get("k1")) == "(none)");
+  host.answers_past = true;
+  const auto next = ask(host, Kind::undo, before, page_of(host, ticket).page->cursor);
+  CHECK(page_of(host, next).page->plans.size() == 1);
+  CHECK(answer(host.get("k1")) == "old");
+}
+
+TEST_CASE("plans that are too much for one call are spread over several pages") {
+  auto options = with_history(1);
+  options.call_work_max = 200;
+  Mistake made{options, 200};
+  std::size_t plans = 0;
+  core::Bytes cursor;
+  do {
+    const auto page = page_of(made.host, ask(made.host, Kind::undo, made.before, cursor)).page;
+    CHECK(page->plans.size() < 200);
+    plans += page->plans.size();
+    cursor = page->cursor;
+  } while (!cursor.empty());
+  CHECK(plans == 200);
+  CHECK(made.host.node.status(made.host.now).keys[0] == 200);
+}
+
+TEST_CASE_FIXTURE(Mistake, "a frozen node reads its past, but performs no undo") {
+  host.deliver(LocalAdmin{host.make_reply_to(0), LocalAdmin::Act::freeze});
+  CHECK(value_at(host, before) == "old");
+  CHECK(page_of(host, ask(host, Kind::undo, before)).hindrance == PastPage::Hindrance::frozen);
+}
+
+TEST_CASE_FIXTURE(
+    Mistake, "few pages are in work, few calls wait, and a client that leaves writes nothing") {
+  host.answers_past = false;
+  for (std::size_t i = 0; i < limits::past_pages_max + limits::past_queue_max; ++i)
+    ask(host, Kind::undo, before, {}, 7);
+  CHECK(std::get<Refused>(host.reply_to(ask(host, Kind::state, before)).value()).why ==
+        Refusal::overloaded);
+  host.deliver(LocalCancel{{7}});
+  const auto ticket = ask(host, Kind::state, before);
+  CHECK(host.unlisted_past.size() == limits::past_pages_max);
+  while (!host.unlisted_past.empty()) list_one(host);
+  CHECK(page_of(host, ticket).page->keys.size() == 2);
+  CHECK(answer(host.get("k0")) == "(none)");
+}
+
+TEST_CASE_FIXTURE(Mistake,
+                  "a restore point is late, pending, exact, and at last beyond the reach") {
+  const core::Cut coming{last_cut(host).second + 5};
+  const auto point = [&](std::size_t at) {
+    return host.node.status(host.now).history.points.at(at);
+  };
+  host.deliver(HistoryRules{{before, coming}, {}});
+  CHECK(point(0).is_late);
+  CHECK(point(1).obstacle.value().kind == history::Obstacle::Kind::future);
+  host.pass(10s);
+  DiskMeasured measured{1ULL << 40, 1ULL << 40};
+  measured.history.dropped[0] = core::end_of(last_cut(host));
+  host.deliver(measured);
+  CHECK(point(0).obstacle);
+  CHECK(!point(1).obstacle);
+  measured.history.dropped[2] = core::end_of(last_cut(host));
+  host.deliver(measured);
+  CHECK(point(1).obstacle.value().kind == history::Obstacle::Kind::beyond_reach);
+}
+
+TEST_CASE("an erasure hides older rescued records under its prefix, which can still be discarded") {
+  Persisted persisted;
+  persisted.rescued_records = 3;
+  FakeHost host{1, {}, persisted};
+  for (const auto& [name, ms] : {std::pair{"k:old", 1U}, {"k:new", 9U}, {"other", 1U}}) {
+    host.store.rescued[core::encode_key(name)] = {{.stamp = {core::Hlc::from_ms(ms), {9}}}, "v"};
+  }
+  host.start();
+  host.deliver(HistoryRules{{}, {{core::range_of_prefix("k:", 0).begin, core::Hlc::from_ms(5)}}});
+  host.deliver(LocalRescue{host.make_reply_to(1), LocalRescue::Act::list, core::all_keys()});
+  const auto listed = std::get<RescueChunk>(host.reply_to(1).value()).entries;
+  CHECK(listed.size() == 2);
+  CHECK(!std::ranges::contains(listed, core::encode_key("k:old"), &RescueEntry::key));
+  host.deliver(LocalRescue{host.make_reply_to(2), LocalRescue::Act::discard, core::all_keys()});
+  CHECK(host.store.rescued.empty());
+}
+
+TEST_CASE_FIXTURE(Members,
+                  "an undo waits some seconds for a slow peer, and not at all for an absent one") {
+  const auto before = write("old");
+  hold();
+  a.set("large", std::string(gossip::limits::rumour_log_bytes_max / 2, 'x'));
+  write("wrong");
+  const auto ticket = ask(a, Kind::undo, before);
+  pass(1s);
+  CHECK(!a.reply_to(ticket));
+  SUBCASE("slow") { pass(limits::undo_pause_max); }
+  SUBCASE("absent") { partition(); }
+  CHECK(answer(a.get("k")) == "old");
+}
+
+TEST_CASE_FIXTURE(Members,
+                  "rumours that come late leave no gap, and an idle node leaves its ledger alone") {
+  write("1");
+  partition();
+  const auto apart = write("2");
+  write("3");
+  link();
+  pass(5s);
+  CHECK(value_at(b, apart) == "2");
+  CHECK(ledger_of(b).gaps.empty());
+  b.store.meta.erase(ports::Meta::history);
+  pass(30s);
+  CHECK(!b.store.meta.contains(ports::Meta::history));
+}
+
+TEST_CASE_FIXTURE(Members, "refused rumours leave a gap, which ends with their repair") {
+  const auto before = write("1");
+  b.deliver(LocalAdmin{b.make_reply_to(0), LocalAdmin::Act::freeze});
+  const auto refused = write("2");
+  b.deliver(LocalAdmin{b.make_reply_to(0), LocalAdmin::Act::thaw});
+  write("3");
+  pass(15s);
+  const auto after = write("4");
+  write("5");
+  CHECK(value_at(b, before) == "1");
+  CHECK(value_at(b, refused) == "(gap)");
+  CHECK(value_at(b, after) == "4");
+}
+
+TEST_CASE_FIXTURE(Members, "a write that does not follow the last one leaves a gap back to that") {
+  const auto first = send({}, "1");
+  const auto second = send({.first_sequence = 2, .records = {}, .follows = first}, "2");
+  const core::Hlc missed{second.value + 1};
+  SUBCASE("dropped") { send({.first_sequence = 9, .records = {}, .follows = missed}, "3"); }
+  SUBCASE("thinned") {
+    send({.first_sequence = 3, .records = {}, .follows = second, .thinned = gossip::Thinned{}},
+         "3");
+  }
+  SUBCASE("forwarded") {
+    send({.records = {}, .route = gossip::Route::tree, .origin = {1}, .follows = missed}, "3");
+  }
+  SUBCASE("repaired") { send({.records = {}, .route = gossip::Route::repair}, "3"); }
+  CHECK(value_at(b, {core::cut_of(second).second - 1}) == "1");
+  CHECK(value_at(b, core::cut_of(second)) == "(gap)");
+  CHECK(value_at(b, last_cut(b)) == "3");
+}
+
+TEST_CASE_FIXTURE(Members, "thinned rumours leave the full hour readable") {
+  const auto first = send({}, "1");
+  b.pass(1h);
+  send({.first_sequence = 2, .records = {}, .follows = first, .thinned = gossip::Thinned{}}, "2");
+  const auto hour = last_cut(b).second / 3600 * 3600;
+  CHECK(ledger_of(b).gap_at({hour - 1}) != nullptr);
+  CHECK(ledger_of(b).gap_at({hour}) == nullptr);
+  CHECK(ledger_of(b).gap_at({hour + 1}) != nullptr);
+}
+
+TEST_CASE_FIXTURE(Members,
+                  "the restart of a writer leaves a gap only if repair brings an unsent write") {
+  const auto first = send({}, "1");
+  const auto down = last_cut(b);
+  b.deliver(LinkDown{{1}, "restart"});
+  b.deliver(LinkUp{{1}, "host-1:1", "n1"});
+  send({.records = {}, .follows = core::end_of(down)}, "2");
+  CHECK(value_at(b, down) == "1");
+  const ports::KeyedRecord unsent{core::encode_key("other"),
+                                  {{.stamp = {{first.value + 1}, {1}}, .tombstone = true}}};
+  b.deliver(FrameReceived{
+      {1}, {first, gossip::Rumours{.records = {unsent}, .route = gossip::Route::repair}}});
+  CHECK(value_at(b, down) == "(gap)");
+}
+
+}
+}

@@ -1,0 +1,236 @@
+// points and history erase. Both write a document for all members, and then ask who holds it.
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <thread>
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/client/consent.h"
+#include "tools/starling/client/roster.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr Milliseconds holders_poll{200};
+constexpr Milliseconds erasure_timeout{5'000};
+// A member looks for new documents once a second, and then reads them.
+constexpr Milliseconds document_delay{1'500};
+constexpr std::size_t unreached_named_max = 10;
+
+// The members that follow a document.
+struct Followers {
+  std::size_t members = 0;
+  std::vector<std::pair<std::string, std::string>> unreached{};  // Name and reason.
+
+  std::size_t count() const { return members - unreached.size(); }
+  std::string text() const {
+    return "on " + grouped(count()) + " of " + plural(members, "member", "members");
+  }
+};
+
+// Empty: the member follows the document.
+std::string why_unreached(const Member& member, bool holds) {
+  if (member.is_self) return "";
+  if (member.release.starts_with("0.1.") || member.release.starts_with("0.2.")) {
+    return "is too old: it runs " + escaped(member.release) + ", and needs 0.3.0";
+  }
+  if (holds)
+    return member.release.empty() ? "has received it, but its release is unknown here" : "";
+  if (member.state != "alive") return "is away";
+  return member.is_frozen ? "is frozen" : "has not confirmed it in time";
+}
+
+// `question` is answered like STARLING WHY. Answers that come after `within` do not count.
+Outcome<Followers> await_followers(Client& client, const std::vector<std::string>& question,
+                                   Milliseconds within) {
+  const auto deadline = std::chrono::steady_clock::now() + within;
+  const auto roster = ask_roster(client);
+  if (!roster) return std::unexpected(roster.error());
+  std::set<std::string> holders;
+  const auto is_awaited = [&](const Member& member) {
+    return member.is_in_roster && !member.is_self && member.state == "alive" &&
+           !holders.contains(member.id);
+  };
+  while (std::ranges::any_of(roster->members, is_awaited)) {
+    std::this_thread::sleep_for(holders_poll);
+    const auto reply = client.ask(question);
+    if (std::chrono::steady_clock::now() > deadline) break;
+    if (!reply) continue;  // The document is written, so a busy node is no reason to fail.
+    const auto report = parse_json(reply->text);
+    for (const auto& row : part(report, "members")) {
+      if (text_field(row, "verdict") == "wins") holders.insert(text_field(row, "id"));
+    }
+  }
+  Followers followers;
+  for (const auto& member : roster->members) {
+    if (!member.is_in_roster) continue;
+    ++followers.members;
+    auto why = why_unreached(member, holders.contains(member.id));
+    if (!why.empty()) followers.unreached.emplace_back(member.name, std::move(why));
+  }
+  return followers;
+}
+
+Exit show_followers(const Followers& followers, Json json, const std::string& headline,
+                    Output& output) {
+  const auto& unreached = followers.unreached;
+  if (output.is_json()) {
+    json.update({{"members", followers.members},
+                 {"reached", followers.count()},
+                 {"unreached", Json::array()}});
+    for (const auto& [name, why] : unreached)
+      json["unreached"].push_back({{"name", name}, {"why", why}});
+    output.line(json.dump());
+  } else {
+    output.line(headline);
+    const auto named = std::min(unreached.size(), unreached_named_max);
+    for (std::size_t at = 0; at < named; ++at)
+      output.line(escaped(unreached[at].first) + " " + unreached[at].second);
+    if (named < unreached.size())
+      output.line("and " + grouped(unreached.size() - named) + " more, which --json lists");
+  }
+  return unreached.empty() ? Exit::yes : Exit::no;
+}
+
+Outcome<Exit> list_points(Context context) {
+  const auto asked = ask_for_object(context.access, {"STARLING", "POINT", "LIST"});
+  if (!asked) return std::unexpected(asked.error());
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& point : part(asked->object, "points")) {
+    auto here = escaped(text_field(point, "here"));
+    if (const auto nearest = number_field(point, "nearest_ms"))
+      here += "; nearest kept time " + moment_word(nearest);
+    rows.push_back({escaped(text_field(point, "name")), moment_word(number_field(point, "at_ms")),
+                    moment_word(number_field(point, "ends_ms")), here});
+  }
+  if (context.output.is_json()) {
+    context.output.line(asked->text);
+  } else if (rows.empty()) {
+    context.output.note("there is no restore point");
+    context.output.next("starling points add NAME");
+  } else {
+    context.output.table({"NAME", "AT", "ENDS", "HERE"}, rows);
+  }
+  return Exit::yes;
+}
+
+struct PendingPoint {
+  Json point;
+  Milliseconds left;  // Until its second has passed on the node.
+};
+
+Outcome<PendingPoint> look_at_point(Client& client, const std::string& name) {
+  const auto reply = client.ask({"STARLING", "POINT", "LIST"});
+  if (!reply) return std::unexpected(reply.error());
+  const auto list = parse_json(reply->text);
+  for (const auto& point : part(list, "points")) {
+    if (text_field(point, "name") != name) continue;
+    const auto passed_ms = number_field(point, "at_ms") + 1;
+    return PendingPoint{
+        point, Milliseconds{passed_ms - std::min(passed_ms, number_field(list, "now_ms"))}};
+  }
+  return trouble("the restore point " + name + " was removed meanwhile", "starling points");
+}
+
+Outcome<Exit> add_point(const Points& command, Context context) {
+  auto client = Client::connect(context.access);
+  if (!client) return std::unexpected(client.error());
+  const auto added = client->ask(
+      {"STARLING", "POINT", "ADD", command.name, std::to_string(command.lasts.count() / 1000)});
+  if (!added) return std::unexpected(added.error());
+  auto found = look_at_point(*client, command.name);
+  if (!found) return std::unexpected(found.error());
+  const auto at = clock_text(number_field(found->point, "at_ms"), false) + " UTC";
+  context.output.progress("waiting until " + at);
+  const auto followers = await_followers(*client, {"STARLING", "POINT", "WHY", command.name},
+                                         found->left - document_delay);
+  if (!followers) return std::unexpected(followers.error());
+  while ((found = look_at_point(*client, command.name)) && found->left.count() > 0) {
+    std::this_thread::sleep_for(found->left);
+  }
+  context.output.end_progress();
+  if (!found) return std::unexpected(found.error());
+  Json json{{"type", "point"}};
+  json.update(found->point);
+  const auto here = text_field(found->point, "here");
+  const auto exit = show_followers(
+      *followers, std::move(json),
+      command.name + " is " + at + " " + followers->text() + ", for " + age_text(command.lasts),
+      context.output);
+  if (here == "exact") return exit;
+  context.output.note("it is not exact on this node: " + escaped(here));
+  context.output.next("starling points");
+  return Exit::no;
+}
+
+// The present value of a key is no part of its past, so an erasure would leave it.
+Outcome<bool> has_live_keys(Client& client, const std::string& prefix) {
+  std::string cursor = "0";
+  do {
+    const auto reply =
+        client.ask({"SCAN", cursor, "MATCH", pattern_of_prefix(prefix), "COUNT", "1000"});
+    if (!reply) return std::unexpected(reply.error());
+    if (reply->elements.size() != 2) return cannot_parse("the node's reply to SCAN");
+    if (!reply->elements[1].elements.empty()) return true;
+    cursor = reply->elements[0].text;
+  } while (cursor != "0");
+  return false;
+}
+
+}
+
+Outcome<Exit> run(const Points& command, Context context) {
+  if (command.action == "add") return add_point(command, context);
+  if (command.action != "remove") return list_points(context);
+  return carry_out(context, {"STARLING", "POINT", "REMOVE", command.name}, "point_removed",
+                   "starling points");
+}
+
+Outcome<Exit> erase_history(const History& command, Context context) {
+  auto client = Client::connect(context.access);
+  if (!client) return std::unexpected(client.error());
+  auto& output = context.output;
+  const auto database = std::to_string(context.access.database.value_or(0));
+  std::vector<std::string> words{"STARLING", "ERASE", "EVERYTHING"};
+  std::string keys = "all keys";
+  std::string options = "--everything";
+  if (const auto& prefix = command.prefix) {
+    words = {"STARLING", "ERASE", "PREFIX", *prefix};
+    keys = "the keys under " + shell_word(*prefix) + " in database " + database;
+    options = "--prefix " + shell_word(*prefix) + (database == "0" ? "" : " --db " + database);
+    const auto is_alive = has_live_keys(*client, *prefix);
+    if (!is_alive) return std::unexpected(is_alive.error());
+    if (*is_alive) {
+      output.note(
+          "some of these keys exist, and keep their values. Delete them first, or erase again "
+          "afterwards: starling scan " +
+          options);
+    }
+  }
+  const auto meant = agreed(command.has_yes,
+                            "The past values, lost writes and rescued records of " + keys +
+                                " will be erased on all members. No undo can bring them back.",
+                            "starling history erase " + options);
+  if (!meant) return std::unexpected(meant.error());
+  if (!*meant) return Exit::no;
+  const auto id = client->ask(words);
+  if (!id) return std::unexpected(id.error());
+  const auto followers =
+      await_followers(*client, {"STARLING", "ERASE", "WHY", id->text}, erasure_timeout);
+  if (!followers) return std::unexpected(followers.error());
+  if (followers->count() > 1) std::this_thread::sleep_for(document_delay);
+  const auto exit =
+      show_followers(*followers, {{"type", "erase"}, {"id", id->text}},
+                     "the past of " + keys + " is hidden " + followers->text(), output);
+  if (exit != Exit::yes)
+    output.note("the other members follow if they return, or are upgraded, within 30 days");
+  output.note(command.prefix ? "the hidden bytes stay on the disks until their files are dropped"
+                             : "each of them drops the files of its history and conflict journal");
+  output.note("not erased: backups, exports, and older copies in the store's other files");
+  return exit;
+}
+
+}
