@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""What the history costs: one node with it against one without, in alternating runs. Takes about three minutes.
+"""What the history costs: one node with it against one without, in alternating runs. Takes about four minutes.
 
 Exit code 1 if a figure misses its bar.
 
-    history.py [--repetitions 7] [--scale 1] [--only pipelined|expiring|steady]
+    history.py [--repetitions 7] [--scale 1] [--cold] [--only pipelined|expiring|steady]
 """
 
 import argparse
@@ -83,13 +83,13 @@ def read_past(client, at_ms):
     key, began = f"key:{random.randrange(KEYS)}", time.perf_counter()
     reply = client.command("STARLING", "PAST", 0, "AT", at_ms, "KEY", key)
     took = time.perf_counter() - began
-    assert key in json.dumps(reply, default=bytes.decode), reply
+    assert json.loads(reply[0])["values"], reply
     return took * 1000
 
 
 def steady(table, options):
     """Each overwrite leaves a row. The values are 100 random bytes."""
-    seconds, part = max(5, int(60 * options.scale)), RATE // 10
+    seconds, part = max(5, int(45 * options.scale)), RATE // 10
     with two_nodes() as nodes, nodes[0].connect(60) as on, nodes[1].connect(60) as off:
         def write(numbers):
             for client in (on, off):
@@ -98,6 +98,10 @@ def steady(table, options):
         def written():
             return [written_by(node.pid()) for node in nodes]
 
+        # Flushes fill the cache, and they come sooner with history. Until both caches are full, the difference is larger.
+        for first in range(0, 0 if options.cold else 40_000, 500):
+            for client in (on, off):
+                client.pipeline([("SET", f"other:{first + number}", os.urandom(1000)) for number in range(500)])
         write(range(KEYS))
         time.sleep(2)
         before, began, more = written(), time.time(), []
@@ -129,6 +133,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--repetitions", type=int, default=7)
     parser.add_argument("--scale", type=float, default=1, help="of the number of writes")
+    parser.add_argument("--cold", action="store_true", help="compare the memory while the caches are still filling")
     parser.add_argument("--only", choices=[one.__name__ for one in FIGURES])
     options = parser.parse_args()
     table = Table()
