@@ -96,7 +96,12 @@ void Recorder::on_written(core::BytesView key, const ports::ReadResult& before,
 void Recorder::on_received(core::BytesView key, const core::Stamp& before,
                            const core::Record& after) {
   const auto& head = after.head;
-  if (!has_history(key) || core::space_of(key) == core::siblings) return;
+  if (!has_history(key)) return;
+  if (core::space_of(key) == core::siblings) {
+    // Only its context tells which writes such a delete has ended.
+    if (head.tombstone) keep_until_now({key, after, 0, false}, Ending::removed);
+    return;
+  }
   for (const auto& seen : after.context) {
     if (!seen.origin || seen <= before || seen >= head.stamp || seen.hlc <= horizon_) continue;
     keep({key, {{seen}}, 0, false}, Ending::missed, head, seen.hlc, head.made().hlc);

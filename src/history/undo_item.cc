@@ -206,10 +206,21 @@ class ItemPlanner {
     });
   }
 
+  // The generation had ended at the start. Only selected TTLs, from a host that had not heard of
+  // that, have followed.
+  bool is_revived(const Item& owner, const core::Stamp& generation) const {
+    const auto then = Moment::at(start_, node_);
+    if (!types::is_over(owner.end_of(generation, then), then.wall_ms)) return false;
+    const auto place =
+        std::ranges::lower_bound(owner.ttls, owner.ttl_key(generation), {}, &Place::key);
+    return place != owner.ttls.end() && terms_.staying(*place) == owner.ttl_of(generation, then);
+  }
+
   // The generation of `owner` has ended, and would have without the selected changes.
   bool has_ended_anyway(const Item& owner, const core::Stamp& generation, bool is_replayed) const {
     const auto then = Moment::at(start_, node_);
     const Moment last{ever, now_.wall_ms};
+    if (is_revived(owner, generation)) return true;
     if (!types::is_over(owner.end_of(generation, last), now_.wall_ms)) return false;
     if (!is_replayed || types::is_over(owner.end_of(generation, then), then.wall_ms)) return true;
     // The replay decides on the generation of a value, whose TTL a later value may have taken over.
@@ -272,17 +283,18 @@ class ItemPlanner {
     if (is_replaced(share)) return;
     const auto key = core::split_element(share.place.key);
     const auto own = key.first_generation();
-    if (has_own_ttl() && has_ended_anyway(item_, own, lifetime_.has_value())) return;
-    if (!item_.is_string() &&
-        has_ended_anyway(string_, key.generation().id, collection_.has_value()))
-      return;
-
     const auto own_end_ms = has_own_ttl() ? item_.end_of(own, now_) : 0;
     const auto end_ms = types::earlier_end(own_end_ms, string_.end_of(key.generation().id, now_));
     const auto last = share.joined(ever);
     const bool has_gain = share.is_present() && last.has_gain();
     const bool is_live = has_gain && !types::is_over(end_ms, now_.wall_ms);
     const auto all = share.sum_at(ever);
+    if ((has_own_ttl() && has_ended_anyway(item_, own, lifetime_.has_value())) ||
+        (!item_.is_string() &&
+         has_ended_anyway(string_, key.generation().id, collection_.has_value()))) {
+      if (is_live) plan_.restore.takes.push_back({share.place.key, share.stamp(), all});
+      return;
+    }
     const auto from = later(taken_of(share.joined(start_)), share.sum_at(expired_at()));
 
     auto before = from;  // The selected increments lie between these two.

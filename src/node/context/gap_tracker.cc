@@ -61,8 +61,10 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   const bool may_be_first =
       message.route == gossip::Route::own ? message.first_sequence == 1 : follows <= caught_up_;
   (may_be_first ? writer.doubt : writer.hole).add({writer.heard, follows});
-  if (message.thinned && newest > writer.heard) {
-    note_thinned(id, {std::max(writer.heard, follows), std::min(message.thinned->until, limit)});
+  // A later message may have overtaken this one on another path.
+  const auto certain = writer.doubt.is_empty() ? writer.heard : writer.doubt.after;
+  if (message.thinned && newest > certain) {
+    note_thinned(id, {std::max(certain, follows), std::min(message.thinned->until, limit)});
   }
   auto oldest = newest;
   for (const auto& one : *message.records) oldest = std::min(oldest, one.record.head.made().hlc);
