@@ -129,6 +129,11 @@ constexpr Terms all_terms[] = {
      "keys that are right by the versions of their host, which lacks one that its successor had "
      "not seen",
      "A write that has lost to a concurrent one before it could reach this node leaves no gap."},
+    {Exemption::write_before_link, "write_before_link", 0.05, Basis::past_keys,
+     "keys of which a host lacks a version and all that its writer made between it and a start",
+     "Writes that a member had not sent before its restart or first link leave no gap if all of "
+     "them were replaced "
+     "before repair could bring one."},
     {Exemption::past_of_returned, "past_of_returned", 0.1, Basis::past_keys,
      "keys of which a host has taken an older record than it had purged",
      "If a join brings back a value whose delete was purged, the history shows it as never "
@@ -141,7 +146,8 @@ constexpr Terms all_terms[] = {
      "keys of an undo for which the node says so",
      "A value that is not kept is listed as not kept."},
     {Exemption::undo_of_expired, "undo_of_expired", 1, Basis::undone_keys,
-     "keys with a later change that is not selected, and was purged as expired",
+     "keys with a later change that was purged as expired, if it is not selected or was made under "
+     "load",
      "A string or field that has since expired by its first TTL has no past, and undo does not "
      "know of it."},
     {Exemption::undo_within_step, "undo_within_step", 1, Basis::undone_keys,

@@ -48,6 +48,10 @@ enum class Exemption {
   correction_while_joining,
   expired_past,
   past_not_kept,
+  unheard_loser,
+  past_of_returned,
+  ttl_by_lead,
+  write_before_link,
   undo_not_kept,
   undo_of_expired,
   undo_within_step,
@@ -56,9 +60,6 @@ enum class Exemption {
   // Expected failures: defects that are not fixed yet.
   conflict_of_copies,
   saturated_host,
-  unheard_loser,
-  past_of_returned,
-  ttl_by_lead,
 };
 
 using Excuse = std::optional<Exemption>;

@@ -156,6 +156,33 @@ TEST_CASE("if a repair does not hold a replacement back, a promise is broken") {
   CHECK(found_without(core::Guard::replacement_held, with_applications, 48, 5 * plans_max) != "");
 }
 
+// Rumours wait on a link, so they arrive late and leave no gap.
+Plan with_history(std::uint64_t seed) {
+  auto plan = quiet_but(
+      seed, {{FaultKind::stuck_link, 8s, 4s, {0, 1}}, {FaultKind::stuck_link, 14s, 4s, {0, 1}}});
+  plan.hosts = 2;
+  plan.trouble = 20s;
+  plan.knobs.typed_think_time = 100ms;
+  plan.knobs.history.is_on = true;
+  return plan;
+}
+TEST_CASE("without a rule for the rows of the history, a promise is broken") {
+  using enum core::Guard;
+  for (const auto guard :
+       {row_of_late_loser, row_of_swept, row_of_ended, row_of_purged_ttl, trace_of_base}) {
+    CAPTURE(guard);
+    CHECK(found_without(guard, with_history, 1) != "");
+  }
+}
+Plan with_busy_history(std::uint64_t seed) {
+  auto plan = with_history(seed);
+  plan.knobs.history.busy_rows = 10;
+  return plan;
+}
+TEST_CASE("if the history does not note a larger step, a promise is broken") {
+  CHECK(found_without(core::Guard::step_in_ledger, with_busy_history, 1) != "");
+}
+
 // While a host is forgotten, keys that it holds are deleted, and the deletes are purged.
 Plan with_returning_host(std::uint64_t seed) {
   auto plan = quiet_but(seed, {{FaultKind::forget, 6s, 21s, {2}}});

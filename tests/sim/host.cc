@@ -392,7 +392,7 @@ void Host::log_versions(const ports::Batch& changes) {
   for (const auto& [meta, bytes] : changes.meta) {
     if (meta == ports::Meta::history) follow_ledger(bytes);
   }
-  versions_.on_batch(disk_.written(), changes);
+  versions_.on_batch(disk_.written(), changes, lives_);
 }
 
 void Host::follow_ledger(core::BytesView ledger) {

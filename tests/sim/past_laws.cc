@@ -183,8 +183,11 @@ class UndoJudge {
   // stays. A share begins again only after all of it was replaced.
   void add_shares(const std::vector<const Version*>& versions) {
     const auto element = element_of(versions.front()->place);
-    const auto start = std::max({core::end_of(order_.selection.since),
-                                 reader_.stamp_at(element).hlc, reader_.stamp_at(reader_.key).hlc});
+    auto start = std::max({core::end_of(order_.selection.since), reader_.stamp_at(element).hlc,
+                           reader_.stamp_at(reader_.key).hlc});
+    // A call that deletes a key and writes it again takes the shares between its two stamps.
+    if (const auto* base = reader_.last(reader_.key); base != nullptr && base->head.tombstone)
+      start = std::max(start, base->head.made().hlc);
     numbers_.insert(element);
     Writes gone = 0;
     std::map<core::Hlc, const Version*> sums;

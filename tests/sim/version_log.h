@@ -19,9 +19,10 @@ struct Version : core::Record {
   Writes amount = 0;  // See amount_of(). Of a share: its sum.
   Writes taken = 0;
   core::Hlc added_at{};
-  core::Stamp generation{};  // Of the key.
-  bool is_own = false;       // This disk has it from its writer.
-  bool is_new = false;       // Its place was empty.
+  std::uint64_t process = 0;  // Of the host that has stored it.
+  core::Stamp generation{};   // Of the key.
+  bool is_own = false;        // This disk has it from its writer.
+  bool is_new = false;        // Its place was empty.
 };
 
 // The writes in the value of a typed key, or the hash of any other value. A member of a set is 1.
@@ -39,7 +40,7 @@ struct Versions {
 class VersionLog {
  public:
   // `batch` is the number that store::Disk has given it.
-  void on_batch(std::uint64_t batch, const ports::Batch& changes);
+  void on_batch(std::uint64_t batch, const ports::Batch& changes, std::uint64_t process);
   // The node has given up records, and with them its past up to `at`. It holds these now.
   void begin_again(std::uint64_t batch, core::Hlc at, const ports::Listing& held);
   void on_power_loss(std::uint64_t batches_left);

@@ -243,6 +243,7 @@ void World::take_down(std::size_t host, FaultKind how) {
   links_[host].clear();
   dials_[host].clear();
   correctors_.erase(host);
+  rumoured_.erase(host);
   clients_.on_host_down(host, left, has_lost_power);
   typed_.on_host_down(host, left);
   network_.host_down(host, !has_lost_power);
@@ -671,6 +672,7 @@ void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
   if (const auto* rumours = std::get_if<gossip::Rumours>(&frame->body)) {
     siblings_.on_received(to, *rumours->records);
     typed_.book().on_received(to, *rumours->records);
+    for (const auto& one : *rumours->records) rumoured_[to].push_back(one.record.head.made());
   }
   std::visit(
       [&](const auto& body) {

@@ -224,7 +224,7 @@ class World final : private Receiver, private Surroundings {
   bool await_undo(Undo& undo);
   void judge_undo(const Undo& undo, const ports::Listing& held_before,
                   const ports::Listing& held_after, bool is_repeated);
-  Excuse excuse_for_undo(const Undo& undo, const core::Bytes& key, const UndoOrder& order) const;
+  Excuse excuse_for_undo(const Undo& undo, const core::Bytes& key, const UndoOrder& order);
   // world.cc
   bool dials(std::size_t host, const membership::Address& address) const;
   void move(const std::vector<std::size_t>& hosts, bool swap);
@@ -349,6 +349,8 @@ class World final : private Receiver, private Surroundings {
   // By host: as of its last answer.
   std::map<std::size_t, std::pair<history::Circumstances, history::Reach>> past_of_;
   bool is_audited_ = false;
+  // By host: the changes whose rumours its process has got.
+  std::map<std::size_t, std::vector<core::Stamp>> rumoured_;
   std::deque<core::Bytes> recorded_;  // The newest datagrams, as an attacker saw them.
   std::uint64_t orders_ = 1'000'000;  // Tickets.
   std::map<std::size_t, policy::Corrector> correctors_;  // Of the hosts that run.

@@ -91,10 +91,14 @@ bool lacks_version(const Places& received, const Places& made) {
   return has_version(made, [&](const Version& one) { return !is_among(received, one); });
 }
 
-// The host lacks a version, and the first one that it has in its stead says nothing of it.
-bool lacks_loser(const Places& received, const Places& made, core::Hlc up_to) {
+// A version has never reached the host, and the first one that it has in its stead says nothing of
+// it.
+bool lacks_loser(const Places& received, const Places& made, core::Hlc up_to,
+                 const std::vector<core::Stamp>& rumoured) {
   return has_version(made, [&](const Version& lost) {
-    if (lost.head.made().hlc > up_to || is_among(received, lost)) return false;
+    if (lost.head.made().hlc > up_to || is_among(received, lost) ||
+        std::ranges::contains(rumoured, lost.head.made()))
+      return false;
     const auto is_hidden_at = [&](core::BytesView place) {
       const auto& held = versions_at(received, place);
       const auto next = std::ranges::upper_bound(held, lost.head, {}, &Version::head);
@@ -102,6 +106,25 @@ bool lacks_loser(const Places& received, const Places& made, core::Hlc up_to) {
              !core::has_seen(**next, lost.head.made());
     };
     return is_hidden_at(lost.place) || is_hidden_at(core::key_for_users(lost.place));
+  });
+}
+
+// The host lacks a version of the key, and all that its writer made between it and a start.
+bool lacks_unsent_write(const Versions& received, const Versions& made, core::BytesView key) {
+  return has_version(made.of(key), [&](const Version& lost) {
+    if (is_among(received.of(key), lost)) return false;
+    bool has_earlier = false;
+    bool has_later = false;
+    bool has_restarted = false;
+    for (const auto& [name, places] : made.keys) {
+      for (const auto* one : places | std::views::values | std::views::join) {
+        if (one->head.made().origin != lost.head.made().origin) continue;
+        has_restarted |= one->process > lost.process;
+        if (one->process == lost.process && is_among(received.of(name), *one))
+          (one->head.made() < lost.head.made() ? has_earlier : has_later) = true;
+      }
+    }
+    return !has_earlier || (has_restarted && !has_later);
   });
 }
 
@@ -220,9 +243,10 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
       if (ends_within_lead(places, up_to, node.lead_ms)) return Exemption::ttl_by_lead;
       if (may_change_ids() && log.has_returned(key)) return Exemption::past_of_returned;
       const auto received = log.received();
-      return excuse_if(
-          follows_from(received.of(key)) && lacks_loser(received.of(key), places, up_to),
-          Exemption::unheard_loser);
+      if (!follows_from(received.of(key))) return {};
+      if (lacks_loser(received.of(key), places, up_to, rumoured_[host]))
+        return Exemption::unheard_loser;
+      return excuse_if(lacks_unsent_write(received, versions, key), Exemption::write_before_link);
     }();
     add({{"a kept cut is exact",
           std::format("host {} reads {} at {} as {}, and not as {}", host, text_of_key(key),
@@ -291,12 +315,12 @@ void World::run_undo(Undo& undo, std::size_t host, core::Bytes cursor) {
   undo.running.insert(host);
   const auto on_page = [this, &undo, host, cursor](const node::LocalReply& reply) {
     const auto* const answer = std::get_if<node::PastPage>(&reply);
-    if (answer == nullptr || !answer->page)
+    // After a restart, the node refuses until it has a link.
+    if (answer == nullptr || !answer->page || answer->page->is_refused)
       return timeline_.after(500ms, [=, this, &undo] { run_undo(undo, host, cursor); });
     for (const auto& plan : answer->page->plans) {
       if (plan.outcome == history::Outcome::not_kept) undo.not_kept.insert(plan.key);
     }
-    if (answer->page->is_refused) add({{"an undo ends", std::format("host {} refuses", host)}});
     if (!answer->page->cursor.empty()) return run_undo(undo, host, answer->page->cursor);
     undo.running.erase(host);
   };
@@ -309,7 +333,7 @@ bool World::await_undo(Undo& undo) {
   const auto timeout = timeline_.time() + undo_ends_within;
   while (!undo.running.empty() && timeline_.time() < timeout)
     timeline_.run_until(timeline_.time() + 100ms);
-  if (!undo.running.empty()) add({{"an undo ends", "a page got no answer"}});
+  if (!undo.running.empty()) add({{"an undo ends", "a page is refused, or gets no answer"}});
   return undo.running.empty() && await_equal().has_value();
 }
 
@@ -372,6 +396,7 @@ void World::check_undo() {
   if (!await_undo(undo)) return;
   const auto after = hosts_[first]->everything();
   judge_undo(undo, before, after, false);
+  check_final_roots();
 
   tell(std::format("the same undo on host {}", undo.hosts.back()));
   run_undo(undo, undo.hosts.back(), {});
@@ -412,8 +437,7 @@ void World::judge_undo(const Undo& undo, const ports::Listing& held_before,
   }
 }
 
-Excuse World::excuse_for_undo(const Undo& undo, const core::Bytes& key,
-                              const UndoOrder& order) const {
+Excuse World::excuse_for_undo(const Undo& undo, const core::Bytes& key, const UndoOrder& order) {
   if (undo.not_kept.contains(key)) return Exemption::undo_not_kept;
   const auto& places = undo.made.of(key);
   for (const auto host : undo.used) {
@@ -428,6 +452,12 @@ Excuse World::excuse_for_undo(const Undo& undo, const core::Bytes& key,
     };
     if (has_staying([&](auto& one, auto) { return expired.contains(one.head.made()); }))
       return Exemption::undo_of_expired;
+    // Under load, such a write may have left no row either.
+    const auto is_traceless = [&](const Version& one) {
+      return order.selects(one) && expired.contains(one.head.made()) &&
+             ledger.step_at(core::cut_of(one.head.stamp.hlc)) > 1;
+    };
+    if (has_version(places, is_traceless)) return Exemption::undo_of_expired;
     if (!order.selection.by.empty() &&
         has_staying([&](auto&, auto cut) { return ledger.step_at(cut) > 1; }))
       return Exemption::undo_within_step;
@@ -435,8 +465,11 @@ Excuse World::excuse_for_undo(const Undo& undo, const core::Bytes& key,
     if (std::ranges::any_of(ledger.gaps, ends_later) &&
         (lacks_version(received, places) || lacks_version(places, received)))
       return Exemption::undo_across_gap;
-    if (lacks_loser(received, places, all_versions) || lacks_loser(places, received, all_versions))
+    if (lacks_loser(received, places, all_versions, rumoured_[host]) ||
+        lacks_loser(places, received, all_versions, {}))
       return Exemption::unheard_loser;
+    if (lacks_unsent_write(undo.received.at(host), undo.made, key))
+      return Exemption::write_before_link;
     if (may_change_ids() && undo.logs[host].has_returned(key)) return Exemption::past_of_returned;
     if (ends_within_lead(places, core::end_of(order.selection.since),
                          past_of_.at(host).first.lead_ms))
