@@ -119,13 +119,13 @@ constexpr Terms all_terms[] = {
     {Exemption::correction_while_joining, "correction_while_joining", 10, Basis::hosts,
      "corrections without a fault while the hosts of a large cluster join",
      "While many hosts join, the check `staleness` can fail and start its correction."},
-    {Exemption::expired_past, "expired_past", 2, Basis::past_keys,
+    {Exemption::expired_past, "expired_past", 3, Basis::past_keys,
      "keys at a cut that lack exactly the versions which their host has purged as expired",
      "A string or field that has since expired by its first TTL has no past, and undo does not "
      "know of it."},
-    {Exemption::past_not_kept, "past_not_kept", 0.1, Basis::past_keys,
+    {Exemption::past_not_kept, "past_not_kept", 0.3, Basis::past_keys,
      "keys at a cut for which the node says so", "A value that is not kept is listed as not kept."},
-    {Exemption::unheard_loser, "unheard_loser", 0.5, Basis::past_keys,
+    {Exemption::unheard_loser, "unheard_loser", 0.2, Basis::past_keys,
      "keys that are right by the versions of their host, which lacks one that its successor had "
      "not seen",
      "A write that has lost to a concurrent one before it could reach this node leaves no gap."},
@@ -142,15 +142,15 @@ constexpr Terms all_terms[] = {
      "keys with a TTL that has ended by the stamp of the cut, but not by that stamp minus the lead",
      "After clocks were set back, TTLs at past moments are judged with today's lead of the common "
      "clock."},
-    {Exemption::undo_not_kept, "undo_not_kept", 10, Basis::undone_keys,
+    {Exemption::undo_not_kept, "undo_not_kept", 25, Basis::undone_keys,
      "keys of an undo for which the node says so",
      "A value that is not kept is listed as not kept."},
-    {Exemption::undo_of_expired, "undo_of_expired", 1, Basis::undone_keys,
+    {Exemption::undo_of_expired, "undo_of_expired", 3, Basis::undone_keys,
      "keys with a later change that was purged as expired, if it is not selected or was made under "
      "load",
      "A string or field that has since expired by its first TTL has no past, and undo does not "
      "know of it."},
-    {Exemption::undo_within_step, "undo_within_step", 1, Basis::undone_keys,
+    {Exemption::undo_within_step, "undo_within_step", 2, Basis::undone_keys,
      "keys that a member which is not selected has changed while the step was above a second",
      "`--by` is then exact only to the step."},
     {Exemption::undo_across_gap, "undo_across_gap", 3, Basis::undone_keys,

@@ -214,6 +214,13 @@ class UndoJudge {
     const auto add = [&](std::uint64_t end_ms) {
       if (end_ms > order_.since_ms) ends.insert(end_ms);
     };
+    // Without a selected TTL the key would have expired, and this write would have created it
+    // again.
+    const auto has_kept_alive = [&](const Version& one) {
+      return order_.selects(one) && core::is_ttl_record(one.place) && one.head.stamp < part.last;
+    };
+    if (part.end_ms() <= part.last.hlc.ms() && has_version(reader_.places, has_kept_alive))
+      add(no_end);
     for (const auto& other : parts_) {
       if (is_element && other.item.type != Type::string)
         add(std::min(other.key_end_ms, part.own_end_ms));

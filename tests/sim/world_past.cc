@@ -96,8 +96,9 @@ bool lacks_version(const Places& received, const Places& made) {
 bool lacks_loser(const Places& received, const Places& made, core::Hlc up_to,
                  const std::vector<core::Stamp>& rumoured) {
   return has_version(made, [&](const Version& lost) {
-    if (lost.head.made().hlc > up_to || is_among(received, lost) ||
-        std::ranges::contains(rumoured, lost.head.made()))
+    if (lost.head.made().hlc > up_to || is_among(received, lost)) return false;
+    // A node ignores the rumour of an element from below its completeness.
+    if (!core::is_element(lost.place) && std::ranges::contains(rumoured, lost.head.made()))
       return false;
     const auto is_hidden_at = [&](core::BytesView place) {
       const auto& held = versions_at(received, place);
