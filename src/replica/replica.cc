@@ -27,7 +27,7 @@ Replica::Replica(const Options& options, const Persisted& persisted, const ports
       purger_{storage, clock, sweeper, expiry_watch_},
       max_ttl_job_{
           storage, clock, writer, transaction, sweeper, purger_, persisted.max_ttl_seconds},
-      loader_{storage},
+      loader_{storage, clock},
       leaf_saver_{storage, persisted},
       sketch_filler_{storage},
       scrub_{storage, clock} {}

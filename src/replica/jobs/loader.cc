@@ -1,5 +1,6 @@
 #include "replica/jobs/loader.h"
 
+#include <algorithm>
 #include <limits>
 
 namespace starling::replica {
@@ -9,6 +10,7 @@ namespace {
 // milliseconds.
 constexpr std::size_t loaded_at_once = 8 * 1024;
 constexpr std::size_t unbounded = std::numeric_limits<std::size_t>::max();
+constexpr std::chrono::milliseconds slow_listing{50};
 
 }
 
@@ -30,12 +32,22 @@ void Loader::count_next() {
                       });
 }
 
+// After a large delete, one leaf may span millions of tombstones that have left the tree, but not
+// yet the store. Listings leave them out, and take at most a quarter of the time.
 void Loader::list_splits() {
+  const bool is_cluttered = storage_.records.passed_records() > loaded_at_once;
+  const auto begun = clock_.instant();
+  if (is_cluttered && (splits_listing_ > 1 || begun < splits_paused_until_)) return;
   for (auto& request : storage_.index.take_split_requests()) {
-    storage_.list_heads(request.range, unbounded,
-                        [this, id = request.id](core::BytesView, const auto& records) {
-                          storage_.index.on_split_listed(id, records);
-                        });
+    ++splits_listing_;
+    const auto on_listed = [this, begun, id = request.id](core::BytesView, const auto& records) {
+      --splits_listing_;
+      const auto now = clock_.instant();
+      if (now - begun > slow_listing)
+        splits_paused_until_ = std::max(splits_paused_until_, now + 3 * (now - begun));
+      storage_.index.on_split_listed(id, records);
+    };
+    storage_.list_heads(request.range, unbounded, on_listed, storage_.index.passed().hlc);
   }
 }
 

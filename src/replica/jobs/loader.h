@@ -11,7 +11,7 @@ namespace starling::replica {
 
 class Loader {
  public:
-  explicit Loader(Storage& storage) : storage_{storage} {}
+  Loader(Storage& storage, const Clock& clock) : storage_{storage}, clock_{clock} {}
 
   // Starts listings: see Storage::list.
   void end_turn();
@@ -23,6 +23,9 @@ class Loader {
   void list_splits();
 
   Storage& storage_;
+  const Clock& clock_;
+  std::size_t splits_listing_ = 0;  // Also those that the index has cancelled.
+  core::Instant splits_paused_until_{};
   std::uint64_t records_loaded_ = 0;
 };
 

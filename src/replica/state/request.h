@@ -46,8 +46,10 @@ struct ListRange {
   core::Range range;
   ports::ListOptions options;
   std::move_only_function<void(ports::Listing)> done{};
+  // If set, the whole range is listed, without the records that were purgeable before this.
+  core::Hlc passed_below{};
 
-  auto read(const ports::Snapshot& from) const { return from.list(range, options); }
+  core::Result<ports::Listing> read(const ports::Snapshot& from) const;
 };
 struct ListPurgeable {
   core::PurgePoint after;

@@ -41,7 +41,8 @@ core::BySpace Storage::keys() const {
   return keys;
 }
 
-void Storage::list(const core::Range& range, ports::ListOptions list_options, OnListed done) {
+void Storage::list(const core::Range& range, ports::ListOptions list_options, OnListed done,
+                   core::Hlc passed_below) {
   auto on_listed = [this, done = std::move(done)](ports::Listing listing) mutable {
     for (const auto& key : listing.corrupt) {
       // look_again() may answer after the caller has run. The caller must not combine the old key
@@ -59,24 +60,27 @@ void Storage::list(const core::Range& range, ports::ListOptions list_options, On
     });
     done(std::move(listing));
   };
-  outbox.before_batch(ListRange{range, list_options, std::move(on_listed)});
+  outbox.before_batch(ListRange{range, list_options, std::move(on_listed), passed_below});
 }
 
-void Storage::list_heads(const core::Range& range, std::size_t records_max, OnHeads done) {
+void Storage::list_heads(const core::Range& range, std::size_t records_max, OnHeads done,
+                         core::Hlc passed_below) {
   constexpr auto unbounded = std::numeric_limits<std::size_t>::max();
-  list(range, {ports::Want::heads, records_max, unbounded},
-       [this, done = std::move(done)](ports::Listing listing) mutable {
-         // The index may still hold such a record, and would split its leaf wrongly without it.
-         for (const auto& key : listing.corrupt) {
-           if (!records.is_missing(key)) index.recount(key);
-         }
-         std::vector<merkle::KeyHead> heads;
-         heads.reserve(listing.records.size());
-         for (auto& listed : listing.records) {
-           heads.push_back({std::move(listed.key), listed.record.head});
-         }
-         done(listing.covered.end, std::move(heads));
-       });
+  list(
+      range, {ports::Want::heads, records_max, unbounded},
+      [this, done = std::move(done)](ports::Listing listing) mutable {
+        // The index may still hold such a record, and would split its leaf wrongly without it.
+        for (const auto& key : listing.corrupt) {
+          if (!records.is_missing(key)) index.recount(key);
+        }
+        std::vector<merkle::KeyHead> heads;
+        heads.reserve(listing.records.size());
+        for (auto& listed : listing.records) {
+          heads.push_back({std::move(listed.key), listed.record.head});
+        }
+        done(listing.covered.end, std::move(heads));
+      },
+      passed_below);
 }
 
 void Storage::list_purgeable(const core::PurgePoint& after, core::Hlc up_to,

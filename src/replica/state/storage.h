@@ -69,13 +69,15 @@ class Storage {
 
   // ---- listing ranges ---------------------------------------------------------------------------
   // Lists a snapshot that holds exactly the records of the index: it is taken when the store has
-  // all earlier batches, and before it gets the batch of this turn.
+  // all earlier batches, and before it gets the batch of this turn. `passed_below`: see ListRange.
   using OnListed = std::move_only_function<void(ports::Listing)>;
-  void list(const core::Range& range, ports::ListOptions options, OnListed done);
+  void list(const core::Range& range, ports::ListOptions options, OnListed done,
+            core::Hlc passed_below = {});
   // As list(), but lists heads only, in the form that the index takes.
   using OnHeads =
       std::move_only_function<void(core::BytesView covered_end, std::vector<merkle::KeyHead>)>;
-  void list_heads(const core::Range& range, std::size_t records_max, OnHeads done);
+  void list_heads(const core::Range& range, std::size_t records_max, OnHeads done,
+                  core::Hlc passed_below = {});
   // As list(), but lists records that may be purged. Begins a watch (record_table.h), which `done`
   // must end. Requires may_list_purgeable(), and that the turn is ending.
   using OnPurgeable = std::move_only_function<void(ports::PurgeListing)>;
