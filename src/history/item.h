@@ -31,7 +31,9 @@ struct Moment {
   static Moment at(core::Hlc up_to, const Circumstances& node) {
     return {up_to, node.wall_ms(up_to)};
   }
-  static Moment now(const Circumstances& node) { return {std::nullopt, node.wall_ms(node.now)}; }
+  static Moment present(const Circumstances& node) {
+    return {std::nullopt, node.wall_ms(node.now)};
+  }
   bool has(const Version& version) const {
     return up_to ? version.head.made().hlc <= *up_to : version.source == Version::Source::present;
   }

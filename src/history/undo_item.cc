@@ -376,7 +376,7 @@ class ItemPlanner {
   const UndoTerms& terms_;
   const Selection& selection_ = terms_.selection;
   const Circumstances& node_ = terms_.node;
-  const Moment now_ = Moment::now(node_);
+  const Moment now_ = Moment::present(node_);
   const types::Type type_ = item_.type();
 
   const Version* write_ = terms_.staying(item_.value);  // Null: there is none above the floor.

@@ -104,7 +104,7 @@ class KeyPlanner {
   void add(const Item& item, const std::optional<Lifetime>& lifetime) {
     const auto& node = terms_.node;
     auto found = plan_item(part_.string, item, lifetime, terms_);
-    const auto now = read_item(part_.string, item, Moment::now(node), node);
+    const auto now = read_item(part_.string, item, Moment::present(node), node);
     const auto& present = now.value;
     const auto& wanted = found.wanted;
     limit_validity(now.first_end_ms);
@@ -154,7 +154,7 @@ void survey_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) 
   const auto add = [&](const Item& item) {
     survey.then.add(
         item, read_item(part.string, item, Moment::at(terms.since(), terms.node), terms.node));
-    survey.now.add(item, read_item(part.string, item, Moment::now(terms.node), terms.node));
+    survey.now.add(item, read_item(part.string, item, Moment::present(terms.node), terms.node));
     survey.newest = std::max(survey.newest, item.newest);
     // A row that cannot be read may be that of a selected change.
     const auto first = item.is_damaged ? core::Hlc{terms.since().value + 1} : item.first_selected;

@@ -13,8 +13,9 @@ PURE = set("""algorithm array bit charconv chrono compare concepts cstddef cstdi
     string string_view tuple type_traits utility variant vector version""".split())
 OF_THE_WORLD = re.compile(  # Forbidden names that need none of the other headers.
     r"\b(now|s?rand|getenv)\(|\b(thread_local|throw|catch|double|float|co_(await|yield|return))\b")
-# Scores of sorted sets are doubles. These files only add and compare them, which IEEE 754 defines to the last bit.
-WITH_SCORES = re.compile(r"src/(types/(element|share)|replica/write/(collection|rewrite))\.(cc|h)$")
+# Scores of sorted sets are doubles. These files only add, scale and compare them, which IEEE 754 defines exactly.
+WITH_SCORES = re.compile(
+    r"src/(types/(element|share)|history/(query|undo_item|undo_key)|replica/write/(collection|rewrite))\.(cc|h)$")
 EVERYWHERE = re.compile(r"\busing namespace\b(?!.*literals)|\bnew[ (]|\bdelete \w")
 
 
