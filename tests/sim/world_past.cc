@@ -129,6 +129,16 @@ bool lacks_unsent_write(const Versions& received, const Versions& made, core::By
   });
 }
 
+// Some increment has arrived only in a share that was already replaced.
+bool lacks_increment(const Places& received) {
+  return has_version(received, [&](const Version& share) {
+    return share.taken != 0 && !has_version(received, [&](const Version& one) {
+             return one.place == share.place && one.added_at == share.added_at &&
+                    one.taken != one.amount;
+           });
+  });
+}
+
 bool ends_within_lead(const Places& places, core::Hlc cut, std::uint64_t lead_ms) {
   return has_version(places, [&](const Version& one) {
     return one.head.is_expired(cut.ms()) && !one.head.is_expired(cut.ms() - lead_ms);
@@ -464,7 +474,8 @@ Excuse World::excuse_for_undo(const Undo& undo, const core::Bytes& key, const Un
       return Exemption::undo_within_step;
     const auto ends_later = [&](auto& gap) { return gap.cuts.end > order.selection.since; };
     if (std::ranges::any_of(ledger.gaps, ends_later) &&
-        (lacks_version(received, places) || lacks_version(places, received)))
+        (lacks_version(received, places) || lacks_version(places, received) ||
+         lacks_increment(received)))
       return Exemption::undo_across_gap;
     if (lacks_loser(received, places, all_versions, rumoured_[host]) ||
         lacks_loser(places, received, all_versions, {}))
