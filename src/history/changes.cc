@@ -72,7 +72,9 @@ void list_item(const Item& string, Item item, const Selection& selection, const 
     return preview_of(read_item(string, item, Moment::at(at, node), node).value);
   };
   auto left = limits::changes_max;
+  const auto erased = erased_at(node.erasures, string.value.key);
   for (const auto& [stamp, event] : events_of(item, selection)) {
+    if (stamp.hlc <= erased) return;
     if (left-- == 0) return void(changes.back().is_oldest_listed = true);
     const auto& head = event.version->head;
     // A write takes the shares just before it gets its own stamp.
@@ -85,6 +87,10 @@ void list_item(const Item& string, Item item, const Selection& selection, const 
                   item.name().substr(0, limits::preview_bytes),
                   value_at({begin.value - 1}),
                   value_at(head.made().hlc)};
+    if (event.kind == Change::Kind::deleted_with_key && !change.before) {
+      ++left;
+      continue;
+    }
     if (event.kind == Change::Kind::ttl_changed) {
       if (item.is_string() && !change.before) change.type = types::Type::none;
       change.after = change.before.value_or(Value{});
@@ -109,7 +115,7 @@ std::optional<std::pair<core::Stamp, Act>> act_in(const ports::Row& row) {
   const auto& after = row.successor;
   const bool is_ttl = core::is_ttl_record(row.key);
   if (row.ending == ports::Ending::trace && before.tombstone) return {{before.stamp, Act::deleted}};
-  if (row.ending == ports::Ending::removed && is_ttl) return {{before.stamp, Act::ttl_shortened}};
+  if (row.ending == ports::Ending::trace && is_ttl) return {{before.stamp, Act::ttl_shortened}};
   if (!after.stamp.origin || core::space_of(row.key) == core::siblings) return std::nullopt;
   if (after.tombstone && !is_ttl) return {{after.stamp, Act::deleted}};
   const bool is_amendment = is_ttl || (before.stamp == after.stamp && !core::is_share(row.key));

@@ -210,6 +210,10 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
   auto found =
       item.is_string() ? read_string(item, moment, node) : read_element(string, item, moment);
   if (!moment.up_to) return found;
+  // Records that have expired, or whose key is deleted, are erased although they are still stored.
+  if (found.value && *moment.up_to < erased_at(node.erasures, string.value.key) &&
+      !read_item(string, item, Moment::present(node), node).value)
+    return {.is_unknown = true};
   const auto* const version = item.value.at(moment);
   const auto last_write = std::max(stamp_of(version), stamp_of(string.value.at(moment)));
   const auto is_missed = [&](const core::Stamp& one) {

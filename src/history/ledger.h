@@ -52,12 +52,19 @@ struct Ledger {
   std::vector<core::Cut> points{};  // The restore points of which this node has heard in time.
   // For each writer, the reading up to which its gaps are noted. Origin zero: all other writers.
   std::vector<core::Stamp> heard{};
+  // A bit for each database that was excluded once, and the first cut that all these have again.
+  std::uint64_t readmitted = 0;
+  core::Cut readmitted_at{};
 
   // These return whether the ledger has changed.
   bool add(const Period& period);
   bool add(const Gap& gap);
 
   Reach reach(const ports::Dropped& dropped, core::Cut now) const;
+  // No earlier cut of this database can be read, whatever the reach.
+  core::Cut first_cut_of(core::Space database) const {
+    return (readmitted >> database & 1) != 0 ? readmitted_at : core::Cut{};
+  }
   // The coarsest family that serves one of these cuts.
   ports::Family family_of(const Cuts& cuts) const;
   std::uint64_t step_at(core::Cut cut) const;

@@ -56,7 +56,10 @@ std::optional<Obstacle> judge(core::Cut cut, const Needs& needs, const Circumsta
 }
 
 std::optional<Obstacle> obstacle_to(const Query& query, const Circumstances& node,
-                                    const Reach& reach) {
+                                    const Reach& of_node) {
+  auto reach = of_node;
+  for (auto& first : reach)
+    first = std::max(first, node.ledger.first_cut_of(core::space_of(query.range.begin)));
   if ((node.ledger.excluded >> core::space_of(query.range.begin) & 1) != 0)
     return Obstacle{Obstacle::Kind::excluded};
   const auto selection = query.widened();

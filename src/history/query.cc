@@ -126,7 +126,10 @@ class PageReader {
       add_state(part, survey.then);
     } else if (pass == 1) {
       find_wanted_type(part, terms_, survey);
-      return true;
+      const bool is_created = survey.wanted.type() == types::Type::none &&
+                              survey.then.type() == types::Type::none &&
+                              survey.now.type() != types::Type::none;
+      return !is_created || !query_.keeps_created;
     } else {
       auto& plan = page_.plans.emplace_back(plan_key(part, terms_, survey));
       plan.cursor = cursor;
@@ -194,7 +197,8 @@ core::Result<Page> read_page(const ports::Snapshot& store, const Query& query,
   const auto now = core::cut_of(node.now);
   Page page;
   const UndoTerms terms{node, query.widened(),
-                        obstacle_to(query, node, node.ledger.reach(dropped, now)).has_value()};
+                        obstacle_to(query, node, node.ledger.reach(dropped, now)).has_value(),
+                        query.keeps_created, query.is_partial};
   Scanner scanner{store, query, node};
   PageReader reader{scanner, query, terms, page};
   cursor.progress.base_bytes == 0 ? reader.read_keys(cursor.position) : reader.read_part(cursor);

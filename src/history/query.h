@@ -42,8 +42,10 @@ struct Query {
   std::optional<core::Cut> even_changed_until{};
   // Undo: if the history is incomplete, restores what is kept, but deletes nothing and leaves
   // numbers alone.
+  // If load has thinned out the versions of a deleted item, takes back only its delete.
   bool is_partial = false;
-  core::Bytes cursor{};  // Empty, or from an earlier page of the same query.
+  core::Bytes cursor{};        // Empty, or from an earlier page of the same query.
+  bool keeps_created = false;  // Undo: removes no key or element that the selection has created.
 
   Selection widened() const {
     return even_changed_until ? Selection{selection.since, *even_changed_until} : selection;

@@ -25,6 +25,14 @@ bool is_overwrite(core::BytesView key, const core::RecordHead& before,
   return !is_delete(before) && !is_delete(after) && !shortens && !core::is_ttl_record(key);
 }
 
+// An EXPIRE that does not follow the creation of its key at once. It replaces no record, but the
+// list of changes must show it.
+bool is_late_ttl(core::BytesView key, const core::RecordHead& head) {
+  if (head.expiry_ms == 0 || head.is_amended() || !core::is_ttl_record(key)) return false;
+  // A generation is named by the second in which it began.
+  return core::split_element(key).first_generation().hlc.ms() + 1'100 < head.stamp.hlc.ms();
+}
+
 // The value of a share changes under one stamp.
 bool shares_value(const Recorder::Leaving& one) {
   return one.is_stored &&
@@ -50,7 +58,10 @@ void Recorder::set_now(core::Hlc now, core::Hlc horizon, bool has_room) {
 
 void Recorder::exclude(std::uint64_t databases) {
   if (databases == ledger_.excluded) return;
-  if ((ledger_.excluded & ~databases) != 0) begin_again();
+  if (const auto lifted = ledger_.excluded & ~databases; lifted != 0) {
+    ledger_.readmitted |= lifted;
+    ledger_.readmitted_at = core::cut_of(now_);
+  }
   ledger_.excluded = databases;
   is_changed_ = true;
 }
@@ -88,6 +99,7 @@ void Recorder::on_written(core::BytesView key, const ports::ReadResult& before,
   } else if (before.presence == ports::Presence::corrupt && head != after) {
     keep_until_now({key, {{head.stamp}}, 0, false}, Ending::damaged);
   }
+  if (!is_found && is_late_ttl(key, after)) keep_trace(key, after);
   // A delete that finds no value concerns elements or shares.
   if (after.tombstone && (!is_found || head.tombstone) && !core::is_ttl_record(key))
     keep_trace(key, after);
@@ -125,7 +137,9 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
       core::holds(Guard::row_of_other_member);
   const bool removes_ttl =
       successor.tombstone && core::is_ttl_record(key) && core::holds(Guard::row_before_creation);
-  if (cuts.first == cuts.end && !is_of_other && !removes_ttl) return;
+  // Under load, the version of the last cut may have no row.
+  const bool may_be_only_row = step_seconds_ > 1 && is_delete(successor);
+  if (cuts.first == cuts.end && !may_be_only_row && !is_of_other && !removes_ttl) return;
 
   const bool is_young = from.ms() + limits::young_ms > now_.ms();
   if (is_young && !ends_amended && is_overwrite(key, head, successor) && thins_out(cuts)) return;

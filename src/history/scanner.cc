@@ -55,8 +55,9 @@ std::size_t weight_of(const Place& place) {
 
 core::Hlc rows_hidden_up_to(const Query& query, const Circumstances& node) {
   const auto oldest_ms = node.now.ms() - std::min(node.now.ms(), 1000 * limits::age_seconds_max);
-  return std::max(
-      {core::end_of(query.selection.since), node.ledger.void_up_to, core::Hlc::from_ms(oldest_ms)});
+  return std::max({core::end_of(query.selection.since), node.ledger.void_up_to,
+                   core::end_of(node.ledger.first_cut_of(core::space_of(query.range.begin))),
+                   core::Hlc::from_ms(oldest_ms)});
 }
 
 void Scanner::seek(const core::Range& positions) {

@@ -104,9 +104,19 @@ struct ShareVersions {
 
 class ItemPlanner {
  public:
+  // `only_delete`: if set, the selected writes and increments before this delete stay.
   ItemPlanner(const Item& string, const Item& item, const std::optional<Lifetime>& collection,
-              const UndoTerms& terms)
-      : string_{string}, item_{item}, collection_{collection}, terms_{terms} {
+              const UndoTerms& terms, const Version* only_delete = nullptr)
+      : string_{string},
+        item_{item},
+        collection_{collection},
+        terms_{terms},
+        keeps_increments_{only_delete != nullptr} {
+    if (only_delete != nullptr) {
+      write_ = item.value.last([&](const Version& one) {
+        return !terms.selects(one) || (one.has_value() && one.head.stamp < only_delete->head.stamp);
+      });
+    }
     const auto* const floor = terms.staying(string.value);
     if (stamp_of(floor) > stamp_of(write_)) write_ = nullptr;
     reset_ = write_                           ? write_->head.stamp
@@ -299,7 +309,7 @@ class ItemPlanner {
 
     auto before = from;  // The selected increments lie between these two.
     auto behind = from;
-    if (selection_.has(share.stamp().origin)) {
+    if (selection_.has(share.stamp().origin) && !keeps_increments_) {
       const auto until = core::end_of(selection_.until);
       plan_.is_unknown |= !share.is_known_at(selection_.since, node_.ledger) ||
                           !share.is_known_at(selection_.until, node_.ledger);
@@ -332,6 +342,21 @@ class ItemPlanner {
 
   bool was_thinned(core::Hlc at) const { return node_.ledger.step_at(core::cut_of(at)) > 1; }
 
+  // Another member has deleted the key while writes of a third one did not come here. The delete
+  // has ended these before repair could bring them.
+  bool was_deleted_in_gap() const {
+    const auto is_in_gap = [this](const Version& base) {
+      const auto& stamp = base.head.stamp;
+      const auto cut = core::cut_of(stamp.hlc);
+      return stamp > reset_ && stamp.origin != node_.self && selection_.has(stamp) &&
+             std::ranges::any_of(node_.ledger.gaps, [&](const Gap& gap) {
+               return gap.writer && !selection_.has(gap.writer) && gap.cuts.first <= cut &&
+                      cut <= gap.cuts.end;
+             });
+    };
+    return !item_.is_string() && string_.value.last(is_in_gap) != nullptr;
+  }
+
   // Whether a version that stays, and is larger than `write_`, may be missing.
   bool lacks_versions() const {
     if (string_.is_damaged || item_.is_damaged ||
@@ -341,7 +366,7 @@ class ItemPlanner {
     const auto stays = [this](const core::Stamp& write) {
       return write.origin && write > reset_ && !selection_.has(write);
     };
-    if (std::ranges::any_of(item_.value.missed, stays)) return true;
+    if (std::ranges::any_of(item_.value.missed, stays) || was_deleted_in_gap()) return true;
 
     const auto& versions = item_.value.versions;
     const auto next = write_ ? versions.begin() + (write_ - versions.data()) + 1
@@ -374,6 +399,7 @@ class ItemPlanner {
   const Item& item_;
   const std::optional<Lifetime>& collection_;
   const UndoTerms& terms_;
+  const bool keeps_increments_;
   const Selection& selection_ = terms_.selection;
   const Circumstances& node_ = terms_.node;
   const Moment now_ = Moment::present(node_);
@@ -423,7 +449,15 @@ void Lifetime::replay(std::vector<TtlCommand> commands, const Circumstances& nod
 
 ItemPlan plan_item(const Item& string, const Item& item, const std::optional<Lifetime>& collection,
                    const UndoTerms& terms) {
-  return ItemPlanner{string, item, collection, terms}.plan();
+  auto exact = ItemPlanner{string, item, collection, terms}.plan();
+  if (!exact.is_unknown || !terms.is_partial) return exact;
+  const auto is_wrong_delete = [&](const Version& one) {
+    return one.head.tombstone && terms.selects(one) &&
+           terms.node.ledger.step_at(core::cut_of(one.head.stamp.hlc)) > 1;
+  };
+  const auto* const deleted = std::ranges::max(item.value.last(is_wrong_delete),
+                                               string.value.last(is_wrong_delete), {}, stamp_of);
+  return deleted == nullptr ? exact : ItemPlanner{string, item, collection, terms, deleted}.plan();
 }
 
 }

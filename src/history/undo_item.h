@@ -13,7 +13,9 @@ namespace starling::history {
 struct UndoTerms {
   const Circumstances& node;
   Selection selection;
-  bool is_incomplete;  // See Query::is_partial.
+  bool is_incomplete;  // An obstacle concerns all keys: see Query::is_partial.
+  bool keeps_created;
+  bool is_partial;
 
   core::Hlc since() const { return core::end_of(selection.since); }
   bool selects(const Version& version) const {

@@ -110,11 +110,14 @@ class KeyPlanner {
     limit_validity(now.first_end_ms);
     if (item.is_string()) {
       plan_.present = preview_of(present);
-      plan_.wanted = preview_of(wanted);
+      if (!found.is_unknown) plan_.wanted = preview_of(wanted);
     }
     const bool is_touched = item.newest.hlc > terms_.since() || (!item.is_string() && !present);
     if (found.is_unknown && (is_touched || item.is_damaged)) return note(Outcome::not_kept);
     if (found.is_unknown || (wanted && item.type() != plan_.type)) return;
+
+    const bool is_in_the_way = plan_.type != types::Type::none && plan_.type != item.type();
+    if (terms_.keeps_created && present && !wanted && !is_in_the_way) return;
 
     const bool is_same =
         present && wanted ? has_same_content(item, *present, *wanted) : !present && !wanted;

@@ -243,7 +243,7 @@ def three():
     wanted = [b"%100d" % n for n in range(count)]
 
     def holds_all(node):
-        return [value for reply in send(node, (["MGET", *words] for words in keys)) for value in reply] == wanted
+        return [value for words in keys for value in send(node, [["MGET", *words]])[0]] == wanted
 
     with cluster_of(3) as cluster:
         a, b, c = cluster.nodes

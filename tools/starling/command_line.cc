@@ -750,6 +750,8 @@ class CommandLine {
     add_change_filter(*undo, undo_.changes);
     undo->add_flag("--even-changed", undo_.is_even_changed,
                    "Also undo all other changes of the same keys, up to now");
+    undo->add_flag("--keep-created", undo_.keeps_created,
+                   "Do not delete the keys, fields and members that were created in the period");
     undo->add_flag("--partial", undo_.is_partial,
                    "If the history is incomplete: restore what is kept, delete nothing, and leave "
                    "numbers alone");

@@ -209,7 +209,7 @@ HistoryStatus Past::status() const {
   for (const auto& gap : recorder.ledger().gaps) status.gaps += gap.cuts.end > status.reach.back();
   if (points_.empty()) return status;
   auto node = circumstances();
-  node.ledger.excluded = 0;  // A point concerns all databases.
+  node.ledger.excluded = node.ledger.readmitted = 0;  // A point concerns all databases.
   for (const auto cut : points_) {
     const history::Query query{history::Query::Kind::state, {core::encode_key(""), {}}, {cut}};
     status.points.push_back({cut, !std::ranges::contains(node.ledger.points, cut),

@@ -105,6 +105,20 @@ TEST_CASE(
   CHECK(strings.recorder.step_seconds() == 1);
 }
 
+TEST_CASE("under load, a partial undo brings back the last value of a busy key") {
+  Strings strings{3};
+  for (std::uint64_t at = 100; at <= 115; ++at) {
+    strings.go_to(at);
+    strings.set("k", std::to_string(at));
+  }
+  strings.set("k", "");
+  strings.go_to(116);
+  auto query = strings.query(Query::Kind::undo, 115);
+  CHECK(strings.ask(query).plans.at(0).outcome == Outcome::not_kept);
+  query.is_partial = true;
+  CHECK(strings.ask(query).plans.at(0).restores.at(0).payload == "115");
+}
+
 TEST_CASE("after a tight disk, only a partial undo runs, and it deletes nothing") {
   Strings strings;
   strings.set("a", "1");
@@ -156,6 +170,63 @@ TEST_CASE("a value that is erased, lost or damaged is not kept") {
   CHECK(strings.state_at(4).keys.at(0).not_kept == 1);
   CHECK(strings.undo_since(4).plans.at(0).outcome == Outcome::not_kept);
   CHECK_FALSE(strings.undo_since(4).plans.at(0).has_writes());
+}
+
+TEST_CASE("an erasure hides a value that has expired, but is still stored") {
+  Strings strings;
+  strings.set("k", "secret");
+  strings.store.records.begin()->second.head.expiry_ms = core::end_of(second(3)).ms();
+  strings.go_to(6);
+  REQUIRE(strings.state_at(2).keys.at(0).values.size() == 1);
+  strings.erasures = {{"", strings.now}};
+  CHECK(strings.state_at(2).keys.at(0).values.empty());
+  CHECK(strings.ask(strings.query(Query::Kind::changes, 0)).changes.empty());
+}
+
+TEST_CASE("lifting a max_ttl leaves the history of other databases alone") {
+  Strings strings;
+  for (const std::uint64_t database : {1, 0}) {
+    strings.recorder.exclude(1u << database);
+    strings.go_to(9 - database);
+    strings.recorder.exclude(0);
+    CHECK(strings.undo_since(2).is_refused == (database == 0));
+  }
+}
+
+TEST_CASE("an undo can spare the keys that were created") {
+  Strings strings;
+  strings.set("a", "old");
+  strings.go_to(1);
+  strings.set("a", "");
+  strings.set("b", "new");
+  strings.go_to(2);
+  auto query = strings.query(Query::Kind::undo, 1);
+  CHECK(strings.ask(query).plans.size() == 2);
+  query.keeps_created = true;
+  CHECK(strings.ask(query).plans.size() == 1);
+}
+
+TEST_CASE("a field is not restored if its key was deleted in a gap of a third member") {
+  Strings strings;
+  const core::Stamp written{{strings.now.value + 1}, here};
+  strings.store.records[types::element_key(core::encode_key("k"), core::Kind::field, "f")] = {
+      {written}, types::element_value({{written.hlc, {}}}, "f", "stale")};
+  strings.go_to(5);
+  strings.set("k", "", other);
+  strings.go_to(6);
+  CHECK(strings.undo_since(2, {other}).plans.at(0).outcome == Outcome::deleted);
+  strings.recorder.note_gap({{3}, {second(3), second(6)}});
+  CHECK(strings.undo_since(2, {other}).plans.at(0).outcome == Outcome::not_kept);
+}
+
+TEST_CASE("the first TTL of an old collection shows among the changes") {
+  Strings strings;
+  const auto place = core::encode_key_ttl(core::encode_key("k"), {strings.now, {}});
+  strings.go_to(5);
+  strings.recorder.on_written(place, {}, {.stamp = {strings.now, here}, .expiry_ms = 2});
+  strings.set("other", "ends the batch");
+  strings.go_to(6);
+  CHECK(strings.ask(strings.query(Query::Kind::activity, 0)).activity.at(0).ttl_shortened == 1);
 }
 
 TEST_CASE("a key with thousands of versions is read, listed and undone") {

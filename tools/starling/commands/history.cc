@@ -110,7 +110,8 @@ class HistoryView {
       const auto space = space_field(key);
       const auto type = text_field(key, "key_type");
       const bool has_elements = collection_type(type) != nullptr;
-      const bool is_there = outcome != "deleted" && (has_elements || outcome == "created");
+      const bool is_there = outcome != "deleted" && text_field(key, "outcome") != "not_kept" &&
+                            (has_elements || outcome == "created");
       add_row(
           key,
           {name_cell((space.empty() ? "" : space + " ") + key_field(key).value_or("")),
@@ -149,7 +150,7 @@ class HistoryView {
     for (const auto& burst : bursts) {
       if ((suggested.empty() || burst.goes_with(bursts.front())) &&
           suggested.insert(burst.database).second)
-        suggest(selection_of(burst));
+        output_.next(undo_of(burst) + " --dry-run");
     }
     return Exit::yes;
   }
@@ -185,6 +186,12 @@ class HistoryView {
     return narrow;
   }
 
+  // Keys that are created beside a mass delete are most likely those of applications.
+  std::string undo_of(const Burst& burst) const {
+    const bool removes = burst.counts.deleted + burst.counts.ttl_shortened > burst.counts.written;
+    return past_.undo_command(selection_of(burst)) + (removes ? " --keep-created" : "");
+  }
+
   void add_burst(const Burst& burst) {
     const auto narrow = selection_of(burst);
     const auto* const pattern = burst.is_steady ? "steady" : "burst";
@@ -210,7 +217,7 @@ class HistoryView {
     }
     cells.push_back((burst.database == 0 ? "" : "db" + std::to_string(burst.database) + " ") +
                     (keys.empty() ? "(various)" : keys));
-    object["undo"] = past_.undo_command(narrow);
+    object["undo"] = undo_of(burst);
     add_row(object, std::move(cells));
   }
 

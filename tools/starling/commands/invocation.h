@@ -186,6 +186,7 @@ struct Undo {
   ChangeFilter changes;
   bool is_even_changed = false;
   bool is_partial = false;
+  bool keeps_created = false;
   bool is_dry_run = false;
   bool has_yes = false;
 };

@@ -29,7 +29,7 @@ constexpr UndoRow undo_rows[] = {
     {"overwritten", "overwritten", "would get the earlier values", "got the earlier values"},
     {"counted", "counted", "would change by", "changed by"},
     {"ttl_changed", "TTL changed", "would get the earlier TTL", "got the earlier TTL"},
-    {"created", "created", "would be DELETED", "deleted"},
+    {"created", "created", "would be DELETED; --keep-created spares them", "deleted"},
     {"changed_since", "changed again since", "left alone; --even-changed includes them", nullptr},
     {"unchanged", "as before", "nothing to do", nullptr},
     {"not_kept", "not kept", "only known values can come back", nullptr}};
@@ -127,6 +127,7 @@ class UndoRun {
     std::vector<std::string> options;
     if (command_.is_even_changed) options = {"EVENCHANGED", std::to_string(begun_ms_)};
     if (command_.is_partial) options.emplace_back("PARTIAL");
+    if (command_.keeps_created) options.emplace_back("KEEPCREATED");
     if (is_dry) options.emplace_back("DRYRUN");
     return past_.read("UNDO", selection_.scope, selection_.words(options),
                       [&](const Json& object, unsigned) { return take(object, is_dry); });
@@ -155,7 +156,8 @@ class UndoRun {
 
   std::string command_for(const Selection& selection) const {
     return past_.undo_command(selection) + (command_.is_even_changed ? " --even-changed" : "") +
-           (command_.is_partial ? " --partial" : "");
+           (command_.is_partial ? " --partial" : "") +
+           (command_.keeps_created ? " --keep-created" : "");
   }
 
   // For a bound that is not kept. A longer period still has the whole mistake, so it comes first.
@@ -178,8 +180,13 @@ class UndoRun {
       return refused;
     }
     const bool is_bound = at == selection_.since_ms || at == selection_.until_ms;
-    if (is_bound && other.since_ms != 0 && other.since_ms < other.until_ms)
-      refused.remedy = command_for(other) + " --dry-run\n or: " + refused.remedy;
+    if (is_bound && other.since_ms != 0 && other.since_ms < other.until_ms) {
+      const auto caveat =
+          other.since_ms > selection_.since_ms
+              ? "   # only if the mistake came after " + past_.time_text(other.since_ms)
+              : "";
+      refused.remedy = command_for(other) + " --dry-run" + caveat + "\n or: " + refused.remedy;
+    }
     return refused;
   }
 
@@ -220,6 +227,15 @@ class UndoRun {
     for (const auto& key : totals_.not_kept) output_.note("not kept: " + key);
     if (totals_.by_row.back() > totals_.not_kept.size())
       output_.note("… --json lists all keys that are not kept");
+    if (!totals_.not_kept.empty() && selection_.by.size() == 1 &&
+        selection_.by[0] != past_.roster().self()->id)
+      output_.note("the history of " + escaped(past_.name_of(selection_.by[0])) +
+                   " may have more: run the same command there");
+    if (!totals_.not_kept.empty() && !command_.is_partial)
+      output_.note("if busy keys were deleted under load, --partial brings back their last values");
+    if (totals_.keys == 0 &&
+        std::ranges::any_of(command_.prefixes, [](auto& one) { return one.ends_with('*'); }))
+      output_.note("a prefix is no pattern: leave out the *");
     if (is_finished && !past_.obstacle().is_null())
       output_.note("the result may be incomplete. " + past_.obstacle_trouble().what);
   }
