@@ -133,6 +133,10 @@ struct Assembly::Inside {
   void probe_store();
   void free_space(std::uint64_t stale);
   void trim_history();
+  // No row ages by a clock that may be wrong.
+  core::WallTime time_of_history() const {
+    return node->is_clock_trusted() ? loop.now().wall : core::WallTime{};
+  }
   void continue_stop();
   void notice(const core::Notice& what);
   views::Measurements measure() const;
@@ -1041,7 +1045,7 @@ void Assembly::Inside::trim_history() {
   auto done = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
   // Refused while the last job runs.
   static_cast<void>(space_worker->submit(
-      [this, done, now = loop.now().wall] { *done = store->trim_history(now); },
+      [this, done, now = time_of_history()] { *done = store->trim_history(now); },
       [this, done] {
         if (!*done) give_up(done->error());
       }));
@@ -1064,7 +1068,7 @@ void Assembly::Inside::free_space(std::uint64_t stale) {
   };
   // Refused while the last job runs.
   static_cast<void>(space_worker->submit(
-      [this, done, is_full = node->disk().is_full(), now = loop.now().wall] {
+      [this, done, is_full = node->disk().is_full(), now = time_of_history()] {
         *done = store->trim_history(now);
         if (*done) *done = store->free_space(is_full);
       },

@@ -66,6 +66,7 @@ class Node {
   const std::vector<core::NodeId>& neighbours() const { return neighbours_.linked(); }
   bool is_repairing() const { return sessions_.open() > 0; }
   const replica::DiskWatch& disk() const { return storage_.disk; }
+  bool is_clock_trusted() const { return clock_.is_trusted(); }
   // See Joining::trust_of.
   PeerTrust trust_of(core::NodeId id, core::BytesView key) const {
     return joining_.trust_of(id, key);
