@@ -271,6 +271,23 @@ def three():
             run(b, f"undo cart:0 --since {since} --by {b.name} --even-changed --yes")
             wanted[0] = b"%100d" % 0
             equal(b.redis("GET", "cart:0"), wanted[0])
+        with checks.case("a write on its way loses; the undo names it, and the journal brings it back"):
+            send(b, ["SET raced old", "WAIT 2 0"])
+            since = moment(a, b, c)
+            send(b, ["DEL raced", "WAIT 2 0"])
+            until = moment(a, b, c)
+            cluster.partition([a.name, b.name], [c.name])
+            undo = subprocess.Popen([cluster.binary("starling"), "--addr", b.socket_path, "undo", "raced", "--since", since, "--until", until,
+                                     "--by", b.name, "--yes"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+            send(c, ["SET raced new"])
+            wait_until(lambda: b.redis("GET", "raced"), 60, "the undo", interval=0.01)
+            cluster.heal()
+            text = undo.communicate()[0]
+            timed(undo.returncode == 1 and "lost write: raced" in text, text)
+            cluster.wait_equal()
+            if b.redis("GET", "raced") == b"old":
+                run(b, "conflicts restore raced")
+            equal(b.redis("GET", "raced"), b"new")
         with checks.case("an interrupted undo prints the command that goes on"):
             since = moment(b)
             send(b, (["DEL", *words] for words in keys[:10]))

@@ -48,6 +48,7 @@ class Past {
   static Outcome<Past> open(const Access& access, Output& output);
 
   const Roster& roster() const { return roster_; }
+  Client& client() { return client_; }
   // The end of the present second.
   Outcome<std::uint64_t> next_second();
   Outcome<void> wait_for(std::uint64_t ms);

@@ -12,6 +12,7 @@
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/past.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/conflict.h"
 
 namespace starling::cli {
 namespace {
@@ -102,6 +103,10 @@ class UndoRun {
     }
     stop_undo_on_signal();
     const auto done = pass(false);
+    if (done && totals_.written_until_ms != 0) {
+      if (auto read = find_overwritten(); !read)
+        output_.note("cannot read the conflict journal: " + read.error().what);
+    }
     if (done || totals_.written_until_ms != 0) report(false, done.has_value());
     if (done) return verdict();
     auto stopped = advice(done.error());
@@ -150,8 +155,56 @@ class UndoRun {
     return {};
   }
 
+  // A write that another member has accepted just before the undo came to its key is older, and
+  // loses. It has mostly arrived when that member has confirmed the undo.
+  Outcome<void> find_overwritten() {
+    const auto peers = std::ranges::count_if(past_.roster().members, [](const auto& one) {
+      return !one.is_self && one.is_in_roster && one.state == "alive" && !one.is_frozen;
+    });
+    auto reply = past_.client().ask({"WAIT", std::to_string(peers), "2000"});
+    std::vector<std::string> words{"STARLING",
+                                   "CONFLICTS",
+                                   "LIST",
+                                   "COUNT",
+                                   "1000",
+                                   "SINCE",
+                                   std::to_string(selection_.until_ms)};
+    const auto fixed = words.size();
+    while (reply && (reply = past_.client().ask(words)) && !reply->elements.empty()) {
+      for (const auto& element : reply->elements) {
+        const auto item = parse_conflict_item(element.text);
+        if (item && item->conflict) note_if_overwritten(*item->conflict);
+      }
+      if (reply->elements.back().text.empty()) break;
+      words.resize(fixed);
+      words.insert(words.end(), {"AFTER", reply->elements.back().text});
+    }
+    if (!reply) return std::unexpected(reply.error());
+    return {};
+  }
+
+  void note_if_overwritten(const Conflict& conflict) {
+    const auto& [database, key, prefixes] = selection_.scope;
+    const auto is_prefix = [&](const std::string& one) { return conflict.key.starts_with(one); };
+    const auto won_ms = milliseconds_of_stamp(conflict.won.hlc).value_or(0);
+    if (conflict.is_kept || conflict.won.origin != past_.roster().self()->name ||
+        won_ms < begun_ms_ || won_ms > totals_.written_until_ms ||
+        milliseconds_of_stamp(conflict.lost.hlc).value_or(0) < selection_.until_ms)
+      return;
+    if (key ? conflict.key != *key : !prefixes.empty() && std::ranges::none_of(prefixes, is_prefix))
+      return;
+    if (lost_writes_++ == 0)
+      output_.note(
+          "other members wrote these keys during the undo, and have lost. To get such a write "
+          "back: starling conflicts restore KEY");
+    output_.note("lost write: " +
+                 conflict.element.behind((conflict.space.empty() ? "" : conflict.space + " ") +
+                                         escaped(conflict.key)));
+  }
+
   Exit verdict() const {
-    return totals_.not_kept.empty() && past_.obstacle().is_null() ? Exit::yes : Exit::no;
+    return totals_.not_kept.empty() && lost_writes_ == 0 && past_.obstacle().is_null() ? Exit::yes
+                                                                                       : Exit::no;
   }
 
   std::string command_for(const Selection& selection) const {
@@ -273,6 +326,7 @@ class UndoRun {
     object["elements"] = totals_.elements;
     object["correction"] = totals_.correction();
     object["away"] = away_;
+    object["lost_writes"] = lost_writes_;
     if (!past_.obstacle().is_null()) object["obstacle"] = past_.obstacle();
     if (!take_back.empty()) object["take_back"] = take_back;
     output_.line(object.dump());
@@ -285,6 +339,7 @@ class UndoRun {
   std::vector<std::string> away_;
   UndoTotals totals_;  // Of the last pass, which has begun after `begun_ms_`.
   std::uint64_t begun_ms_ = 0;
+  std::uint64_t lost_writes_ = 0;
 };
 
 }
