@@ -59,6 +59,7 @@ struct Amount {
 struct ShareVersions {
   const Place& place;
   std::span<const Version> versions;
+  std::optional<core::Stamp> begun_again{};
 
   const core::Stamp& stamp() const { return versions.front().head.stamp; }
   bool is_present() const {
@@ -88,6 +89,7 @@ struct ShareVersions {
   bool is_known_at(core::Cut cut, const Ledger& ledger) const {
     const auto at = core::end_of(cut);
     if (stamp().hlc > at) return true;
+    if (versions.back().has_value() && sum_at(at) == sum_at(ever)) return true;
     const auto next = std::ranges::find_if(
         versions, [&](const Version& one) { return one.head.made().hlc > at; });
     if (next == versions.end() || next == versions.begin()) return next == versions.end();
@@ -95,9 +97,10 @@ struct ShareVersions {
     return !may_skip_versions(next[-1], *next, cut, ledger);
   }
 
-  // The change that has taken the whole sum; none: there is a gain.
+  // The change that has taken the whole sum; none: there is a gain. A call that replaces a number
+  // and increments it leaves no version in between.
   std::optional<core::Stamp> closed_by() const {
-    if (versions.back().has_value() && joined(ever).has_gain()) return std::nullopt;
+    if (versions.back().has_value() && joined(ever).has_gain()) return begun_again;
     return versions.back().head.made();
   }
 };
@@ -127,8 +130,11 @@ class ItemPlanner {
       const auto is_same = [](const Version& a, const Version& b) {
         return a.head.stamp == b.head.stamp;
       };
-      for (const auto run : place.versions | std::views::chunk_by(is_same))
+      for (const auto run : place.versions | std::views::chunk_by(is_same)) {
+        if (run.begin() != place.versions.begin())
+          shares_.back().begun_again = run.front().head.stamp;
         shares_.push_back({place, run});
+      }
     }
   }
 

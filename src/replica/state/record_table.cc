@@ -366,6 +366,9 @@ void RecordTable::change(Pin pin, const std::optional<core::RecordHead>& before,
   std::optional<std::size_t> replaced_bytes;
   if (!is_corrupt) replaced_bytes = busy.stored.value_bytes();
   recorder_.on_written(key, busy.stored, after.head);
+  // A share that arrives when it is taken already will be purged without ever leaving a row.
+  if (is_new && after.head.expiry_ms == types::Share::taken_expiry_ms && core::is_share(key))
+    recorder_.on_removed({key, after, after.value.size(), false});
   // The context of a base record also names elements.
   if (!is_ours && !after.context.empty() &&
       (core::is_element(key) || !metadata_filter_.may_have(key))) {
