@@ -140,7 +140,7 @@ class ItemPlanner {
 
   ItemPlan plan() && {
     if (is_interrupted()) replay_ttls();
-    auto value = item_.siblings.empty() ? staying_value() : value_of_siblings();
+    auto value = has_siblings() ? value_of_siblings() : staying_value();
     if (value) last_end_ms_ = value->expiry_ms;
     for (const auto& share : shares_) add(share);
     taken_.add_to(value, type_);
@@ -265,6 +265,17 @@ class ItemPlanner {
     plan_.newest = item_.is_string() ? rank_of_string : head.stamp;
     if (type_ == types::Type::zset) return Value{.score = types::decode_score(payload) + 0.0};
     return Value{core::Bytes{payload}, 0, has_own_ttl() ? head.expiry_ms : 0};
+  }
+
+  // Concurrent writes that never met on this node have made no sibling, but count as such.
+  bool has_siblings() const {
+    const auto is_concurrent = [this](const Version& one) {
+      return one.has_value() && one.head.stamp < write_->head.stamp &&
+             !core::replaces(*write_, one.head.stamp);
+    };
+    return !item_.siblings.empty() ||
+           (write_ != nullptr && core::is_ruled(*write_) && shares_.empty() &&
+            item_.value.last(is_concurrent) != nullptr);
   }
 
   // A rule has combined concurrent writes, so only the value of a cut can be restored.
