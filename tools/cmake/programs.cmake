@@ -107,7 +107,8 @@ function(bounded_model folder)
   add_test(NAME model.guards COMMAND starling_model_test -sf=*/guards_test.cc)
   set_tests_properties(model.small model.long model.guards PROPERTIES
     LABELS model TIMEOUT 1800 PROCESSORS ${one_core})
-  set_tests_properties(model.small PROPERTIES COST 100)  # It is the longest test, so it begins first.
+  # It is the longest test, so it begins first. It then yields to the real nodes and to the compiler.
+  set_tests_properties(model.small PROPERTIES COST 100 TIMEOUT 3000)
 endfunction()
 
 # real_processes(FOLDER [BUSY TEST...]): adds tests that start real nodes, each test in its own network. Most of them wait
