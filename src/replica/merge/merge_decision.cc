@@ -12,13 +12,16 @@ bool holds(core::Writes siblings, const core::Stamp& stamp) {
 }
 
 // The mark of a context is the horizon of its writer. That may have moved in another cluster, or
-// after the writer had forgotten the members of this one.
+// after the writer had forgotten the members of this one. A write also inherits the marks of the
+// records that it replaces, so a new member can carry on the mark of its former cluster.
 bool is_mark_in_doubt(const stability::Stability& stability, const core::Record& winner,
                       const core::Stamp& loser) {
   const auto writer = winner.head.stamp.origin;
   if (!core::is_ruled(winner) || loser.hlc > winner.context.front().hlc || loser.origin == writer)
     return false;
-  return loser.hlc > stability.horizon() || !stability.membership_history().contains(writer);
+  const auto& history = stability.membership_history();
+  if (loser.hlc > stability.horizon() || !history.contains(writer)) return true;
+  return loser.hlc <= history.find(writer)->since && !std::ranges::contains(winner.context, loser);
 }
 
 // There is no conflict if the winner's writer had seen the loser, or if both values are equal. Nor

@@ -158,7 +158,16 @@ core::Context LocalWriter::context_of(const RecordTable::Pin& pin,
   auto context = take_lost_context(pin.key());
   if (storage_.conflict_rules().rule_for(pin.key()) != nullptr) {
     const auto held = stability_.is_current() ? stability_.horizon() : core::Hlc{};
-    return core::context_under_rule(seen, held, storage_.options.id);
+    context = core::context_under_rule(seen, held, storage_.options.id);
+    // Members do not trust our mark for writes from before we joined, so the context names these.
+    for (const auto* before : seen) {
+      const auto& stamp = before->head.stamp;
+      if (stamp.origin && stamp.origin != storage_.options.id && stamp.hlc <= stability_.since() &&
+          context.size() < core::limits::ruled_context_entries_max) {
+        core::add_to(context, stamp);
+      }
+    }
+    return context;
   }
   const bool has_others = std::ranges::any_of(seen, [this](const core::Record* before) {
     return before->head.stamp.origin != storage_.options.id || !before->context.empty();

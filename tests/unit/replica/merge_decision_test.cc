@@ -33,6 +33,29 @@ struct Row {
   bool has_loser_passed = false;
 };
 
+TEST_CASE("the mark of a new member does not prove that it has seen a write from before its join") {
+  stability::MembershipHistory members;
+  members.add({.id = us});
+  members.add({.id = peer, .since = {120}});
+  stability::Stability stability{us, horizon, horizon};
+  stability.set_membership_history(members);
+  const ports::ReadResult held{Presence::found, written(us, 50, {rule_mark})};
+  const auto& ours = held.record.head.stamp;
+  for (const bool is_named : {false, true}) {
+    auto winner = written(peer, 300, {{horizon, {}}});
+    if (is_named) winner.context.push_back(ours);
+    const auto decision = decide_merge({.incoming = winner,
+                                        .stored = held,
+                                        .siblings = {},
+                                        .stability = stability,
+                                        .has_passed = [](const auto&) { return false; },
+                                        .has_written_stored = true,
+                                        .now_ms = 1000});
+    CHECK(decision.journals_loser == !is_named);
+    CHECK(may_be_unseen(stability, winner, ours) == !is_named);
+  }
+}
+
 TEST_CASE("what happens to two records of one key") {
   const auto ours = written(us, 200);
   const ports::ReadResult held{Presence::found, ours};
