@@ -171,7 +171,15 @@ void Collection::remove_some(SweepProgress& progress) {
   });
   for (const auto& [key, is_deleted] : dead) {
     journal_if_dead(key);
-    is_deleted ? remove_deleted(key) : transaction_.remove(key, {});
+    const auto split = core::split_element(key, key_.size());
+    // After the clock was set back, the horizon can end a share that is still counted.
+    if (split.is_share && split.kind == core::Kind::field && now_ms_ < horizon().ms() &&
+        !types::is_over(field_end_of(split).first.ms, now_ms_)) {
+      change_element(split.element, split.first_generation().hlc,
+                     [&](const types::Reading&) { transaction_.remove(key, {}); });
+    } else {
+      is_deleted ? remove_deleted(key) : transaction_.remove(key, {});
+    }
   }
   if (!from.empty()) return;
   entry_.is_removing = entry_.removes_passed = false;
