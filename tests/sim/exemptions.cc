@@ -26,7 +26,7 @@ constexpr Terms all_terms[] = {
      "ahead, or on one of two copies of a disk."},
     {Exemption::held_by_forgotten_host, "held_by_forgotten_host", 0.05, Basis::writes,
      "writes of a host that only forgotten hosts held when its old disk was put back, and what "
-     "they had replaced",
+     "they had replaced; also if the holders were forgotten later, and have reached no other host",
      "If only a forgotten host holds them, they count as deleted when that host returns."},
     {Exemption::purged_before_join, "purged_before_join", 0.1, Basis::writes,
      "versions that a host had purged when it took a new id; writes only if no other host has had "
@@ -57,7 +57,8 @@ constexpr Terms all_terms[] = {
      "unjournaled losers below the horizon of their host, which another write had ended before",
      "If it returns after all, it drops what was deleted meanwhile"},
     {Exemption::outside_under_rule, "outside_under_rule", 0.01, Basis::writes,
-     "journaled writes under a conflict rule, if they or their winner were made outside",
+     "journaled writes under a conflict rule, if they or their winner were made outside, or the "
+     "winner's host has joined after them",
      "A write that was made outside the cluster can go into the journal although a conflict rule "
      "would keep it."},
     {Exemption::false_conflict, "false_conflict", 0.5, Basis::string_entries,

@@ -154,6 +154,14 @@ class World final : private Receiver, private Surroundings {
   void settle_twins();
   void forget_past(std::size_t host);
   // world_excuses.cc
+  // A write that its host has lost when an old disk was put back.
+  struct Orphan {
+    core::Bytes key;
+    Rank rank;
+    std::map<std::size_t, core::NodeId> holders{};  // The hosts that held it then, with their ids.
+  };
+  bool has_only_forgotten_holders(const Orphan& orphan) const;
+  bool has_joined_after(core::NodeId id, const core::Stamp& stamp) const;
   void excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk);
   void excuse_forgotten_writes(core::NodeId id);
   void excuse_purged(core::NodeId book);
@@ -329,6 +337,7 @@ class World final : private Receiver, private Surroundings {
   std::set<core::NodeId> copied_;  // Ids under which two hosts have run at once.
   // Ids that were used with a second disk, and their newest stamp that both disks have.
   std::map<core::NodeId, core::Hlc> forked_;
+  std::vector<Orphan> orphans_;
   std::map<std::size_t, std::uint64_t> early_heartbeats_;  // By host, since its start.
   std::map<std::size_t, std::uint64_t> refused_invitees_;  // Likewise.
   bool has_repaired_values_ = false;                // Other records than tombstones of elements.

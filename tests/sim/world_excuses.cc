@@ -34,6 +34,18 @@ void World::excuse_forgotten_writes(core::NodeId id) {
     return *write.at_least <= newest[write.intent.key] &&
            !holdings_.is_safe(write.intent.key, *write.at_least, retired_);
   });
+  // The present holders may be forgotten before they reach a member.
+  for (const auto& write : clients_.history().writes()) {
+    const auto& key = write.intent.key;
+    if (!write.at_least || write.at_least->made().origin != id ||
+        holdings_.holds(id, key, *write.at_least))
+      continue;
+    auto& orphan = orphans_.emplace_back(key, *write.at_least);
+    for (const auto& host : hosts_) {
+      if (holdings_.holds(book_of(host->index()), key, orphan.rank))
+        orphan.holders[host->index()] = host->id();
+    }
+  }
 }
 
 // The node joins others, and cannot pass on the deletes that it has purged. JoinBook checks that
@@ -127,6 +139,21 @@ bool World::is_forked(const core::Stamp& stamp) const {
   return forked_.contains(stamp.origin) && stamp.hlc > forked_.at(stamp.origin);
 }
 
+// Each holder was forgotten before a horizon had passed the write, and no other host has got it.
+bool World::has_only_forgotten_holders(const Orphan& orphan) const {
+  return std::ranges::all_of(hosts_, [&](const auto& host) {
+    const auto holder = orphan.holders.find(host->index());
+    if (holder == orphan.holders.end())
+      return !holdings_.holds(book_of(host->index()), orphan.key, orphan.rank);
+    const auto* const interval = last_history_.find(holder->second);
+    return interval != nullptr && interval->until < orphan.rank.made().hlc;
+  });
+}
+
+bool World::has_joined_after(core::NodeId id, const core::Stamp& stamp) const {
+  return last_history_.contains(id) && stamp.hlc <= last_history_.find(id)->since;
+}
+
 Excuse World::excuse_in_hindsight(const Violation& violation) {
   const auto& [invariant, detail, excuse, key, stamp, other] = violation;
   if (invariant == "no loser in silence" || invariant == "rules see what no other write had seen") {
@@ -141,11 +168,18 @@ Excuse World::excuse_in_hindsight(const Violation& violation) {
       return Exemption::conflict_of_copies;
     }
     if (is_ruled(key))
-      return excuse_if(
-          other.origin &&
-              (is_outside(stamp) || !last_history_.contains(other.origin) || is_outside(other)) &&
-              detail.contains("is lost"),
-          Exemption::outside_under_rule);
+      return excuse_if(other.origin &&
+                           (is_outside(stamp) || !last_history_.contains(other.origin) ||
+                            is_outside(other) || has_joined_after(other.origin, stamp)) &&
+                           detail.contains("is lost"),
+                       Exemption::outside_under_rule);
+  }
+  if (invariant == "no write lost") {
+    const auto is_this_write = [&](const Orphan& orphan) {
+      return orphan.key == key && orphan.rank.stamp == stamp && orphan.rank.amended == other &&
+             has_only_forgotten_holders(orphan);
+    };
+    if (std::ranges::any_of(orphans_, is_this_write)) return Exemption::held_by_forgotten_host;
   }
   if (invariant == "nothing expired comes back" && typed_.book().has_stray_write(key)) {
     return Exemption::write_before_catching_up;
