@@ -82,6 +82,12 @@ TEST_CASE("plans with joins, copies and backups that once lost data keep all pro
   }
 }
 
+TEST_CASE("a hash does not count a field that the horizon ends after the clock was set back") {
+  const auto outcome = World{make_plan({.seed = 56400074, .has_history = true}), false}.run();
+  INFO(outcome.text());
+  CHECK(outcome.violations.empty());
+}
+
 TEST_CASE("two sites that are joined again list the deletes that this undoes") {
   auto plan = with_restored_inviter();
   plan.knobs.keys = 200;
