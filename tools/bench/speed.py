@@ -20,7 +20,7 @@ sys.path.append(str(TOP / "tools/harness"))
 sys.path.append(str(TOP / "tools/bench"))
 import expiry  # noqa: E402
 import redis_compare  # noqa: E402
-from cluster import Cluster, wait_until  # noqa: E402
+from cluster import Cluster, Node, wait_until  # noqa: E402
 from other_client import OtherClient  # noqa: E402
 
 MANY_KEYS, FEW_KEYS = 3_000_000, 100_000
@@ -39,10 +39,13 @@ class Table:
 
 
 @contextlib.contextmanager
-def one_node(name):
-    with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, name), 1) as cluster:
-        yield cluster.nodes[0]
+def one_node(name, index=0):
+    """Nodes that run side by side need different indexes, from which their ports follow."""
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+        cluster = Cluster(pathlib.Path(folder, name))
+        cluster.nodes = [Node(cluster, index)]
+        with cluster:
+            yield cluster.nodes[0]
 
 
 # ---- the figures ----------------------------------------------------------------------------------------------------
@@ -75,7 +78,7 @@ def many_keys(table, repetitions):
         return 1e6 / float(row.splitlines()[1].split(",")[1].strip('"'))
 
     times = {}
-    with one_node("few") as few, one_node("many") as many:
+    with one_node("few") as few, one_node("many", 1) as many:
         for node, keys in ((few, FEW_KEYS), (many, MANY_KEYS)):
             client = subprocess.Popen(["redis-cli", "-p", str(node.redis_port), "--pipe"], stdin=subprocess.PIPE,
                                       stdout=subprocess.DEVNULL)
@@ -84,6 +87,7 @@ def many_keys(table, repetitions):
                                             for number in range(at, at + 10_000)))
             client.stdin.close()
             client.wait()
+            assert node.is_running() and node.redis("DBSIZE") == keys
             wait_until(lambda: node.status()["settling_versions"] == 0, 60, "everything is settled", 0.5)
             times[node] = []
         for _ in range(repetitions):
