@@ -107,6 +107,11 @@ def journal_and_restore(cluster):
     a.cli("conflicts", "restore", "gone", check=True)
     cluster.wait_equal()
     equal(both(cluster, "gone"), {None}, "the restored delete")
+    a.redis("DEL", "cart")
+    a.redis("HSET", "cart", "field", "value")
+    a.cli("conflicts", "restore", "cart", check=True)
+    cluster.wait_equal()
+    equal(both(cluster, "cart"), {b"apples"}, "the string that has replaced a hash")
     for words, code in [(("show", "seen"), 1), (("restore", "nobody"), 1), (("show",), 2), (("list", "cart"), 2)]:
         equal(a.cli("conflicts", *words).returncode, code, f"exit code of conflicts {' '.join(words)}")
 

@@ -61,15 +61,6 @@ std::optional<core::Record> element_with(const ports::Kept& lost, core::BytesVie
 
 // Returns why the record was not written; empty: it was.
 core::Bytes restore_lost(node::RecordAccess& records, const ports::Kept& lost) {
-  // Unlike a rescued delete, a lost one writes nothing if the key is absent: it acts like DEL.
-  if (!core::is_element(lost.key)) {
-    if (lost.record.head.tombstone) {
-      records.erase(lost.key);
-    } else {
-      records.put(lost.key, lost.record.value, lost.record.head.expiry_ms);
-    }
-    return {};
-  }
   const auto base = core::key_for_users(lost.key);
   std::optional<core::Record> string;
   if (const auto* found = core::is_share(lost.key) ? records.get(base) : nullptr) string = *found;
