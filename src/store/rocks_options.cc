@@ -131,6 +131,9 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
   options.ttl = 0;
   options.periodic_compaction_seconds = 0;
   if (family == records) {
+    // The blocks of a compacted file leave the cache with it. Otherwise the flushes of a few busy
+    // keys fill the cache with blocks that nobody can read. RocksDB suggests this number.
+    options.uncache_aggressiveness = 300;
     // Most keys that are looked up are not in the memtable. A Bloom filter of 1/32 of its size, 25
     // bits for a small record, saves searching it.
     options.memtable_whole_key_filtering = true;
