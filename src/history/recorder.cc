@@ -18,11 +18,13 @@ bool is_delete(const core::RecordHead& head) {
 }
 
 // A shorter TTL counts as a delete. Undo replays TTL records, so it needs them all.
-bool is_overwrite(core::BytesView key, const core::RecordHead& before,
-                  const core::RecordHead& after) {
+bool is_overwrite(const Recorder::Leaving& leaving, const core::RecordHead& after) {
+  const auto& before = leaving.record.head;
+  // A TTL record has no value. That test is much cheaper than splitting the key.
+  const bool is_ttl = leaving.value_bytes == 0 && core::is_ttl_record(leaving.key);
   const bool shortens =
       before.stamp == after.stamp && types::ends_later(before.expiry_ms, after.expiry_ms);
-  return !is_delete(before) && !is_delete(after) && !shortens && !core::is_ttl_record(key);
+  return !is_delete(before) && !is_delete(after) && !shortens && !is_ttl;
 }
 
 // An EXPIRE that does not follow the creation of its key at once. It replaces no record, but the
@@ -142,7 +144,7 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
   if (cuts.first == cuts.end && !may_be_only_row && !is_of_other && !removes_ttl) return;
 
   const bool is_young = from.ms() + limits::young_ms > now_.ms();
-  if (is_young && !ends_amended && is_overwrite(key, head, successor) && thins_out(cuts)) return;
+  if (is_young && !ends_amended && is_overwrite(leaving, successor) && thins_out(cuts)) return;
   keep(leaving, ending, successor, from, last.hlc);
 }
 

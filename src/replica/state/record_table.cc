@@ -93,12 +93,13 @@ std::optional<RecordTable::Pin> RecordTable::pin(core::BytesView key, ports::Wan
   // If only the head was read so far, the record has not changed since.
   if (is_new || !at->second.stored.is_enough_for(want)) {
     ports::ReadResult stored;
-    if (!recent_.find(place, want, stored)) {
+    // A row must copy a small value: the store keeps only large ones apart from their records.
+    if (!recent_.find(place, recorder_.is_on() ? ports::Want::values : want, stored)) {
       stored = store_.read(key, want);
-    } else if (recorder_.is_on() && stored.bytes_left_out > 0 &&
-               stored.bytes_left_out < ports::shared_value_bytes_min) {
-      // A row must copy a small value: the store keeps only large ones apart from their records.
-      recent_.find(place, ports::Want::values, stored);
+    } else if (auto& value = stored.record.value;
+               want == ports::Want::heads && value.size() >= ports::shared_value_bytes_min) {
+      stored.bytes_left_out = value.size();
+      core::Bytes{}.swap(value);
     }
     if (stored.presence == ports::Presence::not_in_memory) return std::nullopt;
     mark_missing(key, stored);
@@ -374,7 +375,12 @@ void RecordTable::change(Pin pin, const std::optional<core::RecordHead>& before,
       (core::is_element(key) || !metadata_filter_.may_have(key))) {
     recorder_.on_received(key, record.head.stamp, after);
   }
-  busy.stored = {ports::Presence::found, after};
+  // The new value reuses the memory of the old one, unless it is much smaller.
+  if (record.value.capacity() > 2 * after.value.size() + sizeof after.value)
+    core::Bytes{}.swap(busy.stored.record.value);
+  busy.stored.presence = ports::Presence::found;
+  busy.stored.record = after;
+  busy.stored.bytes_left_out = 0;
   busy.batch = open_batch_;
   if (core::is_element(key)) note_in_ranges(pin.at_, before && !before->tombstone);
   const bool may_end_elements = after.head.tombstone && metadata_filter_.may_have(key);
