@@ -44,6 +44,24 @@ struct Cursor {
   }
 };
 
+// A key that was deleted and created again counts as deleted, and has a `present` value. That of a
+// collection is empty. An amended tombstone is part of one command that has replaced a collection.
+void note_recreation(const Place& base, const UndoTerms& terms, KeyPlan& plan) {
+  if (plan.outcome != Outcome::overwritten) return;
+  const auto* const deleted =
+      base.last([](const Version& one) { return one.head.tombstone && !one.head.is_amended(); });
+  if (stamp_of(deleted) <= stamp_of(terms.staying(base))) return;
+  plan.outcome = Outcome::deleted;
+  if (!plan.present) plan.present.emplace();
+}
+
+// The undo turns one type of collection into another.
+bool changes_type(const KeySurvey& survey) {
+  const auto now = survey.now.type();
+  const auto wanted = survey.wanted.type();
+  return now != wanted && std::min(now, wanted) > types::Type::string;
+}
+
 // Reads whole keys until the page is full, or one part of a key that is larger than a page.
 class PageReader {
  public:
@@ -114,8 +132,7 @@ class PageReader {
   }
 
   // Returns whether the key needs another pass, if this is its last part.
-  bool run_pass(std::uint64_t pass, const KeyPart& part, KeySurvey& survey,
-                const core::Bytes& cursor) {
+  bool run_pass(std::uint64_t pass, KeyPart& part, KeySurvey& survey, const core::Bytes& cursor) {
     const bool is_undo = query_.kind == Query::Kind::undo;
     if (query_.kind == Query::Kind::changes) {
       list_changes(part, query_.selection, terms_.node, page_.changes);
@@ -130,13 +147,31 @@ class PageReader {
                               survey.then.type() == types::Type::none &&
                               survey.now.type() != types::Type::none;
       return !is_created || !query_.keeps_created;
+    } else if ((part.is_first && part.is_last && pass == 2) || !changes_type(survey)) {
+      add_plan(part, survey, cursor);
     } else {
-      auto& plan = page_.plans.emplace_back(plan_key(part, terms_, survey));
-      plan.cursor = cursor;
-      items_ += std::max<std::size_t>(plan.restores.size(), 1);
-      for (const auto& restore : plan.restores) items_ += restore.takes.size();
+      // The elements of other types leave in a pass of their own. A key that had two types between
+      // two pages would count as a conflict.
+      const bool clears = pass == 2;
+      std::erase_if(part.elements, [&](const Item& one) {
+        return (one.type() == survey.wanted.type()) == clears;
+      });
+      auto& plan = add_plan(part, survey, cursor);
+      if (!clears) return false;
+      plan.is_last = plan.ends_string = false;
+      plan.expiry_ms.reset();
+      return true;
     }
     return false;
+  }
+
+  KeyPlan& add_plan(const KeyPart& part, KeySurvey& survey, const core::Bytes& cursor) {
+    auto& plan = page_.plans.emplace_back(plan_key(part, terms_, survey));
+    plan.cursor = cursor;
+    note_recreation(part.string.value, terms_, plan);
+    items_ += std::max<std::size_t>(plan.restores.size(), 1);
+    for (const auto& restore : plan.restores) items_ += restore.takes.size();
+    return plan;
   }
 
   void add_state(const KeyPart& part, const KeySummary& summary) {

@@ -164,6 +164,21 @@ def alone():
             follow(node, follow(node, run(node, f"history --since {since}")))
             same(contents(node), good)
             same(contents(node, 3), good_3)
+        with checks.case("history does not propose that undo again"):
+            listing = run(node, f"history --since {since}")
+            contains(listing, "row 1 is undone already")
+            assert "next:" not in listing, listing
+        with checks.case("keys that were deleted and created again are told from overwritten ones"):
+            since = moment(node)
+            send(node, ["DEL text user:17", "SET text again", "HSET user:17 plan none", "ZADD rank 2 a"])
+            contains(run(node, f"history --keys --since {since} --plain"),
+                     'text\trecreated\t"one"\t"again"', "user:17\trecreated\ta hash\texists", "rank\toverwritten")
+            equal(objects(node, f"undo --all --since {since} --dry-run")[-1]["recreated"], 2)
+        with checks.case("the undo of a change of type is no conflict, even if it takes several pages"):
+            send(node, ["DEL wide", "SADD wide a b", "EXPIRE wide 500", "SET user:17 text"])
+            run(node, f"undo --all --since {since} --yes")
+            same(contents(node), good)
+            equal(node.status()["counters"]["conflicts"], 0)
         with checks.case("an export of a past moment can be imported"):
             send(node, ["FLUSHALL"])
             run(node, f"export {cluster.folder}/past.resp --at {before}")

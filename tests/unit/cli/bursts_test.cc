@@ -38,6 +38,19 @@ TEST_CASE("a slow script is one burst, and an occasional delete is none") {
   CHECK(bursts[1].is_steady);
 }
 
+TEST_CASE("traffic that fills most of a young history is steady, unless it is a mass delete") {
+  BurstFinder finder;
+  for (std::uint64_t ms = hour_ms - 15'000; ms <= hour_ms; ms += 1000) {
+    finder.add(carts, ms, {.deleted = 900});
+    finder.add({0, "b", "job:"}, ms, {.written = 50, .deleted = 20});
+  }
+  const auto young = finder.bursts(hour_ms, hour_ms - 25'000);
+  REQUIRE(young.size() == 2);
+  CHECK_FALSE(young[0].is_steady);
+  CHECK(young[1].is_steady);
+  CHECK_FALSE(finder.bursts(hour_ms).at(1).is_steady);
+}
+
 TEST_CASE("a flush is one burst over all prefixes, apart from other members") {
   BurstFinder finder;
   for (std::uint64_t key = 0; key < 10'000; ++key)

@@ -111,7 +111,7 @@ class HistoryView {
       const auto type = text_field(key, "key_type");
       const bool has_elements = collection_type(type) != nullptr;
       const bool is_there = outcome != "deleted" && text_field(key, "outcome") != "not_kept" &&
-                            (has_elements || outcome == "created");
+                            (has_elements || outcome.ends_with("created"));
       add_row(
           key,
           {name_cell((space.empty() ? "" : space + " ") + key_field(key).value_or("")),
@@ -135,7 +135,7 @@ class HistoryView {
                   number_field(one, "ttl_shortened")});
     });
     if (!done) return std::unexpected(done.error());
-    const auto bursts = finder.bursts(selection_.until_ms);
+    const auto bursts = finder.bursts(selection_.until_ms, number_field(past_.reach(), "days_ms"));
     for (const auto& burst : bursts) add_burst(burst);
     finish({"FROM (UTC)", "TO", "BY", "PATTERN", "WRITTEN", "DELETED", "TTL CUT", "KEYS"});
     if (bursts.empty() || bursts.front().is_steady) {
@@ -145,17 +145,53 @@ class HistoryView {
       if (selection_.since_ms > number_field(past_.reach(), "days_ms")) output_.next(further);
       return Exit::yes;
     }
-    // FLUSHALL leaves a burst in each database.
-    std::set<unsigned> suggested;
-    for (const auto& burst : bursts) {
-      if ((suggested.empty() || burst.goes_with(bursts.front())) &&
-          suggested.insert(burst.database).second)
-        output_.next(undo_of(burst) + " --dry-run");
-    }
+    if (output_.shape() == Shape::people) suggest_undo(bursts);
     return Exit::yes;
   }
 
  private:
+  // Proposes the heaviest burst that is not undone yet. FLUSHALL leaves one in each database.
+  void suggest_undo(const std::vector<Burst>& bursts) {
+    const Burst* chosen = nullptr;
+    std::set<unsigned> suggested;
+    for (std::size_t row = 0; row < bursts.size(); ++row) {
+      const auto& burst = bursts[row];
+      // Below a row that is undone, a burst of writes may be that undo itself.
+      const bool is_candidate =
+          chosen != nullptr ? burst.goes_with(*chosen)
+                            : row == 0 || (row < rows_max_ && !burst.is_steady && removes(burst));
+      if (!is_candidate || suggested.contains(burst.database)) continue;
+      if (is_undone(burst)) {
+        output_.line("row " + std::to_string(row + 1) + " is undone already");
+        continue;
+      }
+      if (chosen == nullptr) chosen = &burst;
+      suggested.insert(burst.database);
+      output_.next(undo_of(burst) + " --dry-run");
+    }
+  }
+
+  // Asks for a dry run, and ends it at the first page that has work. False if it is refused.
+  bool is_undone(const Burst& burst) {
+    const auto narrow = selection_of(burst);
+    auto words = narrow.words({"DRYRUN"});
+    if (removes(burst)) words.emplace_back("KEEPCREATED");
+    std::uint64_t unchanged = 0;
+    const auto take = [&](const Json& page, unsigned) -> Outcome<void> {
+      const auto& counts = part(page, "counts");
+      for (const auto* work : {"deleted", "recreated", "overwritten", "counted", "ttl_changed",
+                               "created", "not_kept", "elements"}) {
+        if (number_field(counts, work) > 0) return trouble("it is not undone");
+      }
+      unchanged += number_field(counts, "unchanged");
+      output_.progress(plural(unchanged, "key is", "keys are") + " as before");
+      return {};
+    };
+    return past_.read("UNDO", narrow.scope, words, take) && unchanged > 0;
+  }
+
+  static bool removes(const Burst& burst) { return burst.counts.lost() > burst.counts.written; }
+
   Outcome<void> read(const char* subcommand, const std::vector<std::string>& options,
                      const std::function<void(const Json&, unsigned)>& take) {
     std::uint64_t pages = 0;
@@ -188,8 +224,7 @@ class HistoryView {
 
   // Keys that are created beside a mass delete are most likely those of applications.
   std::string undo_of(const Burst& burst) const {
-    const bool removes = burst.counts.deleted + burst.counts.ttl_shortened > burst.counts.written;
-    return past_.undo_command(selection_of(burst)) + (removes ? " --keep-created" : "");
+    return past_.undo_command(selection_of(burst)) + (removes(burst) ? " --keep-created" : "");
   }
 
   void add_burst(const Burst& burst) {

@@ -27,6 +27,8 @@ struct UndoRow {
 };
 constexpr UndoRow undo_rows[] = {
     {"deleted", "deleted", "would come back", "came back"},
+    {"recreated", "deleted and created again", "would get the earlier values",
+     "got the earlier values"},
     {"overwritten", "overwritten", "would get the earlier values", "got the earlier values"},
     {"counted", "counted", "would change by", "changed by"},
     {"ttl_changed", "TTL changed", "would get the earlier TTL", "got the earlier TTL"},

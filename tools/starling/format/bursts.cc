@@ -49,7 +49,8 @@ std::vector<Stretch> spikes_in(std::span<const Stretch> run) {
 }
 
 // The spikes within runs of changes, and the runs that are unlike the others.
-std::vector<Stretch> unusual_stretches(std::span<const Stretch> seconds, std::uint64_t end_ms) {
+std::vector<Stretch> unusual_stretches(std::span<const Stretch> seconds, std::uint64_t end_ms,
+                                       std::uint64_t long_run_ms) {
   std::vector<Stretch> found;
   std::vector<Stretch> even_runs;
   while (!seconds.empty()) {
@@ -60,7 +61,7 @@ std::vector<Stretch> unusual_stretches(std::span<const Stretch> seconds, std::ui
     const auto spikes = spikes_in(seconds.first(size));
     for (const auto& spike : spikes) found.push_back(spike);
     const bool goes_on =
-        run.until_ms - run.since_ms >= steady_ms && run.until_ms + burst_pause_ms >= end_ms;
+        run.until_ms - run.since_ms >= long_run_ms && run.until_ms + burst_pause_ms >= end_ms;
     if (spikes.empty() && !goes_on) even_runs.push_back(run);
     seconds = seconds.subspan(size);
   }
@@ -72,7 +73,7 @@ std::vector<Stretch> unusual_stretches(std::span<const Stretch> seconds, std::ui
 }
 
 void add_bursts(const BurstFinder::Source& source, std::map<std::uint64_t, ChangeCounts> seconds,
-                std::uint64_t end_ms, std::vector<Burst>& bursts) {
+                std::uint64_t end_ms, std::uint64_t age_ms, std::vector<Burst>& bursts) {
   const auto take = [&](std::uint64_t since_ms, std::uint64_t until_ms, bool is_steady) {
     ChangeCounts counts;
     for (auto at = seconds.upper_bound(since_ms); at != seconds.end() && at->first <= until_ms;
@@ -85,12 +86,17 @@ void add_bursts(const BurstFinder::Source& source, std::map<std::uint64_t, Chang
   // Both are found before seconds are taken: a hole would cut steady writes into two runs.
   std::vector<Stretch> losses;
   std::vector<Stretch> writes;
+  ChangeCounts all;
   for (const auto& [ms, counts] : seconds) {
+    all.add(counts);
     if (counts.lost() > 0) losses.push_back({ms - 1000, ms, counts.lost()});
     if (counts.written > 0) writes.push_back({ms - 1000, ms, counts.written});
   }
+  // In a young history, a run is long if it fills half of it. A mass delete remains a burst.
+  const auto long_run_ms =
+      all.lost() > 2 * all.written ? steady_ms : std::clamp(age_ms / 2, burst_pause_ms, steady_ms);
   for (const auto* kind : {&losses, &writes}) {
-    for (const auto& one : unusual_stretches(*kind, end_ms)) {
+    for (const auto& one : unusual_stretches(*kind, end_ms, long_run_ms)) {
       take(one.since_ms, one.until_ms, false);
       if (bursts.back().counts.weight() == 0) bursts.pop_back();
     }
@@ -161,9 +167,11 @@ void BurstFinder::drop_quiet_prefixes() {
   next_drop_at_ = series_.size() + sources_max / 2;
 }
 
-std::vector<Burst> BurstFinder::bursts(std::uint64_t end_ms) const {
+std::vector<Burst> BurstFinder::bursts(std::uint64_t end_ms, std::uint64_t begun_ms) const {
+  const auto age_ms = end_ms - std::min(end_ms, begun_ms);
   std::vector<Burst> found;
-  for (const auto& [source, series] : series_) add_bursts(source, series.seconds, end_ms, found);
+  for (const auto& [source, series] : series_)
+    add_bursts(source, series.seconds, end_ms, age_ms, found);
   // A burst that has grown may touch others, which the next round joins.
   for (auto before = SIZE_MAX; found.size() < before;) {
     before = found.size();

@@ -50,7 +50,8 @@ class BurstFinder {
   // `until_ms`: the end of the second.
   void add(const Source& source, std::uint64_t until_ms, const ChangeCounts& counts);
   // The heaviest first, and steady traffic last. `end_ms`: the end of the period that was listed.
-  std::vector<Burst> bursts(std::uint64_t end_ms) const;
+  // `begun_ms`: the time at which the history of the node begins.
+  std::vector<Burst> bursts(std::uint64_t end_ms, std::uint64_t begun_ms = 0) const;
 
  private:
   struct Series {
