@@ -122,10 +122,10 @@ class ItemPlanner {
     }
     const auto* const floor = terms.staying(string.value);
     if (stamp_of(floor) > stamp_of(write_)) write_ = nullptr;
-    reset_ = write_                           ? write_->head.stamp
-             : floor && floor->head.tombstone ? floor->head.made()
-                                              : stamp_of(floor);
-    start_ = std::max(terms.since(), reset_.hlc);
+    // A call that deletes a key and writes it again takes the shares last, up to its second stamp.
+    const auto cleared = floor && floor->head.tombstone ? floor->head.made() : stamp_of(floor);
+    reset_ = write_ ? write_->head.stamp : cleared;
+    start_ = std::max({terms.since(), reset_.hlc, cleared.hlc});
     for (const auto& place : item.shares) {
       const auto is_same = [](const Version& a, const Version& b) {
         return a.head.stamp == b.head.stamp;
@@ -208,7 +208,7 @@ class ItemPlanner {
     }
 
     std::vector<core::Hlc> writes;  // That stay.
-    if (first || (write_ && write_->head.stamp.hlc == start_ && !write_->head.tombstone))
+    if (first || (write_ && write_->head.stamp.hlc > terms_.since() && !write_->head.tombstone))
       writes.push_back(start_);
     for (const auto& share : shares_) {
       if (share.stamp().hlc > start_ && !selection_.has(share.stamp()))
@@ -386,10 +386,13 @@ class ItemPlanner {
     if (std::ranges::any_of(item_.value.missed, stays) || was_deleted_in_gap()) return true;
 
     const auto& versions = item_.value.versions;
-    const auto next = write_ ? versions.begin() + (write_ - versions.data()) + 1
-                             : std::ranges::find_if(versions, [this](const Version& one) {
-                                 return one.head.stamp > reset_;
-                               });
+    // The delete of the key does not show that the element was absent: it may be known only from an
+    // older row.
+    const auto next =
+        write_ ? versions.begin() + (write_ - versions.data()) + 1
+               : std::ranges::find_if(versions, [this](const Version& one) {
+                   return one.head.stamp > reset_ && one.source != Version::Source::floor;
+                 });
     if (next == versions.end()) return false;
     for (const auto& one : std::span{next, versions.end()}) {
       if (stays(one.head.stamp) && !one.head.tombstone)

@@ -6,6 +6,7 @@
 
 #include "sim/fleet.h"
 #include "sim/past_laws.h"
+#include "sim/world.h"
 
 namespace starling::sim::past_test {
 namespace {
@@ -78,6 +79,17 @@ TEST_CASE("roots, horizons and journals are the same with and without history") 
     CHECK(with.roots_and_horizons == without.roots_and_horizons);
     CHECK_FALSE(with.journal.empty());
     CHECK(with.journal == without.journal);
+  }
+}
+
+TEST_CASE("runs that once had a wrong cut or undo") {
+  for (const std::uint64_t seed : {
+           56300382,  // A replacement has taken increments after the stamps of its elements.
+           56300532,  // Load has thinned out the members of a replaced set.
+           56301123,  // A node finds damage while it lacks refused rumours.
+       }) {
+    const auto outcome = World{make_plan({.seed = seed, .has_history = true}), false}.run();
+    for (const auto& violation : outcome.violations) FAIL_CHECK(seed, ": ", violation.detail);
   }
 }
 

@@ -131,7 +131,9 @@ bool VersionLog::has_returned(core::BytesView key) const {
            std::ranges::any_of(entries_, [&](const Entry& taken) {
              return taken.batch > purged.batch && taken.version.is_new &&
                     core::key_for_users(taken.version.place) == key &&
-                    taken.version.head.stamp.hlc <= core::purgeable_from(purged.version.head);
+                    (taken.version.head.stamp.hlc <= core::purgeable_from(purged.version.head) ||
+                     (taken.version.place == purged.version.place &&
+                      core::is_ttl_record(taken.version.place) && !purged.version.head.tombstone));
            });
   });
 }

@@ -82,7 +82,7 @@ bool HorizonTracker::adopt() {
 }
 
 void HorizonTracker::declare_complete(core::Hlc up_to) {
-  // Writes below the completeness are not looked at for gaps, and these may never have arrived.
+  // These writes may never arrive, and then nothing else notes their gap.
   if (storage_.stability.member_count() > 1) {
     storage_.records.recorder().note_gap(
         {{}, {core::cut_of({storage_.stability.completeness().value + 1}), core::cut_of(up_to)}});

@@ -258,6 +258,22 @@ TEST_CASE_FIXTURE(Members, "refused rumours leave a gap, which ends with their r
   CHECK(value_at(b, after) == "4");
 }
 
+TEST_CASE_FIXTURE(Members, "damage that a node finds does not end a gap") {
+  a.set("other", "1");
+  write("1");
+  b.deliver(LocalAdmin{b.make_reply_to(0), LocalAdmin::Act::freeze});
+  write("2");
+  b.store.corrupt.insert(core::encode_key("other"));
+  b.deliver(LocalVerify{b.make_reply_to(0), core::all_keys(), true});
+  pass(4s);
+  const auto unrepaired = last_cut(b);
+  pass(1s);
+  b.deliver(LocalAdmin{b.make_reply_to(0), LocalAdmin::Act::thaw});
+  write("3");
+  pass(15s);
+  CHECK(value_at(b, unrepaired) == "(gap)");
+}
+
 TEST_CASE_FIXTURE(Members, "a write that does not follow the last one leaves a gap back to that") {
   const auto first = send({}, "1");
   const auto second = send({.first_sequence = 2, .records = {}, .follows = first}, "2");
