@@ -1045,7 +1045,9 @@ void Assembly::Inside::trim_history() {
   auto done = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
   // Refused while the last job runs.
   static_cast<void>(space_worker->submit(
-      [this, done, now = time_of_history()] { *done = store->trim_history(now); },
+      [this, done, now = time_of_history(), is_undoing = node->is_undoing()] {
+        *done = store->trim_history(now, is_undoing);
+      },
       [this, done] {
         if (!*done) give_up(done->error());
       }));
@@ -1068,8 +1070,9 @@ void Assembly::Inside::free_space(std::uint64_t stale) {
   };
   // Refused while the last job runs.
   static_cast<void>(space_worker->submit(
-      [this, done, is_full = node->disk().is_full(), now = time_of_history()] {
-        *done = store->trim_history(now);
+      [this, done, is_full = node->disk().is_full(), now = time_of_history(),
+       is_undoing = node->is_undoing()] {
+        *done = store->trim_history(now, is_undoing);
         if (*done) *done = store->free_space(is_full);
       },
       finish));

@@ -219,11 +219,16 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
   const auto is_missed = [&](const core::Stamp& one) {
     return one > last_write && one.hlc <= *moment.up_to;
   };
+  // Only a later amendment of such a write has come here, so its TTL at this moment is unknown.
+  const auto is_known_amended = [&](const Version& one) {
+    return !one.head.tombstone && is_missed(one.head.stamp);
+  };
   const auto is_lost = [&](const Place& place) {
     return place.at(moment) && place.at(moment)->has_lost_value();
   };
   found.is_unknown = string.is_damaged || item.is_damaged ||
                      std::ranges::any_of(item.value.missed, is_missed) ||
+                     std::ranges::any_of(item.value.versions, is_known_amended) ||
                      std::ranges::any_of(item.siblings, is_lost);
   if (version != nullptr && version->head.stamp == last_write &&
       version->head.is_live(moment.wall_ms)) {

@@ -18,6 +18,8 @@ struct Version : core::Record {
   };
 
   Source source = Source::row;
+  core::Stamp replaced_by{};  // Of a row: the change that has taken its place, or against which it
+                              // has lost.
 
   bool has_value() const { return source >= Source::row && !head.tombstone && !is_bare; }
   bool has_lost_value() const { return source >= Source::row && !head.tombstone && is_bare; }
@@ -43,6 +45,7 @@ struct Place {
   core::Bytes key;
   std::vector<Version> versions{};    // In merge order.
   std::vector<core::Stamp> missed{};  // Writes that may never have come here.
+  bool is_abridged = false;           // There were too many versions to hold them all.
 
   // The largest version that `counts`, or that is there at the moment. Null: there is none.
   const Version* last(core::FunctionRef<bool(const Version&)> counts) const;

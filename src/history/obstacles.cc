@@ -73,7 +73,13 @@ std::optional<Obstacle> obstacle_to(const Query& query, const Circumstances& nod
   if (selection.by == std::vector{node.self}) needs.writers.reset();
   const auto at_end = judge(selection.until, needs, node, reach);
   needs.all_seconds = !query.selection.by.empty();
-  const auto at_begin = judge(selection.since, needs, node, reach);
+  auto at_begin = judge(selection.since, needs, node, reach);
+  if (at_begin && at_begin->kind == Obstacle::Kind::beyond_reach && needs.all_seconds) {
+    // An hour or a restore point may still serve an undo of all members' changes.
+    const auto of_all =
+        judge(selection.since, {.writers = std::vector<core::NodeId>{}}, node, reach);
+    at_begin->earlier = of_all ? of_all->earlier : selection.since;
+  }
   return !at_begin || (at_end && at_end->kind == Obstacle::Kind::future) ? at_end : at_begin;
 }
 

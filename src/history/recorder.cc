@@ -112,8 +112,9 @@ void Recorder::on_received(core::BytesView key, const core::Stamp& before,
   const auto& head = after.head;
   if (!has_history(key)) return;
   if (core::space_of(key) == core::siblings) {
-    // Only its context tells which writes such a delete has ended.
-    if (head.tombstone) keep_until_now({key, after, 0, false}, Ending::removed);
+    // It is purged without a row, and only its context tells which writes it has ended.
+    if (head.tombstone || head.expiry_ms != 0)
+      keep_until_now({key, after, after.value.size(), false}, Ending::removed);
     return;
   }
   for (const auto& seen : after.context) {
@@ -150,7 +151,10 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
 
 // Counts the overwrite of a young record. Returns whether its row is left out.
 bool Recorder::thins_out(const Cuts& cuts) {
-  if (++overwrites_ >= options_.busy_rows) busy_until_ms_ = now_.ms() + limits::quiet_ms;
+  if (++overwrites_ >= options_.busy_rows) {
+    const auto before = std::exchange(busy_until_ms_, now_.ms() + limits::quiet_ms);
+    if (before + limits::busy_window_ms < busy_until_ms_) busy_since_ms_ = now_.ms();
+  }
   if (step_seconds_ > 1 && !cuts.has_multiple_of(step_seconds_) &&
       ledger_.family_of(cuts) == ports::Family::seconds) {
     // The period includes the second of the successor, in which members cannot be told apart.
@@ -158,7 +162,9 @@ bool Recorder::thins_out(const Cuts& cuts) {
       is_changed_ |= ledger_.add(Period{{cuts.first, {cuts.end.second + 1}}, step_seconds_});
     return true;
   }
-  if (++overwrites_kept_ >= options_.busy_rows) {
+  // One burst may be a mistake, so only lasting load raises the step beyond 10 s.
+  const bool may_grow = step_seconds_ == 1 || busy_since_ms_ + limits::busy_window_ms <= now_.ms();
+  if (++overwrites_kept_ >= options_.busy_rows && may_grow) {
     step_seconds_ = step_seconds_ == 1 ? 10 : step_seconds_ == 10 ? 60 : hour_seconds;
     overwrites_kept_ = 0;
   }
@@ -174,8 +180,10 @@ void Recorder::on_purged(core::BytesView key, const core::RecordHead& head, bool
   if (has_metadata) keep_trace(key, head);
   if (is_delete(head)) return;
   if (core::is_ttl_record(key)) {
-    if (core::holds(Guard::row_of_purged_ttl))
-      keep_until_now({key, {head}, 0, false}, Ending::removed);
+    if (!core::holds(Guard::row_of_purged_ttl)) return;
+    // An undo from any cut of the generation must find the command that has ended it.
+    const auto from = std::min(head.stamp.hlc, core::split_element(key).first_generation().hlc);
+    keep({key, {head}, 0, false}, Ending::removed, {}, from, std::max(now_, horizon_));
   } else if (head.is_amended() && has_room_) {
     const Cuts cuts{core::cut_of(head.stamp.hlc), core::cut_of(head.amended.hlc)};
     if (cuts.first == cuts.end && head.stamp.origin == head.amended.origin) return;

@@ -93,6 +93,7 @@ class Recorder {
   std::uint64_t overwrites_ =
       0;  // Of young records in this window, that need a row at a step of 1.
   std::uint64_t overwrites_kept_ = 0;  // Those that got one at the present step.
+  std::uint64_t busy_since_ms_ = 0;  // The load has lasted since then, without a pause of a window.
   std::uint64_t busy_until_ms_ = 0;
 };
 

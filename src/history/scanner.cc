@@ -189,7 +189,8 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
         item.first_selected = change.hlc;
     }
     if (head.stamp.hlc <= core::end_of(last_cut))
-      place.versions.push_back({std::move(record), source});
+      place.versions.push_back(
+          {std::move(record), source, source == From::row ? row.successor.made() : core::Stamp{}});
   };
   const bool is_present = row.end == core::Hlc{};
   const bool is_whole = !is_present && row.ending < trace && !row.record.is_bare;
@@ -218,17 +219,24 @@ void Scanner::thin_out(Place& place) const {
   auto& versions = place.versions;
   const auto selection = query_.widened();
   const bool is_share = core::is_share(place.key);
+  const bool is_ttl = core::is_ttl_record(place.key);
+  // Under a conflict rule, the last write of each member counts.
+  const bool is_ruled =
+      std::ranges::any_of(versions, [](const Version& one) { return core::is_ruled(one); });
   const auto class_of = [&](const Version& one) {
     const auto& made = one.head.made();
     return std::tuple{made.hlc > core::end_of(selection.since),
                       made.hlc > core::end_of(selection.until),
                       selection.has(made),
                       selection.has(one.head.stamp),
+                      is_ttl && one.head.tombstone,
+                      is_ttl && one.head.is_amended(),
+                      is_ruled ? one.head.stamp.origin : core::NodeId{},
                       is_share ? one.head.stamp : core::Stamp{},
                       is_share && one.has_value() ? share_in(place, one).taken_at : core::Hlc{}};
   };
   // An undo does not look below the last write that stays.
-  const bool has_writes = !is_share && !core::is_ttl_record(place.key);
+  const bool has_writes = !is_share && !is_ttl && !is_ruled;
   const auto stays =
       has_writes
           ? stamp_of(place.last([&](const Version& one) { return !selection.has(one.head.stamp); }))
@@ -251,6 +259,7 @@ void Scanner::thin_out(Place& place) const {
       needed.push_back(std::move(one));
   }
   std::ranges::reverse(needed);
+  place.is_abridged |= needed.size() < versions.size();
   versions = std::move(needed);
 }
 

@@ -22,6 +22,10 @@ Sum taken_of(const types::Share& share) { return {share.taken, share.taken_at}; 
 // `cut`.
 bool may_skip_versions(const Version& earlier, const Version& next, core::Cut cut,
                        const Ledger& ledger) {
+  // The version of another member may have come late, and lost to a distant one.
+  if (earlier.replaced_by == next.head.made() &&
+      earlier.replaced_by.origin == earlier.head.made().origin)
+    return false;
   const auto made = earlier.head.made().hlc;
   const bool is_young = made.ms() + limits::young_ms > next.head.made().hlc.ms();
   return is_young && next.head.is_live(types::Share::taken_expiry_ms) &&
@@ -243,6 +247,24 @@ class ItemPlanner {
     return !generation.origin && !selection_.has(owner.ttl_of(generation, last)->head.stamp);
   }
 
+  // A selected change has ended the share while its TTL was running. Later renewals have then gone
+  // to
+  // another generation, so only their replay tells whether it would have expired.
+  bool was_cut_short(const ShareVersions& share) const {
+    if (!lifetime_) return false;
+    const auto key = core::split_element(share.place.key);
+    const Moment last{ever, now_.wall_ms};
+    auto ended_by = share.closed_by();
+    if (!ended_by && !item_.is_string()) {
+      const auto* const ttl = string_.ttl_of(key.generation().id, last);
+      if (ttl != nullptr && ttl->head.is_expired(now_.wall_ms)) ended_by = ttl->head.stamp;
+    }
+    return ended_by && ended_by->hlc > start_ && selection_.has(*ended_by) &&
+           !is_revived(item_, key.first_generation()) &&
+           !types::is_over(item_.end_of(key.first_generation(), last),
+                           node_.wall_ms(ended_by->hlc));
+  }
+
   // What was written before would have expired.
   core::Hlc expired_at() const {
     return std::max(lifetime_ ? lifetime_->expired_at : core::Hlc{},
@@ -316,13 +338,16 @@ class ItemPlanner {
     const bool has_gain = share.is_present() && last.has_gain();
     const bool is_live = has_gain && !types::is_over(end_ms, now_.wall_ms);
     const auto all = share.sum_at(ever);
-    if ((has_own_ttl() && has_ended_anyway(item_, own, lifetime_.has_value())) ||
+    if ((has_own_ttl() && has_ended_anyway(item_, own, lifetime_.has_value()) &&
+         !was_cut_short(share)) ||
         (!item_.is_string() &&
          has_ended_anyway(string_, key.generation().id, collection_.has_value()))) {
       if (is_live) plan_.restore.takes.push_back({share.place.key, share.stamp(), all});
       return;
     }
     const auto from = later(taken_of(share.joined(start_)), share.sum_at(expired_at()));
+    plan_.is_unknown |=
+        share.place.is_abridged && share.stamp().hlc < expired_at() && expired_at() < all.added_at;
 
     auto before = from;  // The selected increments lie between these two.
     auto behind = from;
@@ -407,6 +432,10 @@ class ItemPlanner {
         return may_skip_versions(*write_, *next, selection_.since, node_.ledger);
       return !write_->head.tombstone && was_thinned(write_->head.made().hlc);
     }
+    // A host has brought this write along when it joined, without the earlier values.
+    if (!node_.members.empty() &&
+        !std::ranges::binary_search(node_.members, next->head.stamp.origin))
+      return true;
     // An earlier value has a row only if a kept cut lies before its successor.
     const Cuts between{selection_.since, core::cut_of(next->head.stamp.hlc)};
     return start_ == terms_.since() && !next->head.tombstone &&

@@ -187,5 +187,7 @@ inline constexpr std::size_t past_queue_max = 256;
 // An undo waits for slow peers for at most this part of each period. Repair brings them the rest.
 inline constexpr auto undo_pause_max = 3s;
 inline constexpr auto undo_pause_period = 10s;
+// After each page of an undo. A person can type an interrupted one again within this time.
+inline constexpr auto undo_holds_history_for = 5min;
 
 }

@@ -67,6 +67,7 @@ class Node {
   bool is_repairing() const { return sessions_.open() > 0; }
   const replica::DiskWatch& disk() const { return storage_.disk; }
   bool is_clock_trusted() const { return clock_.is_trusted(); }
+  bool is_undoing() const { return past_.is_undoing(); }
   // See Joining::trust_of.
   PeerTrust trust_of(core::NodeId id, core::BytesView key) const {
     return joining_.trust_of(id, key);

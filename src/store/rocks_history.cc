@@ -363,8 +363,8 @@ core::Result<bool> RocksHistory::trim(const Bounds& bounds, core::Hlc now) {
     done = drop(family, std::max(oldest, std::min(too_old, latest_end())));
   }
   if (done) done = give_way(bounds.missing_bytes);
-  if (done) done = shrink(bounds.bytes, now);
-  if (done) done = shrink(bounds.recent_bytes, std::nullopt);
+  if (done && !bounds.is_held) done = shrink(bounds.bytes, now);
+  if (done && !bounds.is_held) done = shrink(bounds.recent_bytes, std::nullopt);
   if (!done) return std::unexpected(done.error());
   return std::ranges::any_of(row_families, [&](auto family) { return merge(family, bounds); });
 }

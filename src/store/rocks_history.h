@@ -100,6 +100,7 @@ class RocksHistory {
     std::uint64_t recent_bytes = 0;   // Recent rows may exceed `bytes` up to this size.
     std::uint64_t missing_bytes = 0;  // The disk needs this much more free space.
     std::uint64_t spare_bytes = 0;    // Merges may use this much of the disk.
+    bool is_held = false;             // Rows go only by their age, or for `missing_bytes`.
   };
 
   explicit RocksHistory(Database database) : database_{std::move(database)} {}

@@ -738,11 +738,12 @@ RocksHistory::Bounds Inside::history_bounds() const {
           .spare_bytes = disk.free_bytes - there};
 }
 
-core::Result<void> RocksStore::trim_history(core::WallTime now) {
+core::Result<void> RocksStore::trim_history(core::WallTime now, bool is_undoing) {
   const auto ms = static_cast<std::uint64_t>(std::max<std::int64_t>(now.ms, 0));
   while (inside_->history_bytes > 0 && !inside_->is_ending && !inside_->want->is_there) {
-    const auto has_merged =
-        inside_->history->trim(inside_->history_bounds(), core::Hlc::from_ms(ms));
+    auto bounds = inside_->history_bounds();
+    bounds.is_held = is_undoing;
+    const auto has_merged = inside_->history->trim(bounds, core::Hlc::from_ms(ms));
     if (!has_merged && has_merged.error().code != core::Errc::unavailable)
       return std::unexpected(has_merged.error());
     if (!has_merged.value_or(false)) break;

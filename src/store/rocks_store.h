@@ -100,7 +100,9 @@ class RocksStore final : public ports::Store {
   // Blocks. Keeps the history within its size and age, and gives its space to a disk that is nearly
   // full. Call it regularly; it writes only if there is something to drop or merge. An error is
   // final.
-  core::Result<void> trim_history(core::WallTime now);
+  // `is_undoing`: the size does not count, or the rows of an undo would push out those that it
+  // reads.
+  core::Result<void> trim_history(core::WallTime now, bool is_undoing = false);
   // Blocks. Drops all rows, their values, and the conflict journal. Meta::history stays, and
   // listings report the rows as dropped. Waits while the disk is full. An error is final.
   core::Result<void> drop_history_and_journal();

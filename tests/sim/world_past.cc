@@ -255,8 +255,12 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
       if (may_change_ids() && log.has_returned(key)) return Exemption::past_of_returned;
       const auto received = log.received();
       if (!follows_from(received.of(key))) return {};
-      if (lacks_loser(received.of(key), places, up_to, rumoured_[host]))
-        return Exemption::unheard_loser;
+      // The host may have refused the rumours of a gap.
+      auto taken = rumoured_[host];
+      std::erase_if(taken, [&](const core::Stamp& one) {
+        return node.ledger.gap_at(core::cut_of(one.hlc), {one.origin}) != nullptr;
+      });
+      if (lacks_loser(received.of(key), places, up_to, taken)) return Exemption::unheard_loser;
       return excuse_if(lacks_unsent_write(received, versions, key), Exemption::write_before_link);
     }();
     add({{"a kept cut is exact",

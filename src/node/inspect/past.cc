@@ -42,6 +42,7 @@ void Past::on_local(LocalPast call) {
   }
   if (queue_.size() >= limits::past_queue_max)
     return shared_.refuse(call.reply_to, Refusal::overloaded);
+  if (call.writes) undoing_until_ = shared_.clock.instant() + limits::undo_holds_history_for;
   queue_.push_back(std::move(call));
 }
 
@@ -116,6 +117,8 @@ history::Circumstances Past::circumstances() const {
                               .lead_ms = shared_.clock.lead_ms(),
                               .rules = storage_.shared_conflict_rules(),
                               .erasures = shared_.erasures};
+  for (const auto& one : storage_.stability.membership_history().intervals())
+    node.members.push_back(one.id);
   if (const auto gap = shared_.gaps.open_gap()) node.ledger.gaps.push_back(*gap);
   return node;
 }

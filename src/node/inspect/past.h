@@ -33,6 +33,8 @@ class Past {
   void take_snapshots();
 
   HistoryStatus status() const;
+  // An undo is writing, or was a short while ago and may go on.
+  bool is_undoing() const { return shared_.clock.instant() < undoing_until_; }
 
  private:
   enum class Stage : std::uint8_t { awaits_batch, awaits_snapshot, listing, writing };
@@ -64,6 +66,7 @@ class Past {
   std::vector<core::Cut> points_;
   ports::HistoryUsage usage_;
 
+  core::Instant undoing_until_{};
   std::optional<core::Instant> paused_at_;
   core::Instant period_ends_at_{};
   core::Duration paused_for_{};  // In this period.

@@ -139,6 +139,10 @@ class HistoryView {
     for (const auto& burst : bursts) add_burst(burst);
     finish({"FROM (UTC)", "TO", "BY", "PATTERN", "WRITTEN", "DELETED", "TTL CUT", "KEYS"});
     if (bursts.empty() || bursts.front().is_steady) {
+      if (output_.shape() == Shape::people)
+        output_.line(
+            "not counted: new keys and elements, and a member's first increment of a number; "
+            "--keys lists them");
       auto further = past_.program(selection_.scope.database) + " history --since 30d";
       for (const auto& prefix : selection_.scope.prefixes)
         further += " --prefix " + shell_word(prefix);

@@ -115,6 +115,8 @@ class UndoRun {
     if (past_.obstacle().is_null() || (command_.is_partial && past_.obstacle().contains("at_ms"))) {
       stopped = {"the undo is not complete: " + stopped.what,
                  command_for(selection_) + " --yes   # goes on"};
+    } else if (totals_.written_until_ms != 0) {
+      stopped.what = "the undo is not complete: " + stopped.what;
     }
     return std::unexpected(stopped);
   }
@@ -236,10 +238,16 @@ class UndoRun {
     }
     const bool is_bound = at == selection_.since_ms || at == selection_.until_ms;
     if (is_bound && other.since_ms != 0 && other.since_ms < other.until_ms) {
-      const auto caveat =
-          other.since_ms > selection_.since_ms
-              ? "   # only if the mistake came after " + past_.time_text(other.since_ms)
-              : "";
+      std::string caveat;
+      if (other.since_ms > selection_.since_ms) {
+        caveat = "   # only if the mistake came after " + past_.time_text(other.since_ms);
+      } else if (text_field(obstacle, "kind") == "beyond_reach") {
+        // Without the rows of the seconds, changes cannot be told apart.
+        other.by.clear();
+        if (at == selection_.until_ms || other.until_ms < number_field(past_.reach(), "seconds_ms"))
+          other.until_ms = past_.next_second().value_or(other.until_ms);
+        caveat = "   # also takes back the RIGHT changes of these keys in that period";
+      }
       refused.remedy = command_for(other) + " --dry-run" + caveat + "\n or: " + refused.remedy;
     }
     return refused;
@@ -288,6 +296,10 @@ class UndoRun {
                    " may have more: run the same command there");
     if (!totals_.not_kept.empty() && !command_.is_partial)
       output_.note("if busy keys were deleted under load, --partial brings back their last values");
+    if (command_.keeps_created)
+      output_.note(
+          "keys, fields and members that were created in this period stay. If they are wrong, too, "
+          "leave out --keep-created");
     if (totals_.keys == 0 &&
         std::ranges::any_of(command_.prefixes, [](auto& one) { return one.ends_with('*'); }))
       output_.note("a prefix is no pattern: leave out the *");
