@@ -181,12 +181,12 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.equal_at = peer->equal_at;
     row.differs = peer->differs;
   }
+  if (!row.is_linked && !member.is_gone()) row.version.release = member.release;
   row.site = member.site;
   row.role = member.role;
   row.condition = member.condition;
   row.is_distant = neighbours_.is_large() && row.is_in_roster && !row.is_linked;
   if (row.is_distant) {
-    if (!member.is_gone()) row.version.release = member.release;
     row.is_frozen = (member.condition & membership::condition::frozen) != 0;
     row.differs = (member.condition & membership::condition::differs) != 0;
     row.offset_ms.reset();

@@ -417,6 +417,36 @@ TEST_CASE("past: after undo, a key holds what it would without the mistakes") {
   CHECK(first_failure(is_undo_exact, seeds) == 0);
 }
 
+TEST_CASE("past: a sliding TTL keeps the increments from before a mistake alive") {
+  using enum Act;
+  // 4,000 renewals are more versions than a scanner holds.
+  for (const auto& [type, renewal, mistake, seconds] :
+       {std::tuple{Type::hash, expire_field, remove_key, 20},
+        {Type::hash, expire_field, erase, 20},
+        {Type::hash, expire_field, expire, 20},
+        {Type::hash, expire, remove_key, 4000},
+        {Type::string, expire, remove_key, 4000}}) {
+    Hosts hosts{1};
+    REQUIRE_FALSE(hosts.is_busy);
+    const core::Bytes name = type == Type::hash ? "x" : "";
+    const auto count = [&](int times) {
+      for (; times > 0; --times) {
+        hosts.pass(1000);
+        hosts.run(0, {add, type, name, {"1"}});
+        hosts.run(0, {renewal, type, name, {.expiry_ms = hosts.hlc().ms() + 6000}});
+      }
+    };
+    count(4);
+    const auto since = hosts.next_cut();
+    hosts.pass(2);
+    hosts.run(0, {mistake, type, name, {.expiry_ms = hosts.hlc().ms() + 50}});
+    const history::Selection selection{since, hosts.next_cut()};
+    count(seconds);
+    CHECK(undo(hosts, 0, selection));
+    CHECK(contents_of(hosts.all[0]).values[name].text == std::to_string(4 + seconds));
+  }
+}
+
 TEST_CASE("past: each rule is needed") {
   for (auto number = std::to_underlying(Guard::row_of_delete);
        Guard{number} <= Guard::undo_ttl_of_shares; ++number) {

@@ -136,10 +136,11 @@ constexpr Terms all_terms[] = {
      "them were replaced "
      "before repair could bring one."},
     {Exemption::past_of_returned, "past_of_returned", 0.1, Basis::past_keys,
-     "keys of which a host has taken an older record than it had purged, or a TTL that had ended",
+     "keys of which a host has taken an older record than it had purged, or one of an ended "
+     "generation",
      "If a join brings back a value whose delete was purged, the history shows it as never "
-     "deleted. If it extends a TTL that had ended here, the elements that this node had removed "
-     "stay missing."},
+     "deleted. If the joining host goes on with a key that had expired here, later moments show "
+     "its additions, without the elements that this node had removed."},
     {Exemption::ttl_by_lead, "ttl_by_lead", 0.3, Basis::past_keys,
      "keys with a TTL that has ended by the stamp of the cut, but not by that stamp minus the lead",
      "After clocks were set back, TTLs at past moments are judged with today's lead of the common "

@@ -86,6 +86,8 @@ TEST_CASE("runs that once had a wrong cut or undo") {
   for (const std::uint64_t seed : {
            56300382,  // A replacement has taken increments after the stamps of its elements.
            56300532,  // Load has thinned out the members of a replaced set.
+           56400077,  // An expired sibling has ended another one.
+           56400082,  // Only the amendment of a write has arrived.
            56301123,  // A node finds damage while it lacks refused rumours.
        }) {
     const auto outcome = World{make_plan({.seed = seed, .has_history = true}), false}.run();

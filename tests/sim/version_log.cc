@@ -8,6 +8,12 @@
 namespace starling::sim {
 namespace {
 
+bool continues_generation(const Version& one, const Version& ttl) {
+  return core::is_ttl_record(ttl.place) && !ttl.head.tombstone &&
+         (one.place == ttl.place ||
+          one.generation == core::split_element(ttl.place).first_generation());
+}
+
 Writes amount_in_sum(core::Kind kind, types::Decimal sum) {
   if (kind == core::Kind::scored)
     return static_cast<Writes>(types::Share{.sum = sum}.gain_of_score());
@@ -132,8 +138,7 @@ bool VersionLog::has_returned(core::BytesView key) const {
              return taken.batch > purged.batch && taken.version.is_new &&
                     core::key_for_users(taken.version.place) == key &&
                     (taken.version.head.stamp.hlc <= core::purgeable_from(purged.version.head) ||
-                     (taken.version.place == purged.version.place &&
-                      core::is_ttl_record(taken.version.place) && !purged.version.head.tombstone));
+                     continues_generation(taken.version, purged.version));
            });
   });
 }

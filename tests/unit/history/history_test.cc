@@ -48,7 +48,7 @@ struct Strings {
 
   Page ask(const Query& query) const {
     return read_page(testing::FakeSnapshot{store}, query,
-                     {here, recorder.ledger(), now, 0, {}, erasures})
+                     {here, recorder.ledger(), now, 0, {}, erasures, members})
         .value();
   }
   Query query(Query::Kind kind, std::uint64_t since, std::vector<core::NodeId> by = {}) const {
@@ -63,6 +63,7 @@ struct Strings {
   testing::FakeStore store;
   core::Hlc now;
   std::vector<Erasure> erasures;
+  std::vector<core::NodeId> members;
 };
 
 TEST_CASE("a row goes into the family of the coarsest cut that it spans") {
@@ -117,6 +118,51 @@ TEST_CASE("under load, a partial undo brings back the last value of a busy key")
   CHECK(strings.ask(query).plans.at(0).outcome == Outcome::not_kept);
   query.is_partial = true;
   CHECK(strings.ask(query).plans.at(0).restores.at(0).payload == "115");
+}
+
+TEST_CASE("a burst does not thin out its own rows, but lasting load raises the step") {
+  Strings strings{3};
+  const auto write_all = [&](std::uint64_t at) {
+    strings.go_to(at);
+    for (int key = 0; key < 20; ++key) strings.set(std::to_string(key), std::to_string(at));
+  };
+  for (const std::uint64_t at : {1, 23, 45}) write_all(at);
+  strings.go_to(46);
+  CHECK(std::ranges::count(strings.undo_since(45).plans, Outcome::overwritten, &KeyPlan::outcome) ==
+        20);
+  for (std::uint64_t at = 46; at <= 60; ++at) write_all(at);
+  CHECK(strings.recorder.step_seconds() > 10);
+}
+
+TEST_CASE("the load of other keys does not hide a value that has its row") {
+  Strings strings{3};
+  for (std::uint64_t at = 100; at < 119; ++at) {
+    strings.go_to(at);
+    strings.set("busy", std::to_string(at));
+    if (at == 105 || at == 115) strings.set("a", std::to_string(at));
+  }
+  CHECK(strings.undo_since(115).plans.at(0).restores.at(0).payload == "105");
+}
+
+TEST_CASE("the TTL that has ended a key is kept as long as a restore point before it") {
+  Strings strings;
+  const auto place = core::encode_key_ttl(core::encode_key("k"), {{strings.now.value + 1}, {}});
+  strings.recorder.set_points({second(3)});
+  strings.go_to(9);
+  strings.recorder.on_purged(place, {.stamp = {core::end_of(second(5)), here}, .expiry_ms = 2},
+                             false);
+  strings.set("other", "ends the batch");
+  REQUIRE(strings.store.rows.size() == 1);
+  CHECK(strings.store.rows.begin()->second.family == ports::Family::days);
+}
+
+TEST_CASE("undo does not delete a key that a joining host has brought along") {
+  Strings strings;
+  strings.members = {here};
+  strings.go_to(5);
+  strings.set("k", "perhaps not the first", other);
+  strings.go_to(6);
+  CHECK(strings.undo_since(4).plans.at(0).outcome == Outcome::not_kept);
 }
 
 TEST_CASE("after a tight disk, only a partial undo runs, and it deletes nothing") {

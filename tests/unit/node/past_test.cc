@@ -102,6 +102,15 @@ struct Members : FakePair {
   }
 };
 
+TEST_CASE_FIXTURE(Mistake, "only an undo holds the history, and not for good") {
+  ask(host, Kind::state, before);
+  CHECK_FALSE(host.node.is_undoing());
+  ask(host, Kind::undo, before);
+  CHECK(host.node.is_undoing());
+  host.pass(limits::undo_holds_history_for + 2s);
+  CHECK_FALSE(host.node.is_undoing());
+}
+
 TEST_CASE_FIXTURE(Mistake, "the last page of an undo is answered when its writes are durable") {
   CHECK(value_at(host, before) == "old");
   host.answers_syncs = false;

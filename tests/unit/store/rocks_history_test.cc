@@ -113,6 +113,15 @@ TEST_CASE("a family borrows what the others leave free, and gives it back") {
   CHECK(history.bytes() <= size);
 }
 
+TEST_CASE("no row is dropped for the size while an undo runs") {
+  History history;
+  history.add_files(12, seconds, 390'000);
+  REQUIRE(history.store->trim_history({2 * day_ms}, true).has_value());
+  CHECK(history.count(seconds) == 12);
+  history.trim(2 * day_ms);
+  CHECK(history.count(seconds) == 2);
+}
+
 TEST_CASE("recent rows may exceed the size, up to a bound") {
   History history;
   history.add_files(10, days, 390'000);
