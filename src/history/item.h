@@ -18,8 +18,6 @@ struct Version : core::Record {
   };
 
   Source source = Source::row;
-  core::Stamp replaced_by{};  // Of a row: the change that has taken its place, or against which it
-                              // has lost.
 
   bool has_value() const { return source >= Source::row && !head.tombstone && !is_bare; }
   bool has_lost_value() const { return source >= Source::row && !head.tombstone && is_bare; }

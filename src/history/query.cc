@@ -44,17 +44,6 @@ struct Cursor {
   }
 };
 
-// A key that was deleted and created again counts as deleted, and has a `present` value. That of a
-// collection is empty. An amended tombstone is part of one command that has replaced a collection.
-void note_recreation(const Place& base, const UndoTerms& terms, KeyPlan& plan) {
-  if (plan.outcome != Outcome::overwritten) return;
-  const auto* const deleted =
-      base.last([](const Version& one) { return one.head.tombstone && !one.head.is_amended(); });
-  if (stamp_of(deleted) <= stamp_of(terms.staying(base))) return;
-  plan.outcome = Outcome::deleted;
-  if (!plan.present) plan.present.emplace();
-}
-
 // The undo turns one type of collection into another.
 bool changes_type(const KeySurvey& survey) {
   const auto now = survey.now.type();
@@ -168,7 +157,7 @@ class PageReader {
   KeyPlan& add_plan(const KeyPart& part, KeySurvey& survey, const core::Bytes& cursor) {
     auto& plan = page_.plans.emplace_back(plan_key(part, terms_, survey));
     plan.cursor = cursor;
-    note_recreation(part.string.value, terms_, plan);
+
     items_ += std::max<std::size_t>(plan.restores.size(), 1);
     for (const auto& restore : plan.restores) items_ += restore.takes.size();
     return plan;

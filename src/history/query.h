@@ -151,13 +151,15 @@ struct Restore {
 // What has happened to a key, and so what an undo does.
 enum class Outcome : std::uint8_t {
   unchanged,      // It holds the result already.
+  spared,         // Likewise, but for new elements: see Query::keeps_created.
   changed_since,  // It stays: changes that are not selected have replaced the selected ones.
   ttl_changed,
   counted,
   overwritten,
-  deleted,   // It comes back.
-  created,   // It is deleted.
-  not_kept,  // Some value is unknown, and stays as it is. Other elements are restored.
+  recreated,  // Deleted, and written again.
+  deleted,    // It comes back.
+  created,    // It is deleted.
+  not_kept,   // Some value is unknown, and stays as it is. Other elements are restored.
 };
 
 // The undo of a key that has selected changes, or of one part of a large key.

@@ -114,7 +114,9 @@ void Recorder::on_received(core::BytesView key, const core::Stamp& before,
   if (core::space_of(key) == core::siblings) {
     // It is purged without a row, and only its context tells which writes it has ended.
     if (head.tombstone || head.expiry_ms != 0)
-      keep_until_now({key, after, after.value.size(), false}, Ending::removed);
+      keep_until_now(
+          {key, {{.stamp = head.stamp, .tombstone = true}, {}, false, after.context}, 0, false},
+          Ending::removed);
     return;
   }
   for (const auto& seen : after.context) {
@@ -128,6 +130,8 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
   const auto key = leaving.key;
   if (!has_history(key)) return;
   const auto& head = leaving.record.head;
+  // Such an arrival is a repetition, and the delete that has ended it may be purged.
+  if (!leaving.is_stored && head.made().hlc <= horizon_) return;
   // An amended record can lose to a write that was made before the amendment.
   const auto [first, last] = std::minmax(head.made(), successor.made());
   // The row of the last amendment keeps the value for the rows of the earlier ones.
@@ -136,7 +140,8 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
   const Cuts cuts{core::cut_of(from), core::cut_of(last.hlc)};
 
   const bool is_of_other =
-      (first.origin != last.origin || (ends_amended && head.stamp.origin != last.origin)) &&
+      (first.origin != last.origin || head.stamp.origin != successor.stamp.origin ||
+       (ends_amended && head.stamp.origin != last.origin)) &&
       core::holds(Guard::row_of_other_member);
   const bool removes_ttl =
       successor.tombstone && core::is_ttl_record(key) && core::holds(Guard::row_before_creation);
@@ -145,7 +150,11 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
   if (cuts.first == cuts.end && !may_be_only_row && !is_of_other && !removes_ttl) return;
 
   const bool is_young = from.ms() + limits::young_ms > now_.ms();
-  if (is_young && !ends_amended && is_overwrite(leaving, successor) && thins_out(cuts)) return;
+  // Without the row of a late arrival, an older version would seem to have lasted until its
+  // successor.
+  if (is_young && leaving.is_stored && !ends_amended && is_overwrite(leaving, successor) &&
+      thins_out(cuts))
+    return;
   keep(leaving, ending, successor, from, last.hlc);
 }
 

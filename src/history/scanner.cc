@@ -146,6 +146,11 @@ void Scanner::read_into(KeyPart& part) {
     item.is_damaged |= weight > limits::item_bytes_max;
     if (!item.is_damaged) places_for(item, place.key).push_back(std::move(place));
   }
+  // The context of a base record also names elements, which may have come after it.
+  std::erase_if(part.string.value.missed, [&](const core::Stamp& write) {
+    return !element.empty() &&
+           item.value.last([&](const Version& one) { return one.head.stamp == write; }) != nullptr;
+  });
   const auto since = core::end_of(query_.selection.since);
   item.is_damaged |= item.newest.hlc > since && erased_at(node_.erasures, base_key) > since;
 }
@@ -189,8 +194,7 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
         item.first_selected = change.hlc;
     }
     if (head.stamp.hlc <= core::end_of(last_cut))
-      place.versions.push_back(
-          {std::move(record), source, source == From::row ? row.successor.made() : core::Stamp{}});
+      place.versions.push_back({std::move(record), source});
   };
   const bool is_present = row.end == core::Hlc{};
   const bool is_whole = !is_present && row.ending < trace && !row.record.is_bare;

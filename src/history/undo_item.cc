@@ -22,10 +22,6 @@ Sum taken_of(const types::Share& share) { return {share.taken, share.taken_at}; 
 // `cut`.
 bool may_skip_versions(const Version& earlier, const Version& next, core::Cut cut,
                        const Ledger& ledger) {
-  // The version of another member may have come late, and lost to a distant one.
-  if (earlier.replaced_by == next.head.made() &&
-      earlier.replaced_by.origin == earlier.head.made().origin)
-    return false;
   const auto made = earlier.head.made().hlc;
   const bool is_young = made.ms() + limits::young_ms > next.head.made().hlc.ms();
   return is_young && next.head.is_live(types::Share::taken_expiry_ms) &&
@@ -211,6 +207,9 @@ class ItemPlanner {
         add_ttl_commands(place, start_, selection_, commands);
     }
 
+    // The TTL of a field ends with its key.
+    if (collection_ && collection_->expired_at > start_)
+      commands.push_back({collection_->expired_at, 0});
     std::vector<core::Hlc> writes;  // That stay.
     if (first || (write_ && write_->head.stamp.hlc > terms_.since() && !write_->head.tombstone))
       writes.push_back(start_);
@@ -280,7 +279,13 @@ class ItemPlanner {
     core::BytesView payload = write_->value;
     if (!item_.is_string()) {
       const auto split = types::split_value(core::split_element(item_.value.key), payload);
-      if (has_ended_anyway(string_, split.generation.id, collection_.has_value()))
+      // Its writer had not heard of the selected TTL that has ended its generation.
+      const bool is_unaware =
+          collection_ &&
+          selection_.has(
+              stamp_of(string_.ttl_of(split.generation.id, Moment::at(start_, node_)))) &&
+          selection_.has(stamp_of(string_.ttl_of(split.generation.id, {ever, now_.wall_ms})));
+      if (!is_unaware && has_ended_anyway(string_, split.generation.id, collection_.has_value()))
         return std::nullopt;
       payload = split.payload;
     }
@@ -326,10 +331,23 @@ class ItemPlanner {
     return true;
   }
 
+  // It was removed as expired, so a later write could not take it. The clock has been set back
+  // since.
+  bool has_expired_early(const ShareVersions& share) const {
+    if (node_.lead_ms == 0 || share.is_present() || share.closed_by() ||
+        stamp_of(write_) < share.versions.back().head.made())
+      return false;
+    const auto key = core::split_element(share.place.key);
+    const Moment last{ever, now_.wall_ms};
+    return !types::is_over(types::earlier_end(item_.end_of(key.first_generation(), last),
+                                              string_.end_of(key.generation().id, last)),
+                           now_.wall_ms);
+  }
+
   // The increments of a share, in their order:   replaced │ go into the value │ are left
   //                                                      from              up_to
   void add(const ShareVersions& share) {
-    if (is_replaced(share)) return;
+    if (is_replaced(share) || has_expired_early(share)) return;
     const auto key = core::split_element(share.place.key);
     const auto own = key.first_generation();
     const auto own_end_ms = has_own_ttl() ? item_.end_of(own, now_) : 0;
@@ -411,13 +429,12 @@ class ItemPlanner {
     if (std::ranges::any_of(item_.value.missed, stays) || was_deleted_in_gap()) return true;
 
     const auto& versions = item_.value.versions;
-    // The delete of the key does not show that the element was absent: it may be known only from an
-    // older row.
-    const auto next =
-        write_ ? versions.begin() + (write_ - versions.data()) + 1
-               : std::ranges::find_if(versions, [this](const Version& one) {
-                   return one.head.stamp > reset_ && one.source != Version::Source::floor;
-                 });
+    // The delete of the key does not show which version it has ended: a late arrival may have
+    // brought it here.
+    const auto next = std::ranges::find_if(versions, [this](const Version& one) {
+      return (write_ ? &one > write_ : one.head.stamp > reset_) &&
+             one.source != Version::Source::floor;
+    });
     if (next == versions.end()) return false;
     for (const auto& one : std::span{next, versions.end()}) {
       if (stays(one.head.stamp) && !one.head.tombstone)
@@ -484,14 +501,17 @@ void add_ttl_commands(const Place& place, core::Hlc start, const Selection& sele
 
 void Lifetime::replay(std::vector<TtlCommand> commands, const Circumstances& node,
                       core::FunctionRef<bool(const TtlCommand&)> count) {
+  core::Hlc set_at;
   const auto pass_to = [&](core::Hlc time) {
     if (types::is_over(end_ms, node.wall_ms(time)))
-      *this = {0, core::Hlc::from_ms(end_ms + node.lead_ms)};
+      *this = {0, std::max(set_at, core::Hlc::from_ms(end_ms + node.lead_ms))};
   };
   std::ranges::stable_sort(commands, {}, &TtlCommand::at);
   for (const auto& command : commands) {
     if (!command.prolongs) pass_to(command.at);
-    if (count(command)) end_ms = command.end_ms;
+    if (!count(command)) continue;
+    end_ms = command.end_ms;
+    set_at = command.at;
   }
   pass_to(node.now);
 }

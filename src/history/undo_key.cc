@@ -10,6 +10,26 @@
 namespace starling::history {
 namespace {
 
+// The end of the collection at the begin of the selection. If load has thinned out all its
+// elements, only the TTL records show it.
+std::uint64_t first_end_of(const Item& string, const UndoTerms& terms, const KeySummary& then) {
+  if (then.elements > 0 || terms.node.ledger.has_rows_of(terms.selection.since, {}))
+    return then.last_end_ms;
+  const auto since = Moment::at(terms.since(), terms.node);
+  const auto is_creation = [&](const Version& one) {
+    return !since.has(one) && one.head.tombstone && one.head.is_amended();
+  };
+  std::uint64_t end_ms = 0;
+  for (const auto& place : string.ttls) {
+    const auto* const ttl = place.at(since);
+    if (ttl != nullptr && ttl->head.is_live(since.wall_ms) &&
+        ttl->head.stamp > stamp_of(string.value.at(since)) &&
+        !core::split_element(place.key).first_generation().origin && !place.last(is_creation))
+      end_ms = std::max(end_ms, ttl->head.expiry_ms);
+  }
+  return end_ms;
+}
+
 // The TTL of the collection without the selected changes. None: they have neither changed its TTL
 // nor left it empty, so each generation ends as it should.
 std::optional<Lifetime> lifetime_of_elements(const KeyPart& part, const UndoTerms& terms,
@@ -26,7 +46,7 @@ std::optional<Lifetime> lifetime_of_elements(const KeyPart& part, const UndoTerm
                                   !core::holds(core::Guard::undo_ttl_of_recreated));
   if (has_lasted && std::ranges::none_of(commands, &TtlCommand::is_selected)) return std::nullopt;
 
-  Lifetime lifetime{start == terms.since() ? survey.then.last_end_ms : 0};
+  Lifetime lifetime{start == terms.since() ? first_end_of(part.string, terms, survey.then) : 0};
   lifetime.replay(std::move(commands), terms.node, [&](const TtlCommand& command) {
     // A creation before the first selected write has found the key empty without the mistake.
     return command.is_creation ? command.at < survey.first_selected : !command.is_selected;
@@ -64,6 +84,8 @@ class KeyPlanner {
     plan_.outcome = static_cast<Outcome>(
         std::min<std::uint64_t>(survey_.outcome, std::to_underlying(Outcome::not_kept)));
     if (plan_.outcome > Outcome::changed_since && plan_.outcome < Outcome::not_kept) {
+      if (plan_.outcome == Outcome::overwritten && was_deleted())
+        plan_.outcome = Outcome::recreated;
       if (survey_.now.type() == types::Type::none) plan_.outcome = Outcome::deleted;
       if (plan_.type == types::Type::none) plan_.outcome = Outcome::created;
     }
@@ -74,11 +96,30 @@ class KeyPlanner {
   void note(Outcome outcome) {
     survey_.outcome = std::max<std::uint64_t>(survey_.outcome, std::to_underlying(outcome));
   }
+  // An amended tombstone is part of one command that has replaced a collection.
+  bool was_deleted() const {
+    const auto& base = part_.string.value;
+    const auto* const deleted =
+        base.last([](const Version& one) { return one.head.tombstone && !one.head.is_amended(); });
+    return stamp_of(deleted) > stamp_of(terms_.staying(base));
+  }
   bool has_string_to_write() const {
     return !plan_.restores.empty() && !plan_.restores[0].is_only_ttl;
   }
   void limit_validity(std::uint64_t end_ms) {
     plan_.valid_until_ms = types::earlier_end(plan_.valid_until_ms, end_ms);
+  }
+
+  // Only a selected TTL keeps the generation of this live element from having ended.
+  bool is_kept_alive(const Item& item) const {
+    const auto& last = item.value.versions.back();
+    if (item.is_string() || !last.has_value()) return false;
+    const auto generation =
+        types::split_value(core::split_element(item.value.key), last.value).generation;
+    const auto& ttls = part_.string.ttls;
+    const auto place = std::ranges::find(ttls, part_.string.ttl_key(generation.id), &Place::key);
+    const auto* const ttl = place == ttls.end() ? nullptr : terms_.staying(*place);
+    return ttl != nullptr && ttl->head.is_expired(Moment::present(terms_.node).wall_ms);
   }
 
   void add_elements() {
@@ -117,15 +158,15 @@ class KeyPlanner {
     if (found.is_unknown || (wanted && item.type() != plan_.type)) return;
 
     const bool is_in_the_way = plan_.type != types::Type::none && plan_.type != item.type();
-    if (terms_.keeps_created && present && !wanted && !is_in_the_way) return;
+    if (terms_.keeps_created && present && !wanted && !is_in_the_way) return note(Outcome::spared);
 
     const bool is_same =
         present && wanted ? has_same_content(item, *present, *wanted) : !present && !wanted;
-    // The write of another member stays, even if the restored TTL of its key would have ended it.
+    // The write of another member stays, even if the TTL of another generation would have ended it.
     const bool is_later_write = present && !wanted && !found.has_increments &&
                                 item.shares.empty() && now.newest.hlc > terms_.since() &&
                                 !terms_.selection.has(now.newest) &&
-                                !terms_.selects(item.value.versions.back());
+                                !terms_.selects(item.value.versions.back()) && !is_kept_alive(item);
     if (found.must_stay || is_later_write ||
         (is_same && (!present || present->expiry_ms == wanted->expiry_ms))) {
       const auto then =

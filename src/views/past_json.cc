@@ -15,8 +15,9 @@ namespace {
 // In the order of the enumerators.
 constexpr std::array change_names{"written", "deleted", "deleted_with_key", "incremented",
                                   "ttl_changed"};
-constexpr std::array undo_outcome_names{"unchanged",   "changed_since", "ttl_changed", "counted",
-                                        "overwritten", "deleted",       "created",     "not_kept"};
+constexpr std::array undo_outcome_names{"unchanged", "spared",      "changed_since", "ttl_changed",
+                                        "counted",   "overwritten", "recreated",     "deleted",
+                                        "created",   "not_kept"};
 constexpr std::array obstacle_names{"bad_cursor",   "excluded", "future",
                                     "beyond_reach", "thinned",  "gap"};
 constexpr std::array hindrance_names{"none", "history_off", "behind", "frozen"};
@@ -98,16 +99,10 @@ Json past_entry(const history::Activity& activity) {
   return json;
 }
 
-bool is_recreated(const history::KeyPlan& plan) {
-  return plan.outcome == history::Outcome::deleted && plan.present;
-}
-
 Json past_entry(const history::KeyPlan& plan) {
   auto json = past_entry("key", plan.key, plan.type);
-  json["outcome"] =
-      is_recreated(plan) ? "recreated" : undo_outcome_names[std::to_underlying(plan.outcome)];
-  if (plan.present && !(is_recreated(plan) && plan.present->text.empty()))
-    json["present"] = past_value(*plan.present, types::Type::string);
+  json["outcome"] = undo_outcome_names[std::to_underlying(plan.outcome)];
+  if (plan.present) json["present"] = past_value(*plan.present, types::Type::string);
   if (plan.wanted) json["wanted"] = past_value(*plan.wanted, types::Type::string);
   return json;
 }
@@ -115,17 +110,15 @@ Json past_entry(const history::KeyPlan& plan) {
 void put_undo_counts(Json& json, const std::vector<history::KeyPlan>& plans) {
   std::array<std::uint64_t, undo_outcome_names.size()> keys{};
   std::uint64_t elements = 0;
-  std::uint64_t recreated = 0;
   types::Decimal surplus;
   for (const auto& plan : plans) {
-    if (plan.is_last) ++(is_recreated(plan) ? recreated : keys[std::to_underlying(plan.outcome)]);
+    if (plan.is_last) ++keys[std::to_underlying(plan.outcome)];
     surplus = surplus + plan.surplus;
     for (const auto& one : plan.restores) {
       if (one.payload && !one.is_only_ttl && core::is_element(one.key)) ++elements;
     }
   }
   for (std::size_t at = 0; at < keys.size(); ++at) json[undo_outcome_names[at]] = keys[at];
-  json["recreated"] = recreated;
   json["elements"] = elements;
   json["surplus"] = surplus.text();
 }

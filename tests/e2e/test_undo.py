@@ -1,6 +1,6 @@
 """Looking back and undoing on real nodes. The test types the commands that `starling` prints.
 
-    test_undo.py [PART ...] [--keys N]             parts: alone, refusals, three, five
+    test_undo.py [PART ...] [--keys N]             parts: alone, refusals, small, three, five
     test_undo.py --large [fields|flush] [--keys N]  DEL of 1,000,000 fields; FLUSHDB of 3,000,000 keys
 """
 import argparse
@@ -252,6 +252,34 @@ def refusals():
                 contains(run(node, line, 2), 'history = "0"')
 
 
+def small():
+    with cluster_of(1) as cluster:
+        node, = cluster.nodes
+        restart(node, history="4MiB")
+        send(node, ["SADD allowed alice bob", "INCRBY visits 7"])
+        run(node, "points add before")
+        with checks.case("the proposed undo of a reload removes the wrong members"):
+            send(node, ["DEL allowed", "SADD allowed alice bob mallory"])
+            contains(run(node, "undo allowed --since before --keep-created --dry-run"), "these stay")
+            follow(node, follow(node, run(node, "history --since before")))
+            equal(sorted(node.redis("SMEMBERS", "allowed")), [b"alice", b"bob"])
+        since = moment(node)
+        send(node, ["DEL visits"])
+        mistake = f"visits --since {since} --until {moment(node)} --by {node.name}"
+        with checks.case("an undo does not push out the rows that it needs"):
+            good = {f"k:{n}": os.urandom(900) for n in range(15_000)}
+            send(node, (["SET", *one] for one in good.items()))
+            since = moment(node)
+            send(node, (["SET", key, os.urandom(2000)] for key in good))
+            run(node, f"undo --prefix k: --since {since} --yes")
+            assert send(node, (["GET", key] for key in good)) == list(good.values())
+        with checks.case("beyond the reach of the seconds, the advice leads to a restore point"):
+            restart(node, history="4MiB")
+            wait_until(lambda: node.cli("undo", *mistake.split(), "--dry-run").returncode == 2, 30, "the seconds are dropped")
+            follow(node, follow(node, run(node, f"undo {mistake} --yes", 2), "try"))
+            equal(node.redis("GET", "visits"), b"7")
+
+
 def three():
     count = options.keys or (10_000 if IS_SANITIZED else 100_000)
     keys = list(chunks(count, lambda n: [f"cart:{n}"]))
@@ -419,11 +447,11 @@ parser.add_argument("--large", action="store_true")
 parser.add_argument("--keys", type=int)
 parser.add_argument("--verbose", action="store_true", help="print each command with its output")
 options = parser.parse_args()
-parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, refusals, three, five))}
+parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, refusals, small, three, five))}
 if not options.parts and not options.large:
     # These mostly wait for the next second, so they run at once, each in its own network namespace.
     isolated = [sys.executable, TOP / "tools/harness/isolate.py", "--", sys.executable, *sys.argv]
-    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in ("alone", "refusals", "five")]:
+    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in ("alone", "refusals", "small", "five")]:
         with checks.case(f"part {name}"):
             equal(child.wait(), 0)
     options.parts = ["three"]

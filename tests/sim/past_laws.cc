@@ -237,6 +237,9 @@ class UndoJudge {
           add(end_of(head.expiry_ms));
       }
     }
+    // The manual: "If one of them has ended, later elements come back without a TTL."
+    if (is_element && *ends.begin() < part.end_ms() && *ends.begin() <= part.last.hlc.ms())
+      add(no_end);
     return ends;
   }
 

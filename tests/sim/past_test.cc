@@ -88,6 +88,7 @@ TEST_CASE("runs that once had a wrong cut or undo") {
            56300532,  // Load has thinned out the members of a replaced set.
            56400077,  // An expired sibling has ended another one.
            56400082,  // Only the amendment of a write has arrived.
+           56400566,  // Increments had expired by a clock that was then set back.
            56301123,  // A node finds damage while it lacks refused rumours.
        }) {
     const auto outcome = World{make_plan({.seed = seed, .has_history = true}), false}.run();

@@ -82,7 +82,9 @@ void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes, std:
     entries_.back().version.is_new = !change.before;
   }
   for (const auto& row : changes.rows) {
-    if (row.ending < ports::Ending::trace && row.end > begun_again_at())
+    const bool is_only_context =
+        core::space_of(row.key) == core::siblings && row.ending == ports::Ending::removed;
+    if (row.ending < ports::Ending::trace && !is_only_context && row.end > begun_again_at())
       entries_.push_back({batch, {row.key, row.record}});
   }
   for (const auto& [key, head] : changes.removals) {

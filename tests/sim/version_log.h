@@ -52,8 +52,8 @@ class VersionLog {
   void add_own(Versions& made) const;
   // The strings and fields that were purged because they had expired.
   std::set<core::Stamp> expired() const;
-  // The disk has taken a record of this key that is older than one which it had purged, or a new
-  // TTL of a generation that had ended.
+  // The disk has taken a record of this key that is older than one which it had purged, or one of a
+  // generation that had ended.
   bool has_returned(core::BytesView key) const;
 
  private:

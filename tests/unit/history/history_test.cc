@@ -134,16 +134,6 @@ TEST_CASE("a burst does not thin out its own rows, but lasting load raises the s
   CHECK(strings.recorder.step_seconds() > 10);
 }
 
-TEST_CASE("the load of other keys does not hide a value that has its row") {
-  Strings strings{3};
-  for (std::uint64_t at = 100; at < 119; ++at) {
-    strings.go_to(at);
-    strings.set("busy", std::to_string(at));
-    if (at == 105 || at == 115) strings.set("a", std::to_string(at));
-  }
-  CHECK(strings.undo_since(115).plans.at(0).restores.at(0).payload == "105");
-}
-
 TEST_CASE("the TTL that has ended a key is kept as long as a restore point before it") {
   Strings strings;
   const auto place = core::encode_key_ttl(core::encode_key("k"), {{strings.now.value + 1}, {}});

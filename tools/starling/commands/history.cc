@@ -179,7 +179,7 @@ class HistoryView {
   bool is_undone(const Burst& burst) {
     const auto narrow = selection_of(burst);
     auto words = narrow.words({"DRYRUN"});
-    if (removes(burst)) words.emplace_back("KEEPCREATED");
+    if (spares_created(burst)) words.emplace_back("KEEPCREATED");
     std::uint64_t unchanged = 0;
     const auto take = [&](const Json& page, unsigned) -> Outcome<void> {
       const auto& counts = part(page, "counts");
@@ -226,9 +226,29 @@ class HistoryView {
     return narrow;
   }
 
-  // Keys that are created beside a mass delete are most likely those of applications.
-  std::string undo_of(const Burst& burst) const {
-    return past_.undo_command(selection_of(burst)) + (removes(burst) ? " --keep-created" : "");
+  // Keys that are created beside a mass delete are most likely those of applications. But if the
+  // deleted
+  // keys were filled again, the new elements belong to the mistake. The first changed keys decide.
+  bool spares_created(const Burst& burst) {
+    if (!removes(burst)) return false;
+    const auto narrow = selection_of(burst);
+    bool is_refill = false;
+    const auto take = [&](const Json& page, unsigned) -> Outcome<void> {
+      const auto count = [&](const char* name) { return number_field(part(page, "counts"), name); };
+      const auto refilled = count("recreated") + count("overwritten");
+      const auto others = count("deleted") + count("ttl_changed") + count("unchanged");
+      is_refill = refilled > 0 && refilled >= others;
+      if (refilled + others > 0) return trouble("it is decided");
+      return {};
+    };
+    if (past_.wait_for(narrow.until_ms))
+      static_cast<void>(past_.read("UNDO", narrow.scope, narrow.words({"DRYRUN"}), take));
+    return !is_refill;
+  }
+
+  std::string undo_of(const Burst& burst) {
+    return past_.undo_command(selection_of(burst)) +
+           (spares_created(burst) ? " --keep-created" : "");
   }
 
   void add_burst(const Burst& burst) {
@@ -256,7 +276,7 @@ class HistoryView {
     }
     cells.push_back((burst.database == 0 ? "" : "db" + std::to_string(burst.database) + " ") +
                     (keys.empty() ? "(various)" : keys));
-    object["undo"] = undo_of(burst);
+    if (output_.is_json() && found_ < rows_max_) object["undo"] = undo_of(burst);
     add_row(object, std::move(cells));
   }
 

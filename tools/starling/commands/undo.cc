@@ -34,6 +34,7 @@ constexpr UndoRow undo_rows[] = {
     {"ttl_changed", "TTL changed", "would get the earlier TTL", "got the earlier TTL"},
     {"created", "created", "would be DELETED; --keep-created spares them", "deleted"},
     {"changed_since", "changed again since", "left alone; --even-changed includes them", nullptr},
+    {"spared", "got new elements", "these stay, because of --keep-created", nullptr},
     {"unchanged", "as before", "nothing to do", nullptr},
     {"not_kept", "not kept", "only known values can come back", nullptr}};
 
