@@ -323,6 +323,7 @@ class ItemPlanner {
 
   // A write that stays has replaced all increments of the share.
   bool is_replaced(const ShareVersions& share) {
+    if (share.begun_again && share.begun_again->hlc <= start_) return true;
     const auto closer = share.closed_by();
     if (!closer || (closer->hlc > start_ && selection_.has(*closer))) return false;
     // That write is still on its way.
@@ -429,11 +430,10 @@ class ItemPlanner {
     if (std::ranges::any_of(item_.value.missed, stays) || was_deleted_in_gap()) return true;
 
     const auto& versions = item_.value.versions;
-    // The delete of the key does not show which version it has ended: a late arrival may have
-    // brought it here.
+    // A delete shows nothing about the version before it, if it or that version has arrived late.
     const auto next = std::ranges::find_if(versions, [this](const Version& one) {
-      return (write_ ? &one > write_ : one.head.stamp > reset_) &&
-             one.source != Version::Source::floor;
+      return write_ ? &one > write_ && one.source != Version::Source::floor
+                    : one.head.stamp > reset_ && !one.head.tombstone;
     });
     if (next == versions.end()) return false;
     for (const auto& one : std::span{next, versions.end()}) {
@@ -455,7 +455,7 @@ class ItemPlanner {
       return true;
     // An earlier value has a row only if a kept cut lies before its successor.
     const Cuts between{selection_.since, core::cut_of(next->head.stamp.hlc)};
-    return start_ == terms_.since() && !next->head.tombstone &&
+    return start_ == terms_.since() &&
            !between.has_multiple_of(node_.ledger.step_at(selection_.since)) &&
            was_thinned(next->head.stamp.hlc) &&
            node_.ledger.family_of(between) == ports::Family::seconds;

@@ -10,11 +10,10 @@
 namespace starling::history {
 namespace {
 
-// The end of the collection at the begin of the selection. If load has thinned out all its
-// elements, only the TTL records show it.
-std::uint64_t first_end_of(const Item& string, const UndoTerms& terms, const KeySummary& then) {
-  if (then.elements > 0 || terms.node.ledger.has_rows_of(terms.selection.since, {}))
-    return then.last_end_ms;
+// The end of the collection at the begin of the selection. Only the TTL records show it if load has
+// thinned out all elements, or if a concurrent delete had emptied a generation that goes on.
+std::uint64_t first_end_of(const Item& string, const UndoTerms& terms, const KeySurvey& survey) {
+  if (survey.then.elements > 0) return survey.then.last_end_ms;
   const auto since = Moment::at(terms.since(), terms.node);
   const auto is_creation = [&](const Version& one) {
     return !since.has(one) && one.head.tombstone && one.head.is_amended();
@@ -27,7 +26,8 @@ std::uint64_t first_end_of(const Item& string, const UndoTerms& terms, const Key
         !core::split_element(place.key).first_generation().origin && !place.last(is_creation))
       end_ms = std::max(end_ms, ttl->head.expiry_ms);
   }
-  return end_ms;
+  const bool is_thinned = !terms.node.ledger.has_rows_of(terms.selection.since, {});
+  return is_thinned || end_ms == survey.now.last_end_ms ? end_ms : 0;
 }
 
 // The TTL of the collection without the selected changes. None: they have neither changed its TTL
@@ -46,7 +46,7 @@ std::optional<Lifetime> lifetime_of_elements(const KeyPart& part, const UndoTerm
                                   !core::holds(core::Guard::undo_ttl_of_recreated));
   if (has_lasted && std::ranges::none_of(commands, &TtlCommand::is_selected)) return std::nullopt;
 
-  Lifetime lifetime{start == terms.since() ? first_end_of(part.string, terms, survey.then) : 0};
+  Lifetime lifetime{start == terms.since() ? first_end_of(part.string, terms, survey) : 0};
   lifetime.replay(std::move(commands), terms.node, [&](const TtlCommand& command) {
     // A creation before the first selected write has found the key empty without the mistake.
     return command.is_creation ? command.at < survey.first_selected : !command.is_selected;

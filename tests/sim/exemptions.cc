@@ -131,10 +131,11 @@ constexpr Terms all_terms[] = {
      "not seen",
      "A write that has lost to a concurrent one before it could reach this node leaves no gap."},
     {Exemption::write_before_link, "write_before_link", 0.05, Basis::past_keys,
-     "keys of which a host lacks a version and all that its writer made between it and a start",
+     "keys of which a host lacks a version and all that its writer made between it and a start, or "
+     "a version from outside",
      "Writes that a member had not sent before its restart or first link leave no gap if all of "
      "them were replaced "
-     "before repair could bring one."},
+     "before repair could bring one. Nor do the writes that a host had replaced before it joined."},
     {Exemption::past_of_returned, "past_of_returned", 0.1, Basis::past_keys,
      "keys of which a host has taken an older record than it had purged, or one of an ended "
      "generation",

@@ -214,6 +214,10 @@ class UndoJudge {
     const auto add = [&](std::uint64_t end_ms) {
       if (end_ms > order_.since_ms) ends.insert(end_ms);
     };
+    // A TTL in the past ends its key when it is set.
+    const auto is_after_since = [&](const core::RecordHead& head) {
+      return head.made().hlc > core::end_of(order_.selection.since);
+    };
     // Without a selected TTL the key would have expired, and this write would have created it
     // again.
     const auto has_kept_alive = [&](const Version& one) {
@@ -221,6 +225,12 @@ class UndoJudge {
     };
     if (part.end_ms() <= part.last.hlc.ms() && has_version(reader_.places, has_kept_alive))
       add(no_end);
+    // Without a selected creation, this write would have found the key empty.
+    const auto has_created = [&](const Version& one) {
+      return has_kept_alive(one) && one.head.tombstone && one.head.is_amended() &&
+             part.first.hlc > one.head.stamp.hlc;
+    };
+    if (has_version(reader_.places, has_created)) add(no_end);
     for (const auto& other : parts_) {
       if (is_element && other.item.type != Type::string)
         add(std::min(other.key_end_ms, part.own_end_ms));
@@ -234,7 +244,7 @@ class UndoJudge {
         const auto& head = one->head;
         const bool is_of_later_value = head.is_amended() && head.stamp > part.first;
         if (is_number || ((is_record || is_of_later_value) && !order_.selects(head.made())))
-          add(end_of(head.expiry_ms));
+          add(std::max(end_of(head.expiry_ms), is_after_since(head) ? order_.since_ms + 1 : 0));
       }
     }
     // The manual: "If one of them has ended, later elements come back without a TTL."

@@ -83,15 +83,22 @@ TEST_CASE("roots, horizons and journals are the same with and without history") 
 }
 
 TEST_CASE("runs that once had a wrong cut or undo") {
-  for (const std::uint64_t seed : {
-           56300382,  // A replacement has taken increments after the stamps of its elements.
-           56300532,  // Load has thinned out the members of a replaced set.
-           56400077,  // An expired sibling has ended another one.
-           56400082,  // Only the amendment of a write has arrived.
-           56400566,  // Increments had expired by a clock that was then set back.
-           56301123,  // A node finds damage while it lacks refused rumours.
-       }) {
-    const auto outcome = World{make_plan({.seed = seed, .has_history = true}), false}.run();
+  const std::pair<std::uint64_t, std::size_t> runs[] = {
+      {56300382, 4},  // A replacement has taken increments after the stamps of its elements.
+      {56300532, 4},  // Load has thinned out the members of a replaced set.
+      {56301123, 3},  // A node finds damage while it lacks refused rumours.
+      {56400077, 4},  // An expired sibling has ended another one.
+      {56400082, 5},  // Only the amendment of a write has arrived.
+      {56400422, 2},  // A host writes into a generation that a selected TTL has ended.
+      {56400428, 3},  // A TTL in the past follows one that has ended.
+      {56400438, 4},  // A record arrives again after its delete was purged.
+      {56400566, 2},  // Increments had expired by a clock that was then set back.
+      {56410285, 2},  // The successor of a missed write is ahead of the clock.
+      {56410932, 4},  // A delete and a taken share arrive late under load.
+  };
+  for (const auto& [seed, hosts] : runs) {
+    const auto outcome =
+        World{make_plan({.seed = seed, .hosts = hosts, .has_history = true}), false}.run();
     for (const auto& violation : outcome.violations) FAIL_CHECK(seed, ": ", violation.detail);
   }
 }

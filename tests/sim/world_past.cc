@@ -253,6 +253,18 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
       if (follows_from(places)) return Exemption::expired_past;
       if (ends_within_lead(places, up_to, node.lead_ms)) return Exemption::ttl_by_lead;
       if (may_change_ids() && log.has_returned(key)) return Exemption::past_of_returned;
+      const auto is_left_out = [&](const Version& one) {
+        const auto is_writer = [&](const auto& each) {
+          return each->id() == one.head.stamp.origin;
+        };
+        return std::ranges::none_of(hosts_, is_writer) &&
+               view == view_at(key, places, up_to, wall_ms, {one.head.made()}) &&
+               std::ranges::any_of(hosts_[host]->journal().records, [&](const auto& lost) {
+                 return lost.record.head.stamp == one.head.stamp;
+               });
+      };
+      if (is_ruled(key) && may_change_ids() && has_version(places, is_left_out))
+        return Exemption::outside_under_rule;
       const auto received = log.received();
       if (!follows_from(received.of(key))) return {};
       // The host may have refused the rumours of a gap.
@@ -443,7 +455,9 @@ void World::judge_undo(const Undo& undo, const ports::Listing& held_before,
       outcome_.tally.add(Basis::undone_keys, view != before[key]);
     }
     if (fault.empty()) continue;
-    const auto excuse = excuse_for_undo(undo, key, order);
+    auto excuse = excuse_for_undo(undo, key, order);
+    if (!excuse && !is_repeated)
+      excuse = excuse_if(ends_within_lead(places, node.now, node.lead_ms), Exemption::ttl_by_lead);
     add({{is_repeated ? "a second undo changes nothing" : "an undo follows its rule",
           std::format("{} was {}, and is {}: {}", text_of_key(key), view_text(key, before[key]),
                       view_text(key, view), fault),
@@ -484,7 +498,12 @@ Excuse World::excuse_for_undo(const Undo& undo, const core::Bytes& key, const Un
     if (lacks_loser(received, places, all_versions, rumoured_[host]) ||
         lacks_loser(places, received, all_versions, {}))
       return Exemption::unheard_loser;
-    if (lacks_unsent_write(undo.received.at(host), undo.made, key))
+    const auto is_from_outside = [&](const Version& one) {
+      return !is_among(received, one) &&
+             !std::ranges::contains(past_of_.at(host).first.members, one.head.made().origin);
+    };
+    if (lacks_unsent_write(undo.received.at(host), undo.made, key) ||
+        has_version(places, is_from_outside))
       return Exemption::write_before_link;
     if (may_change_ids() && undo.logs[host].has_returned(key)) return Exemption::past_of_returned;
     if (ends_within_lead(places, core::end_of(order.selection.since),
