@@ -132,6 +132,7 @@ struct Assembly::Inside {
   core::Duration look_at_turns();
   void probe_store();
   void free_space(std::uint64_t stale);
+  void report_disk(const store::DiskUse& disk);
   void trim_history();
   // No row ages by a clock that may be wrong.
   core::WallTime time_of_history() const {
@@ -828,6 +829,8 @@ void Assembly::Inside::introduce() {
             std::string{"this node was restored from a backup: "} + views::restored_advice});
   }
   driver->start();
+  // Without a measurement, the node would take values for which a full disk has no room.
+  if (!is_backup_reader) report_disk(store->measure_disk());
   housekeep();
 }
 
@@ -1029,15 +1032,18 @@ void Assembly::Inside::probe_store() {
                           "the disk was full and has space again, but RocksDB does not go "
                           "on; a restart helps, and no acknowledged write is lost");
         }
-        driver->deliver(node::DiskMeasured{disk->free_bytes, disk->total_bytes,
-                                           disk->is_out_of_room, disk->needed_bytes, times_freed,
-                                           disk->history});
+        report_disk(*disk);
         if (disk->is_short || node->disk().is_tight()) {
           free_space(disk->stale);
           disk_meter->arm(loop.now().instant + tight_disk_interval);
         }
         if (disk->history.bytes > 0) trim_history();
       });
+}
+
+void Assembly::Inside::report_disk(const store::DiskUse& disk) {
+  driver->deliver(node::DiskMeasured{disk.free_bytes, disk.total_bytes, disk.is_out_of_room,
+                                     disk.needed_bytes, times_freed, disk.history});
 }
 
 void Assembly::Inside::trim_history() {

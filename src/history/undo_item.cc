@@ -440,14 +440,15 @@ class ItemPlanner {
       if (stays(one.head.stamp) && !one.head.tombstone)
         return true;  // Only its amendment is known.
       if (one.head.tombstone || !was_thinned(one.head.stamp.hlc)) continue;
-      if (std::ranges::any_of(one.context,
-                              [&](auto& seen) { return seen.hlc > start_ && stays(seen); }))
+      if (std::ranges::any_of(one.context, [&](auto& seen) {
+            return (write_ != nullptr || seen.hlc > start_) && stays(seen);
+          }))
         return true;
     }
     if (write_ != nullptr) {
-      if (write_->has_value())
+      if (write_->has_value() || write_->head.tombstone)
         return may_skip_versions(*write_, *next, selection_.since, node_.ledger);
-      return !write_->head.tombstone && was_thinned(write_->head.made().hlc);
+      return was_thinned(write_->head.made().hlc);
     }
     // A host has brought this write along when it joined, without the earlier values.
     if (!node_.members.empty() &&

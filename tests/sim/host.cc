@@ -107,6 +107,10 @@ void Host::start() {
                                        prng_.fork("node" + std::to_string(lives_)));
   process_->node.start(now());
   arrange_turn();
+  if (room_) {
+    ++measurings_;
+    measure_disk();
+  }
 }
 
 Host::Process::Process(store::Disk& disk, const node::NodeOptions& node_options,

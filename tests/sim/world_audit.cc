@@ -69,7 +69,10 @@ std::optional<core::Duration> World::await_equal() {
   while (timeline_.time() < healed + equal_within) {
     timeline_.run_until(timeline_.time() + 100ms);
     look_at_roots();
-    if (is_equal()) return timeline_.time() - healed;
+    // A call that waits for the disk may still write.
+    if (is_equal() &&
+        std::ranges::none_of(statuses(), [](const auto& one) { return one.pending_calls > 0; }))
+      return timeline_.time() - healed;
   }
   add({{"convergence", std::format("not equal {} s after healing: {}", seconds_of(equal_within),
                                    what_differs().value_or("just now"))}});

@@ -190,8 +190,10 @@ bool Storage::is_disk_used_up(std::uint64_t times) const {
 }
 
 bool Storage::has_room_for(const core::RecordHead& change, std::size_t bytes) const {
+  // A value that loses at once can leave two rows of history, unless the disk is tight.
+  const std::size_t copies = records.recorder().is_on() && !disk.is_tight() ? 3 : 1;
   const auto all =
-      records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() + bytes;
+      records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() + copies * bytes;
   if (disk.has_room_for_peers(all)) return true;
   return change.tombstone && (bytes == 0 || all <= disk.free_bytes());
 }
