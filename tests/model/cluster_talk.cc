@@ -210,7 +210,11 @@ void Cluster::drop_or_rescue(Host& host, int version) {
   const bool is_known = host.membership_history().covers(origin, hlc) && !is_of_other_line &&
                         !stability::is_unheard({hlc, origin}, {host.shared}, given);
   const auto fence = fence_of(host, host.stability.since(), version);
-  switch (stability::fate_of(fence, hlc, is_known)) {
+  const auto [amended_at, amender] = head_of(version).amended;
+  const bool has_unheard_ttl =
+      amender && !host.membership_history().covers(amender, hlc) &&
+      (!host.membership_history().covers(amender, amended_at) || amended_at > fence);
+  switch (stability::fate_of(fence, hlc, is_known && !has_unheard_ttl)) {
     case stability::Fate::stays:
       return;
     case stability::Fate::dropped:

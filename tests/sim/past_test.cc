@@ -82,7 +82,7 @@ TEST_CASE("roots, horizons and journals are the same with and without history") 
   }
 }
 
-TEST_CASE("runs that once had a wrong cut or undo") {
+TEST_CASE("runs with history that once broke a promise") {
   const std::pair<std::uint64_t, std::size_t> runs[] = {
       {56300382, 4},  // A replacement has taken increments after the stamps of its elements.
       {56300532, 4},  // Load has thinned out the members of a replaced set.
@@ -93,7 +93,9 @@ TEST_CASE("runs that once had a wrong cut or undo") {
       {56400428, 3},  // A TTL in the past follows one that has ended.
       {56400438, 4},  // A record arrives again after its delete was purged.
       {56400566, 2},  // Increments had expired by a clock that was then set back.
+      {56410248, 5},  // A node starts on a full disk, and gets a large value that loses.
       {56410285, 2},  // The successor of a missed write is ahead of the clock.
+      {56410666, 2},  // A joiner has changed the TTL of a value from a copy of its inviter.
       {56410932, 4},  // A delete and a taken share arrive late under load.
   };
   for (const auto& [seed, hosts] : runs) {

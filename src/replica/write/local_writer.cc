@@ -98,7 +98,14 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
   const bool is_unheard =
       stability::is_unheard(written, shared_since_.origin, stability_.acknowledged()) ||
       former_cluster_.may_be_unknown(written);
-  const auto fate = stability::fate_of(fence, head.stamp.hlc, is_covered && !is_unheard);
+  // The value may come from a copy of a member, and then nobody else would list this change of its
+  // TTL.
+  const bool has_unheard_ttl = head.is_amended() && !head.tombstone && !core::is_share(key) &&
+                               !core::is_ttl_record(key) &&
+                               !covers({head.stamp.hlc, head.amended.origin}) &&
+                               (!covers(head.amended) || head.amended.hlc > fence);
+  const auto fate =
+      stability::fate_of(fence, head.stamp.hlc, is_covered && !is_unheard && !has_unheard_ttl);
   if (fate == stability::Fate::stays) return;
   auto record = stored.record;
   if (!records_.remove(key, head)) return;
