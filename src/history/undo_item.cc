@@ -181,6 +181,12 @@ class ItemPlanner {
   void replay_ttls() {
     const auto first = read_item(string_, item_, Moment::at(start_, node_), node_).value;
     lifetime_ = {first ? first->expiry_ms : 0};
+    // A field that was written into an ended generation is not read, but has its own TTL.
+    const auto* const hidden =
+        first || write_ == nullptr ? nullptr : item_.value.at(Moment::at(start_, node_));
+    if (hidden != nullptr && hidden->head.stamp.hlc == start_ &&
+        hidden->head.is_live(node_.wall_ms(start_)))
+      lifetime_ = {hidden->head.expiry_ms};
     std::vector<TtlCommand> commands;
     const Version* before = nullptr;
     for (const auto& one : item_.value.versions) {
@@ -194,6 +200,11 @@ class ItemPlanner {
       }
       before = &one;
     }
+    // The last staying amendment of the value wins over earlier TTLs, even if one of these had
+    // ended.
+    if (write_ != nullptr && write_->has_value() && shares_.empty())
+      std::erase_if(commands,
+                    [this](const TtlCommand& one) { return one.at < write_->head.amended.hlc; });
     // Other TTL records are those of a collection.
     for (const auto& place : item_.ttls) {
       const auto generation = core::split_element(place.key).first_generation();

@@ -97,6 +97,9 @@ TEST_CASE("runs with history that once broke a promise") {
       {56410285, 2},  // The successor of a missed write is ahead of the clock.
       {56410666, 2},  // A joiner has changed the TTL of a value from a copy of its inviter.
       {56410932, 4},  // A delete and a taken share arrive late under load.
+      {56430236, 3},  // A concurrent PERSIST follows a TTL that has ended.
+      {56430299,
+       2},  // A field with a TTL is written into a generation that a selected TTL has ended.
   };
   for (const auto& [seed, hosts] : runs) {
     const auto outcome =
