@@ -100,6 +100,7 @@ TEST_CASE("runs with history that once broke a promise") {
       {56430236, 3},  // A concurrent PERSIST follows a TTL that has ended.
       {56430299,
        2},  // A field with a TTL is written into a generation that a selected TTL has ended.
+      {56430606, 3},  // A record is found corrupt while its leaf is listed for a split.
   };
   for (const auto& [seed, hosts] : runs) {
     const auto outcome =

@@ -68,10 +68,13 @@ void Storage::list_heads(const core::Range& range, std::size_t records_max, OnHe
   constexpr auto unbounded = std::numeric_limits<std::size_t>::max();
   list(
       range, {ports::Want::heads, records_max, unbounded},
-      [this, done = std::move(done)](ports::Listing listing) mutable {
-        // The index may still hold such a record, and would split its leaf wrongly without it.
+      [this, corrupt_before = counters.corrupt_records,
+       done = std::move(done)](ports::Listing listing) mutable {
+        // The index may have held such a record when it asked for the listing, and would split its
+        // leaf wrongly without it.
+        const bool has_found_more = counters.corrupt_records != corrupt_before;
         for (const auto& key : listing.corrupt) {
-          if (!records.is_missing(key)) index.recount(key);
+          if (has_found_more || !records.is_missing(key)) index.recount(key);
         }
         std::vector<merkle::KeyHead> heads;
         heads.reserve(listing.records.size());
