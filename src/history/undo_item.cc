@@ -258,8 +258,7 @@ class ItemPlanner {
   }
 
   // A selected change has ended the share while its TTL was running. Later renewals have then gone
-  // to
-  // another generation, so only their replay tells whether it would have expired.
+  // to another generation, so only their replay tells whether it would have expired.
   bool was_cut_short(const ShareVersions& share) const {
     if (!lifetime_) return false;
     const auto key = core::split_element(share.place.key);

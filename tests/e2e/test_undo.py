@@ -263,6 +263,11 @@ def small():
             contains(run(node, "undo allowed --since before --keep-created --dry-run"), "these stay")
             follow(node, follow(node, run(node, "history --since before")))
             equal(sorted(node.redis("SMEMBERS", "allowed")), [b"alice", b"bob"])
+        with checks.case("changes that are not counted are listed with --keys"):
+            since = moment(node)
+            send(node, ["SADD allowed carol"])
+            contains(run(node, f"history --since {since}"), "--keys lists them")
+            contains(run(node, f"history --since {since} --keys"), "allowed")
         since = moment(node)
         send(node, ["DEL visits"])
         mistake = f"visits --since {since} --until {moment(node)} --by {node.name}"

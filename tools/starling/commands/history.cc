@@ -227,8 +227,8 @@ class HistoryView {
   }
 
   // Keys that are created beside a mass delete are most likely those of applications. But if the
-  // deleted
-  // keys were filled again, the new elements belong to the mistake. The first changed keys decide.
+  // deleted keys were filled again, the new elements belong to the mistake. The first changed keys
+  // decide.
   bool spares_created(const Burst& burst) {
     if (!removes(burst)) return false;
     const auto narrow = selection_of(burst);
